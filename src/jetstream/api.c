@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "jetstream/gocompat/json.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
 #include "lib/base/subject.h"
@@ -90,15 +91,27 @@ void jetstream_api_drop(struct jetstream_request *request)
     free(request);
 }
 
-void jetstream_api_begin(struct jetstream_request *request)
+struct json_writer *jetstream_api_begin(struct jetstream_request *request)
 {
+    struct json_writer *w = &request->writer;
     text_clear(&request->out);
-    text_add_format(&request->out, "{\"type\":\"io.nats.jetstream.api.v1.%s\"", request->type);
+    *w = (struct json_writer){.out = &request->out, .style = JSON_GO};
+    json_object(w, NULL);
+    JSON_FORMAT(w, "type", "\"io.nats.jetstream.api.v1.%s\"", request->type);
+    return w;
+}
+
+void jetstream_api_page(struct json_writer *w, uint64_t total, uint64_t offset, uint64_t limit)
+{
+    json_uint(w, "total", total);
+    json_uint(w, "offset", offset);
+    json_uint(w, "limit", limit);
 }
 
 void jetstream_api_send(struct jetstream_request *request)
 {
     struct bus *bus = request->js->bus;
+    json_end(&request->writer);
     struct bus_outbound_message outbound = {.account = request->account->number,
                                             .to = request->reply,
                                             .payload = text_slice(&request->out),
@@ -117,24 +130,24 @@ void jetstream_api_refuse(struct jetstream_request *request,
     bool is_paged = strstr(request->type, "_names_") || strstr(request->type, "_list_") ||
                     strcmp(request->type, "stream_info_response") == 0;
     request->account->error_count++;
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",\"error\":");
-    jetstream_api_error_write(api_error, &request->out);
+    struct json_writer *w = jetstream_api_begin(request);
+    jetstream_api_error_write(w, "error", api_error);
     if (is_paged)
-        text_add_text(&request->out, ",\"total\":0,\"offset\":0,\"limit\":0");
-    if (strcmp(request->type, "stream_names_response") == 0)
-        text_add_text(&request->out, ",\"streams\":null");
-    else if (strcmp(request->type, "stream_list_response") == 0)
-        text_add_text(&request->out, ",\"streams\":[]");
-    else if (is_paged && strstr(request->type, "consumer_"))
-        text_add_text(&request->out, ",\"consumers\":[]");
-    else if (strcmp(request->type, "stream_purge_response") == 0)
-        text_add_text(&request->out, ",\"purged\":0");
-    else if (strcmp(request->type, "consumer_pause_response") == 0)
-        text_add_text(&request->out, ",\"paused\":false,\"pause_until\":\"0001-01-01T00:00:00Z\"");
-    else if (strcmp(request->type, "consumer_reset_response") == 0)
-        text_add_text(&request->out, ",\"reset_seq\":0");
-    text_add_text(&request->out, "}");
+        jetstream_api_page(w, 0, 0, 0);
+    if (strcmp(request->type, "stream_names_response") == 0) {
+        json_null(w, "streams");
+    } else if (strcmp(request->type, "stream_list_response") == 0) {
+        json_raw(w, "streams", SLICE_LITERAL("[]"));
+    } else if (is_paged && strstr(request->type, "consumer_")) {
+        json_raw(w, "consumers", SLICE_LITERAL("[]"));
+    } else if (strcmp(request->type, "stream_purge_response") == 0) {
+        json_uint(w, "purged", 0);
+    } else if (strcmp(request->type, "consumer_pause_response") == 0) {
+        json_bool(w, "paused", false);
+        jetstream_json_time(w, "pause_until", 0);
+    } else if (strcmp(request->type, "consumer_reset_response") == 0) {
+        json_uint(w, "reset_seq", 0);
+    }
     jetstream_api_send(request);
 }
 
@@ -147,8 +160,7 @@ void jetstream_api_refuse_with(struct jetstream_request *request, enum jetstream
 
 void jetstream_api_succeed(struct jetstream_request *request)
 {
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",\"success\":true}");
+    json_bool(jetstream_api_begin(request), "success", true);
     jetstream_api_send(request);
 }
 

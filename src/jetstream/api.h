@@ -15,9 +15,12 @@ void jetstream_api_restored(struct jetstream_account *account, const struct bus_
 /* Task that handles the queued requests. */
 void jetstream_api_run(struct core *core, struct core_task *task);
 
-/* Starts the response with {"type":"io.nats.jetstream.api.v1.<type>" */
-void jetstream_api_begin(struct jetstream_request *request);
-/* Sends request->out, and frees the request. */
+/* Starts the response with {"type":"io.nats.jetstream.api.v1.<type>". Returns the writer for its
+ * other members, which the request owns. */
+struct json_writer *jetstream_api_begin(struct jetstream_request *request);
+/* Writes the members that describe one page of a list. */
+void jetstream_api_page(struct json_writer *w, uint64_t total, uint64_t offset, uint64_t limit);
+/* Closes the response's object, sends it, and frees the request. */
 void jetstream_api_send(struct jetstream_request *request);
 void jetstream_api_refuse(struct jetstream_request *request,
                           const struct jetstream_api_error *api_error);

@@ -1,6 +1,5 @@
 // Handles the account requests: INFO reports usage, and ACCOUNT.PURGE deletes all streams.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "jetstream/api.h"
@@ -9,7 +8,6 @@
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
-#include "jetstream/stream/info.h"
 #include "jetstream/stream/stream.h"
 
 /* --- INFO ------------------------------------------------------------------------------------- */
@@ -22,23 +20,25 @@ struct usage {
     uint64_t consumers;
 };
 
-static void add_tier(const struct usage *usage, const struct bus_account *limits, struct text *out)
+static void add_tier(struct json_writer *w, const struct usage *usage,
+                     const struct bus_account *limits)
 {
-    text_add_format(out,
-                    "\"memory\":%" PRIu64 ",\"storage\":%" PRIu64 ",\"reserved_memory\":%" PRIu64
-                    ",\"reserved_storage\":%" PRIu64 ",\"streams\":%" PRIu64
-                    ",\"consumers\":%" PRIu64,
-                    usage->sizes[JETSTREAM_STORAGE_MEMORY], usage->sizes[JETSTREAM_STORAGE_FILE],
-                    usage->reserved[JETSTREAM_STORAGE_MEMORY],
-                    usage->reserved[JETSTREAM_STORAGE_FILE], usage->streams, usage->consumers);
-    text_add_format(out,
-                    ",\"limits\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64
-                    ",\"max_streams\":%" PRId64 ",\"max_consumers\":%" PRId64
-                    ",\"max_ack_pending\":%" PRId64 ",\"memory_max_stream_bytes\":%" PRId64
-                    ",\"storage_max_stream_bytes\":%" PRId64 ",\"max_bytes_required\":%s}",
-                    limits->memory_size_max, limits->storage_size_max, limits->streams_max,
-                    limits->consumers_max, limits->ack_pending_max, limits->memory_stream_max,
-                    limits->storage_stream_max, limits->needs_stream_max ? "true" : "false");
+    json_uint(w, "memory", usage->sizes[JETSTREAM_STORAGE_MEMORY]);
+    json_uint(w, "storage", usage->sizes[JETSTREAM_STORAGE_FILE]);
+    json_uint(w, "reserved_memory", usage->reserved[JETSTREAM_STORAGE_MEMORY]);
+    json_uint(w, "reserved_storage", usage->reserved[JETSTREAM_STORAGE_FILE]);
+    json_uint(w, "streams", usage->streams);
+    json_uint(w, "consumers", usage->consumers);
+    json_object(w, "limits");
+    json_int(w, "max_memory", limits->memory_size_max);
+    json_int(w, "max_storage", limits->storage_size_max);
+    json_int(w, "max_streams", limits->streams_max);
+    json_int(w, "max_consumers", limits->consumers_max);
+    json_int(w, "max_ack_pending", limits->ack_pending_max);
+    json_int(w, "memory_max_stream_bytes", limits->memory_stream_max);
+    json_int(w, "storage_max_stream_bytes", limits->storage_stream_max);
+    json_bool(w, "max_bytes_required", limits->needs_stream_max);
+    json_end(w);
 }
 
 void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
@@ -47,7 +47,6 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
     const struct jetstream_account *account = request->account;
     const struct bus_account *limits = &account->limits;
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    struct text *out = &request->out;
     struct usage usage = {.streams = 0};
     for (; stream; stream = jetstream_stream_after(account, stream->name)) {
         if (!jetstream_creator_may_describe(request, stream))
@@ -61,18 +60,21 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
         usage.reserved[stream->config->storage] +=
             (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
     }
-    jetstream_api_begin(request);
-    text_add_text(out, ",");
-    add_tier(&usage, limits->has_tiers ? &unset : limits, out);
-    jetstream_info_domain(request->js, out);
-    text_add_format(out, ",\"api\":{\"level\":%d,\"total\":%" PRIu64 ",\"errors\":%" PRIu64 "}",
-                    JETSTREAM_API_LEVEL, account->request_count - 1, account->error_count);
+    struct json_writer *w = jetstream_api_begin(request);
+    add_tier(w, &usage, limits->has_tiers ? &unset : limits);
+    json_string_nonnull(w, "domain", request->js->options.domain);
+    json_object(w, "api");
+    json_int(w, "level", JETSTREAM_API_LEVEL);
+    json_uint(w, "total", account->request_count - 1);
+    json_uint(w, "errors", account->error_count);
+    json_end(w);
     if (limits->has_tiers) {
-        text_add_text(out, ",\"tiers\":{\"R1\":{");
-        add_tier(&usage, limits, out);
-        text_add_text(out, "}}");
+        json_object(w, "tiers");
+        json_object(w, "R1");
+        add_tier(w, &usage, limits);
+        json_end(w);
+        json_end(w);
     }
-    text_add_text(out, "}");
     jetstream_api_send(request);
 }
 
@@ -97,8 +99,7 @@ static void purge_end(struct purge *purge, enum err err, const char *why)
                                    why[0] ? why : err_text(err));
         jetstream_api_refuse(request, &api_error);
     } else {
-        jetstream_api_begin(request);
-        text_add_text(&request->out, ",\"initiated\":true}");
+        json_bool(jetstream_api_begin(request), "initiated", true);
         jetstream_api_send(request);
     }
     free(purge);

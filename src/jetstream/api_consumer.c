@@ -1,6 +1,5 @@
 // Handles the consumer requests: create, update, list, delete, pause, and pull.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "jetstream/api.h"
@@ -19,16 +18,6 @@
 #define LIST_MAX  256
 
 /* --- CONSUMER.CREATE -------------------------------------------------------------------------- */
-
-static void send_info(struct jetstream_request *request,
-                      const struct jetstream_dispatcher *dispatcher, enum jetstream_info kind)
-{
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",");
-    jetstream_info_consumer(dispatcher, kind, &request->out);
-    text_add_text(&request->out, "}");
-    jetstream_api_send(request);
-}
 
 /* Sends the prepared response once the consumer's record is durable. */
 static void record_durable(void *arg, enum err err)
@@ -56,10 +45,7 @@ static void send_created(struct jetstream_request *request, struct jetstream_dis
             return;
         }
     }
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",");
-    jetstream_info_consumer(dispatcher, JETSTREAM_INFO_CREATED, &request->out);
-    text_add_text(&request->out, "}");
+    jetstream_info_consumer(jetstream_api_begin(request), dispatcher, JETSTREAM_INFO_CREATED);
     jetstream_state_store_write(dispatcher, record_durable, request);
 }
 
@@ -264,16 +250,16 @@ void jetstream_api_consumer_create_durable(struct jetstream_request *request, st
 
 /* --- CONSUMER.NAMES, CONSUMER.LIST ------------------------------------------------------------ */
 
-static void add_name(const struct jetstream_dispatcher *dispatcher, struct text *out)
+static void add_name(struct json_writer *w, const struct jetstream_dispatcher *dispatcher)
 {
-    jetstream_json_text(out, dispatcher->name);
+    json_string(w, NULL, dispatcher->name);
 }
 
-static void add_info(const struct jetstream_dispatcher *dispatcher, struct text *out)
+static void add_info(struct json_writer *w, const struct jetstream_dispatcher *dispatcher)
 {
-    text_add_text(out, "{");
-    jetstream_info_consumer(dispatcher, JETSTREAM_INFO_LISTED, out);
-    text_add_text(out, "}");
+    json_object(w, NULL);
+    jetstream_info_consumer(w, dispatcher, JETSTREAM_INFO_LISTED);
+    json_end(w);
 }
 
 /* Whether the pending message count is known for count consumers, starting at this one. */
@@ -286,7 +272,7 @@ static bool are_counted(struct jetstream_dispatcher *dispatcher, size_t count)
 }
 
 static void add_page(struct jetstream_request *request, struct slice rest, size_t max,
-                     void (*add)(const struct jetstream_dispatcher *, struct text *))
+                     void (*add)(struct json_writer *, const struct jetstream_dispatcher *))
 {
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
     struct jetstream_request_page page;
@@ -306,16 +292,14 @@ static void add_page(struct jetstream_request *request, struct slice rest, size_
         jetstream_stream_request_retry(request);
         return;
     }
-    jetstream_api_begin(request);
-    text_add_format(&request->out,
-                    ",\"total\":%" PRIu64 ",\"offset\":%" PRIu64 ",\"limit\":%zu,\"consumers\":[",
-                    total, offset, max);
+    struct json_writer *w = jetstream_api_begin(request);
+    jetstream_api_page(w, total, offset, max);
+    json_array(w, "consumers");
     for (size_t count = 0; dispatcher && count < max; count++) {
-        text_add_text(&request->out, count > 0 ? "," : "");
-        add(dispatcher, &request->out);
+        add(w, dispatcher);
         dispatcher = jetstream_dispatcher_next(dispatcher);
     }
-    text_add_text(&request->out, "]}");
+    json_end(w);
     jetstream_api_send(request);
 }
 
@@ -349,10 +333,12 @@ static struct jetstream_dispatcher *dispatcher_of(struct jetstream_request *requ
 void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
-    if (dispatcher && jetstream_dispatcher_is_counted(dispatcher))
-        send_info(request, dispatcher, JETSTREAM_INFO_REQUESTED);
-    else if (dispatcher)
+    if (dispatcher && jetstream_dispatcher_is_counted(dispatcher)) {
+        jetstream_info_consumer(jetstream_api_begin(request), dispatcher, JETSTREAM_INFO_REQUESTED);
+        jetstream_api_send(request);
+    } else if (dispatcher) {
         jetstream_stream_request_retry(request);
+    }
 }
 
 /* A Leat extension: explains what the consumer is waiting for. */
@@ -371,18 +357,15 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
             &why, "the consumer's creator may no longer read the stream or create the consumer");
     else
         jetstream_consumer_explain(dispatcher->consumer, now_ns, &why);
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",\"why\":");
-    text_add_json(&request->out, text_slice(&why));
-    text_add_format(&request->out, ",\"num_pending\":%" PRIu64, state.pending);
+    struct json_writer *w = jetstream_api_begin(request);
+    w->style = JSON_PLAIN;
+    json_string(w, "why", text_slice(&why));
+    json_uint(w, "num_pending", state.pending);
     const char *fix = dispatcher->is_denied
                           ? "restore the user's permission, or create the consumer as another user"
                           : jetstream_consumer_remedy(dispatcher->consumer, now_ns);
-    if (fix && (state.pending > 0 || state.ack_pending > 0)) {
-        text_add_text(&request->out, ",\"fix\":");
-        text_add_json(&request->out, slice_text(fix));
-    }
-    text_add_text(&request->out, "}");
+    if (fix && (state.pending > 0 || state.ack_pending > 0))
+        json_text(w, "fix", fix);
     request->out.failed |= why.failed;
     text_deinit(&why);
     jetstream_api_send(request);
@@ -393,8 +376,7 @@ void jetstream_api_consumer_delete(struct jetstream_request *request, struct sli
     struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
     if (!dispatcher || !settle(dispatcher->stream, request))
         return;
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",\"success\":true}");
+    json_bool(jetstream_api_begin(request), "success", true);
     jetstream_state_store_write(dispatcher, record_durable, request);
     jetstream_dispatcher_delete(dispatcher);
 }
@@ -426,12 +408,11 @@ void jetstream_api_consumer_pause(struct jetstream_request *request, struct slic
     jetstream_consumer_pause(dispatcher->consumer, until_ns);
     int64_t now_ns = jetstream_state_now_ns(request->js);
     bool is_paused = until_ns > now_ns;
-    jetstream_api_begin(request);
-    text_add_format(&request->out, ",\"paused\":%s,\"pause_until\":", is_paused ? "true" : "false");
-    jetstream_json_time(&request->out, until_ns);
+    struct json_writer *w = jetstream_api_begin(request);
+    json_bool(w, "paused", is_paused);
+    jetstream_json_time(w, "pause_until", until_ns);
     if (is_paused)
-        text_add_format(&request->out, ",\"pause_remaining\":%" PRId64, until_ns - now_ns);
-    text_add_text(&request->out, "}");
+        json_int(w, "pause_remaining", until_ns - now_ns);
     jetstream_dispatcher_wake(dispatcher);
     jetstream_state_store_write(dispatcher, record_durable, request);
 }
@@ -454,7 +435,6 @@ void jetstream_api_consumer_unpin(struct jetstream_request *request, struct slic
         return;
     }
     jetstream_api_begin(request);
-    text_add_text(&request->out, "}");
     jetstream_api_send(request);
 }
 
@@ -475,13 +455,12 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
         return;
     }
     jetstream_dispatcher_wake(dispatcher);
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",");
-    jetstream_info_consumer(dispatcher, JETSTREAM_INFO_CREATED, &request->out);
+    struct json_writer *w = jetstream_api_begin(request);
+    jetstream_info_consumer(w, dispatcher, JETSTREAM_INFO_CREATED);
     /* Skipped messages may now be removed. nats-server omits this scan if no message is left. */
     if (dispatcher->stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
         seq <= dispatcher->stream->next_seq)
         jetstream_retention_scan_start(dispatcher->stream);
-    text_add_format(&request->out, ",\"reset_seq\":%" PRIu64 "}", seq);
+    json_uint(w, "reset_seq", seq);
     jetstream_state_store_write(dispatcher, record_durable, request);
 }

@@ -1,7 +1,6 @@
 // Handles the requests for single messages: STREAM.MSG.GET and STREAM.MSG.DELETE.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "jetstream/api.h"
 #include "jetstream/config/request.h"
@@ -11,41 +10,22 @@
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/stream.h"
-#include "lib/base/base64.h"
 
 /* --- STREAM.MSG.GET --------------------------------------------------------------------------- */
-
-static void add_base64(const char *name, struct slice bytes, struct text *out)
-{
-    size_t size = base64_size(bytes.size);
-    uint8_t *text = bytes.size > 0 ? malloc(size) : NULL;
-    if (bytes.size == 0)
-        return;
-    if (!text) {
-        out->failed = true;
-        return;
-    }
-    base64_write(bytes, BASE64_PADDED, text);
-    text_add_format(out, ",\"%s\":\"", name);
-    text_add(out, slice_make(text, size));
-    text_add_text(out, "\"");
-    free(text);
-}
 
 static void send_message(struct jetstream_request *request, uint64_t seq,
                          const struct jetstream_read_result *found, bool no_headers)
 {
-    struct text *out = &request->out;
-    jetstream_api_begin(request);
-    text_add_text(out, ",\"message\":{\"subject\":");
-    jetstream_json_text(out, found->parts.subject);
-    text_add_format(out, ",\"seq\":%" PRIu64, seq);
-    if (!no_headers)
-        add_base64("hdrs", found->parts.header, out);
-    add_base64("data", found->parts.payload, out);
-    text_add_text(out, ",\"time\":");
-    jetstream_json_time(out, jetstream_time_ns(found->time_ms));
-    text_add_text(out, "}}");
+    struct json_writer *w = jetstream_api_begin(request);
+    json_object(w, "message");
+    json_string(w, "subject", found->parts.subject);
+    json_uint(w, "seq", seq);
+    if (!no_headers && found->parts.header.size > 0)
+        json_base64(w, "hdrs", found->parts.header);
+    if (found->parts.payload.size > 0)
+        json_base64(w, "data", found->parts.payload);
+    jetstream_json_time(w, "time", jetstream_time_ns(found->time_ms));
+    json_end(w);
     jetstream_api_send(request);
 }
 

@@ -10,7 +10,6 @@
 #include "jetstream/api.h"
 #include "jetstream/config/overlap.h"
 #include "jetstream/config/request.h"
-#include "jetstream/gocompat/json.h"
 #include "jetstream/index/filter.h"
 #include "jetstream/listing.h"
 #include "jetstream/stream/account.h"
@@ -334,10 +333,9 @@ static bool fits(const struct jetstream_request *request,
 static void send_created(struct jetstream_request *request, const struct jetstream_stream *stream,
                          bool is_creation)
 {
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",");
-    jetstream_info_stream(stream, JETSTREAM_INFO_CREATED, NULL, &request->out);
-    text_add_text(&request->out, is_creation ? ",\"did_create\":true}" : "}");
+    struct json_writer *w = jetstream_api_begin(request);
+    jetstream_info_stream(w, stream, JETSTREAM_INFO_CREATED, NULL);
+    json_flag(w, "did_create", is_creation);
     jetstream_api_send(request);
 }
 
@@ -490,7 +488,7 @@ static uint64_t count_listed(const struct jetstream_request *request, struct sli
 
 /* Responds with one page of streams, each written by add(). */
 static void add_page(struct jetstream_request *request, const struct jetstream_request_page *page,
-                     size_t max, void (*add)(const struct jetstream_stream *, struct text *))
+                     size_t max, void (*add)(struct json_writer *, const struct jetstream_stream *))
 {
     const struct jetstream_account *account = request->account;
     const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -498,31 +496,34 @@ static void add_page(struct jetstream_request *request, const struct jetstream_r
     uint64_t offset = MIN(page->offset, total);
     size_t count = 0;
     uint64_t at = 0;
-    jetstream_api_begin(request);
-    text_add_format(&request->out,
-                    ",\"total\":%" PRIu64 ",\"offset\":%" PRIu64 ",\"limit\":%zu,\"streams\":",
-                    total, offset, max);
+    struct json_writer *w = jetstream_api_begin(request);
+    jetstream_api_page(w, total, offset, max);
+    if (offset == total && max == NAMES_MAX) {
+        json_null(w, "streams");
+        jetstream_api_send(request);
+        return;
+    }
+    json_array(w, "streams");
     for (; stream && count < max; stream = jetstream_stream_after(account, stream->name)) {
         if (!is_listed(request, stream, page->subject) || at++ < offset)
             continue;
-        text_add_text(&request->out, count++ > 0 ? "," : "[");
-        add(stream, &request->out);
+        add(w, stream);
+        count++;
     }
-    bool is_null = count == 0 && max == NAMES_MAX;
-    text_add_text(&request->out, is_null ? "null}" : count == 0 ? "[]}" : "]}");
+    json_end(w);
     jetstream_api_send(request);
 }
 
-static void add_name(const struct jetstream_stream *stream, struct text *out)
+static void add_name(struct json_writer *w, const struct jetstream_stream *stream)
 {
-    jetstream_json_text(out, stream->name);
+    json_string(w, NULL, stream->name);
 }
 
-static void add_info(const struct jetstream_stream *stream, struct text *out)
+static void add_info(struct json_writer *w, const struct jetstream_stream *stream)
 {
-    text_add_text(out, "{");
-    jetstream_info_stream(stream, JETSTREAM_INFO_LISTED, NULL, out);
-    text_add_text(out, "}");
+    json_object(w, NULL);
+    jetstream_info_stream(w, stream, JETSTREAM_INFO_LISTED, NULL);
+    json_end(w);
 }
 
 void jetstream_api_stream_names(struct jetstream_request *request, struct slice rest)
@@ -575,11 +576,10 @@ void jetstream_api_stream_info(struct jetstream_request *request, struct slice r
     uint64_t total = lists ? request->listing->total : 0;
     if (lists)
         params.subjects = text_slice(&request->listing->text);
-    jetstream_api_begin(request);
-    text_add_format(&request->out, ",\"total\":%" PRIu64 ",\"offset\":%" PRIu64 ",\"limit\":%d,",
-                    total, total > 0 ? params.offset : 0, total > 0 ? JETSTREAM_LISTING_MAX : 0);
-    jetstream_info_stream(stream, JETSTREAM_INFO_REQUESTED, &params, &request->out);
-    text_add_text(&request->out, "}");
+    struct json_writer *w = jetstream_api_begin(request);
+    jetstream_api_page(w, total, total > 0 ? params.offset : 0,
+                       total > 0 ? JETSTREAM_LISTING_MAX : 0);
+    jetstream_info_stream(w, stream, JETSTREAM_INFO_REQUESTED, &params);
     jetstream_api_send(request);
 }
 
@@ -673,7 +673,8 @@ void jetstream_api_stream_purge(struct jetstream_request *request, struct slice 
         purge_durable(request, err);
         return;
     }
-    jetstream_api_begin(request);
-    text_add_format(&request->out, ",\"success\":true,\"purged\":%" PRIu64 "}", count);
+    struct json_writer *w = jetstream_api_begin(request);
+    json_bool(w, "success", true);
+    json_uint(w, "purged", count);
     jetstream_limits_flush(stream, purge_durable, request);
 }

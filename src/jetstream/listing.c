@@ -2,10 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/listing.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
-
-#include "jetstream/gocompat/json.h"
 
 #define CLOCK_CHECK_EVERY 256 /* subjects between clock checks */
 
@@ -43,13 +40,13 @@ enum err jetstream_listing_find(const struct jetstream_stream *stream,
         return ERR_NO_MEMORY;
     struct jetstream_subject subject = {.name = listing->total > 0 ? text_slice(&listing->last)
                                                                    : SLICE_NULL};
-    struct text *text = &listing->text;
+    struct json_writer *w = JSON_WRITER(&listing->text, JSON_GO);
     while (jetstream_index_subject_after(stream->index, params->subjects_filter, subject.name,
                                          &subject)) {
         if (listing->total++ >= params->offset && listing->count < JETSTREAM_LISTING_MAX) {
-            text_add_text(text, listing->count++ > 0 ? "," : "");
-            jetstream_json_text(text, subject.name);
-            text_add_format(text, ":%" PRIu64, subject.count);
+            json_key_string(w, subject.name);
+            json_uint(w, NULL, subject.count);
+            listing->count++;
         }
         if (listing->total % CLOCK_CHECK_EVERY != 0 || !core_time_is_up(stream->js->core))
             continue;
@@ -57,5 +54,5 @@ enum err jetstream_listing_find(const struct jetstream_stream *stream,
         text_add(&listing->last, subject.name);
         return listing->last.failed ? ERR_NO_MEMORY : ERR_AGAIN;
     }
-    return text->failed ? ERR_NO_MEMORY : ERR_OK;
+    return listing->text.failed ? ERR_NO_MEMORY : ERR_OK;
 }

@@ -47,63 +47,55 @@ static void add_account(const struct jetstream_account *account, struct sums *su
     }
 }
 
-static void add_consumers(const struct jetstream_stream *stream, struct text *out)
+static void add_consumers(struct json_writer *w, const struct jetstream_stream *stream)
 {
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
-    text_add_text(out, ",\"consumer_detail\":[");
-    for (bool is_first = true; dispatcher;
-         dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
-        text_add_text(out, is_first ? "{" : ",{");
-        jetstream_info_consumer(dispatcher, JETSTREAM_INFO_REQUESTED, out);
-        text_add_text(out, "}");
-        is_first = false;
+    json_array(w, "consumer_detail");
+    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
+        json_object(w, NULL);
+        jetstream_info_consumer(w, dispatcher, JETSTREAM_INFO_REQUESTED);
+        json_end(w);
     }
-    text_add_text(out, "]");
+    json_end(w);
 }
 
-static void add_stream(const struct jetstream_stream *stream,
-                       const struct jetstream_report_options *options, struct text *out)
+static void add_stream(struct json_writer *w, const struct jetstream_stream *stream,
+                       const struct jetstream_report_options *options)
 {
-    text_add_text(out, "{\"name\":");
-    jetstream_json_text(out, stream->name);
-    text_add_text(out, ",\"created\":");
-    jetstream_json_time(out, stream->created_ns);
-    text_add_text(out, ",\"cluster\":{\"leader\":");
-    jetstream_json_text(out, stream->js->options.server_name);
-    text_add_text(out, "}");
+    json_object(w, NULL);
+    json_string(w, "name", stream->name);
+    jetstream_json_time(w, "created", stream->created_ns);
+    jetstream_info_cluster(w, stream->js);
     if (options->config) {
-        text_add_text(out, ",\"config\":");
-        jetstream_stream_config_write(stream->config, JETSTREAM_METADATA_REQUIRED, out);
+        json_key(w, "config");
+        jetstream_stream_config_write(stream->config, JETSTREAM_METADATA_REQUIRED, w->out);
     }
     if (is_open(stream)) {
-        text_add_text(out, ",");
-        jetstream_info_state(stream, NULL, out);
+        jetstream_info_state(w, "state", stream, NULL);
         if (options->consumers)
-            add_consumers(stream, out);
-        jetstream_source_info_write(stream, out);
+            add_consumers(w, stream);
+        jetstream_source_info_write(w, stream);
     }
-    text_add_text(out, "}");
+    json_end(w);
 }
 
-static void add_sums(const struct sums *sums, struct text *out)
+static void add_stats(struct json_writer *w, const struct sums *sums, uint64_t accounts)
 {
-    text_add_format(out,
-                    "\"memory\":%" PRIu64 ",\"storage\":%" PRIu64 ",\"reserved_memory\":%" PRIu64
-                    ",\"reserved_storage\":%" PRIu64,
-                    sums->sizes[JETSTREAM_STORAGE_MEMORY], sums->sizes[JETSTREAM_STORAGE_FILE],
-                    sums->reserved[JETSTREAM_STORAGE_MEMORY],
-                    sums->reserved[JETSTREAM_STORAGE_FILE]);
+    json_uint(w, "memory", sums->sizes[JETSTREAM_STORAGE_MEMORY]);
+    json_uint(w, "storage", sums->sizes[JETSTREAM_STORAGE_FILE]);
+    json_uint(w, "reserved_memory", sums->reserved[JETSTREAM_STORAGE_MEMORY]);
+    json_uint(w, "reserved_storage", sums->reserved[JETSTREAM_STORAGE_FILE]);
+    json_uint(w, "accounts", accounts);
+    json_uint(w, "ha_assets", 0);
+    json_object(w, "api");
+    json_int(w, "level", JETSTREAM_API_LEVEL);
+    json_uint(w, "total", sums->requests);
+    json_uint(w, "errors", sums->errors);
+    json_end(w);
 }
 
-static void add_calls(const struct sums *sums, struct text *out)
-{
-    text_add_format(
-        out, ",\"ha_assets\":0,\"api\":{\"level\":%d,\"total\":%" PRIu64 ",\"errors\":%" PRIu64 "}",
-        JETSTREAM_API_LEVEL, sums->requests, sums->errors);
-}
-
-static void add_details(const struct jetstream_account *account,
-                        const struct jetstream_report_options *options, struct text *out)
+static void add_details(struct json_writer *w, const struct jetstream_account *account,
+                        const struct jetstream_report_options *options)
 {
     struct sums sums = {0};
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -111,24 +103,17 @@ static void add_details(const struct jetstream_account *account,
     /* nats-server reports an account's limits here, and -1 as 2^64 - 1. */
     sums.reserved[JETSTREAM_STORAGE_MEMORY] = (uint64_t)account->limits.memory_size_max;
     sums.reserved[JETSTREAM_STORAGE_FILE] = (uint64_t)account->limits.storage_size_max;
-    text_add_text(out, "{\"name\":");
-    jetstream_json_text(out, account->name);
-    text_add_text(out, ",\"id\":");
-    jetstream_json_text(out, account->name);
-    text_add_text(out, ",");
-    add_sums(&sums, out);
-    text_add_text(out, ",\"accounts\":0");
-    add_calls(&sums, out);
+    json_object(w, NULL);
+    json_string(w, "name", account->name);
+    json_string(w, "id", account->name);
+    add_stats(w, &sums, 0);
     if (options->streams || options->consumers) {
-        text_add_text(out, ",\"stream_detail\":[");
-        for (bool is_first = true; stream; stream = jetstream_stream_after(account, stream->name)) {
-            text_add_text(out, is_first ? "" : ",");
-            add_stream(stream, options, out);
-            is_first = false;
-        }
-        text_add_text(out, "]");
+        json_array(w, "stream_detail");
+        for (; stream; stream = jetstream_stream_after(account, stream->name))
+            add_stream(w, stream, options);
+        json_end(w);
     }
-    text_add_text(out, "}");
+    json_end(w);
 }
 
 /* Returns the number of accounts that have JetStream enabled. */
@@ -157,18 +142,20 @@ static uint64_t storage_max(const struct jetstream *js)
 }
 
 /* sync_interval is the value that nats-server reports when it is set to sync always. */
-static void add_config(const struct jetstream *js, struct text *out)
+static void add_config(struct json_writer *w, const struct jetstream *js)
 {
-    text_add_format(
-        out, "\"config\":{\"max_memory\":%" PRIu64 ",\"max_storage\":%" PRIu64 ",\"store_dir\":",
-        memory_max(js), storage_max(js));
-    jetstream_json_text(out, js->options.data_dir ? slice_text(js->options.data_dir) : SLICE_NULL);
-    text_add_text(out, ",\"sync_interval\":120000000000,\"sync_always\":true");
-    jetstream_info_domain(js, out);
-    text_add_text(out, ",\"strict\":true}");
+    json_object(w, "config");
+    json_uint(w, "max_memory", memory_max(js));
+    json_uint(w, "max_storage", storage_max(js));
+    json_text(w, "store_dir", js->options.data_dir);
+    json_int(w, "sync_interval", INT64_C(120000000000));
+    json_bool(w, "sync_always", true);
+    json_string_nonnull(w, "domain", js->options.domain);
+    json_bool(w, "strict", true);
+    json_end(w);
 }
 
-static void add_limits(const struct jetstream *js, struct text *out)
+static void add_limits(struct json_writer *w, const struct jetstream *js)
 {
     const struct jetstream_server_limits *limits = &js->options.limits;
     const struct {
@@ -183,27 +170,26 @@ static void add_limits(const struct jetstream *js, struct text *out)
         {"max_batch_size", limits->batch_messages_max},
         {"max_batch_timeout", limits->batch_timeout_ms * JETSTREAM_NS_PER_MS},
     };
-    text_add_text(out, ",\"limits\":{");
+    json_object(w, "limits");
     for (size_t i = 0; i < COUNT_OF(fields); i++)
         if (fields[i].value > 0)
-            text_add_format(out, "\"%s\":%" PRId64 ",", fields[i].name, fields[i].value);
-    text_add_format(out, "\"default_max_consumers\":%" PRId64 "}",
-                    limits->consumers_max > 0 ? limits->consumers_max : -1);
+            json_int(w, fields[i].name, fields[i].value);
+    json_int(w, "default_max_consumers", limits->consumers_max > 0 ? limits->consumers_max : -1);
+    json_end(w);
 }
 
 void jetstream_report_summary(const struct jetstream *js, struct text *out)
 {
     struct sums sums = {0};
     uint64_t count = add_accounts(js, &sums);
-    text_add_text(out, "{");
-    add_config(js, out);
-    text_add_text(out, ",\"stats\":{");
-    add_sums(&sums, out);
-    text_add_format(out, ",\"accounts\":%" PRIu64, count);
-    add_calls(&sums, out);
-    text_add_text(out, "}");
-    add_limits(js, out);
-    text_add_text(out, "}");
+    struct json_writer *w = JSON_WRITER(out, JSON_GO);
+    json_object(w, NULL);
+    add_config(w, js);
+    json_object(w, "stats");
+    add_stats(w, &sums, count);
+    json_end(w);
+    add_limits(w, js);
+    json_end(w);
 }
 
 void jetstream_report(const struct jetstream *js, const struct jetstream_report_options *options,
@@ -212,33 +198,31 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
     struct sums sums = {0};
     const struct jetstream_account *account;
     uint64_t count = add_accounts(js, &sums);
-    add_config(js, out);
-    add_limits(js, out);
-    text_add_text(out, ",");
-    add_sums(&sums, out);
-    text_add_format(out, ",\"accounts\":%" PRIu64, count);
-    add_calls(&sums, out);
-    text_add_format(out,
-                    ",\"streams\":%" PRIu64 ",\"streams_leader\":%" PRIu64 ",\"consumers\":%" PRIu64
-                    ",\"messages\":%" PRIu64 ",\"bytes\":%" PRIu64,
-                    sums.streams, sums.streams, sums.consumers, sums.messages,
-                    sums.sizes[0] + sums.sizes[1]);
+    struct json_writer *w = JSON_WRITER(out, JSON_GO);
+    add_config(w, js);
+    add_limits(w, js);
+    add_stats(w, &sums, count);
+    json_uint(w, "streams", sums.streams);
+    json_uint(w, "streams_leader", sums.streams);
+    json_uint(w, "consumers", sums.consumers);
+    json_uint(w, "messages", sums.messages);
+    json_uint(w, "bytes", sums.sizes[0] + sums.sizes[1]);
     if (options->accounts || options->streams || options->consumers || options->account.data) {
         uint64_t at = 0;
         uint64_t shown = 0;
-        text_add_text(out, ",\"account_details\":[");
+        json_array(w, "account_details");
         account = jetstream_account_after(js, NULL);
         for (; account && shown < options->limit; account = jetstream_account_after(js, account)) {
             bool is_selected = options->account.data ? slice_equal(account->name, options->account)
                                                      : account->limits.has_jetstream;
             if (!is_selected || at++ < options->offset)
                 continue;
-            text_add_text(out, shown++ > 0 ? "," : "");
-            add_details(account, options, out);
+            add_details(w, account, options);
+            shown++;
         }
-        text_add_text(out, "]");
+        json_end(w);
     }
-    text_add_text(out, "}");
+    json_end(w);
 }
 
 /* --- /healthz --------------------------------------------------------------------------------- */
@@ -247,7 +231,7 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
 static void add_quoted(struct text *out, const char *prefix, struct slice name)
 {
     text_add_text(out, prefix);
-    text_add_json(out, name);
+    json_quote(out, name, JSON_PLAIN);
 }
 
 static int health_not_found(struct text *out, struct slice account, struct slice stream,

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "jetstream/api.h"
-#include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/json_read.h"
 #include "jetstream/restore_state.h"
 #include "jetstream/stream/account.h"
@@ -67,10 +66,11 @@ static void refuse(struct jetstream_restore *restore, struct slice reply)
     text_init(&text);
     jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_RESTORE, "%s",
                                restore->description);
-    text_add_text(&text,
-                  "{\"type\":\"io.nats.jetstream.api.v1.stream_create_response\",\"error\":");
-    jetstream_api_error_write(&api_error, &text);
-    text_add_text(&text, "}");
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_object(w, NULL);
+    json_text(w, "type", "io.nats.jetstream.api.v1.stream_create_response");
+    jetstream_api_error_write(w, "error", &api_error);
+    json_end(w);
     send_reply(restore, reply, &text);
     text_deinit(&text);
 }
@@ -474,10 +474,7 @@ static void begin(struct jetstream_restore *restore)
     core_timer_set(js->core, &restore->timer, core_now_ns(js->core) + TIMEOUT_NS);
     jetstream_transfer_begin(&restore->transfer, "restore", request, restore->name);
     jetstream_transfer_announce(&restore->transfer, SLICE_NULL);
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",\"deliver_subject\":");
-    jetstream_json_text(&request->out, text_slice(&restore->subject));
-    text_add_text(&request->out, "}");
+    json_string(jetstream_api_begin(request), "deliver_subject", text_slice(&restore->subject));
     jetstream_api_send(request);
 }
 

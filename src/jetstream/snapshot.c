@@ -8,7 +8,6 @@
 #include "jetstream/backup.h"
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/consumer_import.h"
-#include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/s2.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/info.h"
@@ -95,12 +94,14 @@ static enum err add_consumer(struct snapshot *snapshot,
 {
     struct text json;
     text_init(&json);
-    text_add_text(&json, "{\"config\":");
+    struct json_writer *w = JSON_WRITER(&json, JSON_GO);
+    json_object(w, NULL);
+    json_key(w, "config");
     jetstream_consumer_config_write(jetstream_consumer_config_of(dispatcher->consumer),
                                     JETSTREAM_METADATA_OWN, &json);
-    text_add_text(&json, ",\"state\":");
+    json_key(w, "state");
     jetstream_consumer_import_write(dispatcher->consumer, &json);
-    text_add_text(&json, "}");
+    json_end(w);
     enum err err = json.failed ? ERR_NO_MEMORY : ERR_OK;
     if (!err)
         err = add(snapshot, &(struct jetstream_backup_item){
@@ -115,25 +116,22 @@ static enum err add_consumer(struct snapshot *snapshot,
 
 static enum err add_head(struct snapshot *snapshot)
 {
-    static const char key[] = "\"state\":";
-    static const char count[] = ",\"consumer_count\":";
+    struct json_token count;
     struct text state;
     text_init(&state);
-    jetstream_info_state(snapshot->stream, NULL, &state);
-    char *end = snapshot->no_consumers && !state.failed ? strstr(state.data, count) : NULL;
-    if (end) { /* the count must match the consumer entries that follow */
-        state.size = (size_t)(end - state.data);
-        text_add_format(&state, "%s0}", count);
+    jetstream_info_state(JSON_WRITER(&state, JSON_GO), NULL, snapshot->stream, NULL);
+    /* The count, which is the last member, must match the consumer entries that follow. */
+    if (snapshot->no_consumers && json_find(text_slice(&state), "consumer_count", &count)) {
+        state.size = (size_t)((const char *)count.source.data - state.data);
+        text_add_text(&state, "0}");
     }
-    struct slice json = text_slice(&state);
     enum err err = state.failed ? ERR_NO_MEMORY : ERR_OK;
     if (!err)
-        err = add(snapshot,
-                  &(struct jetstream_backup_item){
-                      .time_ns = jetstream_state_now_ns(snapshot->js),
-                      .name = SLICE_LITERAL("state.json"),
-                      .payload = slice_make(json.data + strlen(key), json.size - strlen(key)),
-                  });
+        err = add(snapshot, &(struct jetstream_backup_item){
+                                .time_ns = jetstream_state_now_ns(snapshot->js),
+                                .name = SLICE_LITERAL("state.json"),
+                                .payload = text_slice(&state),
+                            });
     text_deinit(&state);
     const struct jetstream_dispatcher *dispatcher =
         jetstream_dispatcher_after(snapshot->stream, SLICE_NULL);
@@ -382,14 +380,12 @@ void jetstream_snapshot_handle(struct jetstream_request *request, struct slice r
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
     }
-    jetstream_api_begin(request);
-    text_add_text(&request->out, ",\"config\":");
-    jetstream_stream_config_write(stream->config, JETSTREAM_METADATA_REQUIRED, &request->out);
-    text_add_text(&request->out, ",");
+    struct json_writer *w = jetstream_api_begin(request);
+    json_key(w, "config");
+    jetstream_stream_config_write(stream->config, JETSTREAM_METADATA_REQUIRED, w->out);
     text_init(&state);
-    jetstream_info_state(stream, NULL, &state);
-    text_add(&request->out, text_slice(&state));
-    text_add_text(&request->out, "}");
+    jetstream_info_state(JSON_WRITER(&state, JSON_GO), NULL, stream, NULL);
+    json_raw(w, "state", text_slice(&state));
     request->out.failed |= state.failed;
     jetstream_transfer_begin(&snapshot->transfer, "snapshot", request, stream->name);
     jetstream_api_send(request);

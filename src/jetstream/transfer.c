@@ -3,7 +3,6 @@
 #include "jetstream/transfer.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 
 #include "jetstream/gocompat/json.h"
 #include "jetstream/stream/advisory.h"
@@ -30,10 +29,9 @@ static void send_advisory(const struct jetstream_transfer *transfer, const char 
     text_deinit(&type);
 }
 
-static void add_client(struct slice client, struct text *out)
+static void add_client(struct json_writer *w, struct slice client)
 {
-    text_add_text(out, ",\"client\":");
-    text_add(out, client.size > 0 ? client : SLICE_LITERAL("null"));
+    json_raw(w, "client", client.size > 0 ? client : SLICE_LITERAL("null"));
 }
 
 void jetstream_transfer_begin(struct jetstream_transfer *transfer, const char *kind,
@@ -51,13 +49,10 @@ void jetstream_transfer_announce(const struct jetstream_transfer *transfer, stru
 {
     struct text text;
     text_init(&text);
-    text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, text_slice(&transfer->stream));
-    if (state.size > 0) {
-        text_add_text(&text, ",");
-        text_add(&text, state);
-    }
-    add_client(text_slice(&transfer->client), &text);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_string(w, "stream", text_slice(&transfer->stream));
+    json_raw(w, "state", state);
+    add_client(w, text_slice(&transfer->client));
     send_advisory(transfer, "create", &text);
     text_deinit(&text);
 }
@@ -68,19 +63,15 @@ void jetstream_transfer_end(struct jetstream_transfer *transfer, const char *rea
     if (!transfer->kind)
         return;
     text_init(&text);
-    text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, text_slice(&transfer->stream));
-    text_add_text(&text, ",\"start\":");
-    jetstream_json_time(&text, transfer->start_ns);
-    text_add_text(&text, ",\"end\":");
-    jetstream_json_time(&text, jetstream_state_now_ns(transfer->js));
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_string(w, "stream", text_slice(&transfer->stream));
+    jetstream_json_time(w, "start", transfer->start_ns);
+    jetstream_json_time(w, "end", jetstream_state_now_ns(transfer->js));
     if (strcmp(transfer->kind, "restore") == 0)
-        text_add_format(&text, ",\"bytes\":%" PRIu64, transfer->size_bytes);
-    add_client(text_slice(&transfer->client), &text);
-    if (reason && strcmp(transfer->kind, "snapshot") == 0) {
-        text_add_text(&text, ",\"error\":");
-        jetstream_json_text(&text, slice_text(reason));
-    }
+        json_uint(w, "bytes", transfer->size_bytes);
+    add_client(w, text_slice(&transfer->client));
+    if (reason && strcmp(transfer->kind, "snapshot") == 0)
+        json_text(w, "error", reason);
     send_advisory(transfer, "complete", &text);
     text_deinit(&text);
     text_deinit(&transfer->stream);
@@ -94,17 +85,12 @@ void jetstream_transfer_audit(const struct jetstream_request *request)
     if (request->client.size == 0) /* the audit had no subscriber when it arrived */
         return;
     text_init(&text);
-    text_add_text(&text, "\"server\":");
-    jetstream_json_text(&text, request->js->options.server_name);
-    add_client(request->client, &text);
-    text_add_text(&text, ",\"subject\":");
-    jetstream_json_text(&text, request->subject);
-    if (request->body.size > 0) {
-        text_add_text(&text, ",\"request\":");
-        jetstream_json_text(&text, request->body);
-    }
-    text_add_text(&text, ",\"response\":");
-    jetstream_json_text(&text, text_slice(&request->out));
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_string(w, "server", request->js->options.server_name);
+    add_client(w, request->client);
+    json_string(w, "subject", request->subject);
+    json_string_nonempty(w, "request", request->body);
+    json_string(w, "response", text_slice(&request->out));
     if (!text.failed)
         jetstream_advisory_send(request->js, request->account->number,
                                 SLICE_LITERAL("ADVISORY.API"), SLICE_LITERAL(TYPES "api_audit"),

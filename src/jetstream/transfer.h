@@ -18,7 +18,7 @@ struct jetstream_transfer {
 /* Records the start time and the requesting client. */
 void jetstream_transfer_begin(struct jetstream_transfer *transfer, const char *kind,
                               const struct jetstream_request *request, struct slice stream);
-/* Publishes the start advisory. state is the JSON member "state", or empty for a restore. */
+/* Publishes the start advisory. state is the stream's state as JSON, or empty for a restore. */
 void jetstream_transfer_announce(const struct jetstream_transfer *transfer, struct slice state);
 /* Publishes the completion advisory; reason is NULL on success. Does nothing if the transfer has
  * not started or has already ended. */

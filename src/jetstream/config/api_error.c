@@ -5,7 +5,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "jetstream/gocompat/json.h"
 #include "lib/base/check.h"
 
 struct error_row {
@@ -52,13 +51,14 @@ const char *jetstream_api_error_description(const struct jetstream_api_error *ap
                                      : errors[api_error->error].description;
 }
 
-void jetstream_api_error_write(const struct jetstream_api_error *api_error, struct text *out)
+void jetstream_api_error_write(struct json_writer *w, const char *key,
+                               const struct jetstream_api_error *api_error)
 {
-    const struct error_row *row = &errors[api_error->error];
-    const char *description = jetstream_api_error_description(api_error);
-    text_add_format(out, "{\"code\":%u,\"err_code\":%u,\"description\":", row->status, row->number);
-    jetstream_json_text(out, slice_make(description, strlen(description)));
-    text_add_text(out, "}");
+    json_object(w, key);
+    json_uint(w, "code", errors[api_error->error].status);
+    json_uint(w, "err_code", errors[api_error->error].number);
+    json_text(w, "description", jetstream_api_error_description(api_error));
+    json_end(w);
 }
 
 unsigned jetstream_api_error_status(const struct jetstream_api_error *api_error)

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/base/text.h"
+#include "lib/json/json.h"
 
 enum jetstream_error {
     JETSTREAM_ERROR_NONE,
@@ -23,8 +23,9 @@ void jetstream_api_error_set(struct jetstream_api_error *api_error, enum jetstre
 /* Sets the error. `format` replaces the placeholder in its description, such as {err}. */
 void jetstream_api_error_format(struct jetstream_api_error *api_error, enum jetstream_error error,
                                 const char *format, ...) PRINTF_LIKE(3, 4);
-/* Appends {"code":404,"err_code":10059,"description":"stream not found"}. */
-void jetstream_api_error_write(const struct jetstream_api_error *api_error, struct text *out);
+/* Writes {"code":404,"err_code":10059,"description":"stream not found"}. */
+void jetstream_api_error_write(struct json_writer *w, const char *key,
+                               const struct jetstream_api_error *api_error);
 /* Returns the description. */
 const char *jetstream_api_error_description(const struct jetstream_api_error *api_error);
 /* Returns the HTTP-like status, such as 404. */

@@ -20,11 +20,11 @@ static void errors_have_their_words(void **state)
     struct text text;
     text_init(&text);
     jetstream_api_error_set(&fault, JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED);
-    jetstream_api_error_write(&fault, &text);
+    jetstream_api_error_write(JSON_WRITER(&text, JSON_GO), NULL, &fault);
     expect(&text, "{\"code\":500,\"err_code\":10074,\"description\":"
                   "\"replicas \\u003e 1 not supported in non-clustered mode\"}");
     jetstream_api_error_format(&fault, JETSTREAM_ERROR_STREAM_WRONG_LAST_SEQUENCE, "%d", 7);
-    jetstream_api_error_write(&fault, &text);
+    jetstream_api_error_write(JSON_WRITER(&text, JSON_GO), NULL, &fault);
     expect(&text, "{\"code\":400,\"err_code\":10071,\"description\":\"wrong last sequence: 7\"}");
     assert_int_equal(jetstream_api_error_status(&fault), 400);
     text_deinit(&text);

@@ -8,8 +8,6 @@
 
 #include <cmocka.h>
 
-#include "jetstream/gocompat/json.h"
-
 /* Subjects after $JS.API.CONSUMER., request bodies, and nats-server's errors. */
 static const struct row {
     const char *subject;
@@ -370,9 +368,9 @@ static void expect_error(const char *body, const struct jetstream_api_error *api
     struct text description;
     text_init(&json);
     text_init(&description);
-    jetstream_api_error_write(api_error, &json);
+    jetstream_api_error_write(JSON_WRITER(&json, JSON_GO), NULL, api_error);
     text_add_format(&description, "\"err_code\":%.5s,\"description\":", wanted);
-    jetstream_json_text(&description, slice_text(wanted + 6));
+    json_quote(&description, slice_text(wanted + 6), JSON_GO);
     if (!strstr(json.data, description.data))
         fail_msg("%s: %s, not %s", body, json.data, description.data);
     text_deinit(&json);

@@ -11,7 +11,7 @@ static void check_error(bool is_good, const struct jetstream_api_error *api_erro
     if (is_good)
         return;
     text_init(&text);
-    jetstream_api_error_write(api_error, &text);
+    jetstream_api_error_write(JSON_WRITER(&text, JSON_GO), NULL, api_error);
     CHECK(api_error->error != JETSTREAM_ERROR_NONE && text_is_utf8(text_slice(&text)));
     text_deinit(&text);
 }

@@ -9,8 +9,6 @@
 
 #include <cmocka.h>
 
-#include "jetstream/gocompat/json.h"
-
 static const struct jetstream_stream_limits no_limits = {.duplicate_window_ns = -1};
 
 /* Bodies of STREAM.CREATE.S and nats-server's errors. */
@@ -417,7 +415,7 @@ static void write_error(const struct jetstream_api_error *api_error, struct text
     static const char before[] = "\"err_code\":";
     static const char between[] = ",\"description\":\"";
     text_clear(json);
-    jetstream_api_error_write(api_error, json);
+    jetstream_api_error_write(JSON_WRITER(json, JSON_GO), NULL, api_error);
     const char *at = strstr(json->data, before);
     assert_non_null(at);
     char *description = NULL;
@@ -438,7 +436,7 @@ static void expect_error(const char *body, const struct jetstream_api_error *api
     write_error(api_error, &json, description, sizeof(description));
     /* Escape the expected description as JSON. */
     text_clear(&json);
-    jetstream_json_text(&json, slice_text(wanted));
+    json_quote(&json, slice_text(wanted), JSON_GO);
     (void)snprintf(escaped, sizeof(escaped), "%.*s", (int)json.size - 2, json.data + 1);
     if (strcmp(description, escaped) != 0)
         fail_msg("%s: %s, not %s", body, description, escaped);

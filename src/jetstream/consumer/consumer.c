@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer/consumer.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "jetstream/consumer/consumer_state.h"
@@ -459,14 +458,12 @@ static void report_pause(struct jetstream_consumer *consumer, int64_t now_ns)
     bool is_paused = now_ns < consumer->pause_until_ns;
     bool is_over = consumer->pause_until_ns > 0 && !is_paused;
     if (consumer->has_pause_advisory || is_over) {
-        struct text until;
-        text_init(&until);
-        jetstream_json_time(&until, consumer->pause_until_ns);
-        jetstream_consumer_event_advisory(
-            consumer, "ADVISORY.CONSUMER.PAUSE", "advisory.v1.consumer_pause",
-            ",\"paused\":%s,\"pause_until\":%s", is_paused ? "true" : "false",
-            until.size > 0 ? until.data : "null");
-        text_deinit(&until);
+        struct jetstream_advisory_draft draft;
+        struct json_writer *w = jetstream_consumer_event_begin(
+            consumer, &draft, "ADVISORY.CONSUMER.PAUSE", "advisory.v1.consumer_pause");
+        json_bool(w, "paused", is_paused);
+        jetstream_json_time(w, "pause_until", consumer->pause_until_ns);
+        jetstream_consumer_event_advisory(consumer, &draft);
     }
     consumer->has_pause_advisory = false;
     if (is_over)

@@ -8,6 +8,7 @@
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/index/filter.h"
+#include "lib/json/json.h"
 
 struct jetstream_consumer;
 
@@ -195,8 +196,9 @@ struct jetstream_consumer_state {
 };
 void jetstream_consumer_state(struct jetstream_consumer *consumer, int64_t now_ns,
                               struct jetstream_consumer_state *out);
-/* Appends [{"group":...,"pinned_client_id":...}], or nothing if there are no priority groups. */
-void jetstream_consumer_write_groups(const struct jetstream_consumer *consumer, struct text *out);
+/* Writes [{"group":...,"pinned_client_id":...}], or nothing if there are no priority groups. */
+void jetstream_consumer_write_groups(struct json_writer *w, const char *key,
+                                     const struct jetstream_consumer *consumer);
 /* Appends a human-readable reason why nothing is being delivered, such as "1000 messages are
  * unacknowledged, max_ack_pending is 1000". */
 void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now_ns,

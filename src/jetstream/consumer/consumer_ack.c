@@ -1,11 +1,9 @@
 // Handles acknowledgements, ack timeouts, the delivery limit and removed messages.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "jetstream/config/request.h"
 #include "jetstream/consumer/consumer_state.h"
-#include "jetstream/gocompat/json.h"
 
 #define REASON_DELETED "Unacknowledged message was deleted"
 
@@ -85,28 +83,36 @@ bool jetstream_consumer_ack_give_up(struct jetstream_consumer *consumer,
 {
     if (!jetstream_consumer_exhausted_add(consumer, message->seq, message->count))
         return false;
-    jetstream_consumer_event_advisory(
-        consumer, "ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver",
-        ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu32, message->seq, message->count);
+    struct jetstream_advisory_draft draft;
+    struct json_writer *w = jetstream_consumer_event_begin(
+        consumer, &draft, "ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver");
+    json_uint(w, "stream_seq", message->seq);
+    json_uint(w, "deliveries", message->count);
+    jetstream_consumer_event_advisory(consumer, &draft);
     jetstream_unacked_remove(&consumer->unacked, message); /* the ack floor stays below it */
     consumer->version++;
     return true;
 }
 
+/* Queues the advisory of a terminated or rejected delivery. An empty reason is omitted. */
+static void report_delivery(struct jetstream_consumer *consumer, const char *subject,
+                            const char *type, const struct jetstream_delivery *delivery,
+                            struct slice reason)
+{
+    struct jetstream_advisory_draft draft;
+    struct json_writer *w = jetstream_consumer_event_begin(consumer, &draft, subject, type);
+    json_uint(w, "consumer_seq", delivery->consumer_seq);
+    json_uint(w, "stream_seq", delivery->stream_seq);
+    json_uint(w, "deliveries", delivery->count);
+    json_string_nonempty(w, "reason", reason);
+    jetstream_consumer_event_advisory(consumer, &draft);
+}
+
 static void terminated(struct jetstream_consumer *consumer,
                        const struct jetstream_delivery *delivery, struct slice reason)
 {
-    struct text text;
-    text_init(&text);
-    if (reason.size > 0) {
-        text_add_text(&text, ",\"reason\":");
-        jetstream_json_text(&text, reason);
-    }
-    jetstream_consumer_event_advisory(
-        consumer, "ADVISORY.CONSUMER.MSG_TERMINATED", "advisory.v1.terminated",
-        ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu64 "%s",
-        delivery->consumer_seq, delivery->stream_seq, delivery->count, text.size ? text.data : "");
-    text_deinit(&text);
+    report_delivery(consumer, "ADVISORY.CONSUMER.MSG_TERMINATED", "advisory.v1.terminated",
+                    delivery, reason);
 }
 
 void jetstream_consumer_ack_drop(struct jetstream_consumer *consumer,
@@ -153,11 +159,14 @@ static void sample(struct jetstream_consumer *consumer, const struct jetstream_d
     unsigned percent = consumer->config->sample_percent;
     if (percent == 0 || (percent < 100 && jetstream_consumer_random(consumer) % 100 > percent))
         return;
-    jetstream_consumer_event_advisory(consumer, "METRIC.CONSUMER.ACK", "metric.v1.consumer_ack",
-                                      ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64
-                                      ",\"ack_time\":%" PRId64 ",\"deliveries\":%" PRIu64,
-                                      delivery->consumer_seq, delivery->stream_seq,
-                                      now_ns - message->sent_ns, delivery->count);
+    struct jetstream_advisory_draft draft;
+    struct json_writer *w = jetstream_consumer_event_begin(consumer, &draft, "METRIC.CONSUMER.ACK",
+                                                           "metric.v1.consumer_ack");
+    json_uint(w, "consumer_seq", delivery->consumer_seq);
+    json_uint(w, "stream_seq", delivery->stream_seq);
+    json_int(w, "ack_time", now_ns - message->sent_ns);
+    json_uint(w, "deliveries", delivery->count);
+    jetstream_consumer_event_advisory(consumer, &draft);
 }
 
 void jetstream_consumer_ack_until(struct jetstream_consumer *consumer,
@@ -216,10 +225,8 @@ static void handle_nak(struct jetstream_consumer *consumer,
     if (!message || delivery->consumer_seq <= consumer->ack_floor.consumer_seq ||
         delivery->consumer_seq > consumer->delivered.consumer_seq)
         return;
-    jetstream_consumer_event_advisory(
-        consumer, "ADVISORY.CONSUMER.MSG_NAKED", "advisory.v1.nak",
-        ",\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64 ",\"deliveries\":%" PRIu64,
-        delivery->consumer_seq, delivery->stream_seq, delivery->count);
+    report_delivery(consumer, "ADVISORY.CONSUMER.MSG_NAKED", "advisory.v1.nak", delivery,
+                    SLICE_NULL);
     consumer->version++;
     /* If out of memory, the message is redelivered at its ack deadline. */
     if (jetstream_request_nak_delay(options, &delay_ns)) {

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "jetstream/consumer/consumer_state.h"
-#include "jetstream/gocompat/json.h"
 #include "jetstream/index/memory.h"
 
 #define RANGES_MIN 8
@@ -89,44 +88,40 @@ void jetstream_consumer_event_expired(struct jetstream_consumer *consumer)
     add(consumer, &(struct jetstream_event){.kind = JETSTREAM_STEP_EXPIRED});
 }
 
-void jetstream_consumer_event_advisory(struct jetstream_consumer *consumer, const char *subject,
-                                       const char *type, const char *format, ...)
+struct json_writer *jetstream_consumer_event_begin(const struct jetstream_consumer *consumer,
+                                                   struct jetstream_advisory_draft *draft,
+                                                   const char *subject, const char *type)
 {
-    char full_type[64];
-    int type_size = snprintf(full_type, sizeof(full_type), "io.nats.jetstream.%s", type);
-    struct text to, text;
+    struct json_writer *w = &draft->writer;
+    *draft = (struct jetstream_advisory_draft){
+        .subject = subject, .type = type, .writer = {.out = &draft->text, .style = JSON_GO}};
+    text_init(&draft->text);
+    if (strstr(type, "consumer_group"))
+        json_string_nonnull(w, "account", consumer->account);
+    json_string(w, "stream", consumer->stream->name);
+    json_string(w, "consumer", consumer->config->name);
+    return w;
+}
+
+void jetstream_consumer_event_advisory(struct jetstream_consumer *consumer,
+                                       struct jetstream_advisory_draft *draft)
+{
+    char type[64];
+    int type_size = snprintf(type, sizeof(type), "io.nats.jetstream.%s", draft->type);
+    struct text to;
     text_init(&to);
-    text_init(&text);
-    text_add_text(&to, subject);
+    text_add_text(&to, draft->subject);
     text_add_text(&to, ".");
     text_add(&to, consumer->stream->name);
     text_add_text(&to, ".");
     text_add(&to, consumer->config->name);
-    if (consumer->account.data && strstr(type, "consumer_group")) {
-        text_add_text(&text, "\"account\":");
-        jetstream_json_text(&text, consumer->account);
-        text_add_text(&text, ",");
-    }
-    text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, consumer->stream->name);
-    text_add_text(&text, ",\"consumer\":");
-    jetstream_json_text(&text, consumer->config->name);
-    va_list args;
-    char *fields = NULL;
-    va_start(args, format);
-    int size = vasprintf(&fields, format, args);
-    va_end(args);
-    if (size >= 0) {
-        text_add(&text, slice_make(fields, (size_t)size));
-        free(fields);
-    }
-    if (size >= 0 && !to.failed && !text.failed)
+    if (!to.failed && !draft->text.failed)
         add(consumer, &(struct jetstream_event){.kind = JETSTREAM_STEP_ADVISORY,
                                                 .to = text_slice(&to),
-                                                .text = text_slice(&text),
-                                                .type = slice_make(full_type, (size_t)type_size)});
+                                                .text = text_slice(&draft->text),
+                                                .type = slice_make(type, (size_t)type_size)});
     text_deinit(&to);
-    text_deinit(&text);
+    text_deinit(&draft->text);
 }
 
 /* --- finished messages --- */

@@ -123,38 +123,51 @@ static bool read_json(struct slice state, struct jetstream_consumer_imported *ou
     return read_redelivered(jetstream_json_member(state, "redelivered"), pending);
 }
 
-static void write_position(const struct jetstream_position *position, const char *name,
-                           struct text *out)
+static void write_position(struct json_writer *w, const char *key,
+                           const struct jetstream_position *position)
 {
-    text_add_format(out, "\"%s\":{\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64 "}", name,
-                    position->consumer_seq, position->stream_seq);
+    json_object(w, key);
+    json_uint(w, "consumer_seq", position->consumer_seq);
+    json_uint(w, "stream_seq", position->stream_seq);
+    json_end(w);
+}
+
+/* Writes a sequence as a key. The first one opens the object, so that an empty one is omitted. */
+static void write_key(struct json_writer *w, const char *object, size_t index, uint64_t seq)
+{
+    if (index == 0)
+        json_object(w, object);
+    JSON_FORMAT(w, NULL, "\"%" PRIu64 "\":", seq);
 }
 
 void jetstream_consumer_import_write(const struct jetstream_consumer *consumer, struct text *out)
 {
     const struct jetstream_unacked *unacked = &consumer->unacked;
     const struct jetstream_unacked_message *message = jetstream_unacked_first(unacked);
-    const char *before = ",\"pending\":{";
-    text_add_text(out, "{");
-    write_position(&consumer->delivered, "delivered", out);
-    text_add_text(out, ",");
-    write_position(&consumer->ack_floor, "ack_floor", out);
+    struct json_writer *w = JSON_WRITER(out, JSON_GO);
+    size_t pending = 0, redelivered = 0;
+    json_object(w, NULL);
+    write_position(w, "delivered", &consumer->delivered);
+    write_position(w, "ack_floor", &consumer->ack_floor);
     for (; message; message = jetstream_unacked_next(unacked, message)) {
-        text_add_format(out,
-                        "%s\"%" PRIu64 "\":{\"Sequence\":%" PRIu64 ",\"Timestamp\":%" PRId64 "}",
-                        before, message->seq, message->consumer_seq, message->sent_ns);
-        before = ",";
+        write_key(w, "pending", pending++, message->seq);
+        json_object(w, NULL);
+        json_uint(w, "Sequence", message->consumer_seq);
+        json_int(w, "Timestamp", message->sent_ns);
+        json_end(w);
     }
-    text_add_text(out, before[1] ? "" : "}");
-    before = ",\"redelivered\":{";
+    if (pending > 0)
+        json_end(w);
     message = jetstream_unacked_first(unacked);
     for (; message; message = jetstream_unacked_next(unacked, message)) {
         if (message->count < 2)
             continue;
-        text_add_format(out, "%s\"%" PRIu64 "\":%u", before, message->seq, message->count - 1);
-        before = ",";
+        write_key(w, "redelivered", redelivered++, message->seq);
+        json_uint(w, NULL, message->count - 1);
     }
-    text_add_text(out, before[1] ? "}" : "}}");
+    if (redelivered > 0)
+        json_end(w);
+    json_end(w);
 }
 
 /* --- the file o.dat --------------------------------------------------------------------------- */

@@ -42,7 +42,7 @@ void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now
         break;
     case JETSTREAM_HOLD_PAUSED:
         text_add_text(out, "the consumer is paused until ");
-        jetstream_json_time(out, consumer->pause_until_ns);
+        jetstream_json_time(JSON_WRITER(out, JSON_GO), NULL, consumer->pause_until_ns);
         break;
     case JETSTREAM_HOLD_SUBSCRIBER:
         text_add_format(out, "the deliver subject %.*s has no subscriber",

@@ -14,10 +14,12 @@ void jetstream_consumer_pin_assign(struct jetstream_consumer *consumer, struct s
     jetstream_consumer_random_text(consumer, consumer->pin, sizeof(consumer->pin));
     consumer->pinned_ns = now_ns;
     jetstream_consumer_pin_extend(consumer, now_ns);
-    jetstream_consumer_event_advisory(consumer, "ADVISORY.CONSUMER.PINNED",
-                                      "advisory.v1.consumer_group_pinned",
-                                      ",\"group\":\"%.*s\",\"pinned_id\":\"%s\"", (int)group.size,
-                                      (const char *)group.data, consumer->pin);
+    struct jetstream_advisory_draft draft;
+    struct json_writer *w = jetstream_consumer_event_begin(
+        consumer, &draft, "ADVISORY.CONSUMER.PINNED", "advisory.v1.consumer_group_pinned");
+    json_string(w, "group", group);
+    json_text(w, "pinned_id", consumer->pin);
+    jetstream_consumer_event_advisory(consumer, &draft);
 }
 
 void jetstream_consumer_pin_clear(struct jetstream_consumer *consumer)
@@ -30,9 +32,12 @@ void jetstream_consumer_pin_clear(struct jetstream_consumer *consumer)
 static void unpinned(struct jetstream_consumer *consumer, struct slice group, const char *reason)
 {
     jetstream_consumer_pin_clear(consumer);
-    jetstream_consumer_event_advisory(
-        consumer, "ADVISORY.CONSUMER.UNPINNED", "advisory.v1.consumer_group_unpinned",
-        ",\"group\":\"%.*s\",\"reason\":\"%s\"", (int)group.size, (const char *)group.data, reason);
+    struct jetstream_advisory_draft draft;
+    struct json_writer *w = jetstream_consumer_event_begin(
+        consumer, &draft, "ADVISORY.CONSUMER.UNPINNED", "advisory.v1.consumer_group_unpinned");
+    json_string(w, "group", group);
+    json_text(w, "reason", reason);
+    jetstream_consumer_event_advisory(consumer, &draft);
 }
 
 void jetstream_consumer_pin_expire(struct jetstream_consumer *consumer, int64_t now_ns)
@@ -55,15 +60,16 @@ bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, struct slice 
     return false;
 }
 
-void jetstream_consumer_write_groups(const struct jetstream_consumer *consumer, struct text *out)
+void jetstream_consumer_write_groups(struct json_writer *w, const char *key,
+                                     const struct jetstream_consumer *consumer)
 {
     if (consumer->config->priority_group_count == 0)
         return;
-    text_add_text(out, "[{\"group\":");
-    jetstream_json_text(out, consumer->config->priority_groups[0]);
-    if (consumer->pin[0])
-        text_add_format(out, ",\"pinned_client_id\":\"%s\"", consumer->pin);
-    text_add_text(out, ",\"pinned_ts\":");
-    jetstream_json_time(out, consumer->pinned_ns);
-    text_add_text(out, "}]");
+    json_array(w, key);
+    json_object(w, NULL);
+    json_string(w, "group", consumer->config->priority_groups[0]);
+    json_string_nonempty(w, "pinned_client_id", slice_text(consumer->pin));
+    jetstream_json_time(w, "pinned_ts", consumer->pinned_ns);
+    json_end(w);
+    json_end(w);
 }

@@ -300,7 +300,7 @@ static void one_client_is_pinned(void **state)
     assert_memory_equal(trace, "a 1 pinned\nPINNED \"group\":\"g\",\"pinned_id\":\"", 43);
     assert_string_equal(trace + 43 + 22, "\"\na 2 pinned");
     snprintf(body, sizeof(body), "{\"batch\":1,\"group\":\"g\",\"id\":\"%.22s\"}", trace + 43);
-    jetstream_consumer_write_groups(f.consumer, &text);
+    jetstream_consumer_write_groups(JSON_WRITER(&text, JSON_GO), NULL, f.consumer);
     assert_memory_equal(text.data, "[{\"group\":\"g\",\"pinned_client_id\":\"", 34);
     fixture_pull(&f, "c", "{\"batch\":2,\"group\":\"g\",\"id\":\"nonsense\"}");
     assert_string_equal(fixture_run(&f), "c 423 Nats-Pin-Id mismatch");

@@ -258,10 +258,21 @@ void jetstream_consumer_heartbeat(struct jetstream_consumer *consumer, struct sl
 void jetstream_consumer_event_status(struct jetstream_consumer *consumer, struct slice to,
                                      struct slice reply, const char *format, ...) PRINTF_LIKE(4, 5);
 void jetstream_consumer_event_acked(struct jetstream_consumer *consumer, struct slice to);
-/* Queues an advisory, such as subject ADVISORY.CONSUMER.PAUSE with type advisory.v1.consumer_pause.
- * `format` gives the fields after "stream" and "consumer". */
-void jetstream_consumer_event_advisory(struct jetstream_consumer *consumer, const char *subject,
-                                       const char *type, const char *format, ...) PRINTF_LIKE(4, 5);
+/* An advisory that is being written. */
+struct jetstream_advisory_draft {
+    const char *subject;
+    const char *type;
+    struct text text;
+    struct json_writer writer;
+};
+/* Starts an advisory, such as subject ADVISORY.CONSUMER.PAUSE with type advisory.v1.consumer_pause.
+ * Returns the writer for the members after "stream" and "consumer". */
+struct json_writer *jetstream_consumer_event_begin(const struct jetstream_consumer *consumer,
+                                                   struct jetstream_advisory_draft *draft,
+                                                   const char *subject, const char *type);
+/* Queues the advisory and frees the draft's text. */
+void jetstream_consumer_event_advisory(struct jetstream_consumer *consumer,
+                                       struct jetstream_advisory_draft *draft);
 /* Queues the consumer's expiry through inactivity. */
 void jetstream_consumer_event_expired(struct jetstream_consumer *consumer);
 /* Reserves space so that the next jetstream_consumer_event_finished() cannot fail. */

@@ -29,99 +29,94 @@ static bool is_zero(const struct jetstream_json_field *field, const uint8_t *fro
     }
 }
 
-static void write_array(const struct jetstream_json_field *field, const uint8_t *from,
-                        struct text *out)
+static void write_object(struct json_writer *w, const char *key,
+                         const struct jetstream_json_object *object, const void *from);
+
+/* Writes a member that has a count: an array, a map, or a list of at most one object. */
+static void write_items(struct json_writer *w, const struct jetstream_json_field *field,
+                        const uint8_t *from)
 {
     size_t count = *(const size_t *)(from + field->more);
     const void *items = *(const void *const *)(from + field->offset);
-    text_add_text(out, field->kind == JETSTREAM_JSON_PAIRS ? "{" : "[");
+    if (field->kind == JETSTREAM_JSON_ONE) {
+        if (count > 0)
+            write_object(w, field->name, field->object, items);
+        return;
+    }
+    if (field->kind == JETSTREAM_JSON_PAIRS)
+        json_object(w, field->name);
+    else
+        json_array(w, field->name);
     for (size_t i = 0; i < count; i++) {
-        if (i > 0)
-            text_add_text(out, ",");
         if (field->kind == JETSTREAM_JSON_TEXTS) {
-            jetstream_json_text(out, ((const struct slice *)items)[i]);
+            json_string(w, NULL, ((const struct slice *)items)[i]);
         } else if (field->kind == JETSTREAM_JSON_INTS) {
-            text_add_format(out, "%lld", (long long)((const int64_t *)items)[i]);
+            json_int(w, NULL, ((const int64_t *)items)[i]);
+        } else if (field->kind == JETSTREAM_JSON_LIST) {
+            write_object(w, NULL, field->object, (const uint8_t *)items + i * field->object->size);
         } else {
-            jetstream_json_text(out, ((const struct jetstream_pair *)items)[i].name);
-            text_add_text(out, ":");
-            jetstream_json_text(out, ((const struct jetstream_pair *)items)[i].value);
+            json_key_string(w, ((const struct jetstream_pair *)items)[i].name);
+            json_string(w, NULL, ((const struct jetstream_pair *)items)[i].value);
         }
     }
-    text_add_text(out, field->kind == JETSTREAM_JSON_PAIRS ? "}" : "]");
+    json_end(w);
 }
 
-static void write_list(const struct jetstream_json_field *field, const uint8_t *from,
-                       struct text *out)
-{
-    size_t count = *(const size_t *)(from + field->more);
-    const uint8_t *items = *(const uint8_t *const *)(from + field->offset);
-    bool is_list = field->kind == JETSTREAM_JSON_LIST;
-    text_add_text(out, is_list ? "[" : "");
-    for (size_t i = 0; i < count; i++) {
-        text_add_text(out, i > 0 ? "," : "");
-        jetstream_json_write(field->object, items + i * field->object->size, out);
-    }
-    text_add_text(out, is_list ? "]" : "");
-}
-
-static void write_value(const struct jetstream_json_field *field, const uint8_t *from,
-                        struct text *out)
+static void write_member(struct json_writer *w, const struct jetstream_json_field *field,
+                         const uint8_t *from)
 {
     const void *value = from + field->offset;
     const struct jetstream_json_choice *choice = field->choices;
     switch (field->kind) {
     case JETSTREAM_JSON_TEXT:
-        jetstream_json_text(out, *(const struct slice *)value);
+        json_string(w, field->name, *(const struct slice *)value);
         break;
     case JETSTREAM_JSON_BOOL:
     case JETSTREAM_JSON_ANY:
-        text_add_text(out, *(const bool *)value ? "true" : "false");
+        json_bool(w, field->name, *(const bool *)value);
         break;
     case JETSTREAM_JSON_CHOICE:
         while (choice->raw && choice->value != *(const int *)value)
             choice++;
         CHECK(choice->raw);
-        text_add_text(out, choice->raw);
+        json_raw(w, field->name, slice_text(choice->raw));
         break;
     case JETSTREAM_JSON_TIME:
-        jetstream_json_time(out, *(const int64_t *)value);
+        jetstream_json_time(w, field->name, *(const int64_t *)value);
         break;
     case JETSTREAM_JSON_TEXTS:
     case JETSTREAM_JSON_INTS:
     case JETSTREAM_JSON_PAIRS:
-        write_array(field, from, out);
-        break;
     case JETSTREAM_JSON_LIST:
     case JETSTREAM_JSON_ONE:
-        write_list(field, from, out);
+        write_items(w, field, from);
         break;
     case JETSTREAM_JSON_OBJECT:
-        jetstream_json_write(field->object, from, out);
+        write_object(w, field->name, field->object, from);
         break;
     case JETSTREAM_JSON_UINT:
-        text_add_format(out, "%llu", (unsigned long long)*(const uint64_t *)value);
+        json_uint(w, field->name, *(const uint64_t *)value);
         break;
     default:
-        text_add_format(out, "%lld", (long long)*(const int64_t *)value);
+        json_int(w, field->name, *(const int64_t *)value);
         break;
     }
+}
+
+static void write_object(struct json_writer *w, const char *key,
+                         const struct jetstream_json_object *object, const void *from)
+{
+    json_object(w, key);
+    for (size_t i = 0; i < object->count; i++)
+        if (!object->fields[i].omits_zero || !is_zero(&object->fields[i], from))
+            write_member(w, &object->fields[i], from);
+    json_end(w);
 }
 
 void jetstream_json_write(const struct jetstream_json_object *object, const void *from,
                           struct text *out)
 {
-    bool is_first = true;
-    text_add_text(out, "{");
-    for (size_t i = 0; i < object->count; i++) {
-        const struct jetstream_json_field *field = &object->fields[i];
-        if (field->omits_zero && is_zero(field, from))
-            continue;
-        text_add_format(out, "%s\"%s\":", is_first ? "" : ",", field->name);
-        write_value(field, from, out);
-        is_first = false;
-    }
-    text_add_text(out, "}");
+    write_object(JSON_WRITER(out, JSON_GO), NULL, object, from);
 }
 
 static bool equal_array(const struct jetstream_json_field *field, const uint8_t *a,

@@ -3,17 +3,16 @@
 #include "jetstream/stream/advisory.h"
 
 #include "jetstream/gocompat/json.h"
-#include "jetstream/stream/info.h"
 #include "lib/base/base62.h"
 
 #define ID_SIZE 22
 
-static void add_id(struct core *core, struct text *out)
+static void add_id(struct json_writer *w, struct core *core)
 {
     char id[ID_SIZE + 1] = {0};
     for (size_t i = 0; i < ID_SIZE; i += BASE62_RANDOM_MAX)
         base62_put(id + i, MIN(ID_SIZE - i, (size_t)BASE62_RANDOM_MAX), core_random(core));
-    text_add_text(out, id);
+    json_text(w, "id", id);
 }
 
 void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slice to,
@@ -26,16 +25,14 @@ void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slic
     text_add_text(&subject, "$JS.EVENT.");
     text_add(&subject, to);
     if (!subject.failed && bus->ops->has_interest(bus, account, text_slice(&subject))) {
-        text_add_text(&body, "{\"type\":");
-        jetstream_json_text(&body, type);
-        text_add_text(&body, ",\"id\":\"");
-        add_id(js->core, &body);
-        text_add_text(&body, "\",\"timestamp\":");
-        jetstream_json_time(&body, jetstream_state_now_ns(js));
-        text_add_text(&body, ",");
-        text_add(&body, text);
-        jetstream_info_domain(js, &body);
-        text_add_text(&body, "}");
+        struct json_writer *w = JSON_WRITER(&body, JSON_GO);
+        json_object(w, NULL);
+        json_string(w, "type", type);
+        add_id(w, js->core);
+        jetstream_json_time(w, "timestamp", jetstream_state_now_ns(js));
+        json_raw(w, NULL, text);
+        json_string_nonnull(w, "domain", js->options.domain);
+        json_end(w);
         struct bus_outbound_message outbound = {
             .account = account, .to = text_slice(&subject), .payload = text_slice(&body)};
         if (!body.failed)
@@ -63,9 +60,9 @@ void jetstream_advisory_stream(const struct jetstream_stream *stream, enum jetst
     text_init(&text);
     text_add_format(&to, "ADVISORY.STREAM.%s.", subjects[event]);
     text_add(&to, stream->config->name);
-    text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, stream->config->name);
-    text_add_format(&text, ",\"action\":\"%s\"", actions[event]);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_string(w, "stream", stream->config->name);
+    json_text(w, "action", actions[event]);
     if (!to.failed && !text.failed)
         jetstream_advisory_send(stream->js, stream->account->number, text_slice(&to),
                                 SLICE_LITERAL("io.nats.jetstream.advisory.v1.stream_action"),
@@ -84,11 +81,10 @@ void jetstream_advisory_consumer(const struct jetstream_dispatcher *dispatcher,
     text_add(&to, dispatcher->stream->config->name);
     text_add_text(&to, ".");
     text_add(&to, dispatcher->name);
-    text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, dispatcher->stream->config->name);
-    text_add_text(&text, ",\"consumer\":");
-    jetstream_json_text(&text, dispatcher->name);
-    text_add_format(&text, ",\"action\":\"%s\"", actions[event]);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_string(w, "stream", dispatcher->stream->config->name);
+    json_string(w, "consumer", dispatcher->name);
+    json_text(w, "action", actions[event]);
     if (!to.failed && !text.failed)
         jetstream_advisory_send(
             dispatcher->stream->js, dispatcher->stream->account->number, text_slice(&to),

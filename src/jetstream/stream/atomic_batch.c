@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "jetstream/gocompat/json.h"
 #include "jetstream/index/memory.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/counters.h"
@@ -68,11 +67,10 @@ static void abandon(struct jetstream_atomic_batch *atomic, const char *reason)
     text_init(&text);
     text_add_text(&to, "ADVISORY.STREAM.BATCH_ABANDONED.");
     text_add(&to, stream->config->name);
-    text_add_text(&text, "\"stream\":");
-    jetstream_json_text(&text, stream->config->name);
-    text_add_text(&text, ",\"batch\":");
-    jetstream_json_text(&text, slice_make(atomic->id, atomic->id_size));
-    text_add_format(&text, ",\"reason\":\"%s\"", reason);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_string(w, "stream", stream->config->name);
+    json_string(w, "batch", slice_make(atomic->id, atomic->id_size));
+    json_text(w, "reason", reason);
     if (!to.failed && !text.failed)
         jetstream_advisory_send(
             stream->js, stream->account->number, text_slice(&to),

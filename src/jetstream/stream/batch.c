@@ -4,12 +4,10 @@
 
 #include <stdlib.h>
 
-#include "jetstream/gocompat/json.h"
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/direct_writer.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/fast_batch.h"
-#include "jetstream/stream/info.h"
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/publish.h"
 #include "jetstream/stream/source_position.h"
@@ -29,8 +27,8 @@ static struct jetstream_batch *batch_of(const struct broker_append *append)
 void jetstream_batch_begin_puback(const struct jetstream_stream *stream, struct text *out)
 {
     text_add_text(out, "{\"stream\":");
-    jetstream_json_text(out, stream->config->name);
-    jetstream_info_domain(stream->js, out);
+    json_quote(out, stream->config->name, JSON_GO);
+    json_string_nonnull(JSON_WRITER(out, JSON_GO), "domain", stream->js->options.domain);
 }
 
 void jetstream_batch_reply(struct jetstream_stream *stream, struct slice reply,
@@ -50,11 +48,12 @@ void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,
     if (!reply.data || stream->config->no_ack)
         return;
     text_init(&text);
-    text_add_text(&text, "{\"error\":");
-    jetstream_api_error_write(api_error, &text);
-    text_add_text(&text, ",\"stream\":");
-    jetstream_json_text(&text, stream->config->name);
-    text_add_text(&text, ",\"seq\":0}");
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_object(w, NULL);
+    jetstream_api_error_write(w, "error", api_error);
+    json_string(w, "stream", stream->config->name);
+    json_uint(w, "seq", 0);
+    json_end(w);
     jetstream_batch_reply(stream, reply, &text);
     text_deinit(&text);
 }
@@ -100,6 +99,7 @@ static bool increment_puback(struct pubacks *pubacks, uint64_t seq)
     return true;
 }
 
+/* Written without a json_writer, because every published message has a PubAck. */
 static void write_puback(struct pubacks *pubacks, const struct jetstream_batch *batch,
                          const struct jetstream_batch_entry *item)
 {
@@ -115,7 +115,7 @@ static void write_puback(struct pubacks *pubacks, const struct jetstream_batch *
         text_add_text(text, ",\"duplicate\": true");
     if (batch->is_atomic) { /* only its last message has a reply subject */
         text_add_text(text, ",\"batch\":");
-        jetstream_json_text(text, headers_of(batch, item)->batch);
+        json_quote(text, headers_of(batch, item)->batch, JSON_GO);
         text_add_text(text, ",\"count\":");
         digits_add(text, batch->count);
     } else if (is_counter && !item->is_duplicate) {

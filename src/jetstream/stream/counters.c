@@ -96,6 +96,16 @@ enum err jetstream_counters_read(struct slice payload, struct arena *arena, stru
     return err;
 }
 
+void jetstream_counters_write(struct slice value, struct slice increment, struct text *out)
+{
+    struct json_writer *w = JSON_WRITER(out, JSON_GO);
+    json_object(w, NULL);
+    json_raw(w, "val", SLICE_LITERAL("\""));
+    jetstream_decimal_add(value, increment, out);
+    text_add_text(out, "\"");
+    json_end(w);
+}
+
 /* Caches the value of a stored message. */
 static enum err cache_message(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
                               struct slice header, struct slice payload)
@@ -199,9 +209,7 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
         text_add_text(&text, "\r\n\r\n");
     }
     size_t header_size = text.size;
-    text_add_text(&text, "{\"val\":\"");
-    jetstream_decimal_add(value, item->headers.increment, &text);
-    text_add_text(&text, "\"}");
+    jetstream_counters_write(value, item->headers.increment, &text);
     bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
     text_deinit(&text);
     return is_good;

@@ -16,6 +16,8 @@ NODISCARD bool jetstream_counters_apply(struct jetstream_stream *stream,
  * if the message has no value. */
 NODISCARD enum err jetstream_counters_read(struct slice payload, struct arena *arena,
                                            struct slice *out);
+/* Appends the payload {"val":"5"} with the sum of value and increment. */
+void jetstream_counters_write(struct slice value, struct slice increment, struct text *out);
 /* Returns the subject's last value and its Nats-Counter-Sources header (null if absent), valid
  * until the next call. Returns ERR_INVALID if the last message has no value, and ERR_NO_MEMORY if
  * the value is not cached. */

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "jetstream/gocompat/decimal.h"
-#include "jetstream/gocompat/json.h"
 #include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
 
@@ -56,20 +55,19 @@ static enum err read_shares(struct slice text, struct arena *arena, struct share
 /* {"A":{"a.b":"1","a.c":"2"},"B":{"b":"3"}} */
 static void write_shares(const struct share *shares, size_t count, struct text *out)
 {
-    text_add_text(out, "{");
+    struct json_writer *w = JSON_WRITER(out, JSON_GO);
+    json_object(w, NULL);
     for (size_t i = 0; i < count; i++) {
-        bool is_next = i > 0 && slice_equal(shares[i - 1].source, shares[i].source);
-        if (!is_next) {
-            text_add_text(out, i > 0 ? "}," : "");
-            jetstream_json_text(out, shares[i].source);
-            text_add_text(out, ":{");
+        if (i == 0 || !slice_equal(shares[i - 1].source, shares[i].source)) {
+            json_key_string(w, shares[i].source);
+            json_object(w, NULL);
         }
-        text_add_text(out, is_next ? "," : "");
-        jetstream_json_text(out, shares[i].subject);
-        text_add_text(out, ":");
-        jetstream_json_text(out, shares[i].sum);
+        json_key_string(w, shares[i].subject);
+        json_string(w, NULL, shares[i].sum);
+        if (i + 1 == count || !slice_equal(shares[i + 1].source, shares[i].source))
+            json_end(w);
     }
-    text_add_text(out, "}}");
+    json_end(w);
 }
 
 /* a - b */
@@ -127,9 +125,7 @@ static enum err rewrite(struct jetstream_batch_item *item, struct slice incremen
     text_init(&text);
     rewrite_header(slice_make(item->content, item->header_size), increment, shares, &text);
     size_t header_size = text.size;
-    text_add_text(&text, "{\"val\":\"");
-    jetstream_decimal_add(value, increment, &text);
-    text_add_text(&text, "\"}");
+    jetstream_counters_write(value, increment, &text);
     bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
     text_deinit(&text);
     return is_good ? ERR_OK : ERR_NO_MEMORY;

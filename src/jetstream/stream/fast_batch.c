@@ -2,10 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream/fast_batch.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-#include "jetstream/gocompat/json.h"
 #include "jetstream/stream/publish_check.h"
 
 /* Default limits of nats-server. */
@@ -155,8 +153,12 @@ static void send_flow_ack(const struct jetstream_fast_batch *fast, struct slice 
 {
     struct text text;
     text_init(&text);
-    text_add_format(&text, "{\"type\":\"ack\",\"seq\":%" PRIu64 ",\"msgs\":%u}", fast->acked,
-                    fast->step);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_object(w, NULL);
+    json_text(w, "type", "ack");
+    json_uint(w, "seq", fast->acked);
+    json_uint(w, "msgs", fast->step);
+    json_end(w);
     jetstream_batch_reply(fast->stream, reply, &text);
     text_deinit(&text);
 }
@@ -165,8 +167,12 @@ static void send_gap(const struct jetstream_fast_batch *fast, struct slice reply
 {
     struct text text;
     text_init(&text);
-    text_add_format(&text, "{\"type\":\"gap\",\"last_seq\":%" PRIu64 ",\"seq\":%" PRIu64 "}",
-                    fast->last + 1, seq);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_object(w, NULL);
+    json_text(w, "type", "gap");
+    json_uint(w, "last_seq", fast->last + 1);
+    json_uint(w, "seq", seq);
+    json_end(w);
     jetstream_batch_reply(fast->stream, reply, &text);
     text_deinit(&text);
 }
@@ -212,10 +218,13 @@ static bool end(struct jetstream_fast_batch *fast, struct slice reply, bool is_d
     }
     text_init(&text);
     jetstream_batch_begin_puback(stream, &text);
-    text_add_format(&text, ",\"seq\":%" PRIu64 "%s,\"batch\":", fast->stream_seq,
-                    is_duplicate ? ",\"duplicate\": true" : "");
-    jetstream_json_text(&text, slice_make(fast->id, fast->id_size));
-    text_add_format(&text, ",\"count\":%" PRIu64 "}", fast->last);
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_uint(w, "seq", fast->stream_seq);
+    if (is_duplicate) /* nats-server writes this space */
+        json_raw(w, "duplicate", SLICE_LITERAL(" true"));
+    json_string(w, "batch", slice_make(fast->id, fast->id_size));
+    json_uint(w, "count", fast->last);
+    json_end(w);
     jetstream_batch_reply(stream, fast->end_reply.data ? fast->end_reply : reply, &text);
     text_deinit(&text);
     fast_free(fast);
@@ -325,9 +334,12 @@ void jetstream_fast_batch_refuse(struct jetstream_stream *stream, struct slice r
     }
     struct text text;
     text_init(&text);
-    text_add_format(&text, "{\"type\":\"err\",\"seq\":%" PRIu64 ",\"error\":", params.seq);
-    jetstream_api_error_write(api_error, &text);
-    text_add_text(&text, "}");
+    struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+    json_object(w, NULL);
+    json_text(w, "type", "err");
+    json_uint(w, "seq", params.seq);
+    jetstream_api_error_write(w, "error", api_error);
+    json_end(w);
     jetstream_batch_reply(stream, reply, &text);
     text_deinit(&text);
     if (fast->may_have_gaps && !fast->is_ending)

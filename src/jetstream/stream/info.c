@@ -2,129 +2,102 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream/info.h"
 
-#include <inttypes.h>
-
 #include "jetstream/config/request.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
 #include "jetstream/stream/source.h"
 
-static void add_deleted(const struct jetstream_stream *stream, struct text *out)
-{
-    uint64_t seq = jetstream_index_deleted(stream->index, 1);
-    text_add_text(out, ",\"deleted\":[");
-    for (bool is_first = true; seq > 0; seq = jetstream_index_deleted(stream->index, seq + 1)) {
-        text_add_format(out, "%s%" PRIu64, is_first ? "" : ",", seq);
-        is_first = false;
-    }
-    text_add_text(out, "]");
-}
-
-void jetstream_info_domain(const struct jetstream *js, struct text *out)
-{
-    if (!js->options.domain.data)
-        return;
-    text_add_text(out, ",\"domain\":");
-    jetstream_json_text(out, js->options.domain);
-}
-
-void jetstream_info_state(const struct jetstream_stream *stream,
-                          const struct jetstream_request_info *params, struct text *out)
+void jetstream_info_state(struct json_writer *w, const char *key,
+                          const struct jetstream_stream *stream,
+                          const struct jetstream_request_info *params)
 {
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     bool is_new = state.last_seq == 0;
-    text_add_format(out,
-                    "\"state\":{\"messages\":%" PRIu64 ",\"bytes\":%" PRIu64
-                    ",\"first_seq\":%" PRIu64 ",\"first_ts\":",
-                    state.messages, state.bytes, is_new ? 0 : state.first_seq);
-    jetstream_json_time(out, jetstream_time_ns(state.first_ms));
-    text_add_format(out, ",\"last_seq\":%" PRIu64 ",\"last_ts\":", state.last_seq);
-    jetstream_json_time(out, jetstream_time_ns(state.last_ms));
-    if (state.subject_count > 0)
-        text_add_format(out, ",\"num_subjects\":%" PRIu64, state.subject_count);
+    json_object(w, key);
+    json_uint(w, "messages", state.messages);
+    json_uint(w, "bytes", state.bytes);
+    json_uint(w, "first_seq", is_new ? 0 : state.first_seq);
+    jetstream_json_time(w, "first_ts", jetstream_time_ns(state.first_ms));
+    json_uint(w, "last_seq", state.last_seq);
+    jetstream_json_time(w, "last_ts", jetstream_time_ns(state.last_ms));
+    json_uint_nonzero(w, "num_subjects", state.subject_count);
     if (params && params->subjects.size > 0) {
-        text_add_text(out, ",\"subjects\":{");
-        text_add(out, params->subjects);
-        text_add_text(out, "}");
+        json_object(w, "subjects");
+        json_raw(w, NULL, params->subjects);
+        json_end(w);
     }
-    if (state.deleted > 0)
-        text_add_format(out, ",\"num_deleted\":%" PRIu64, state.deleted);
-    if (params && params->deleted_details && state.deleted > 0)
-        add_deleted(stream, out);
-    text_add_format(out, ",\"consumer_count\":%zu}", jetstream_dispatcher_count(stream));
+    json_uint_nonzero(w, "num_deleted", state.deleted);
+    if (params && params->deleted_details && state.deleted > 0) {
+        json_array(w, "deleted");
+        for (uint64_t seq = 0; (seq = jetstream_index_deleted(stream->index, seq + 1)) > 0;)
+            json_uint(w, NULL, seq);
+        json_end(w);
+    }
+    json_uint(w, "consumer_count", jetstream_dispatcher_count(stream));
+    json_end(w);
 }
 
-void jetstream_info_stream(const struct jetstream_stream *stream, enum jetstream_info kind,
-                           const struct jetstream_request_info *params, struct text *out)
+void jetstream_info_cluster(struct json_writer *w, const struct jetstream *js)
 {
-    text_add_text(out, "\"config\":");
-    jetstream_stream_config_write(
-        stream->config,
-        kind == JETSTREAM_INFO_LISTED ? JETSTREAM_METADATA_REQUIRED : JETSTREAM_METADATA_FULL, out);
-    text_add_text(out, ",\"created\":");
-    jetstream_json_time(out, stream->created_ns);
-    text_add_text(out, ",");
-    jetstream_info_state(stream, params, out);
+    json_object(w, "cluster");
+    json_string(w, "leader", js->options.server_name);
+    json_end(w);
+}
+
+static enum jetstream_metadata metadata_of(enum jetstream_info kind)
+{
+    return kind == JETSTREAM_INFO_LISTED ? JETSTREAM_METADATA_REQUIRED : JETSTREAM_METADATA_FULL;
+}
+
+void jetstream_info_stream(struct json_writer *w, const struct jetstream_stream *stream,
+                           enum jetstream_info kind, const struct jetstream_request_info *params)
+{
+    json_key(w, "config");
+    jetstream_stream_config_write(stream->config, metadata_of(kind), w->out);
+    jetstream_json_time(w, "created", stream->created_ns);
+    jetstream_info_state(w, "state", stream, params);
     if (kind == JETSTREAM_INFO_REQUESTED) {
-        jetstream_info_domain(stream->js, out);
-        text_add_text(out, ",\"cluster\":{\"leader\":");
-        jetstream_json_text(out, stream->js->options.server_name);
-        text_add_text(out, "}");
+        json_string_nonnull(w, "domain", stream->js->options.domain);
+        jetstream_info_cluster(w, stream->js);
     }
-    jetstream_source_info_write(stream, out);
-    text_add_text(out, ",\"ts\":");
-    jetstream_json_time(out, jetstream_state_now_ns(stream->js));
+    jetstream_source_info_write(w, stream);
+    jetstream_json_time(w, "ts", jetstream_state_now_ns(stream->js));
 }
 
-static void add_position(const char *name, const struct jetstream_position *position,
-                         struct text *out)
+static void add_position(struct json_writer *w, const char *key,
+                         const struct jetstream_position *position)
 {
-    text_add_format(out, ",\"%s\":{\"consumer_seq\":%" PRIu64 ",\"stream_seq\":%" PRIu64, name,
-                    position->consumer_seq, position->stream_seq);
-    if (position->last_active_ns != 0) {
-        text_add_text(out, ",\"last_active\":");
-        jetstream_json_time(out, position->last_active_ns);
-    }
-    text_add_text(out, "}");
+    json_object(w, key);
+    json_uint(w, "consumer_seq", position->consumer_seq);
+    json_uint(w, "stream_seq", position->stream_seq);
+    if (position->last_active_ns != 0)
+        jetstream_json_time(w, "last_active", position->last_active_ns);
+    json_end(w);
 }
 
-void jetstream_info_consumer(const struct jetstream_dispatcher *dispatcher,
-                             enum jetstream_info kind, struct text *out)
+void jetstream_info_consumer(struct json_writer *w, const struct jetstream_dispatcher *dispatcher,
+                             enum jetstream_info kind)
 {
     struct jetstream_consumer_state state;
-    struct jetstream *js = dispatcher->stream->js;
-    int64_t now_ns = jetstream_state_now_ns(js);
+    int64_t now_ns = jetstream_state_now_ns(dispatcher->stream->js);
     jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
-    text_add_text(out, "\"stream_name\":");
-    jetstream_json_text(out, dispatcher->stream->config->name);
-    text_add_text(out, ",\"name\":");
-    jetstream_json_text(out, dispatcher->name);
-    text_add_text(out, ",\"created\":");
-    jetstream_json_time(out, dispatcher->created_ns);
-    text_add_text(out, ",\"config\":");
-    jetstream_consumer_config_write(
-        jetstream_consumer_config_of(dispatcher->consumer),
-        kind == JETSTREAM_INFO_LISTED ? JETSTREAM_METADATA_REQUIRED : JETSTREAM_METADATA_FULL, out);
-    add_position("delivered", &state.delivered, out);
-    add_position("ack_floor", &state.ack_floor, out);
-    text_add_format(out,
-                    ",\"num_ack_pending\":%" PRIu64 ",\"num_redelivered\":%" PRIu64
-                    ",\"num_waiting\":%" PRIu64 ",\"num_pending\":%" PRIu64,
-                    state.ack_pending, state.redelivered, state.waiting, state.pending);
-    if (state.push_bound)
-        text_add_text(out, ",\"push_bound\":true");
+    json_string(w, "stream_name", dispatcher->stream->config->name);
+    json_string(w, "name", dispatcher->name);
+    jetstream_json_time(w, "created", dispatcher->created_ns);
+    json_key(w, "config");
+    jetstream_consumer_config_write(jetstream_consumer_config_of(dispatcher->consumer),
+                                    metadata_of(kind), w->out);
+    add_position(w, "delivered", &state.delivered);
+    add_position(w, "ack_floor", &state.ack_floor);
+    json_uint(w, "num_ack_pending", state.ack_pending);
+    json_uint(w, "num_redelivered", state.redelivered);
+    json_uint(w, "num_waiting", state.waiting);
+    json_uint(w, "num_pending", state.pending);
+    json_flag(w, "push_bound", state.push_bound);
+    json_flag(w, "paused", state.paused);
     if (state.paused)
-        text_add_format(out, ",\"paused\":true,\"pause_remaining\":%" PRId64,
-                        state.pause_remaining_ns);
-    text_add_text(out, ",\"ts\":");
-    jetstream_json_time(out, now_ns);
-    size_t before = out->size;
-    text_add_text(out, ",\"priority_groups\":");
-    size_t start = out->size;
-    jetstream_consumer_write_groups(dispatcher->consumer, out);
-    if (out->size == start && !out->failed) {
-        out->size = before;
-        out->data[before] = 0;
-    }
+        json_int(w, "pause_remaining", state.pause_remaining_ns);
+    jetstream_json_time(w, "ts", now_ns);
+    jetstream_consumer_write_groups(w, "priority_groups", dispatcher->consumer);
 }

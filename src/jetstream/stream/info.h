@@ -11,15 +11,15 @@ enum jetstream_info {
     JETSTREAM_INFO_REQUESTED, /* for a response to INFO */
     JETSTREAM_INFO_LISTED,
 };
-/* Appends "config":...,"created":...,"state":... without braces. params selects optional details
- * and may be NULL. */
-void jetstream_info_stream(const struct jetstream_stream *stream, enum jetstream_info kind,
-                           const struct jetstream_request_info *params, struct text *out);
-/* Appends ,"domain":... if the server has a domain. */
-void jetstream_info_domain(const struct jetstream *js, struct text *out);
-/* Appends "state":{...}. */
-void jetstream_info_state(const struct jetstream_stream *stream,
-                          const struct jetstream_request_info *params, struct text *out);
-/* Appends the members from "stream_name" to "ts", without braces. */
-void jetstream_info_consumer(const struct jetstream_dispatcher *dispatcher,
-                             enum jetstream_info kind, struct text *out);
+/* Writes the members from "config" to "ts". params selects optional details and may be NULL. */
+void jetstream_info_stream(struct json_writer *w, const struct jetstream_stream *stream,
+                           enum jetstream_info kind, const struct jetstream_request_info *params);
+/* Writes the stream's state as an object. */
+void jetstream_info_state(struct json_writer *w, const char *key,
+                          const struct jetstream_stream *stream,
+                          const struct jetstream_request_info *params);
+/* Writes the member "cluster", which names this server as the leader. */
+void jetstream_info_cluster(struct json_writer *w, const struct jetstream *js);
+/* Writes the members of the consumer's info, starting with "stream_name". */
+void jetstream_info_consumer(struct json_writer *w, const struct jetstream_dispatcher *dispatcher,
+                             enum jetstream_info kind);

@@ -34,10 +34,7 @@ static void copy_free(struct jetstream_stream *stream, struct copy *copy)
 void jetstream_republish_origin(const struct jetstream_stream *stream, uint64_t seq,
                                 const struct jetstream_read_result *found, struct text *out)
 {
-    struct text time;
     struct slice header = found->parts.header;
-    text_init(&time);
-    jetstream_json_time(&time, jetstream_time_ns(found->time_ms));
     if (header.size > 2)
         text_add(out, slice_make(header.data, header.size - 2));
     else
@@ -49,9 +46,8 @@ void jetstream_republish_origin(const struct jetstream_stream *stream, uint64_t 
     text_add_text(out, "\r\nNats-Sequence: ");
     digits_add(out, seq);
     text_add_text(out, "\r\nNats-Time-Stamp: ");
-    text_add(out, time.failed ? SLICE_LITERAL("") : slice_make(time.data + 1, time.size - 2));
+    jetstream_json_time_add(out, jetstream_time_ns(found->time_ms));
     text_add_text(out, "\r\n");
-    text_deinit(&time);
 }
 
 static void add_header(struct jetstream_stream *stream, const struct jetstream_stored_message *msg,

@@ -60,5 +60,5 @@ bool jetstream_source_any_matches(const struct jetstream_stream *stream, struct 
 /* Returns a mirror that serves DIRECT.GET for the stream with this name, or NULL. */
 struct jetstream_stream *jetstream_source_find_mirror(const struct jetstream_account *account,
                                                       struct slice name);
-/* Appends the members "mirror" and "sources" of STREAM.INFO, with a leading comma. */
-void jetstream_source_info_write(const struct jetstream_stream *stream, struct text *out);
+/* Writes the member "mirror" or "sources" of STREAM.INFO, if the stream has any. */
+void jetstream_source_info_write(struct json_writer *w, const struct jetstream_stream *stream);

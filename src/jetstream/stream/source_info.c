@@ -1,8 +1,5 @@
 // Writes the mirror and source info of STREAM.INFO, and finds mirrors that serve DIRECT.GET.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
-
-#include "jetstream/gocompat/json.h"
 #include "jetstream/stream/source.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/stream.h"
@@ -20,26 +17,27 @@ static int64_t idle_ns(const struct jetstream_source *source)
     return MAX(source->filter ? idle_ns % NS_PER_S : idle_ns, INT64_C(1));
 }
 
-static void add_mappings(const struct jetstream_source_config *config, struct text *out)
+static void add_mappings(struct json_writer *w, const struct jetstream_source_config *config)
 {
+    json_array(w, "subject_transforms");
     for (size_t i = 0; i < config->mapping_count; i++) {
-        text_add_text(out, i > 0 ? ",{\"src\":" : ",\"subject_transforms\":[{\"src\":");
-        jetstream_json_text(out, config->mappings[i].source);
-        text_add_text(out, ",\"dest\":");
-        jetstream_json_text(out, config->mappings[i].target);
-        text_add_text(out, i + 1 < config->mapping_count ? "}" : "}]");
+        json_object(w, NULL);
+        json_string(w, "src", config->mappings[i].source);
+        json_string(w, "dest", config->mappings[i].target);
+        json_end(w);
     }
+    json_end(w);
 }
 
-static void add_source(const struct jetstream_source *source, struct text *out)
+static void add_source(struct json_writer *w, const char *key,
+                       const struct jetstream_source *source)
 {
     struct jetstream_api_error api_error;
-    text_add_text(out, "{\"name\":");
-    jetstream_json_text(out, source->config->name);
-    text_add_format(out, ",\"lag\":%" PRIu64, jetstream_source_lag(source));
-    if (source->position && source->position->seq > 0)
-        text_add_format(out, ",\"seq\":%" PRIu64, source->position->seq);
-    text_add_format(out, ",\"active\":%" PRId64, idle_ns(source));
+    json_object(w, key);
+    json_string(w, "name", source->config->name);
+    json_uint(w, "lag", jetstream_source_lag(source));
+    json_uint_nonzero(w, "seq", source->position ? source->position->seq : 0);
+    json_int(w, "active", idle_ns(source));
     if (!source->origin)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     else if (source->err == ERR_INVALID) /* only the destination is a counter stream */
@@ -51,30 +49,27 @@ static void add_source(const struct jetstream_source *source, struct text *out)
     else if (source->err)
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
                                    err_text(source->err));
-    if (!source->origin || source->err) {
-        text_add_text(out, ",\"error\":");
-        jetstream_api_error_write(&api_error, out);
-    }
-    if (source->config->filter.size > 0) {
-        text_add_text(out, ",\"filter_subject\":");
-        jetstream_json_text(out, source->config->filter);
-    }
-    add_mappings(source->config, out);
-    text_add_text(out, "}");
+    if (!source->origin || source->err)
+        jetstream_api_error_write(w, "error", &api_error);
+    json_string_nonempty(w, "filter_subject", source->config->filter);
+    if (source->config->mapping_count > 0)
+        add_mappings(w, source->config);
+    json_end(w);
 }
 
-void jetstream_source_info_write(const struct jetstream_stream *stream, struct text *out)
+void jetstream_source_info_write(struct json_writer *w, const struct jetstream_stream *stream)
 {
-    bool is_mirror = stream->config->mirror_count > 0;
-    const struct list *first = stream->sources.next;
-    if (first == &stream->sources)
+    struct list *node = stream->sources.next;
+    if (node == &stream->sources)
         return;
-    text_add_text(out, is_mirror ? ",\"mirror\":" : ",\"sources\":[");
-    for (const struct list *node = first; node != &stream->sources; node = node->next) {
-        text_add_text(out, node == first ? "" : ",");
-        add_source(LIST_ENTRY((struct list *)(uintptr_t)node, struct jetstream_source, node), out);
+    if (stream->config->mirror_count > 0) {
+        add_source(w, "mirror", LIST_ENTRY(node, struct jetstream_source, node));
+        return;
     }
-    text_add_text(out, is_mirror ? "" : "]");
+    json_array(w, "sources");
+    for (; node != &stream->sources; node = node->next)
+        add_source(w, NULL, LIST_ENTRY(node, struct jetstream_source, node));
+    json_end(w);
 }
 
 struct jetstream_stream *jetstream_source_find_mirror(const struct jetstream_account *account,

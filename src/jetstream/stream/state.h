@@ -14,6 +14,7 @@
 #include "lib/base/subject_transform.h"
 #include "lib/base/tree.h"
 #include "lib/bus/bus.h"
+#include "lib/json/json.h"
 
 #define JETSTREAM_NS_PER_MS INT64_C(1000000)
 #define JETSTREAM_API_LEVEL 5
@@ -133,6 +134,7 @@ struct jetstream_request {
     enum err settle_err;               /* with this result */
     bool is_done;                      /* the operation is complete; only respond */
     struct text out;                   /* the response */
+    struct json_writer writer;         /* appends to out */
     struct arena arena;
 };
 
