@@ -4,11 +4,11 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "cli/client/property.h"
 #include "cli/client/tls.h"
 #include "lib/base/base64.h"
+#include "lib/http/head.h"
 #include "lib/json/json.h"
 
 #define LINE_SIZE_MAX  ((size_t)8 << 10)
@@ -140,11 +140,13 @@ static enum cli_exit read_head(struct cli_http *http)
     if (err || http->status < 100)
         return err ? fail_io(http, err) : unreachable(http, "the response is not HTTP");
     while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
-           *line)
-        if (strncasecmp(line, "Content-Length:", 15) == 0)
-            http->left = strtoull(line + 15, NULL, 10);
-        else if (strncasecmp(line, "Transfer-Encoding:", 18) == 0)
+           *line) {
+        struct http_head_field field = http_head_field(slice_text(line));
+        if (http_head_equal(field.name, "content-length"))
+            http->left = strtoull((const char *)field.value.data, NULL, 10);
+        else if (http_head_equal(field.name, "transfer-encoding"))
             http->is_chunked = strcasestr(line, "chunked") != NULL;
+    }
     return err ? fail_io(http, err) : CLI_OK;
 }
 
@@ -184,15 +186,17 @@ static enum cli_exit read_bytes(struct cli_http *http, uint64_t size, struct tex
 
 static enum cli_exit read_trailer(struct cli_http *http)
 {
-    static const char name[] = "Leat-Error:";
     char *line = cli_alloc(http->cli, LINE_SIZE_MAX, 1);
     enum err err;
     while (!(err = cli_conn_read_line(&http->conn, http->deadline_ms, line, LINE_SIZE_MAX)) &&
-           *line)
-        if (strncasecmp(line, name, strlen(name)) == 0) {
-            const char *object = cli_words(http->cli, "{\"error\":%s}", line + strlen(name));
+           *line) {
+        struct http_head_field field = http_head_field(slice_text(line));
+        if (http_head_equal(field.name, "leat-error")) {
+            const char *object =
+                cli_words(http->cli, "{\"error\":%s}", (const char *)field.value.data);
             http->error = cli_http_json_member(http->cli, slice_text(object), "error");
         }
+    }
     return err ? fail_io(http, err) : CLI_OK;
 }
 

@@ -3,9 +3,9 @@
 #include "lib/http/response.h"
 
 #include <ctype.h>
-#include <strings.h>
 
 #include "lib/base/text.h"
+#include "lib/http/head.h"
 
 #define LINE_END "\r\n"
 
@@ -21,31 +21,6 @@ static void take(struct slice *input, size_t size)
         *input = slice_make(input->data + size, input->size - size);
 }
 
-/* Returns false if the line is incomplete. */
-static bool take_line(struct slice *input, struct slice *out)
-{
-    const uint8_t *end = input->size > 0 ? memmem(input->data, input->size, LINE_END, 2) : NULL;
-    if (!end)
-        return false;
-    *out = slice_make(input->data, (size_t)(end - input->data));
-    take(input, out->size + 2);
-    return true;
-}
-
-static struct slice trimmed(struct slice text)
-{
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        take(&text, 1);
-    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
-static bool is_word(struct slice text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
-
 /* Another parser could take a bare CR or LF for the end of the line. */
 static bool has_controls(struct slice line)
 {
@@ -57,89 +32,65 @@ static bool has_controls(struct slice line)
 
 /* --- the header ------------------------------------------------------------------------------- */
 
-struct fields {
-    bool has_length;
-    bool is_chunked;
-    uint64_t length;
-};
-
 /* "HTTP/1.1 200 OK" */
-static bool read_status(struct slice line, unsigned *out)
+static bool read_status(const struct slice parts[3], unsigned *out)
 {
-    const uint8_t *at = line.data;
-    if (line.size < 12 || memcmp(at, "HTTP/1.", 7) != 0 || (at[7] != '0' && at[7] != '1') ||
-        at[8] != ' ' || (line.size > 12 && at[12] != ' '))
+    uint64_t status;
+    if ((!slice_equal_text(parts[0], "HTTP/1.1") && !slice_equal_text(parts[0], "HTTP/1.0")) ||
+        parts[1].size != 3 || !text_parse_u64(parts[1], &status) || status < 100)
         return false;
-    *out = 0;
-    for (size_t i = 9; i < 12; i++) {
-        if (!isdigit(at[i]))
-            return false;
-        *out = *out * 10 + (unsigned)(at[i] - '0');
-    }
-    return *out >= 100;
+    *out = (unsigned)status;
+    return true;
 }
 
-/* Parses one header field. Returns NULL or an error message. */
-static const char *read_field(struct http_response *response, struct slice line,
-                              struct fields *fields)
+/* Checks one header field. Returns NULL or an error message. */
+static const char *read_field(struct http_response *response, const struct http_head_field *field,
+                              struct http_head_framing *framing)
 {
-    const uint8_t *colon = line.size > 0 ? memchr(line.data, ':', line.size) : NULL;
-    struct slice name = slice_make(line.data, colon ? (size_t)(colon - line.data) : 0);
-    uint64_t length;
+    struct slice name = field->name;
     if (name.size == 0)
         return "a header line has no name";
-    for (size_t i = 0; i < line.size; i++)
-        if ((line.data[i] < ' ' && line.data[i] != '\t') || (i < name.size && line.data[i] == ' '))
-            return "a header line contains invalid characters";
-    struct slice value = trimmed(slice_make(colon + 1, line.size - name.size - 1));
-    if (is_word(name, "location"))
-        response->location = value;
-    if (is_word(name, "content-encoding") && !is_word(value, "identity"))
+    if (has_controls(field->line) || memchr(name.data, ' ', name.size))
+        return "a header line contains invalid characters";
+    if (http_head_equal(name, "location"))
+        response->location = field->value;
+    if (http_head_equal(name, "content-encoding") && !http_head_equal(field->value, "identity"))
         return "the body is compressed, which was not requested";
-    if (is_word(name, "transfer-encoding")) {
-        if (fields->is_chunked || !is_word(value, "chunked"))
-            return "unsupported Transfer-Encoding";
-        fields->is_chunked = true;
-    }
-    if (is_word(name, "content-length")) {
-        if (!text_parse_u64(value, &length) || (fields->has_length && length != fields->length))
-            return "invalid Content-Length";
-        fields->has_length = true;
-        fields->length = length;
-    }
-    return fields->has_length && fields->is_chunked
+    enum err err = http_head_add_framing(framing, field);
+    if (err)
+        return err == ERR_INVALID ? "invalid Content-Length" : "unsupported Transfer-Encoding";
+    return framing->has_length && framing->is_chunked
                ? "both Content-Length and Transfer-Encoding are present"
                : NULL;
 }
 
-static void begin_body(struct http_response *response, const struct fields *fields)
+static void begin_body(struct http_response *response, const struct http_head_framing *framing)
 {
-    response->left = fields->length;
+    response->left = framing->length;
     if (response->status == 204 || response->status == 304)
         response->stage = HTTP_RESPONSE_DONE;
-    else if (fields->is_chunked)
+    else if (framing->is_chunked)
         response->stage = HTTP_RESPONSE_CHUNK_LINE;
     else
-        response->stage = fields->has_length ? HTTP_RESPONSE_SIZED : HTTP_RESPONSE_OPEN;
+        response->stage = framing->has_length ? HTTP_RESPONSE_SIZED : HTTP_RESPONSE_OPEN;
 }
 
 static enum http_response_next read_head(struct http_response *response, struct slice *input)
 {
-    size_t room = HTTP_RESPONSE_HEAD_SIZE_MAX - response->head_size;
-    const uint8_t *end =
-        input->size > 0 ? memmem(input->data, MIN(input->size, room), LINE_END LINE_END, 4) : NULL;
-    if (!end)
-        return input->size >= room ? refuse(response, "the header is too large")
-                                   : HTTP_RESPONSE_MORE;
-    struct slice head = slice_make(input->data, (size_t)(end - input->data) + 2), line;
-    struct fields fields = {0};
-    take(input, head.size + 2);
-    response->head_size += head.size + 2;
+    struct http_head head;
+    struct http_head_field field;
+    struct http_head_framing framing = {0};
+    enum err err =
+        http_head_parse(*input, HTTP_RESPONSE_HEAD_SIZE_MAX - response->head_size, &head);
+    if (err)
+        return err == ERR_AGAIN ? HTTP_RESPONSE_MORE : refuse(response, "the header is too large");
+    take(input, head.size);
+    response->head_size += head.size;
     response->location = SLICE_NULL;
-    if (!take_line(&head, &line) || !read_status(line, &response->status))
+    if (!read_status(head.parts, &response->status))
         return refuse(response, "not an HTTP/1.1 response");
-    while (take_line(&head, &line)) {
-        const char *why = read_field(response, line, &fields);
+    while (http_head_next_field(&head.fields, &field)) {
+        const char *why = read_field(response, &field, &framing);
         if (why)
             return refuse(response, why);
     }
@@ -147,7 +98,7 @@ static enum http_response_next read_head(struct http_response *response, struct 
         return refuse(response, "unexpected protocol switch");
     if (response->status < 200) /* interim; the final response follows */
         return HTTP_RESPONSE_MORE;
-    begin_body(response, &fields);
+    begin_body(response, &framing);
     return HTTP_RESPONSE_BEGINS;
 }
 
@@ -163,7 +114,7 @@ static bool read_chunk_size(struct slice line, uint64_t *out)
         *out = *out << 4 | (uint64_t)(isdigit(line.data[i]) ? line.data[i] - '0'
                                                             : tolower(line.data[i]) - 'a' + 10);
     }
-    struct slice rest = trimmed(slice_make(line.data + i, line.size - i));
+    struct slice rest = http_head_trim(slice_make(line.data + i, line.size - i));
     return i > 0 && (rest.size == 0 || (rest.data[0] == ';' && !has_controls(rest)));
 }
 
@@ -171,7 +122,7 @@ static enum http_response_next read_chunk_line(struct http_response *response, s
 {
     struct slice line, head = *input;
     head.size = MIN(head.size, (size_t)HTTP_RESPONSE_CHUNK_LINE_MAX);
-    if (!take_line(&head, &line))
+    if (!http_head_cut(&head, LINE_END, &line))
         return head.size < HTTP_RESPONSE_CHUNK_LINE_MAX ? HTTP_RESPONSE_MORE
                                                         : refuse(response, "invalid chunk size");
     if (!read_chunk_size(line, &response->left))
@@ -185,7 +136,7 @@ static enum http_response_next read_trailer(struct http_response *response, stru
 {
     struct slice line;
     size_t size = input->size;
-    bool is_there = take_line(input, &line);
+    bool is_there = http_head_cut(input, LINE_END, &line);
     response->head_size += is_there ? size - input->size : 0;
     if (response->head_size + (is_there ? 0 : size) > HTTP_RESPONSE_HEAD_SIZE_MAX)
         return refuse(response, "the header is too large");

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "lib/base/base64.h"
+#include "lib/http/head.h"
 
 #define KEY_SIZE    16
 #define KEY_TEXT    24 /* in base64 */
@@ -30,20 +31,6 @@ struct head {
     bool has_compression;
 };
 
-static bool equal_nocase(struct slice text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
-
-static struct slice trim(struct slice text)
-{
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_make(text.data + 1, text.size - 1);
-    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
 /* Consumes the part before the next separator, and the separator. Returns false at the end. */
 static bool next_part(struct slice *rest, char separator, struct slice *out)
 {
@@ -51,7 +38,7 @@ static bool next_part(struct slice *rest, char separator, struct slice *out)
         return false;
     const uint8_t *end = rest->size > 0 ? memchr(rest->data, separator, rest->size) : NULL;
     size_t size = end ? (size_t)(end - rest->data) : rest->size;
-    *out = trim(slice_make(rest->data, size));
+    *out = http_head_trim(slice_make(rest->data, size));
     *rest = end ? slice_make(end + 1, rest->size - size - 1) : SLICE_NULL;
     return true;
 }
@@ -60,7 +47,7 @@ static bool list_has(struct slice list, const char *word)
 {
     struct slice part;
     while (next_part(&list, ',', &part))
-        if (equal_nocase(part, word))
+        if (http_head_equal(part, word))
             return true;
     return false;
 }
@@ -72,7 +59,7 @@ static bool offers_compression(struct slice list)
     struct slice offer;
     struct slice name;
     while (next_part(&list, ',', &offer))
-        if (next_part(&offer, ';', &name) && equal_nocase(name, COMPRESSION) &&
+        if (next_part(&offer, ';', &name) && http_head_equal(name, COMPRESSION) &&
             !(offer.size > 0 && memmem(offer.data, offer.size, window, strlen(window))))
             return true;
     return false;
@@ -107,53 +94,43 @@ static void read_field(struct slice name, struct slice value, struct head *head)
         {"nats-no-masking", &head->masking},
     };
     for (size_t i = 0; i < COUNT_OF(texts); i++)
-        if (equal_nocase(name, texts[i].name) && !texts[i].out->data)
+        if (http_head_equal(name, texts[i].name) && !texts[i].out->data)
             *texts[i].out = value;
-    if (equal_nocase(name, "upgrade"))
+    if (http_head_equal(name, "upgrade"))
         head->upgrades |= list_has(value, "websocket");
-    else if (equal_nocase(name, "connection"))
+    else if (http_head_equal(name, "connection"))
         head->connects |= list_has(value, "upgrade");
-    else if (equal_nocase(name, "sec-websocket-version"))
+    else if (http_head_equal(name, "sec-websocket-version"))
         head->has_version |= list_has(value, "13");
-    else if (equal_nocase(name, "sec-websocket-extensions"))
+    else if (http_head_equal(name, "sec-websocket-extensions"))
         head->has_compression |= offers_compression(value);
 }
 
 /* nginx forwards upgrades as HTTP/1.0 unless it is configured otherwise. */
-static bool read_line(struct slice line, struct head *head)
+static bool read_line(const struct slice parts[3], struct head *head)
 {
-    struct slice version = SLICE_NULL;
-    return next_part(&line, ' ', &head->method) && next_part(&line, ' ', &head->path) &&
-           next_part(&line, ' ', &version) && !line.data && head->method.size > 0 &&
-           head->path.size > 0 &&
-           (slice_equal_text(version, "HTTP/1.1") || slice_equal_text(version, "HTTP/1.0"));
+    struct slice version = http_head_trim(parts[2]);
+    head->method = http_head_trim(parts[0]);
+    head->path = http_head_trim(parts[1]);
+    return head->method.size > 0 && head->path.size > 0 &&
+           (slice_equal_text(version, "HTTP/1.1") || slice_equal_text(version, "HTTP/1.0")) &&
+           !memchr(parts[2].data, ' ', parts[2].size);
 }
 
-/* Returns false if text is not an HTTP/1 request. */
-static bool read_head(struct slice text, const struct websocket_rules *rules, struct head *head,
-                      struct websocket_request *out)
+/* Returns false if a line is not a field, or has white space before its colon. */
+static bool read_fields(struct slice lines, const struct websocket_rules *rules, struct head *head,
+                        struct websocket_request *out)
 {
-    bool is_first = true;
-    while (text.size > 0) {
-        const uint8_t *end = memmem(text.data, text.size, "\r\n", 2);
-        struct slice line = slice_make(text.data, (size_t)(end - text.data));
-        struct slice name;
-        text = slice_make(end + 2, text.size - line.size - 2);
-        if (is_first ? !read_line(line, head) : line.size == 0)
+    struct http_head_field field;
+    while (http_head_next_field(&lines, &field)) {
+        struct slice name = http_head_trim(field.name);
+        if (name.size == 0 || name.data[name.size] != ':')
             return false;
-        if (!is_first) {
-            const uint8_t *colon = memchr(line.data, ':', line.size);
-            bool is_field = colon && next_part(&line, ':', &name);
-            if (!is_field || name.size == 0 || name.size != (size_t)(colon - name.data))
-                return false;
-            line = trim(line);
-            read_field(name, line, head);
-            if (equal_nocase(name, "cookie"))
-                read_cookies(line, rules, out->cookies);
-        }
-        is_first = false;
+        read_field(name, field.value, head);
+        if (http_head_equal(name, "cookie"))
+            read_cookies(field.value, rules, out->cookies);
     }
-    return !is_first;
+    return true;
 }
 
 static bool same_place(const struct http_url *a, const struct http_url *b)
@@ -244,17 +221,17 @@ static bool is_address(struct slice text)
 bool websocket_request_read(struct slice input, const struct websocket_rules *rules,
                             struct websocket_request *out)
 {
-    size_t size = MIN(input.size, (size_t)WEBSOCKET_REQUEST_SIZE_MAX);
-    const uint8_t *end = size > 0 ? memmem(input.data, size, "\r\n\r\n", 4) : NULL;
+    struct http_head parsed;
+    enum err err = http_head_parse(input, WEBSOCKET_REQUEST_SIZE_MAX, &parsed);
     struct head head = {.method = SLICE_NULL};
     *out = (struct websocket_request){.consumed = input.size};
-    if (!end) {
+    if (err) {
         out->status = 431;
         out->why = "the request is too large";
-        return input.size >= WEBSOCKET_REQUEST_SIZE_MAX;
+        return err == ERR_TOO_LARGE;
     }
-    out->consumed = (size_t)(end - input.data) + 4;
-    if (!read_head(slice_make(input.data, out->consumed - 2), rules, &head, out)) {
+    out->consumed = parsed.size;
+    if (!read_line(parsed.parts, &head) || !read_fields(parsed.fields, rules, &head, out)) {
         out->status = 400;
         out->why = "malformed HTTP request";
         return true;
@@ -282,27 +259,11 @@ static void add_accept(struct text *out, struct slice key)
     text_add(out, slice_make(accept, size));
 }
 
-static const char *status_text(int status)
-{
-    switch (status) {
-    case 403:
-        return "Forbidden";
-    case 404:
-        return "Not Found";
-    case 405:
-        return "Method Not Allowed";
-    case 431:
-        return "Request Header Fields Too Large";
-    default:
-        return "Bad Request";
-    }
-}
-
 void websocket_request_respond(const struct websocket_request *request,
                                const struct websocket_rules *rules, struct text *out)
 {
     if (request->why) {
-        const char *reason = status_text(request->status);
+        const char *reason = http_head_reason(request->status);
         text_add_format(out,
                         "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
                         "Sec-Websocket-Version: 13\r\nContent-Length: %zu\r\n"

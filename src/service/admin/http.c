@@ -2,41 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/admin/http.h"
 
-/* Cuts up to the separator off *rest; the separator goes too. False: it is not there. */
-static bool cut(struct slice *rest, const char *separator, struct slice *out)
-{
-    size_t size = strlen(separator);
-    const uint8_t *found = rest->size ? memmem(rest->data, rest->size, separator, size) : NULL;
-    if (!found)
-        return false;
-    *out = slice_make(rest->data, (size_t)(found - rest->data));
-    *rest = slice_make(found + size, rest->size - out->size - size);
-    return true;
-}
-
-static bool equal_nocase(struct slice a, const char *b)
-{
-    size_t size = strlen(b);
-    if (a.size != size)
-        return false;
-    for (size_t i = 0; i < size; i++) {
-        uint8_t byte = a.data[i];
-        if (byte >= 'A' && byte <= 'Z')
-            byte |= 0x20;
-        if (byte != (uint8_t)b[i])
-            return false;
-    }
-    return true;
-}
-
-static struct slice trim(struct slice text)
-{
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_make(text.data + 1, text.size - 1);
-    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
+#include "lib/http/head.h"
 
 /* A proxy in front could take these bytes for the end of the line (RFC 9112, section 2.2). */
 static bool has_line_end(struct slice line)
@@ -48,40 +14,28 @@ static bool has_line_end(struct slice line)
 /* The fields that earlier lines had. */
 struct seen {
     bool has_host;
-    bool has_length;
+    struct http_head_framing framing;
 };
 
-static enum err parse_field(struct slice line, struct seen *seen, struct admin_http_request *out)
+static enum err parse_field(const struct http_head_field *field, struct seen *seen,
+                            struct admin_http_request *out)
 {
-    struct slice name;
-    uint64_t size;
-    if (has_line_end(line) || !cut(&line, ":", &name) || name.size == 0 ||
-        trim(name).size != name.size)
+    struct slice name = field->name;
+    if (has_line_end(field->line) || name.size == 0 || http_head_trim(name).size != name.size)
         return ERR_INVALID;
-    struct slice value = trim(line);
-    if (equal_nocase(name, "host")) {
+    if (http_head_equal(name, "host")) {
         if (seen->has_host)
             return ERR_INVALID;
         seen->has_host = true;
     }
-    if (equal_nocase(name, "connection") && equal_nocase(value, "close"))
+    if (http_head_equal(name, "connection") && http_head_equal(field->value, "close"))
         out->keep_alive = false;
-    if (equal_nocase(name, "connection") && equal_nocase(value, "keep-alive"))
+    if (http_head_equal(name, "connection") && http_head_equal(field->value, "keep-alive"))
         out->keep_alive = true;
-    if (equal_nocase(name, "transfer-encoding")) {
-        if (!equal_nocase(value, "chunked"))
-            return ERR_UNSUPPORTED;
-        if (out->has_chunks || out->is_old)
-            return ERR_INVALID;
-        out->has_chunks = true;
-    }
-    if (!equal_nocase(name, "content-length"))
-        return ERR_OK;
-    if (!text_parse_u64(value, &size) || (seen->has_length && size != out->body_size))
-        return ERR_INVALID;
-    seen->has_length = true;
-    out->body_size = size;
-    return ERR_OK;
+    enum err err = http_head_add_framing(&seen->framing, field);
+    out->has_chunks = seen->framing.is_chunked;
+    out->body_size = seen->framing.length;
+    return err == ERR_EXISTS || (out->has_chunks && out->is_old) ? ERR_INVALID : err;
 }
 
 /* Takes scheme and authority off a target in absolute form (RFC 9112, section 3.2.2). */
@@ -89,8 +43,8 @@ static bool take_authority(struct slice *target, struct slice *out)
 {
     struct slice scheme;
     size_t size = 0;
-    if (!cut(target, "://", &scheme) ||
-        (!equal_nocase(scheme, "http") && !equal_nocase(scheme, "https")))
+    if (!http_head_cut(target, "://", &scheme) ||
+        (!http_head_equal(scheme, "http") && !http_head_equal(scheme, "https")))
         return false;
     while (size < target->size && target->data[size] != '/' && target->data[size] != '?')
         size++;
@@ -99,18 +53,17 @@ static bool take_authority(struct slice *target, struct slice *out)
     return size > 0 && !memchr(out->data, '@', size);
 }
 
-static enum err parse_line(struct slice line, struct admin_http_request *out)
+static enum err parse_line(const struct http_head *head, struct admin_http_request *out)
 {
-    struct slice target;
-    if (has_line_end(line) || !cut(&line, " ", &out->method) || !cut(&line, " ", &target))
-        return ERR_INVALID;
-    if (out->method.size == 0 || target.size == 0)
+    struct slice target = head->parts[1];
+    out->method = head->parts[0];
+    if (has_line_end(head->line) || out->method.size == 0 || target.size == 0)
         return ERR_INVALID;
     if (target.data[0] != '/' && !take_authority(&target, &out->authority))
         return ERR_INVALID;
-    if (slice_equal_text(line, "HTTP/1.1"))
+    if (slice_equal_text(head->parts[2], "HTTP/1.1"))
         out->keep_alive = true;
-    else if (slice_equal_text(line, "HTTP/1.0"))
+    else if (slice_equal_text(head->parts[2], "HTTP/1.0"))
         out->is_old = true;
     else
         return ERR_INVALID;
@@ -128,24 +81,20 @@ static enum err parse_line(struct slice line, struct admin_http_request *out)
 
 enum err admin_http_parse(struct slice input, struct admin_http_request *out)
 {
-    struct slice rest = slice_make(input.data, MIN(input.size, (size_t)ADMIN_HTTP_HEAD_SIZE_MAX));
-    struct slice head;
-    struct slice line;
+    struct http_head head;
+    struct http_head_field field;
     if (input.size > 0 && input.data[0] == 0x16)
         return ERR_INVALID; /* a TLS handshake, whose client would wait for an answer */
-    if (!cut(&rest, "\r\n\r\n", &head))
-        return input.size >= ADMIN_HTTP_HEAD_SIZE_MAX ? ERR_TOO_LARGE : ERR_AGAIN;
-    *out = (struct admin_http_request){.head_size = head.size + 4};
-    head.size += 2; /* every line has its end */
-    if (!cut(&head, "\r\n", &line))
-        return ERR_INVALID;
-    out->fields = head;
+    enum err err = http_head_parse(input, ADMIN_HTTP_HEAD_SIZE_MAX, &head);
+    if (err)
+        return err;
+    *out = (struct admin_http_request){.head_size = head.size, .fields = head.fields};
     struct seen seen = {0};
-    enum err err = parse_line(line, out);
-    while (!err && head.size > 0 && cut(&head, "\r\n", &line))
-        err = parse_field(line, &seen, out);
+    err = parse_line(&head, out);
+    while (!err && http_head_next_field(&head.fields, &field))
+        err = parse_field(&field, &seen, out);
     /* A proxy in front could choose the other length (RFC 9112, section 6.1). */
-    if (!err && out->has_chunks && seen.has_length)
+    if (!err && out->has_chunks && seen.framing.has_length)
         return ERR_INVALID;
     return err;
 }
@@ -153,12 +102,12 @@ enum err admin_http_parse(struct slice input, struct admin_http_request *out)
 struct slice admin_http_field(const struct admin_http_request *request, const char *name)
 {
     struct slice rest = request->fields;
-    struct slice line, key;
+    struct http_head_field field;
     if (request->authority.data && strcmp(name, "host") == 0)
         return request->authority;
-    while (cut(&rest, "\r\n", &line))
-        if (cut(&line, ":", &key) && equal_nocase(key, name))
-            return trim(line);
+    while (http_head_next_field(&rest, &field))
+        if (http_head_equal(field.name, name))
+            return field.value;
     return SLICE_NULL;
 }
 
@@ -167,7 +116,7 @@ bool admin_http_query(struct slice query, const char *name, struct slice *out)
     size_t size = strlen(name);
     while (query.size > 0) {
         struct slice part = query;
-        if (!cut(&query, "&", &part))
+        if (!http_head_cut(&query, "&", &part))
             query = SLICE_NULL;
         if (part.size > size && memcmp(part.data, name, size) == 0 && part.data[size] == '=') {
             *out = slice_make(part.data + size + 1, part.size - size - 1);
@@ -208,41 +157,10 @@ bool admin_http_decode(struct slice text, uint8_t *out, struct slice *out_text)
     return true;
 }
 
-static const char *status_text(int status)
-{
-    static const struct {
-        int status;
-        const char *text;
-    } texts[] = {
-        {200, "OK"},
-        {204, "No Content"},
-        {304, "Not Modified"},
-        {308, "Permanent Redirect"},
-        {400, "Bad Request"},
-        {401, "Unauthorized"},
-        {403, "Forbidden"},
-        {404, "Not Found"},
-        {405, "Method Not Allowed"},
-        {408, "Request Timeout"},
-        {409, "Conflict"},
-        {413, "Content Too Large"},
-        {415, "Unsupported Media Type"},
-        {422, "Unprocessable Content"},
-        {431, "Request Header Fields Too Large"},
-        {501, "Not Implemented"},
-        {503, "Service Unavailable"},
-        {504, "Gateway Timeout"},
-    };
-    for (size_t i = 0; i < COUNT_OF(texts); i++)
-        if (texts[i].status == status)
-            return texts[i].text;
-    return "Internal Server Error";
-}
-
 void admin_http_add_head(struct text *out, const struct admin_http_head *head, size_t size,
                          bool keep_alive)
 {
-    text_add_format(out, "HTTP/1.1 %d %s\r\n", head->status, status_text(head->status));
+    text_add_format(out, "HTTP/1.1 %d %s\r\n", head->status, http_head_reason(head->status));
     if (head->content_type)
         text_add_format(out, "Content-Type: %s\r\n", head->content_type);
     if (size == ADMIN_HTTP_CHUNKS)
