@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/json/json.h"
 #include "service/query/json.h"
 #include "service/query/tail.h"
 
@@ -162,25 +163,25 @@ static enum err begin(struct query_call *call)
 
 static void add_end(struct query_call *call)
 {
-    struct text *out = &call->output.text;
-    if (call->request.format != QUERY_FORMAT_JSON)
+    struct json_writer *w = JSON_WRITER(&call->output.text, JSON_PLAIN);
+    bool is_due = call->meter.err ? call->end.has_begun : call->request.has_statistics;
+    if (call->request.format != QUERY_FORMAT_JSON || !is_due)
         return;
-    if (call->meter.err && call->end.has_begun) {
-        text_add_text(out, "{\"@error\":{\"message\":");
-        text_add_json(out, slice_text(call->meter.diag.text));
-        text_add_text(out, "}}\n");
-    } else if (!call->meter.err && call->request.has_statistics) {
-        text_add_format(out,
-                        "{\"@end\":{\"rows\":%" PRIu64 ",\"records\":%" PRIu64 ",\"bytes\":%" PRIu64
-                        ",\"milliseconds\":%" PRIu64,
-                        call->rows, call->meter.records, call->meter.bytes,
-                        call->spent_ns / 1000000);
-        if (call->engine.note.text[0]) {
-            text_add_text(out, ",\"note\":");
-            text_add_json(out, slice_text(call->engine.note.text));
-        }
-        text_add_text(out, "}}\n");
+    json_object(w, NULL);
+    if (call->meter.err) {
+        json_object(w, "@error");
+        json_text(w, "message", call->meter.diag.text);
+    } else {
+        json_object(w, "@end");
+        json_uint(w, "rows", call->rows);
+        json_uint(w, "records", call->meter.records);
+        json_uint(w, "bytes", call->meter.bytes);
+        json_uint(w, "milliseconds", call->spent_ns / 1000000);
+        json_string_nonempty(w, "note", slice_text(call->engine.note.text));
     }
+    json_end(w);
+    json_end(w);
+    text_add_text(w->out, "\n");
 }
 
 /* Records the result and closes SQLite, after the last row or an error. */

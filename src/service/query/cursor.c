@@ -7,6 +7,7 @@
 #include "broker/binding.h"
 #include "broker/subject.h"
 #include "jetstream/stream/record.h"
+#include "lib/json/json.h"
 #include "service/query/find.h"
 #include "service/query/lookup.h"
 #include "service/query/recent.h"
@@ -497,19 +498,17 @@ static void result_headers(struct query_cursor *cursor, sqlite3_context *context
     enum err err = query_reader_record(&cursor->at->reader, &record);
     struct slice rest = err ? SLICE_NULL : record.headers;
     struct text *out = &cursor->scratch;
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
     text_clear(out);
-    text_add_text(out, "{");
+    json_object(w, NULL);
     while (record_headers_next(&rest, &header) == ERR_OK) {
-        if (out->size > 1)
-            text_add_text(out, ",");
-        text_add_json(out, header.key);
-        text_add_text(out, ":");
+        json_key_string(w, header.key);
         if (!header.value.data)
-            text_add_text(out, "null");
+            json_null(w, NULL);
         else if (!query_decode_header(&header, out))
-            text_add_json(out, header.value);
+            json_string(w, NULL, header.value);
     }
-    text_add_text(out, "}");
+    json_end(w);
     result_scratch(context, out);
 }
 

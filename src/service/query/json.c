@@ -4,6 +4,8 @@
 
 #include "service/query/json_scan.h"
 
+#include "lib/json/json.h"
+
 static bool begin(struct slice *text, uint8_t bracket)
 {
     const uint8_t *end = text->data + text->size;
@@ -87,104 +89,15 @@ enum query_json_kind query_json_kind(struct slice value)
 
 /* --- strings ---------------------------------------------------------------------------------- */
 
-static int hex_value(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9')
-        return byte - '0';
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
-static int32_t hex_take(struct slice text, size_t at)
-{
-    int32_t unit = 0;
-    if (text.size < at + 4)
-        return -1;
-    for (size_t i = 0; i < 4; i++) {
-        int digit = hex_value(text.data[at + i]);
-        if (digit < 0)
-            return -1;
-        unit = unit * 16 + digit;
-    }
-    return unit;
-}
-
-static void utf8_add(struct text *out, uint32_t point)
-{
-    uint8_t bytes[4];
-    size_t size = 0;
-    if (point < 0x80) {
-        bytes[size++] = (uint8_t)point;
-    } else if (point < 0x800) {
-        bytes[size++] = (uint8_t)(0xc0 | point >> 6);
-        bytes[size++] = (uint8_t)(0x80 | (point & 0x3f));
-    } else if (point < 0x10000) {
-        bytes[size++] = (uint8_t)(0xe0 | point >> 12);
-        bytes[size++] = (uint8_t)(0x80 | (point >> 6 & 0x3f));
-        bytes[size++] = (uint8_t)(0x80 | (point & 0x3f));
-    } else {
-        bytes[size++] = (uint8_t)(0xf0 | point >> 18);
-        bytes[size++] = (uint8_t)(0x80 | (point >> 12 & 0x3f));
-        bytes[size++] = (uint8_t)(0x80 | (point >> 6 & 0x3f));
-        bytes[size++] = (uint8_t)(0x80 | (point & 0x3f));
-    }
-    text_add(out, slice_make(bytes, size));
-}
-
-/* Decodes the \uXXXX escape or surrogate pair at the position; a lone surrogate becomes U+FFFD.
- * Returns the number of bytes consumed, or 0 if the escape is invalid. */
-static size_t unicode_add(struct slice text, size_t at, struct text *out)
-{
-    int32_t unit = hex_take(text, at + 2);
-    if (unit < 0)
-        return 0;
-    if (unit < 0xd800 || unit > 0xdfff) {
-        utf8_add(out, (uint32_t)unit);
-        return 6;
-    }
-    bool has_pair = unit < 0xdc00 && text.size >= at + 12 && text.data[at + 6] == '\\' &&
-                    text.data[at + 7] == 'u';
-    int32_t low = has_pair ? hex_take(text, at + 8) : -1;
-    if (low < 0xdc00 || low > 0xdfff) {
-        utf8_add(out, 0xfffd);
-        return 6;
-    }
-    utf8_add(out, 0x10000 + (((uint32_t)unit & 0x3ff) << 10) + ((uint32_t)low & 0x3ff));
-    return 12;
-}
-
-static size_t escape_add(struct slice text, size_t at, struct text *out)
-{
-    static const char letters[] = "\"\\/bfnrt";
-    static const char meanings[] = "\"\\/\b\f\n\r\t";
-    if (at + 1 >= text.size)
-        return 0;
-    if (text.data[at + 1] == 'u')
-        return unicode_add(text, at, out);
-    const char *letter = memchr(letters, text.data[at + 1], sizeof(letters) - 1);
-    if (!letter)
-        return 0;
-    text_add(out, slice_make(&meanings[letter - letters], 1));
-    return 2;
-}
-
 struct slice query_json_text(struct slice value, struct text *scratch)
 {
     struct slice text = slice_make(value.data + 1, value.size - 2);
-    const uint8_t *escape = memchr(text.data, '\\', text.size);
-    if (!escape)
+    if (!memchr(text.data, '\\', text.size))
         return text;
     text_clear(scratch);
-    for (size_t at = 0; at < text.size;) {
-        escape = memchr(text.data + at, '\\', text.size - at);
-        size_t next = escape ? (size_t)(escape - text.data) : text.size;
-        text_add(scratch, slice_make(text.data + at, next - at));
-        size_t size = escape ? escape_add(text, next, scratch) : 0;
-        if (escape && size == 0)
-            return SLICE_NULL;
-        at = next + size;
-    }
-    return scratch->failed ? SLICE_NULL : slice_or_empty(text_slice(scratch));
+    if (!json_unescape_add(scratch, text) || scratch->failed)
+        return SLICE_NULL;
+    return slice_or_empty(text_slice(scratch));
 }
 
 /* --- numbers ---------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/digits.h"
+#include "lib/json/json.h"
 #include "service/query/fields.h"
 
 /* Makes a column name unique: a second id becomes id:1, as in SQLite's subqueries. */
@@ -69,7 +70,7 @@ enum err query_output_init(struct query_output *output, enum query_format format
         unique_name(statement, i, &name);
         text_init(&output->names[i]);
         text_add_text(&output->names[i], i ? "," : "{");
-        text_add_json(&output->names[i], text_slice(&name));
+        json_quote(&output->names[i], text_slice(&name), JSON_PLAIN);
         text_add_text(&output->names[i], ":");
         if (format == QUERY_FORMAT_CSV) {
             text_add_text(&output->text, i ? "," : "");
@@ -94,18 +95,20 @@ void query_output_deinit(struct query_output *output)
 
 void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement)
 {
-    struct text *out = &output->text;
-    text_add_text(out, "{\"@columns\":[");
+    struct json_writer *w = JSON_WRITER(&output->text, JSON_PLAIN);
+    json_object(w, NULL);
+    json_array(w, "@columns");
     for (int i = 0; i < output->count; i++) {
         const struct text *name = &output->names[i];
         const char *type = sqlite3_column_decltype(statement, i);
-        text_add_text(out, i ? ",{\"name\":" : "{\"name\":");
-        text_add(out, slice_make(name->data + 1, name->size - 2));
-        text_add_text(out, ",\"type\":");
-        text_add_json(out, slice_text(type ? query_fields_reported_type(type) : ""));
-        text_add_text(out, "}");
+        json_object(w, NULL);
+        json_raw(w, "name", slice_make(name->data + 1, name->size - 2));
+        json_text(w, "type", type ? query_fields_reported_type(type) : "");
+        json_end(w);
     }
-    text_add_text(out, "]}\n");
+    json_end(w);
+    json_end(w);
+    text_add_text(w->out, "\n");
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -152,7 +155,7 @@ static void add_json(struct text *out, sqlite3_stmt *statement, int column)
         break;
     }
     case SQLITE_TEXT:
-        text_add_json(out, text_of(statement, column));
+        json_quote(out, text_of(statement, column), JSON_PLAIN);
         break;
     case SQLITE_BLOB:
         text_add_text(out, "{\"base64\":\"");
