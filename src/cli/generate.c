@@ -1,6 +1,7 @@
 // Writes the panels of dashboard.def for Grafana, and the rules of alerts.def for Prometheus.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/generate.h"
+#include "lib/json/json.h"
 
 #include <stdio.h>
 
@@ -60,14 +61,8 @@ static enum cli_exit print(struct cli *cli, struct text *text)
 
 /* --- the dashboard ---------------------------------------------------------------------------- */
 
-static void add_member(struct text *out, const char *name, const char *value)
-{
-    text_add_format(out, ",\"%s\":", name);
-    text_add_json(out, slice_text(value));
-}
-
 /* Adds the query expression, replacing each @ with the label selector. */
-static void add_expression(struct text *out, const char *expression)
+static void add_expression(struct json_writer *w, const char *expression)
 {
     struct text whole;
     text_init(&whole);
@@ -76,37 +71,39 @@ static void add_expression(struct text *out, const char *expression)
             text_add_text(&whole, LABELS);
         else
             text_add(&whole, slice_make(at, 1));
-    text_add_text(out, ",\"expr\":");
-    text_add_json(out, text_slice(&whole));
-    out->failed |= whole.failed;
+    json_string(w, "expr", text_slice(&whole));
+    w->out->failed |= whole.failed;
     text_deinit(&whole);
 }
 
 static void add_panel(struct text *out, const struct panel *panel, size_t number, int x, int y)
 {
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
     text_add_format(out,
                     "%s\n{\"id\":%zu,\"type\":\"%s\",\"gridPos\":{\"h\":%d,\"w\":%d,\"x\":%d,"
                     "\"y\":%d}",
                     number > 1 ? "," : "", number, panel->unit ? "timeseries" : "row",
                     panel->unit ? HEIGHT : 1, panel->width, x, y);
-    add_member(out, "title", panel->title);
+    json_text(w, "title", panel->title);
     if (!panel->unit) {
         text_add_text(out, ",\"collapsed\":false,\"panels\":[]}");
         return;
     }
-    add_member(out, "description", panel->help);
+    json_text(w, "description", panel->help);
     text_add_text(out, ",\"datasource\":{\"type\":\"prometheus\",\"uid\":\"${datasource}\"},"
                        "\"fieldConfig\":{\"defaults\":{\"min\":0");
-    add_member(out, "unit", panel->unit);
-    text_add_text(out, "},\"overrides\":[]},\"options\":{\"tooltip\":{\"mode\":\"multi\"}},"
-                       "\"targets\":[");
+    json_text(w, "unit", panel->unit);
+    text_add_text(out, "},\"overrides\":[]},\"options\":{\"tooltip\":{\"mode\":\"multi\"}}");
+    json_array(w, "targets");
     for (size_t i = 0; i < QUERIES_MAX && panel->queries[i].expression; i++) {
-        text_add_format(out, "%s{\"refId\":\"%c\"", i > 0 ? "," : "", (char)('A' + i));
-        add_expression(out, panel->queries[i].expression);
-        add_member(out, "legendFormat", panel->queries[i].legend);
-        text_add_text(out, "}");
+        json_object(w, NULL);
+        JSON_FORMAT(w, "refId", "\"%c\"", (char)('A' + i));
+        add_expression(w, panel->queries[i].expression);
+        json_text(w, "legendFormat", panel->queries[i].legend);
+        json_end(w);
     }
-    text_add_text(out, "]}");
+    json_end(w);
+    json_end(w);
 }
 
 enum cli_exit cli_generate_dashboard(struct cli *cli)
@@ -144,7 +141,7 @@ enum cli_exit cli_generate_dashboard(struct cli *cli)
 static void add_line(struct text *out, const char *name, const char *value)
 {
     text_add_format(out, "%s: ", name);
-    text_add_json(out, slice_text(value));
+    json_quote(out, slice_text(value), JSON_PLAIN);
     text_add_text(out, "\n");
 }
 

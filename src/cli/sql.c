@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/sql.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,6 +10,7 @@
 #include "cli/term/editor.h"
 #include "cli/term/escape.h"
 #include "cli/term/sql_table.h"
+#include "lib/json/json.h"
 
 #define QUERY_SIZE_MAX ((size_t)1 << 20)
 
@@ -36,7 +36,8 @@ struct session {
     bool has_reader; /* stdout still has a reader */
     bool is_interactive;
     bool is_continuous; /* EMIT CHANGES: print rows as they arrive */
-    const char *limits; /* the "limits" member of each request, or "" */
+    uint64_t rows_max;  /* 0 if there is no limit */
+    uint64_t bytes_max; /* 0 if there is no limit */
     struct diag error;  /* an error that arrived after some rows */
 };
 
@@ -190,27 +191,14 @@ static enum cli_exit read_rows(struct session *session)
 
 /* --- limits ----------------------------------------------------------------------------------- */
 
-/* Builds the "limits" member of a request, with a leading comma, or "" if there are no limits. */
-static enum cli_exit take_limits(struct session *session)
+/* Leaves *out unchanged if the flag is absent. */
+static enum cli_exit take_limit(struct cli *cli, enum cli_flag flag, const char *name,
+                                uint64_t *out)
 {
-    static const struct {
-        enum cli_flag flag;
-        const char *name;
-    } limits[] = {{CLI_FLAG_MAX_ROWS, "rows"}, {CLI_FLAG_MAX_BYTES, "bytes"}};
-    struct cli *cli = session->cli;
-    const char *members = "";
-    for (size_t i = 0; i < COUNT_OF(limits); i++) {
-        uint64_t number;
-        const char *given = cli_flags_text(&cli->flags, limits[i].flag, NULL);
-        if (!given)
-            continue;
-        if (!text_parse_u64(slice_text(given), &number) || number == 0 || number > INT64_MAX)
-            return cli_fail(cli, CLI_USAGE, NULL, "--max-%s must be a positive integer, not %s",
-                            limits[i].name, given);
-        members = cli_words(cli, "%s%s\"%s\":%" PRIu64, members, members[0] ? "," : "",
-                            limits[i].name, number);
-    }
-    session->limits = members[0] ? cli_words(cli, ",\"limits\":{%s}", members) : "";
+    const char *given = cli_flags_text(&cli->flags, flag, NULL);
+    if (given && (!text_parse_u64(slice_text(given), out) || *out == 0 || *out > INT64_MAX))
+        return cli_fail(cli, CLI_USAGE, NULL, "--max-%s must be a positive integer, not %s", name,
+                        given);
     return CLI_OK;
 }
 
@@ -220,15 +208,23 @@ static enum cli_exit run_query(struct session *session, struct slice query)
 {
     struct cli *cli = session->cli;
     struct text body;
+    struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     session->is_first = session->has_reader = true;
     session->is_table = cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE;
     session->error.text[0] = 0;
     session->is_continuous = strcasestr(cli_string(cli, query), "emit changes") != NULL;
     text_init(&body);
-    text_add_text(&body, "{\"sql\":");
-    text_add_json(&body, query);
-    text_add_format(&body, "%s,\"format\":\"%s\",\"stats\":true}", session->limits,
-                    cli->format == CLI_FORMAT_CSV ? "csv" : "json");
+    json_object(w, NULL);
+    json_string(w, "sql", query);
+    if (session->rows_max > 0 || session->bytes_max > 0) {
+        json_object(w, "limits");
+        json_uint_nonzero(w, "rows", session->rows_max);
+        json_uint_nonzero(w, "bytes", session->bytes_max);
+        json_end(w);
+    }
+    json_text(w, "format", cli->format == CLI_FORMAT_CSV ? "csv" : "json");
+    json_bool(w, "stats", true);
+    json_end(w);
     if (body.failed)
         cli_out_of_memory();
     cli_sql_table_init(&session->table, cli);
@@ -300,7 +296,9 @@ static enum cli_exit run_interactive(struct session *session)
 enum cli_exit cli_sql_run(struct cli *cli)
 {
     struct session session = {.cli = cli};
-    enum cli_exit result = take_limits(&session);
+    enum cli_exit result = take_limit(cli, CLI_FLAG_MAX_ROWS, "rows", &session.rows_max);
+    if (!result)
+        result = take_limit(cli, CLI_FLAG_MAX_BYTES, "bytes", &session.bytes_max);
     if (!result)
         result = cli_http_init(cli, &session.http);
     if (result)

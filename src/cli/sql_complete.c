@@ -40,10 +40,12 @@ static void learn(struct cli_sql_complete *words, const char *query)
     struct cli_http http = *words->http;
     struct text text;
     bool is_eof = false;
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     text_init(&text);
-    text_add_text(&text, "{\"stats\":true,\"sql\":");
-    text_add_json(&text, slice_text(query));
-    text_add_text(&text, "}");
+    json_object(w, NULL);
+    json_bool(w, "stats", true);
+    json_text(w, "sql", query);
+    json_end(w);
     enum cli_exit result = cli_http_post(&http, "/api/v1/sql", text_slice(&text));
     text_clear(&text);
     while (!result && !is_eof)

@@ -80,14 +80,6 @@ static bool info_has_flag(struct slice info, const char *name)
     return json_find(info, name, &token) && token.kind == JSON_TRUE;
 }
 
-static void add_option(struct text *out, const char *name, struct slice value)
-{
-    if (!value.data)
-        return;
-    text_add_format(out, ",\"%s\":", name);
-    text_add_json(out, value);
-}
-
 static enum cli_exit open_connection(struct session *session)
 {
     struct cli *cli = session->cli;
@@ -118,13 +110,14 @@ static enum cli_exit open_connection(struct session *session)
 static enum cli_exit send_request(struct session *session, const char *subject, struct slice body)
 {
     struct text text;
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     text_init(&text);
     text_add_text(&text, "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true,"
                          "\"protocol\":1,\"name\":\"leat\",\"lang\":\"c\",\"version\":\"" //
                   LEAT_VERSION "\"");
-    add_option(&text, "user", session->target.user);
-    add_option(&text, "pass", session->target.password);
-    add_option(&text, "auth_token", session->target.token);
+    json_string_nonnull(w, "user", session->target.user);
+    json_string_nonnull(w, "pass", session->target.password);
+    json_string_nonnull(w, "auth_token", session->target.token);
     text_add_format(&text, "}\r\nSUB _INBOX.leat.%lld 1\r\nPUB %s _INBOX.leat.%lld %zu\r\n",
                     (long long)session->deadline_ms, subject, (long long)session->deadline_ms,
                     body.size);

@@ -1,8 +1,7 @@
 // Documents as JSON, YAML and CSV.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
-
 #include "cli/term/doc.h"
+#include "lib/json/json.h"
 
 static bool is_scalar(const struct cli_doc *doc)
 {
@@ -15,16 +14,16 @@ static void add_indent(struct text *out, size_t depth)
         text_add_text(out, "  ");
 }
 
-static void add_scalar(const struct cli_doc *doc, struct text *out)
+static void add_scalar(const struct cli_doc *doc, struct json_writer *w)
 {
     if (doc->kind == CLI_DOC_NULL)
-        text_add_text(out, "null");
+        json_null(w, NULL);
     else if (doc->kind == CLI_DOC_BOOL)
-        text_add_text(out, doc->number ? "true" : "false");
+        json_bool(w, NULL, doc->number);
     else if (doc->kind == CLI_DOC_TEXT)
-        text_add_json(out, doc->text);
+        json_string(w, NULL, doc->text);
     else
-        text_add_format(out, "%" PRId64, doc->number);
+        json_int(w, NULL, doc->number);
 }
 
 static bool holds_scalars(const struct cli_doc *doc)
@@ -36,38 +35,29 @@ static bool holds_scalars(const struct cli_doc *doc)
 }
 
 /* Depth is that of what the program builds: a handful. */
-static void add_json(const struct cli_doc *doc, bool pretty, size_t depth, struct text *out)
+static void add_json(const struct cli_doc *doc, struct json_writer *w)
 {
     if (is_scalar(doc)) {
-        add_scalar(doc, out);
+        add_scalar(doc, w);
         return;
     }
-    bool is_list = doc->kind == CLI_DOC_LIST;
-    bool lines = pretty && doc->first && !(is_list && holds_scalars(doc));
-    text_add_text(out, is_list ? "[" : "{");
+    if (doc->kind == CLI_DOC_RECORD)
+        json_object(w, NULL);
+    else if (holds_scalars(doc))
+        json_array_inline(w, NULL);
+    else
+        json_array(w, NULL);
     for (const struct cli_doc *child = doc->first; child; child = child->next) {
-        if (lines) {
-            text_add_text(out, "\n");
-            add_indent(out, depth + 1);
-        }
-        if (!is_list) {
-            text_add_json(out, slice_text(child->name));
-            text_add_text(out, pretty ? ": " : ":");
-        }
-        add_json(child, pretty, depth + 1, out);
-        if (child->next)
-            text_add_text(out, pretty && !lines ? ", " : ",");
+        if (doc->kind == CLI_DOC_RECORD)
+            json_key_string(w, slice_text(child->name));
+        add_json(child, w);
     }
-    if (lines) {
-        text_add_text(out, "\n");
-        add_indent(out, depth);
-    }
-    text_add_text(out, is_list ? "]" : "}");
+    json_end(w);
 }
 
 void cli_doc_json(const struct cli_doc *doc, bool pretty, struct text *out)
 {
-    add_json(doc, pretty, 0, out);
+    add_json(doc, JSON_WRITER(out, pretty ? JSON_PRETTY : JSON_PLAIN));
     text_add_text(out, "\n");
 }
 
@@ -86,7 +76,7 @@ static void add_yaml(const struct cli_doc *doc, size_t depth, struct text *out)
         const char *blank = doc->kind == CLI_DOC_LIST ? "" : " ";
         if (is_scalar(child)) {
             text_add_text(out, blank);
-            add_scalar(child, out);
+            add_scalar(child, JSON_WRITER(out, JSON_PLAIN));
             text_add_text(out, "\n");
         } else if (!child->first) {
             text_add_text(out, blank);
@@ -145,7 +135,7 @@ static void add_csv_value(const struct cli_doc *doc, struct text *out)
     }
     struct text inner;
     text_init(&inner);
-    add_json(doc, false, 0, &inner);
+    add_json(doc, JSON_WRITER(&inner, JSON_PLAIN));
     if (!inner.failed)
         add_cell(text_slice(&inner), out);
     out->failed |= inner.failed;

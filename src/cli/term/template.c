@@ -8,6 +8,7 @@
 #include "cli/term/stamp.h"
 #include "lib/base/base64.h"
 #include "lib/base/endian.h"
+#include "lib/json/json.h"
 
 struct parsing {
     struct slice text;
@@ -293,7 +294,7 @@ static void render_bytes(const struct cli_template_piece *piece, struct slice by
     else if (piece->as == CLI_TEMPLATE_JSON && !bytes.data)
         text_add_text(out, "null");
     else if (piece->as == CLI_TEMPLATE_JSON)
-        text_add_json(out, bytes);
+        json_quote(out, bytes, JSON_PLAIN);
     else if (bytes.size > 0)
         text_add(out, bytes);
 }
@@ -368,37 +369,35 @@ void cli_template_render(const struct cli_template *format, const struct cli_rec
     }
 }
 
-static void render_json_bytes(struct text *out, const char *name, struct slice bytes)
+static void render_json_bytes(struct json_writer *w, const char *name, const char *name_base64,
+                              struct slice bytes)
 {
-    bool text = !bytes.data || text_is_utf8(bytes);
-    text_add_format(out, "\"%s%s\":", name, text ? "" : "_base64");
-    if (!bytes.data) {
-        text_add_text(out, "null");
-    } else if (text) {
-        text_add_json(out, bytes);
-    } else {
-        text_add_text(out, "\"");
-        base64_add(out, bytes, BASE64_PADDED);
-        text_add_text(out, "\"");
-    }
+    if (!bytes.data)
+        json_null(w, name);
+    else if (text_is_utf8(bytes))
+        json_string(w, name, bytes);
+    else
+        json_base64(w, name_base64, bytes);
 }
 
 void cli_template_render_json(const struct cli_record *record, struct text *out)
 {
-    text_add_text(out, "{");
-    render_json_bytes(out, "topic", record->topic);
-    text_add_text(out, ",");
-    render_json_bytes(out, "key", record->key);
-    text_add_text(out, ",");
-    render_json_bytes(out, "value", record->value);
-    text_add_text(out, ",\"headers\":[");
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    render_json_bytes(w, "topic", "topic_base64", record->topic);
+    render_json_bytes(w, "key", "key_base64", record->key);
+    render_json_bytes(w, "value", "value_base64", record->value);
+    json_array(w, "headers");
     for (size_t i = 0; i < record->header_count; i++) {
-        text_add_text(out, i ? ",{" : "{");
-        render_json_bytes(out, "key", record->headers[i].name);
-        text_add_text(out, ",");
-        render_json_bytes(out, "value", record->headers[i].value);
-        text_add_text(out, "}");
+        json_object(w, NULL);
+        render_json_bytes(w, "key", "key_base64", record->headers[i].name);
+        render_json_bytes(w, "value", "value_base64", record->headers[i].value);
+        json_end(w);
     }
-    text_add_format(out, "],\"timestamp\":%" PRId64 ",\"partition\":%d,\"offset\":%" PRId64 "}\n",
-                    record->timestamp_ms, record->partition, record->offset);
+    json_end(w);
+    json_int(w, "timestamp", record->timestamp_ms);
+    json_int(w, "partition", record->partition);
+    json_int(w, "offset", record->offset);
+    json_end(w);
+    text_add_text(out, "\n");
 }

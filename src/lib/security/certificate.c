@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/security/certificate.h"
 
+#include "lib/json/json.h"
+
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -214,15 +216,15 @@ bool security_certificate_find(const struct ssl_st *ssl, bool (*fn)(void *arg, s
     return is_found;
 }
 
-static void add_pem(X509 *certificate, struct text *out)
+static void add_pem(X509 *certificate, struct json_writer *w)
 {
     char *bytes = NULL;
     BIO *memory = BIO_new(BIO_s_mem());
     long size = memory && PEM_write_bio_X509(memory, certificate) == 1
                     ? BIO_get_mem_data(memory, &bytes)
                     : 0;
-    text_add_json(out, slice_make(bytes, (size_t)size));
-    out->failed |= size <= 0;
+    json_string(w, NULL, slice_make(bytes, (size_t)size));
+    w->out->failed |= size <= 0;
     BIO_free(memory);
 }
 
@@ -237,12 +239,11 @@ bool security_certificate_chain(const struct ssl_st *ssl, struct text *out)
         security_certificate_is_verified(ssl) ? SSL_get0_verified_chain(ssl) : NULL;
     if (!chain)
         return false;
-    text_add_text(out, "[");
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        text_add_text(out, i > 0 ? "," : "");
-        add_pem(sk_X509_value(chain, i), out);
-    }
-    text_add_text(out, "]");
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_array(w, NULL);
+    for (int i = 0; i < sk_X509_num(chain); i++)
+        add_pem(sk_X509_value(chain, i), w);
+    json_end(w);
     return true;
 }
 
