@@ -1,54 +1,9 @@
-// NATS's JSON: a bounded pull reader, a decoder of CONNECT, an encoder of INFO.
+// NATS's JSON: a decoder of CONNECT and an encoder of INFO.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "lib/base/arena.h"
 #include "lib/base/text.h"
-
-/* Deeper nesting is ERR_INVALID. */
-#define WIRE_NATS_JSON_DEPTH_MAX 64
-
-enum wire_nats_json_kind {
-    WIRE_NATS_JSON_OBJECT, /* followed by alternating keys and values, then END */
-    WIRE_NATS_JSON_ARRAY,  /* followed by values, then END */
-    WIRE_NATS_JSON_END,
-    WIRE_NATS_JSON_STRING, /* raw: between the quotes, escapes included */
-    WIRE_NATS_JSON_NUMBER, /* raw: as written */
-    WIRE_NATS_JSON_TRUE,
-    WIRE_NATS_JSON_FALSE,
-    WIRE_NATS_JSON_NULL,
-    WIRE_NATS_JSON_DONE, /* the input's single value is complete */
-};
-
-struct wire_nats_json_token {
-    enum wire_nats_json_kind kind;
-    bool is_key;    /* a STRING that names a member */
-    bool escaped;   /* a STRING with escapes or invalid UTF-8: use _unescape */
-    unsigned depth; /* of the enclosing value; 0 for the outermost value */
-    struct slice raw;
-};
-
-struct wire_nats_json {
-    struct slice input;
-    size_t position;
-    unsigned depth;
-    uint8_t state;
-    uint64_t objects; /* bit n: the open value at depth n is an object */
-};
-
-void wire_nats_json_init(struct wire_nats_json *json, struct slice input);
-/* The next token. Input not valid by RFC 8259 gives ERR_INVALID, now and in all later calls. */
-NODISCARD enum err wire_nats_json_next(struct wire_nats_json *json,
-                                       struct wire_nats_json_token *out);
-/* Skips the value that starts with this token (no effect for a scalar). */
-NODISCARD enum err wire_nats_json_skip(struct wire_nats_json *json,
-                                       const struct wire_nats_json_token *first);
-/* The unescaped text of a STRING, in the arena, or raw itself if it has no escapes. Invalid UTF-8
- * and lone surrogates become U+FFFD. */
-NODISCARD enum err wire_nats_json_unescape(const struct wire_nats_json_token *token,
-                                           struct arena *arena, struct slice *out);
-/* Whether the input is a single object (or null): nats-server's check of a client's INFO. */
-bool wire_nats_json_is_object(struct slice input);
 
 /* Options of a client's CONNECT. Strings are null if never given. */
 struct wire_nats_connect {
