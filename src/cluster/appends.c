@@ -128,7 +128,7 @@ static void appends_fill(void *message, struct arena *arena, struct list *waitin
     }
 }
 
-const struct cluster_broker_batcher_ops cluster_appends_ops = {
+static const struct cluster_batch_ops appends_ops = {
     .request = &kafka_produce_request_codec,
     .response = &kafka_produce_response_codec,
     .version_min = PRODUCE_MIN,
@@ -145,10 +145,10 @@ void cluster_appends_send(struct cluster *cluster, struct cluster_append *append
     append->base_offset = -1;
     append->error_text.text[0] = 0;
     list_init(&append->node);
-    if (!cluster->appends || leader < 0)
+    if (!cluster->leaders || leader < 0)
         append_finish(append, ERR_OFFLINE);
     else if (leader == cluster->options.node_id)
         append_finish(append, ERR_MOVED); /* this node is about to take over as leader */
     else
-        cluster_broker_batcher_add(cluster->appends, leader, &append->node);
+        cluster_client_add(cluster->client, leader, &appends_ops, &append->node);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_batcher.h"
+#include "cluster/control/client.h"
 
 struct cluster;
 
@@ -27,5 +27,3 @@ struct cluster_append {
 };
 /* Core 0 only. */
 void cluster_appends_send(struct cluster *cluster, struct cluster_append *append);
-
-extern const struct cluster_broker_batcher_ops cluster_appends_ops;

@@ -23,7 +23,7 @@ void cluster_call_finish(struct cluster_call *call, enum err err)
 static void call_arrive(struct core *core, struct core_message *message)
 {
     struct cluster_call *call = CONTAINER_OF(message, struct cluster_call, message);
-    if (call->cluster->controller)
+    if (call->cluster->client)
         call->serve(call);
     else
         cluster_call_finish(call, ERR_CANCELLED);
@@ -128,13 +128,24 @@ void *cluster_call_unwrap(const struct kafka_envelope_response *envelope,
     return r.error == ERR_OK ? response : NULL;
 }
 
-int16_t cluster_call_envelope_code(const void *response)
+static int16_t envelope_code(const void *response)
 {
     return ((const struct kafka_envelope_response *)response)->error_code;
 }
 
-static void forwarded(struct cluster_controller_request *pending, const void *message,
-                      const char *why)
+void cluster_call_envelope_send(struct cluster *cluster,
+                                const struct kafka_envelope_request *envelope,
+                                struct cluster_client_request *pending)
+{
+    pending->request = &kafka_envelope_request_codec;
+    pending->message = envelope;
+    pending->response = &kafka_envelope_response_codec;
+    pending->version_min = 0;
+    pending->code = envelope_code;
+    cluster_client_send_controller(cluster->client, pending);
+}
+
+static void forwarded(struct cluster_client_request *pending, const void *message, const char *why)
 {
     struct cluster_call *call = CONTAINER_OF(pending, struct cluster_call, pending);
     const struct kafka_envelope_response *response = message;
@@ -162,14 +173,8 @@ static void forward_serve(struct cluster_call *call)
         cluster_call_finish(call, ERR_NO_MEMORY);
         return;
     }
-    call->pending = (struct cluster_controller_request){
-        .request = &kafka_envelope_request_codec,
-        .message = &call->envelope,
-        .response = &kafka_envelope_response_codec,
-        .code = cluster_call_envelope_code,
-        .done = forwarded,
-    };
-    cluster_controller_client_send(call->cluster->controller, &call->pending);
+    call->pending.done = forwarded;
+    cluster_call_envelope_send(call->cluster, &call->envelope, &call->pending);
 }
 
 void cluster_call_forward(struct cluster *cluster, struct core *core, struct cluster_call *call)
@@ -179,16 +184,9 @@ void cluster_call_forward(struct cluster *cluster, struct core *core, struct clu
 
 /* --- sent as this node ------------------------------------------------------------------------ */
 
-/* No error code to check: a controller rejects unsupported requests through ApiVersions. */
-static int16_t no_code(const void *response)
-{
-    return CLUSTER_CODE_NONE;
-}
-
 /* The response is freed on return, so it is deep-copied into the caller's arena by encoding and
  * decoding it. */
-static void relayed(struct cluster_controller_request *pending, const void *response,
-                    const char *why)
+static void relayed(struct cluster_client_request *pending, const void *response, const char *why)
 {
     struct cluster_call *call = CONTAINER_OF(pending, struct cluster_call, pending);
     const struct kafka_codec *codec = call->response;
@@ -210,16 +208,16 @@ static void relayed(struct cluster_controller_request *pending, const void *resp
     cluster_call_finish(call, err);
 }
 
+/* No error code to check: a controller rejects unsupported requests through ApiVersions. */
 static void relay_serve(struct cluster_call *call)
 {
-    call->pending = (struct cluster_controller_request){
+    call->pending = (struct cluster_client_request){
         .request = call->request,
         .message = call->asked,
         .response = call->response,
-        .code = no_code,
         .done = relayed,
     };
-    cluster_controller_client_send(call->cluster->controller, &call->pending);
+    cluster_client_send_controller(call->cluster->client, &call->pending);
 }
 
 void cluster_call_relay(struct cluster *cluster, struct core *core, struct cluster_call *call)

@@ -5,7 +5,7 @@
 // done; the response is allocated in the caller's arena.
 #pragma once
 
-#include "cluster/control/controller_client.h"
+#include "cluster/control/client.h"
 #include "lib/wire/kafka_envelope.h"
 
 struct cluster;
@@ -40,7 +40,7 @@ struct cluster_call {
     struct core *origin;
     struct core_message message;
     void (*serve)(struct cluster_call *call);
-    struct cluster_controller_request pending;
+    struct cluster_client_request pending;
     struct kafka_envelope_request envelope;
 };
 
@@ -68,6 +68,9 @@ struct slice cluster_call_write(const struct kafka_codec *codec, const void *mes
 /* Decodes the response inside an Envelope, which may be NULL. Returns NULL if there is none. */
 void *cluster_call_unwrap(const struct kafka_envelope_response *envelope,
                           const struct kafka_codec *codec, int16_t version, struct arena *arena);
-int16_t cluster_call_envelope_code(const void *response);
+/* Sends an Envelope to the active controller. The caller has set pending->done. */
+void cluster_call_envelope_send(struct cluster *cluster,
+                                const struct kafka_envelope_request *envelope,
+                                struct cluster_client_request *pending);
 /* In cluster/describe.c. Fills the call's response, which has been initialized to its defaults. */
 void cluster_describe_fill(struct cluster_call *call, const struct cluster_image *image);

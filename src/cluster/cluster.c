@@ -260,41 +260,6 @@ static void on_replicas(void *arg)
     replicas_follow(cluster, image);
 }
 
-/* Each batcher has its own connections, so that one request type cannot block another. */
-static struct cluster_broker_batcher **batcher_at(struct cluster *cluster, size_t index,
-                                                  const struct cluster_broker_batcher_ops **out_ops)
-{
-    static const struct cluster_broker_batcher_ops *const ops[] = {
-        &cluster_coordinators_ops, &cluster_markers_ops,   &cluster_appends_ops,
-        &cluster_reads_fetch_ops,  &cluster_reads_end_ops, &cluster_reads_prompt_ops,
-        &cluster_sizes_ops,
-    };
-    struct cluster_broker_batcher **const batcher[] = {
-        &cluster->coordinators, &cluster->markers,      &cluster->appends, &cluster->reads,
-        &cluster->read_ends,    &cluster->prompt_reads, &cluster->sizes,
-    };
-    if (index >= COUNT_OF(batcher) + CLUSTER_SHARE_VERBS)
-        return NULL;
-    if (index >= COUNT_OF(batcher)) {
-        *out_ops = &cluster_shares_ops[index - COUNT_OF(batcher)];
-        return &cluster->shares[index - COUNT_OF(batcher)];
-    }
-    *out_ops = ops[index];
-    return batcher[index];
-}
-
-static void connections_follow(struct cluster *cluster)
-{
-    const struct cluster_broker_batcher_ops *ops;
-    struct cluster_broker_batcher **batcher;
-    cluster_fetcher_renew(cluster->fetcher);
-    if (cluster->broker_client)
-        cluster_broker_client_renew(cluster->broker_client);
-    for (size_t i = 0; (batcher = batcher_at(cluster, i, &ops)); i++)
-        if (*batcher)
-            cluster_broker_batcher_renew(*batcher);
-}
-
 static void cordon_check(struct cluster *cluster, const struct cluster_image *image)
 {
     if (!cluster->options.is_cordoned || cluster->is_cordon_logged ||
@@ -328,7 +293,8 @@ static void on_change(void *arg)
         cordon_check(cluster, image);
         acls_follow(cluster, image);
         quotas_follow(cluster, image);
-        connections_follow(cluster);
+        cluster_fetcher_renew(cluster->fetcher);
+        cluster_client_renew(cluster->client);
         if (cluster->here_changes != cluster_image_here_changes(image) ||
             cluster->topic_changes != cluster_image_topic_changes(image))
             replicas_follow(cluster, image);
@@ -377,34 +343,8 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     return ERR_INVALID;
 }
 
-static bool broker_clients_open(struct cluster *cluster, const struct cluster_inter_broker *between)
-{
-    const struct cluster_broker_batcher_ops *ops;
-    struct cluster_broker_batcher **batcher;
-    bool is_fine = true;
-    for (size_t i = 0; (batcher = batcher_at(cluster, i, &ops)); i++) {
-        *batcher = cluster_broker_batcher_new(cluster->core, cluster->name, between, ops);
-        is_fine &= *batcher != NULL;
-    }
-    cluster->broker_client = cluster_broker_client_new(cluster->core, cluster->name, between);
-    return is_fine && cluster->broker_client;
-}
-
-static void broker_clients_close(struct cluster *cluster)
-{
-    const struct cluster_broker_batcher_ops *ops;
-    struct cluster_broker_batcher **batcher;
-    for (size_t i = 0; (batcher = batcher_at(cluster, i, &ops)); i++) {
-        cluster_broker_batcher_free(*batcher);
-        *batcher = NULL;
-    }
-    struct cluster_broker_client *broker_client = cluster->broker_client;
-    cluster->broker_client = NULL; /* the callbacks of failed requests may send new ones */
-    cluster_broker_client_free(broker_client);
-}
-
 /* Creates the components that a node needs to lead partitions. */
-static bool leaders_open(struct cluster *cluster, const struct cluster_inter_broker *between)
+static bool leaders_open(struct cluster *cluster)
 {
     const struct cluster_options *options = &cluster->options;
     struct cluster_leaders_options leaders = {
@@ -412,7 +352,7 @@ static bool leaders_open(struct cluster *cluster, const struct cluster_inter_bro
         .replicas = options->replicas,
         .observer = cluster->observer,
         .lifecycle = cluster->lifecycle,
-        .controller = cluster->controller,
+        .client = cluster->client,
         .node_id = options->node_id,
         .lag_ms = options->lag_ms,
         .in_sync_min = options->in_sync_min,
@@ -426,13 +366,13 @@ static bool leaders_open(struct cluster *cluster, const struct cluster_inter_bro
         .replicas = options->replicas,
         .observer = cluster->observer,
         .lifecycle = cluster->lifecycle,
-        .controller = cluster->controller,
+        .client = cluster->client,
         .node_id = options->node_id,
         .directory_id = cluster->identity.directory_id,
     };
     cluster->leaders = cluster_leaders_new(&leaders);
     cluster->log_dirs = cluster_log_dirs_new(&log_dirs);
-    return cluster->leaders && cluster->log_dirs && broker_clients_open(cluster, between);
+    return cluster->leaders && cluster->log_dirs;
 }
 
 /* The components that keep this node's replicas up to date. */
@@ -510,12 +450,11 @@ static bool parts_open(struct cluster *cluster)
         return false;
     cluster->strays = cluster_strays_new(cluster->core, options->data_dir, options->replicas);
     cluster_replicas_watch(options->replicas, on_replicas, cluster);
-    cluster->controller =
-        cluster_controller_client_new(cluster->core, &cluster->quorum, cluster->name);
+    cluster->client = cluster_client_new(cluster->core, cluster->name, &cluster->quorum, &between);
     cluster->channel = cluster_channel_new(cluster->core, cluster->name, cluster->quorum.secure);
-    if (options->leaders && !leaders_open(cluster, &between))
+    if (options->leaders && !leaders_open(cluster))
         return false;
-    return cluster->observer && cluster->lifecycle && cluster->controller && cluster->channel &&
+    return cluster->observer && cluster->lifecycle && cluster->client && cluster->channel &&
            cluster->strays;
 }
 
@@ -539,16 +478,17 @@ static void parts_close(struct cluster *cluster)
     cluster_strays_free(cluster->strays);
     cluster_log_dirs_free(cluster->log_dirs);
     cluster_leaders_free(cluster->leaders);
-    broker_clients_close(cluster);
-    cluster_controller_client_free(cluster->controller);
+    /* The callbacks of failed requests may send new ones, which must find no client. */
+    struct cluster_client *client = cluster->client;
+    cluster->client = NULL;
+    cluster->leaders = NULL;
+    cluster_client_free(client);
     cluster_create_close(cluster);
     cluster_lifecycle_free(cluster->lifecycle);
     cluster_observer_free(cluster->observer);
-    cluster->controller = NULL;
     cluster->fetcher = NULL;
     cluster->repairs = NULL;
     cluster->strays = NULL;
-    cluster->leaders = NULL;
     cluster->log_dirs = NULL;
     cluster->channel = NULL;
     cluster->lifecycle = NULL;
@@ -565,7 +505,7 @@ static void marks_saved(void *arg, enum err err)
 static void leaving_run(struct core *core, struct core_task *task)
 {
     struct cluster *cluster = CONTAINER_OF(task, struct cluster, leaving);
-    cluster_controller_client_end(cluster->controller);
+    cluster_client_end(cluster->client);
     if (cluster->leaders)
         cluster_leaders_end(cluster->leaders);
     parts_close(cluster);

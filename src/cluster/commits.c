@@ -32,7 +32,7 @@ static void commit_end(struct cluster_commit *commit, enum err err)
     commit->done(commit);
 }
 
-static void committed(struct cluster_broker_request *pending, const void *message, const char *why)
+static void committed(struct cluster_client_request *pending, const void *message, const char *why)
 {
     const struct kafka_offset_commit_response *response = message;
     enum err err = response ? ERR_OK : ERR_MOVED;
@@ -78,17 +78,16 @@ void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit
         cluster_routing_coordinator(cluster, SLICE_LITERAL("__consumer_offsets"), commit->group);
     arena_init(&commit->arena, 0);
     const void *request = request_build(commit);
-    if (!request || broker < 0 || !cluster->broker_client) {
+    if (!request || broker < 0 || !cluster->leaders) {
         commit_end(commit, request ? ERR_MOVED : ERR_NO_MEMORY);
         return;
     }
-    commit->pending = (struct cluster_broker_request){
-        .broker = broker,
+    commit->pending = (struct cluster_client_request){
         .request = &kafka_offset_commit_request_codec,
         .message = request,
         .response = &kafka_offset_commit_response_codec,
         .version_min = VERSION_MIN,
         .done = committed,
     };
-    cluster_broker_client_send(cluster->broker_client, &commit->pending);
+    cluster_client_send(cluster->client, broker, &commit->pending);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_client.h"
+#include "cluster/control/client.h"
 #include "lib/base/arena.h"
 
 struct cluster;
@@ -24,7 +24,7 @@ struct cluster_commit {
      * MOVED: the group has no coordinator, or the coordinator does not respond. */
     enum err err;
     /* private */
-    struct cluster_broker_request pending;
+    struct cluster_client_request pending;
     struct arena arena;
 };
 /* Core 0 only. */

@@ -106,7 +106,7 @@ static void verifies_fill(void *message, struct arena *arena, struct list *waiti
     }
 }
 
-const struct cluster_broker_batcher_ops cluster_coordinators_ops = {
+static const struct cluster_batch_ops coordinators_ops = {
     .request = &kafka_add_partitions_to_txn_request_codec,
     .response = &kafka_add_partitions_to_txn_response_codec,
     .version_min = VERIFY_MIN,
@@ -120,15 +120,13 @@ static void verify_arrive(struct core *core, struct core_message *message)
 {
     struct cluster_txn_verify *verify = CONTAINER_OF(message, struct cluster_txn_verify, message);
     struct cluster *cluster = verify->cluster;
-    if (!cluster->coordinators) {
+    if (!cluster->leaders) {
         verify_fail(&verify->node);
         return;
     }
-    cluster_broker_batcher_add(cluster->coordinators,
-                               cluster_routing_coordinator(cluster,
-                                                           SLICE_LITERAL("__transaction_state"),
-                                                           verify->transactional_id),
-                               &verify->node);
+    int32_t broker = cluster_routing_coordinator(cluster, SLICE_LITERAL("__transaction_state"),
+                                                 verify->transactional_id);
+    cluster_client_add(cluster->client, broker, &coordinators_ops, &verify->node);
 }
 
 void cluster_coordinators_verify(struct cluster *cluster, struct core *core,

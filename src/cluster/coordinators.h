@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_batcher.h"
+#include "cluster/control/client.h"
 
 struct cluster;
 
@@ -27,5 +27,3 @@ struct cluster_txn_verify {
 /* May be called on any core. */
 void cluster_coordinators_verify(struct cluster *cluster, struct core *core,
                                  struct cluster_txn_verify *verify);
-
-extern const struct cluster_broker_batcher_ops cluster_coordinators_ops;

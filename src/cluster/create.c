@@ -19,7 +19,7 @@
 struct creation {
     struct list node;
     struct cluster *cluster;
-    struct cluster_controller_request pending;
+    struct cluster_client_request pending;
     struct cluster_call call; /* the requester; used only for the envelope */
     struct kafka_envelope_request envelope;
     struct kafka_create_topics_request request;
@@ -105,7 +105,7 @@ static int16_t code_of(const void *message)
     return response->topics_count == 1 ? response->topics[0].error_code : 0;
 }
 
-static void internal_done(struct cluster_controller_request *pending, const void *response,
+static void internal_done(struct cluster_client_request *pending, const void *response,
                           const char *why)
 {
     creation_end(CONTAINER_OF(pending, struct creation, pending), response, why);
@@ -136,7 +136,7 @@ void cluster_create_internal(struct cluster *cluster, struct slice name,
                        wanted->in_sync_min);
         config_add(creation, "min.insync.replicas", creation->in_sync_min);
     }
-    creation->pending = (struct cluster_controller_request){
+    creation->pending = (struct cluster_client_request){
         .request = &kafka_create_topics_request_codec,
         .message = &creation->request,
         .response = &kafka_create_topics_response_codec,
@@ -144,12 +144,12 @@ void cluster_create_internal(struct cluster *cluster, struct slice name,
         .code = code_of,
         .done = internal_done,
     };
-    cluster_controller_client_send(cluster->controller, &creation->pending);
+    cluster_client_send_controller(cluster->client, &creation->pending);
 }
 
 /* --- topics requested by clients -------------------------------------------------------------- */
 
-static void client_done(struct cluster_controller_request *pending, const void *message,
+static void client_done(struct cluster_client_request *pending, const void *message,
                         const char *why)
 {
     struct creation *creation = CONTAINER_OF(pending, struct creation, pending);
@@ -169,14 +169,8 @@ static bool creation_send(struct creation *creation, const struct cluster_call *
                                             VERSION, call->client_id, &creation->arena);
     if (!bytes.data || !cluster_call_envelope(&creation->call, bytes, &creation->envelope))
         return false;
-    creation->pending = (struct cluster_controller_request){
-        .request = &kafka_envelope_request_codec,
-        .message = &creation->envelope,
-        .response = &kafka_envelope_response_codec,
-        .code = cluster_call_envelope_code,
-        .done = client_done,
-    };
-    cluster_controller_client_send(creation->cluster->controller, &creation->pending);
+    creation->pending.done = client_done;
+    cluster_call_envelope_send(creation->cluster, &creation->envelope, &creation->pending);
     return true;
 }
 
@@ -201,7 +195,7 @@ static bool settings_take(struct creation *creation)
 
 void cluster_create_topic(struct cluster *cluster, struct cluster_create_request *wanted)
 {
-    struct creation *creation = cluster->controller ? creation_new(cluster, wanted->name) : NULL;
+    struct creation *creation = cluster->client ? creation_new(cluster, wanted->name) : NULL;
     const struct cluster_call call = {.user = wanted->user, .address = wanted->address};
     wanted->is_created = false;
     if (creation) {

@@ -19,7 +19,8 @@
 
 struct cluster_coordinator_query {
     struct cluster_groups *groups;
-    struct cluster_broker_request pending;
+    int32_t broker;
+    struct cluster_client_request pending;
     void *request;
     struct arena arena; /* holds the request */
     unsigned stage;
@@ -290,7 +291,7 @@ static void query_fail(struct cluster_coordinator_query *query, const char *why)
 {
     struct text *fault = &query->groups->fault;
     text_add_format(fault, "%sGroups that broker %d coordinates are missing or incomplete: %s.",
-                    fault->size > 0 ? " " : "", query->pending.broker, why);
+                    fault->size > 0 ? " " : "", query->broker, why);
     groups_drop(query->groups);
 }
 
@@ -304,7 +305,7 @@ static bool concerns(const struct stage *stage, const struct cluster_group *grou
                        : !slice_equal_text(group->type, "share");
 }
 
-static void stage_done(struct cluster_broker_request *pending, const void *response,
+static void stage_done(struct cluster_client_request *pending, const void *response,
                        const char *why);
 
 /* Builds the stage's request for the next groups. Returns false if none are left or out of
@@ -331,7 +332,7 @@ static void query_send(struct cluster_coordinator_query *query, const struct kaf
     query->pending.message = query->request;
     query->pending.response = response;
     query->pending.version_min = version_min;
-    cluster_broker_client_send(query->groups->cluster->broker_client, &query->pending);
+    cluster_client_send(query->groups->cluster->client, query->broker, &query->pending);
 }
 
 static void query_continue(struct cluster_coordinator_query *query)
@@ -347,7 +348,7 @@ static void query_continue(struct cluster_coordinator_query *query)
     groups_drop(query->groups);
 }
 
-static void stage_done(struct cluster_broker_request *pending, const void *response,
+static void stage_done(struct cluster_client_request *pending, const void *response,
                        const char *why)
 {
     struct cluster_coordinator_query *query =
@@ -383,7 +384,7 @@ static void list_take(struct cluster_coordinator_query *query,
     }
 }
 
-static void list_done(struct cluster_broker_request *pending, const void *message, const char *why)
+static void list_done(struct cluster_client_request *pending, const void *message, const char *why)
 {
     struct cluster_coordinator_query *query =
         CONTAINER_OF(pending, struct cluster_coordinator_query, pending);
@@ -418,7 +419,7 @@ static void query_start(struct cluster_coordinator_query *query)
 static bool is_queried(const struct cluster_groups *groups, int32_t broker)
 {
     for (size_t i = 0; i < groups->query_count; i++)
-        if (groups->queries[i].pending.broker == broker)
+        if (groups->queries[i].broker == broker)
             return true;
     return broker == groups->cluster->options.node_id;
 }
@@ -442,7 +443,7 @@ static void coordinators_find(struct cluster_groups *groups, const struct cluste
             continue;
         struct cluster_coordinator_query *query = &groups->queries[groups->query_count++];
         query->groups = groups;
-        query->pending.broker = leader;
+        query->broker = leader;
         arena_init(&query->arena, 0);
     }
     if (lost > 0)
@@ -461,7 +462,7 @@ void cluster_groups_list(struct cluster *cluster, struct cluster_groups *groups)
     groups->count = groups->query_count = 0;
     groups->queries = NULL;
     text_init(&groups->fault);
-    if (image && cluster->broker_client)
+    if (image && cluster->leaders)
         coordinators_find(groups, image);
     groups->left = groups->query_count + 1;
     for (size_t i = 0; i < groups->query_count; i++)

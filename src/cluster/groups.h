@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_client.h"
+#include "cluster/control/client.h"
 #include "lib/base/arena.h"
 #include "lib/base/text.h"
 

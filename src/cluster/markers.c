@@ -108,7 +108,7 @@ static void markers_fill(void *message, struct arena *arena, struct list *waitin
     }
 }
 
-const struct cluster_broker_batcher_ops cluster_markers_ops = {
+static const struct cluster_batch_ops markers_ops = {
     .request = &kafka_write_txn_markers_request_codec,
     .response = &kafka_write_txn_markers_response_codec,
     .timeout_ms = 30000, /* the leader waits for its in-sync replicas */
@@ -126,7 +126,7 @@ void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marke
     struct arena arena;
     marker->cluster = cluster;
     list_init(&marker->node);
-    if (!cluster->markers || !image) {
+    if (!cluster->leaders || !image) {
         marker_finish(marker, ERR_TIMEOUT);
         return;
     }
@@ -137,6 +137,7 @@ void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marke
     arena_init(&arena, 0);
     bool is_led = cluster_image_partition(image, &topic, marker->partition, &arena, &partition) &&
                   partition.leader != cluster->options.node_id;
-    cluster_broker_batcher_add(cluster->markers, is_led ? partition.leader : -1, &marker->node);
+    cluster_client_add(cluster->client, is_led ? partition.leader : -1, &markers_ops,
+                       &marker->node);
     arena_deinit(&arena);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_batcher.h"
+#include "cluster/control/client.h"
 
 struct cluster;
 
@@ -26,5 +26,3 @@ struct cluster_marker {
 };
 /* Core 0 only. */
 void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marker);
-
-extern const struct cluster_broker_batcher_ops cluster_markers_ops;

@@ -19,8 +19,7 @@ static int16_t code_of(const void *response)
     return ((const struct kafka_allocate_producer_ids_response *)response)->error_code;
 }
 
-static void block_done(struct cluster_controller_request *pending, const void *message,
-                       const char *why)
+static void block_done(struct cluster_client_request *pending, const void *message, const char *why)
 {
     struct cluster_producer_ids *ids = CONTAINER_OF(pending, struct cluster_producer_ids, pending);
     struct cluster *cluster = CONTAINER_OF(ids, struct cluster, producer_ids);
@@ -56,14 +55,14 @@ static void block_request(struct cluster *cluster)
         .broker_id = cluster->options.node_id,
         .broker_epoch = cluster_lifecycle_epoch(cluster->lifecycle),
     };
-    ids->pending = (struct cluster_controller_request){
+    ids->pending = (struct cluster_client_request){
         .request = &kafka_allocate_producer_ids_request_codec,
         .message = &ids->request,
         .response = &kafka_allocate_producer_ids_response_codec,
         .code = code_of,
         .done = block_done,
     };
-    cluster_controller_client_send(cluster->controller, &ids->pending);
+    cluster_client_send_controller(cluster->client, &ids->pending);
 }
 
 void cluster_producer_ids_get(struct cluster_call *call)
@@ -84,7 +83,7 @@ void cluster_producer_ids_get(struct cluster_call *call)
 void cluster_producer_ids_allocate(struct cluster *cluster, struct cluster_producer_id *local)
 {
     struct cluster_producer_ids *ids = &cluster->producer_ids;
-    if (ids->next < ids->end || !cluster->controller) {
+    if (ids->next < ids->end || !cluster->client) {
         local->id = ids->next < ids->end ? ids->next++ : -1;
         local->done(local);
         return;

@@ -11,7 +11,7 @@ struct cluster_producer_ids {
     struct list waiting; /* pending InitProducerId calls */
     struct list own;     /* pending local requests, by cluster_producer_id.node */
     bool is_pending;
-    struct cluster_controller_request pending;
+    struct cluster_client_request pending;
     struct kafka_allocate_producer_ids_request request;
 };
 

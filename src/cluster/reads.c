@@ -246,7 +246,7 @@ static void prompt_fill(void *message, struct arena *arena, struct list *waiting
     list_push_back(in_flight, node);
 }
 
-const struct cluster_broker_batcher_ops cluster_reads_fetch_ops = {
+static const struct cluster_batch_ops fetch_ops = {
     .request = &kafka_fetch_request_codec,
     .response = &kafka_fetch_response_codec,
     .version_min = FETCH_MIN,
@@ -257,7 +257,7 @@ const struct cluster_broker_batcher_ops cluster_reads_fetch_ops = {
     .fail = read_fail,
 };
 
-const struct cluster_broker_batcher_ops cluster_reads_prompt_ops = {
+static const struct cluster_batch_ops prompt_ops = {
     .request = &kafka_fetch_request_codec,
     .response = &kafka_fetch_response_codec,
     .version_min = FETCH_MIN,
@@ -342,7 +342,7 @@ static void end_fill(void *message, struct arena *arena, struct list *waiting,
     }
 }
 
-const struct cluster_broker_batcher_ops cluster_reads_end_ops = {
+static const struct cluster_batch_ops end_ops = {
     .request = &kafka_list_offsets_request_codec,
     .response = &kafka_list_offsets_response_codec,
     .version_min = OFFSETS_MIN,
@@ -378,12 +378,10 @@ void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
     list_init(&read->node);
     int32_t leader = cluster_routing_leader(cluster, &read->topic, read->partition);
     bool is_here = leader == cluster->options.node_id; /* about to take over as leader */
-    if (!cluster->reads || !image || is_here || !name_take(read, image)) {
+    if (!cluster->leaders || !image || is_here || !name_take(read, image)) {
         read_finish(read, ERR_MOVED);
         return;
     }
-    struct cluster_broker_batcher *records =
-        read->is_prompt ? cluster->prompt_reads : cluster->reads;
-    cluster_broker_batcher_add(read->offset < 0 ? cluster->read_ends : records, leader,
-                               &read->node);
+    const struct cluster_batch_ops *records = read->is_prompt ? &prompt_ops : &fetch_ops;
+    cluster_client_add(cluster->client, leader, read->offset < 0 ? &end_ops : records, &read->node);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_batcher.h"
+#include "cluster/control/client.h"
 #include "store/store.h"
 
 struct cluster;
@@ -46,7 +46,3 @@ struct cluster_read {
 };
 /* Core 0 only. */
 void cluster_reads_send(struct cluster *cluster, struct cluster_read *read);
-
-extern const struct cluster_broker_batcher_ops cluster_reads_fetch_ops;
-extern const struct cluster_broker_batcher_ops cluster_reads_prompt_ops;
-extern const struct cluster_broker_batcher_ops cluster_reads_end_ops; /* for reads with offset -1 */

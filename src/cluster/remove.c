@@ -12,7 +12,7 @@
 
 struct removing {
     struct cluster_removal *removal;
-    struct cluster_controller_request pending;
+    struct cluster_client_request pending;
     struct cluster_call call; /* the requester; used only for the envelope */
     struct kafka_envelope_request envelope;
     struct arena arena;
@@ -45,8 +45,7 @@ static void removing_end(struct removing *removing, enum err err, struct slice e
     free(removing);
 }
 
-static void removed(struct cluster_controller_request *pending, const void *message,
-                    const char *why)
+static void removed(struct cluster_client_request *pending, const void *message, const char *why)
 {
     struct removing *removing = CONTAINER_OF(pending, struct removing, pending);
     const struct kafka_delete_topics_response *response = cluster_call_unwrap(
@@ -89,18 +88,12 @@ void cluster_remove(struct cluster *cluster, struct cluster_removal *removal)
     }
     removing->removal = removal;
     arena_init(&removing->arena, 0);
-    if (!cluster->controller) {
+    if (!cluster->client) {
         removing_end(removing, ERR_CANCELLED, SLICE_NULL);
     } else if (!envelope_fill(removing)) {
         removing_end(removing, ERR_NO_MEMORY, SLICE_NULL);
     } else {
-        removing->pending = (struct cluster_controller_request){
-            .request = &kafka_envelope_request_codec,
-            .message = &removing->envelope,
-            .response = &kafka_envelope_response_codec,
-            .code = cluster_call_envelope_code,
-            .done = removed,
-        };
-        cluster_controller_client_send(cluster->controller, &removing->pending);
+        removing->pending.done = removed;
+        cluster_call_envelope_send(cluster, &removing->envelope, &removing->pending);
     }
 }

@@ -224,7 +224,7 @@ SHARES(summary, read_share_group_state_summary)
         .timeout_ms = 10000, .fill = verb##_fill, .take = verb##_take, .fail = share_fail,         \
     }
 
-const struct cluster_broker_batcher_ops cluster_shares_ops[CLUSTER_SHARE_VERBS] = {
+static const struct cluster_batch_ops shares_ops[CLUSTER_SHARE_VERBS] = {
     [CLUSTER_SHARE_INITIALIZE] = OPS(initialize, initialize_share_group_state),
     [CLUSTER_SHARE_READ] = OPS(read, read_share_group_state),
     [CLUSTER_SHARE_WRITE] = OPS(write, write_share_group_state),
@@ -278,16 +278,15 @@ void cluster_shares_send(struct cluster *cluster, struct cluster_share *share)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
-    struct cluster_broker_batcher *batcher = cluster->shares[share->verb];
     share->cluster = cluster;
     list_init(&share->node);
-    if (!batcher || !image) {
+    if (!cluster->leaders || !image) {
         share_fail(&share->node);
         return;
     }
     struct arena arena;
     arena_init(&arena, 0);
-    cluster_broker_batcher_add(batcher, coordinator_of(cluster, image, share, &arena),
-                               &share->node);
+    cluster_client_add(cluster->client, coordinator_of(cluster, image, share, &arena),
+                       &shares_ops[share->verb], &share->node);
     arena_deinit(&arena);
 }

@@ -88,7 +88,7 @@ static void sizes_take(const void *message, struct list *in_flight)
         }
 }
 
-const struct cluster_broker_batcher_ops cluster_sizes_ops = {
+static const struct cluster_batch_ops sizes_ops = {
     .request = &kafka_describe_log_dirs_request_codec,
     .response = &kafka_describe_log_dirs_response_codec,
     .version_min = VERSION_MIN,
@@ -105,7 +105,7 @@ void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size)
     int32_t leader = cluster_routing_leader(cluster, &size->topic, size->partition);
     size->cluster = cluster;
     list_init(&size->node);
-    if (!cluster->sizes || !image || leader == cluster->options.node_id ||
+    if (!cluster->leaders || !image || leader == cluster->options.node_id ||
         !cluster_image_topic_name(image, &size->topic, &size->name) ||
         size->name.size > sizeof(size->name_bytes)) {
         size_finish(size, -1);
@@ -113,5 +113,5 @@ void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size)
     }
     memcpy(size->name_bytes, size->name.data, size->name.size);
     size->name.data = size->name_bytes;
-    cluster_broker_batcher_add(cluster->sizes, leader, &size->node);
+    cluster_client_add(cluster->client, leader, &sizes_ops, &size->node);
 }

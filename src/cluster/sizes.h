@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/broker_batcher.h"
+#include "cluster/control/client.h"
 
 struct cluster;
 
@@ -21,5 +21,3 @@ struct cluster_size {
 };
 /* Core 0 only. Lookups for the same broker share one request. */
 void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size);
-
-extern const struct cluster_broker_batcher_ops cluster_sizes_ops;

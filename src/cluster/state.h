@@ -21,8 +21,6 @@
 #include "cluster/sizes.h"
 #include "lib/wire/kafka_describe_cluster.h"
 
-extern const struct cluster_broker_batcher_ops cluster_shares_ops[CLUSTER_SHARE_VERBS];
-
 struct cluster {
     struct cluster_options options;
     struct core *core;
@@ -30,22 +28,13 @@ struct cluster {
     struct cluster_quorum quorum;
     struct cluster_observer *observer; /* every component is NULL after leaving */
     struct cluster_lifecycle *lifecycle;
-    struct cluster_controller_client *controller;
+    struct cluster_client *client;   /* used for brokers only if this node can lead */
     struct cluster_channel *channel; /* for discovering the cluster id; then NULL */
     struct cluster_fetcher *fetcher;
     struct cluster_repairs *repairs;
     struct cluster_strays *strays;
-    struct cluster_leaders *leaders; /* NULL if this node cannot lead, like the following */
+    struct cluster_leaders *leaders; /* NULL if this node cannot lead, like log_dirs */
     struct cluster_log_dirs *log_dirs;
-    struct cluster_broker_batcher *coordinators;                /* cluster/coordinators.c */
-    struct cluster_broker_batcher *markers;                     /* cluster/markers.c */
-    struct cluster_broker_batcher *shares[CLUSTER_SHARE_VERBS]; /* cluster/shares.c */
-    struct cluster_broker_batcher *appends;                     /* cluster/appends.c */
-    struct cluster_broker_batcher *reads;                       /* cluster/reads.c */
-    struct cluster_broker_batcher *prompt_reads;                /* cluster/reads.c */
-    struct cluster_broker_batcher *read_ends;                   /* cluster/reads.c */
-    struct cluster_broker_batcher *sizes;                       /* cluster/sizes.c */
-    struct cluster_broker_client *broker_client;
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* cluster_image_topic_changes() at that update */
     const struct cluster_image *image_adopted; /* the image whose ACLs are applied */

@@ -16,7 +16,7 @@ struct cluster_leaders {
     struct cluster_leaders_options options;
     struct core_timer timer; /* checks for lagging followers */
     struct core_timer send_timer;
-    struct cluster_controller_request pending;
+    struct cluster_client_request pending;
     struct kafka_alter_partition_request request;
     struct arena arena; /* for the request in flight */
     bool is_pending;
@@ -86,7 +86,7 @@ static void response_take(struct cluster_leaders *leaders, const struct uuid *to
     moved(leaders, replica);
 }
 
-static void on_response(struct cluster_controller_request *pending, const void *message,
+static void on_response(struct cluster_client_request *pending, const void *message,
                         const char *why)
 {
     struct cluster_leaders *leaders = CONTAINER_OF(pending, struct cluster_leaders, pending);
@@ -178,7 +178,7 @@ static void send_run(struct core *core, struct core_timer *timer)
         return;
     }
     leaders->is_pending = true;
-    leaders->pending = (struct cluster_controller_request){
+    leaders->pending = (struct cluster_client_request){
         .request = &kafka_alter_partition_request_codec,
         .message = request,
         .response = &kafka_alter_partition_response_codec,
@@ -186,7 +186,7 @@ static void send_run(struct core *core, struct core_timer *timer)
         .code = code_of,
         .done = on_response,
     };
-    cluster_controller_client_send(leaders->options.controller, &leaders->pending);
+    cluster_client_send_controller(leaders->options.client, &leaders->pending);
 }
 
 static void isr_check(struct cluster_leaders *leaders, struct cluster_replica *replica)

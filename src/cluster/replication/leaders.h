@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/controller_client.h"
+#include "cluster/control/client.h"
 #include "cluster/control/lifecycle.h"
 #include "cluster/replication/isr.h"
 #include "cluster/replication/replicas.h"
@@ -29,7 +29,7 @@ struct cluster_leaders_options {
     struct cluster_replicas *replicas;
     const struct cluster_observer *observer;
     const struct cluster_lifecycle *lifecycle;
-    struct cluster_controller_client *controller;
+    struct cluster_client *client;
     int32_t node_id;
     uint64_t lag_ms;     /* replica.lag.time.max.ms */
     int32_t in_sync_min; /* min.insync.replicas from the configuration file; 0 if unset */

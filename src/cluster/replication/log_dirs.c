@@ -24,7 +24,7 @@ static const struct uuid lost = {{[15] = 2}};
 struct cluster_log_dirs {
     struct cluster_log_dirs_options options;
     struct core_timer timer;
-    struct cluster_controller_request pending;
+    struct cluster_client_request pending;
     struct kafka_assign_replicas_to_dirs_request request;
     struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* LOST, then ours */
     struct kafka_elect_leaders_request election;
@@ -132,8 +132,7 @@ static int16_t election_code(const void *response)
     return ((const struct kafka_elect_leaders_response *)response)->error_code;
 }
 
-static void elected(struct cluster_controller_request *pending, const void *message,
-                    const char *why)
+static void elected(struct cluster_client_request *pending, const void *message, const char *why)
 {
     struct cluster_log_dirs *log_dirs = CONTAINER_OF(pending, struct cluster_log_dirs, pending);
     log_dirs->is_pending = false;
@@ -167,14 +166,14 @@ static void elect(struct cluster_log_dirs *log_dirs, const struct cluster_image 
     log_dirs->election.topic_partitions = topic;
     log_dirs->election.topic_partitions_count = 1;
     log_dirs->is_pending = true;
-    log_dirs->pending = (struct cluster_controller_request){
+    log_dirs->pending = (struct cluster_client_request){
         .request = &kafka_elect_leaders_request_codec,
         .message = &log_dirs->election,
         .response = &kafka_elect_leaders_response_codec,
         .code = election_code,
         .done = elected,
     };
-    cluster_controller_client_send(log_dirs->options.controller, &log_dirs->pending);
+    cluster_client_send_controller(log_dirs->options.client, &log_dirs->pending);
 }
 
 /* --- AssignReplicasToDirs --------------------------------------------------------------------- */
@@ -221,7 +220,7 @@ static int16_t code_of(const void *response)
 }
 
 /* The outcome for each partition arrives through the metadata. */
-static void on_response(struct cluster_controller_request *pending, const void *message,
+static void on_response(struct cluster_client_request *pending, const void *message,
                         const char *why)
 {
     struct cluster_log_dirs *log_dirs = CONTAINER_OF(pending, struct cluster_log_dirs, pending);
@@ -259,14 +258,14 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
     request->directories = leaving ? log_dirs->directories : &log_dirs->directories[1];
     request->directories_count = (size_t)(leaving > 0) + (coming > 0);
     log_dirs->is_pending = true;
-    log_dirs->pending = (struct cluster_controller_request){
+    log_dirs->pending = (struct cluster_client_request){
         .request = &kafka_assign_replicas_to_dirs_request_codec,
         .message = request,
         .response = &kafka_assign_replicas_to_dirs_response_codec,
         .code = code_of,
         .done = on_response,
     };
-    cluster_controller_client_send(log_dirs->options.controller, &log_dirs->pending);
+    cluster_client_send_controller(log_dirs->options.client, &log_dirs->pending);
 }
 
 /* --- scheduling ------------------------------------------------------------------------------- */

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/controller_client.h"
+#include "cluster/control/client.h"
 #include "cluster/control/lifecycle.h"
 #include "cluster/replication/replicas.h"
 
@@ -13,7 +13,7 @@ struct cluster_log_dirs_options {
     struct cluster_replicas *replicas;
     const struct cluster_observer *observer;
     const struct cluster_lifecycle *lifecycle;
-    struct cluster_controller_client *controller;
+    struct cluster_client *client;
     int32_t node_id;
     struct uuid directory_id;
 };

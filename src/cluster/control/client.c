@@ -1,0 +1,349 @@
+// Keeps the queues and connections for requests to other nodes.
+// SPDX-License-Identifier: Apache-2.0
+#include "cluster/control/client.h"
+
+#include <stdlib.h>
+
+#define NS_PER_MS         UINT64_C(1000000)
+#define BROKER_TIMEOUT_MS 5000
+/* The same timeout as Kafka's brokers use; Kafka's clients wait longer. */
+#define CONTROLLER_TIMEOUT_MS 30000
+#define RETRY_MS              50
+#define CHECK_MS              200 /* interval for detecting a controller change during a request */
+#define BUCKET_COUNT          64
+#define LEAVING               "this node is leaving the cluster"
+
+struct queue {
+    struct queue *next; /* in the bucket */
+    struct cluster_client *client;
+    int32_t broker;
+    const struct cluster_batch_ops *ops; /* NULL for single requests */
+    struct cluster_channel *channel;
+    struct list waiting;   /* oldest first; a single request stays here while it is in flight */
+    struct list in_flight; /* the operations of the batch in flight */
+    struct arena arena;    /* holds the batch's request */
+    struct core_task task; /* starts the next request to a broker */
+    struct core_timer timer;
+    bool has_grown; /* an operation was added since the gather timer was set */
+};
+
+struct cluster_client {
+    struct core *core;
+    const char *client_id;
+    struct cluster_inter_broker between;
+    struct queue *buckets[BUCKET_COUNT]; /* by broker id; a queue is created on first use */
+    struct cluster_quorum *quorum;
+    struct queue *controller;
+    struct cluster_address target; /* the controller that has the request in flight */
+    int32_t target_epoch;          /* quorum epoch when that request was sent */
+    struct diag why;               /* the last failure of a request to the controller */
+};
+
+/* --- queues ----------------------------------------------------------------------------------- */
+
+static void schedule(struct queue *queue, unsigned wait_ms)
+{
+    struct core *core = queue->client->core;
+    core_timer_set(core, &queue->timer, core_now_ns(core) + wait_ms * NS_PER_MS);
+}
+
+static struct cluster_client_request *request_first(struct queue *queue)
+{
+    struct list *node = list_first(&queue->waiting);
+    return node ? LIST_ENTRY(node, struct cluster_client_request, node) : NULL;
+}
+
+static void request_send(struct queue *queue, const struct cluster_address *address,
+                         unsigned timeout_ms,
+                         void (*done)(void *arg, const void *response, const char *why))
+{
+    const struct cluster_client_request *request = request_first(queue);
+    struct cluster_request outgoing = {
+        .request = request->request,
+        .message = request->message,
+        .response = request->response,
+        .version_min = request->version_min,
+        .timeout_ms = timeout_ms,
+        .done = done,
+        .arg = queue,
+    };
+    cluster_channel_send(queue->channel, address, &outgoing);
+}
+
+static void request_finish(struct queue *queue, const void *response, const char *why)
+{
+    struct cluster_client_request *request = request_first(queue);
+    list_remove(&request->node);
+    request->done(request, response, why);
+}
+
+static void operations_fail(const struct queue *queue, struct list *operations)
+{
+    struct list *node;
+    while ((node = list_pop_front(operations)))
+        queue->ops->fail(node);
+}
+
+static void queue_fail(struct queue *queue)
+{
+    if (queue->ops) {
+        operations_fail(queue, &queue->in_flight);
+        operations_fail(queue, &queue->waiting);
+    }
+    while (!list_empty(&queue->waiting))
+        request_finish(queue, NULL, LEAVING);
+}
+
+/* Returns NULL if out of memory. The caller initializes the timer and the task. */
+static struct queue *queue_new(struct cluster_client *client, struct cluster_security secure)
+{
+    struct queue *queue = calloc(1, sizeof(*queue));
+    if (queue)
+        queue->channel = cluster_channel_new(client->core, client->client_id, secure);
+    if (!queue || !queue->channel) {
+        free(queue);
+        return NULL;
+    }
+    queue->client = client;
+    list_init(&queue->waiting);
+    list_init(&queue->in_flight);
+    arena_init(&queue->arena, 0);
+    return queue;
+}
+
+static void queue_free(struct queue *queue)
+{
+    core_timer_cancel(queue->client->core, &queue->timer);
+    cluster_channel_free(queue->channel);
+    arena_deinit(&queue->arena);
+    free(queue);
+}
+
+/* --- the controller --------------------------------------------------------------------------- */
+
+static void controller_done(void *arg, const void *response, const char *why)
+{
+    struct queue *queue = arg;
+    const struct cluster_client_request *request = request_first(queue);
+    if (!response)
+        diag_set(&queue->client->why, "%s", why);
+    if (!response || (request->code && request->code(response) == CLUSTER_CODE_NOT_CONTROLLER)) {
+        schedule(queue, RETRY_MS);
+        return;
+    }
+    request_finish(queue, response, NULL);
+    schedule(queue, 0);
+}
+
+/* Aborts the request if the active controller has changed. A controller that is paused, partitioned
+ * or restarted neither responds nor closes the connection. */
+static void target_check(struct cluster_client *client)
+{
+    const struct cluster_quorum *quorum = client->quorum;
+    if (quorum->leader_id >= 0 && (quorum->epoch != client->target_epoch ||
+                                   strcmp(quorum->leader.host, client->target.host) != 0 ||
+                                   quorum->leader.port != client->target.port))
+        cluster_channel_abort(client->controller->channel, "another controller is active");
+    else
+        schedule(client->controller, CHECK_MS);
+}
+
+/* Requests expire in queue order, so only the first deadline is checked. */
+static void controller_run(struct core *core, struct core_timer *timer)
+{
+    struct queue *queue = CONTAINER_OF(timer, struct queue, timer);
+    struct cluster_client *client = queue->client;
+    const struct cluster_client_request *request = request_first(queue);
+    uint64_t now_ns = core_now_ns(core);
+    if (!request)
+        return;
+    if (cluster_channel_is_busy(queue->channel)) {
+        target_check(client);
+    } else if (now_ns >= request->until_ns) {
+        request_finish(queue, NULL, client->why.text);
+        schedule(queue, 0);
+    } else if (client->quorum->leader_id < 0) {
+        diag_set(&client->why, "no controller is active");
+        schedule(queue, RETRY_MS);
+    } else {
+        client->target = *cluster_quorum_target(client->quorum);
+        client->target_epoch = client->quorum->epoch;
+        request_send(queue, &client->target,
+                     (unsigned)((request->until_ns - now_ns) / NS_PER_MS + 1), controller_done);
+        schedule(queue, CHECK_MS);
+    }
+}
+
+void cluster_client_send_controller(struct cluster_client *client,
+                                    struct cluster_client_request *request)
+{
+    request->until_ns = core_now_ns(client->core) + CONTROLLER_TIMEOUT_MS * NS_PER_MS;
+    list_push_back(&client->controller->waiting, &request->node);
+    if (!cluster_channel_is_busy(client->controller->channel))
+        schedule(client->controller, 0);
+}
+
+/* --- brokers ---------------------------------------------------------------------------------- */
+
+static void single_done(void *arg, const void *response, const char *why)
+{
+    struct queue *queue = arg;
+    core_task_post(queue->client->core, &queue->task);
+    request_finish(queue, response, why);
+}
+
+static void gather(struct queue *queue)
+{
+    queue->has_grown = false;
+    schedule(queue, queue->ops->gather_ms);
+}
+
+static void gather_run(struct core *core, struct core_timer *timer)
+{
+    struct queue *queue = CONTAINER_OF(timer, struct queue, timer);
+    if (queue->has_grown)
+        gather(queue);
+    else
+        core_task_post(core, &queue->task);
+}
+
+static void batch_done(void *arg, const void *response, const char *why)
+{
+    struct queue *queue = arg;
+    if (response)
+        queue->ops->take(response, &queue->in_flight);
+    operations_fail(queue, &queue->in_flight);
+    if (queue->ops->gather_ms > 0)
+        gather(queue);
+    else
+        core_task_post(queue->client->core, &queue->task);
+}
+
+/* Returns false if out of memory. */
+static bool batch_send(struct queue *queue, const struct cluster_address *address)
+{
+    const struct cluster_batch_ops *ops = queue->ops;
+    arena_reset(&queue->arena);
+    void *message = arena_alloc(&queue->arena, ops->request->size);
+    if (!message)
+        return false;
+    ops->request->init(message);
+    ops->fill(message, &queue->arena, &queue->waiting, &queue->in_flight);
+    if (list_empty(&queue->in_flight))
+        return false;
+    struct cluster_request outgoing = {
+        .request = ops->request,
+        .message = message,
+        .response = ops->response,
+        .version_min = ops->version_min,
+        .timeout_ms = ops->timeout_ms,
+        .done = batch_done,
+        .arg = queue,
+    };
+    cluster_channel_send(queue->channel, address, &outgoing);
+    return true;
+}
+
+static void broker_run(struct core *core, struct core_task *task)
+{
+    struct queue *queue = CONTAINER_OF(task, struct queue, task);
+    struct cluster_address address;
+    if (cluster_channel_is_busy(queue->channel) || list_empty(&queue->waiting) ||
+        core_timer_is_set(&queue->timer))
+        return;
+    bool is_found = cluster_brokers_find(&queue->client->between, queue->broker, &address);
+    if (!queue->ops && is_found)
+        request_send(queue, &address, BROKER_TIMEOUT_MS, single_done);
+    else if (!queue->ops)
+        single_done(queue, NULL, "its address is unknown");
+    else if (!is_found || !batch_send(queue, &address))
+        queue_fail(queue);
+}
+
+/* Returns false if out of memory. */
+static bool broker_push(struct cluster_client *client, int32_t broker,
+                        const struct cluster_batch_ops *ops, struct list *node)
+{
+    struct queue **bucket = &client->buckets[(uint32_t)broker % BUCKET_COUNT];
+    struct queue *queue = *bucket;
+    while (queue && (queue->broker != broker || queue->ops != ops))
+        queue = queue->next;
+    if (!queue) {
+        queue = queue_new(client, client->between.secure);
+        if (!queue)
+            return false;
+        queue->broker = broker;
+        queue->ops = ops;
+        core_task_init(&queue->task, broker_run);
+        core_timer_init(&queue->timer, gather_run);
+        queue->next = *bucket;
+        *bucket = queue;
+    }
+    list_push_back(&queue->waiting, node);
+    queue->has_grown = true;
+    core_task_post(client->core, &queue->task);
+    return true;
+}
+
+void cluster_client_send(struct cluster_client *client, int32_t broker,
+                         struct cluster_client_request *request)
+{
+    if (!broker_push(client, broker, NULL, &request->node))
+        request->done(request, NULL, err_text(ERR_NO_MEMORY));
+}
+
+void cluster_client_add(struct cluster_client *client, int32_t broker,
+                        const struct cluster_batch_ops *ops, struct list *node)
+{
+    if (broker < 0 || !broker_push(client, broker, ops, node))
+        ops->fail(node);
+}
+
+void cluster_client_renew(struct cluster_client *client)
+{
+    for (size_t i = 0; i < BUCKET_COUNT; i++)
+        for (struct queue *queue = client->buckets[i]; queue; queue = queue->next)
+            (void)cluster_brokers_renew(&client->between, queue->broker, queue->channel);
+}
+
+/* --- life cycle ------------------------------------------------------------------------------- */
+
+struct cluster_client *cluster_client_new(struct core *core, const char *client_id,
+                                          struct cluster_quorum *quorum,
+                                          const struct cluster_inter_broker *between)
+{
+    struct cluster_client *client = calloc(1, sizeof(*client));
+    if (!client)
+        return NULL;
+    *client = (struct cluster_client){
+        .core = core, .client_id = client_id, .between = *between, .quorum = quorum};
+    client->controller = queue_new(client, quorum->secure);
+    if (!client->controller) {
+        free(client);
+        return NULL;
+    }
+    core_timer_init(&client->controller->timer, controller_run);
+    return client;
+}
+
+void cluster_client_end(struct cluster_client *client)
+{
+    cluster_channel_abort(client->controller->channel, LEAVING);
+    queue_fail(client->controller);
+}
+
+void cluster_client_free(struct cluster_client *client)
+{
+    struct queue *queue;
+    if (!client)
+        return;
+    for (size_t i = 0; i < BUCKET_COUNT; i++)
+        while ((queue = client->buckets[i])) {
+            client->buckets[i] = queue->next;
+            queue_fail(queue);
+            core_task_cancel(&queue->task);
+            queue_free(queue);
+        }
+    queue_free(client->controller);
+    free(client);
+}
