@@ -1,4 +1,4 @@
-// Fuzzes ACL records: a decoded record encodes again without growing.
+// Fuzzes ACL records: a decoded record encodes again to the same bytes.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/authorizer_state.h"
 
@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     text_init(&again);
     broker_authorizer_record_encode(&id, &acl, &again);
-    CHECK(again.failed || again.size <= size); /* the input may have overlong varints */
+    CHECK(again.failed || slice_equal(text_slice(&again), slice_make(data, size)));
     text_deinit(&again);
     return 0;
 }

@@ -54,11 +54,39 @@ enum err cluster_record_decode(struct slice value, struct arena *arena, struct c
     return ERR_OK;
 }
 
-void cluster_record_encode(const struct cluster_record *record, struct wire_writer *w)
+static void encode(const struct cluster_record *record, int16_t version, struct wire_writer *w)
 {
-    const struct kafka_codec *codec = kinds[record->type].codec;
     wire_writer_uvarint(w, FRAME_VERSION);
     wire_writer_uvarint(w, record->type);
-    wire_writer_uvarint(w, (uint32_t)codec->version_max);
-    codec->encode(&record->register_broker, codec->version_max, w);
+    wire_writer_uvarint(w, (uint32_t)version);
+    kinds[record->type].codec->encode(&record->register_broker, version, w);
+}
+
+void cluster_record_encode(const struct cluster_record *record, struct wire_writer *w)
+{
+    encode(record, kinds[record->type].codec->version_max, w);
+}
+
+void cluster_record_store(const struct cluster_record *record, struct text *out)
+{
+    struct wire_writer w;
+    wire_writer_init_growing(&w);
+    encode(record, 0, &w);
+    if (w.error == ERR_OK)
+        text_add(out, wire_writer_output(&w));
+    else
+        out->failed = true;
+    wire_writer_deinit(&w);
+}
+
+/* The decoder skips unknown tagged fields, but such a field could restrict an ACL. Comparing the
+ * sizes detects it. */
+bool cluster_record_load(struct slice value, enum cluster_record_type type,
+                         struct cluster_record *out)
+{
+    const uint8_t frame[] = {FRAME_VERSION, (uint8_t)type, 0};
+    return value.size > sizeof(frame) && memcmp(value.data, frame, sizeof(frame)) == 0 &&
+           cluster_record_decode(value, NULL, out, NULL) == ERR_OK &&
+           wire_kafka_codec_size(kinds[type].codec, &out->register_broker, 0) ==
+               value.size - sizeof(frame);
 }

@@ -5,6 +5,7 @@
 // then the message of that type and version.
 #pragma once
 
+#include "lib/base/text.h"
 #include "lib/wire/kafka_metadata_records.h"
 
 enum cluster_record_type {
@@ -31,3 +32,11 @@ NODISCARD enum err cluster_record_decode(struct slice value, struct arena *arena
 void cluster_record_encode(const struct cluster_record *record, struct wire_writer *w);
 /* Returns the type's name, such as "PARTITION", or NULL if it is unknown. */
 const char *cluster_record_name(uint32_t type);
+
+/* The catalogue stores ACLs and SCRAM users as records of version 0 without tagged fields. These
+ * two functions are for such records, whose type must have no arrays. */
+void cluster_record_store(const struct cluster_record *record, struct text *out);
+/* Returns false unless value is exactly what cluster_record_store() writes for a record of this
+ * type. Slices point into value. */
+NODISCARD bool cluster_record_load(struct slice value, enum cluster_record_type type,
+                                   struct cluster_record *out);

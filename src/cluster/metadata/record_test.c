@@ -143,11 +143,32 @@ static void test_what_kafka_does_not_write_is_named(void **state)
     }
 }
 
+static void test_a_stored_record_has_version_0_and_no_tags(void **state)
+{
+    const enum cluster_record_type type = CLUSTER_RECORD_REMOVE_DELEGATION_TOKEN;
+    const struct slice stored = SLICE_LITERAL("\1\32\0\3id\0");
+    const struct slice tagged = SLICE_LITERAL("\1\32\0\3id\1\5\1\0");
+    struct cluster_record record;
+    struct text text;
+    assert_true(cluster_record_load(stored, type, &record));
+    text_init(&text);
+    cluster_record_store(&record, &text);
+    assert_true(slice_equal(text_slice(&text), stored));
+    text_deinit(&text);
+    assert_int_equal(cluster_record_decode(tagged, NULL, &record, NULL), ERR_OK);
+    assert_false(cluster_record_load(tagged, type, &record));
+    assert_false(cluster_record_load(stored, CLUSTER_RECORD_TOPIC, &record));
+    assert_false(cluster_record_load(SLICE_LITERAL("\1\32\1\3id\0"), type, &record));
+    for (size_t size = 0; size < stored.size; size++)
+        assert_false(cluster_record_load(slice_make(stored.data, size), type, &record));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_records_of_a_real_controller),
         cmocka_unit_test(test_what_kafka_does_not_write_is_named),
+        cmocka_unit_test(test_a_stored_record_has_version_0_and_no_tags),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -126,13 +126,13 @@ static enum err put(struct broker_table_change *change, const struct users_token
                     struct users_token *out)
 {
     struct table_entry *entry = NULL;
-    struct text record;
-    text_init(&record);
-    users_token_record_encode(token, &record);
-    enum err err = record.failed ? ERR_NO_MEMORY
-                                 : entry_new(broker_table_change_core(change), token->id,
-                                             text_slice(&record), &entry);
-    text_deinit(&record);
+    struct codec_output record;
+    codec_output_init(&record, INT32_MAX);
+    enum err err = users_token_record_encode(token, &record);
+    if (!err)
+        err = entry_new(broker_table_change_core(change), token->id,
+                        slice_make(record.data, record.size), &entry);
+    codec_output_deinit(&record);
     if (err)
         return err;
     *out = *token;
@@ -169,16 +169,17 @@ static enum err create_prepare(struct broker_table_change *change, struct broker
         .max_ms = later(now_ms, life_ms, INT64_MAX),
     };
     token.expires_ms = later(now_ms, settings->delegation_token_expiry_time_ms, token.max_ms);
-    struct text renewers;
-    text_init(&renewers);
+    struct codec_output renewers;
+    struct form_out w = {.out = &renewers};
+    codec_output_init(&renewers, INT32_MAX);
     for (size_t i = 0; i < create->renewer_count; i++)
-        users_token_record_add_renewer(&renewers, create->renewers[i]);
-    token.renewers = text_slice(&renewers);
-    enum err err = renewers.failed ? ERR_NO_MEMORY : prune(change, now_ms);
+        users_token_record_put_user(&w, create->renewers[i]);
+    token.renewers = slice_make(renewers.data, renewers.size);
+    enum err err = w.err ? w.err : prune(change, now_ms);
     if (!err)
         err = put(change, &token, &create->out);
     create->out.renewers = SLICE_NULL;
-    text_deinit(&renewers);
+    codec_output_deinit(&renewers);
     return err;
 }
 

@@ -8,18 +8,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct users_token token, again;
     struct slice name;
-    struct text text;
+    struct codec_output out;
     size_t count = 0;
     if (users_token_record_decode(slice_make(data, size), &token))
         return 0;
-    text_init(&text);
-    users_token_record_encode(&token, &text);
-    CHECK(users_token_record_decode(text_slice(&text), &again) == ERR_OK);
+    codec_output_init(&out, INT32_MAX);
+    CHECK(users_token_record_encode(&token, &out) == ERR_OK);
+    CHECK(users_token_record_decode(slice_make(out.data, out.size), &again) == ERR_OK);
     CHECK(slice_equal(token.id, again.id) && slice_equal(token.renewers, again.renewers) &&
           token.expires_ms == again.expires_ms);
     while (users_token_renewer(&again.renewers, &name))
         count++;
     CHECK(count == token.renewer_count);
-    text_deinit(&text);
+    codec_output_deinit(&out);
     return 0;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/table.h"
+#include "lib/record/form.h"
 #include "state/users/token.h"
 
 extern const struct broker_table_kind users_token_table;
@@ -11,9 +12,10 @@ extern const struct broker_table_kind users_token_table;
 NODISCARD bool users_token_sign(struct slice secret, struct slice id,
                                 uint8_t out[USERS_TOKEN_HMAC_SIZE]);
 
-/* Encodes a token as a DelegationTokenRecord of Kafka's metadata log. */
-void users_token_record_encode(const struct users_token *token, struct text *out);
-/* Appends a name to the encoded renewers of a token. */
-void users_token_record_add_renewer(struct text *renewers, struct slice name);
+/* Encodes a token as a DelegationTokenRecord of Kafka's metadata log. Errors: those of out. */
+NODISCARD enum err users_token_record_encode(const struct users_token *token,
+                                             struct codec_output *out);
+/* Appends a name in the encoding of a token's owner, requester and renewers. */
+void users_token_record_put_user(struct form_out *w, struct slice name);
 /* The strings point into value; the HMAC is not set. ERR_CORRUPT. */
 NODISCARD enum err users_token_record_decode(struct slice value, struct users_token *out);

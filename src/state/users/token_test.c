@@ -136,25 +136,25 @@ static void the_password_is_kafkas(void **state)
 
 static void a_record_is_kafkas(void **state)
 {
-    struct text text, renewers;
-    text_init(&text);
-    text_init(&renewers);
-    users_token_record_add_renewer(&renewers, SLICE_LITERAL("b"));
+    struct codec_output text, renewers;
+    codec_output_init(&text, INT32_MAX);
+    codec_output_init(&renewers, INT32_MAX);
+    users_token_record_put_user(&(struct form_out){.out = &renewers}, SLICE_LITERAL("b"));
     struct users_token token = {.id = SLICE_LITERAL("id"),
                                 .owner = SLICE_LITERAL("a"),
                                 .requester = SLICE_LITERAL("r"),
-                                .renewers = text_slice(&renewers),
+                                .renewers = slice_make(renewers.data, renewers.size),
                                 .renewer_count = 1,
                                 .issued_ms = 1,
                                 .max_ms = 2,
                                 .expires_ms = 3};
-    users_token_record_encode(&token, &text);
+    assert_int_equal(users_token_record_encode(&token, &text), ERR_OK);
     static const char expected[] = "\1\12\0\7User:a\7User:r\2\7User:b\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0"
                                    "\2\0\0\0\0\0\0\0\3\3id";
     assert_int_equal(text.size, sizeof(expected));
     assert_memory_equal(text.data, expected, sizeof(expected));
-    text_deinit(&text);
-    text_deinit(&renewers);
+    codec_output_deinit(&text);
+    codec_output_deinit(&renewers);
 }
 
 int main(void)
