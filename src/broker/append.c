@@ -1,6 +1,6 @@
 // Appends: the topic's rules on the caller's core, then in order into the log.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/keeper.h"
+#include "broker/hook.h"
 #include "broker/leader_state.h"
 #include "broker/state.h"
 
@@ -45,7 +45,7 @@ static enum err append_check_records(struct core *core, struct broker_append *ap
 static enum err append_check_produced(struct core *core, struct broker_append *append)
 {
     const struct batch_header *header = &append->store.header;
-    if (append->internal || append->is_placed || (append->is_kept && append->is_open))
+    if (append->internal || append->is_placed || (append->is_from_hook && append->is_open))
         return ERR_OK;
     struct batch_header produced = *header;
     if (append->is_delivered)
@@ -64,7 +64,7 @@ static enum err append_check(struct core *core, struct broker_append *append)
         diag_set(diag, "a record batch has at least %d bytes", BATCH_HEADER_SIZE);
         return ERR_CORRUPT;
     }
-    if (!append->internal && !append->is_kept && bytes.size > (size_t)size_max) {
+    if (!append->internal && !append->is_from_hook && bytes.size > (size_t)size_max) {
         diag_set(diag, "the batch has %zu bytes, max.message.bytes is %d", bytes.size, size_max);
         return ERR_TOO_LARGE;
     }
@@ -178,11 +178,11 @@ static void append_done(struct store_append *store)
     append->log_start = store_log_start(partition->log);
     if ((store->append_time && store->result == ERR_OK) || store->result == ERR_DUPLICATE)
         append->append_time_ms = store->header.max_timestamp_ms;
-    struct broker_keeper *keeper = partition->keeper;
+    struct broker_replication *replication = partition->replication;
     if (!err && append->acks_all && partition->leader && broker_partition_is_gone(partition))
         err = broker_partition_absence(partition); /* another node leads: it may not have this */
-    bool is_held = !err && append->acks_all && keeper && keeper->ops->hold &&
-                   keeper->ops->hold(keeper, append);
+    bool is_held =
+        !err && append->acks_all && replication && replication->ops->hold(replication, append);
     if (!is_held)
         broker_call_finish(core, &append->call, err);
     broker_partition_pending_done(core, partition);
@@ -198,17 +198,20 @@ static enum err append_try(struct core *core, struct broker_partition *partition
                                   list_first(&partition->newcomers) != &append->call.node;
     append->store.lacks_room = false; /* unless it gets so far */
     list_init(&append->store.node);
-    struct broker_keeper *keeper = partition->keeper;
+    struct broker_replication *replication = partition->replication;
+    struct broker_hook *hook = partition->hook;
     if (atomic_load_explicit(&partition->sealed, memory_order_relaxed))
         return ERR_MOVED;
-    enum err err = keeper && !append->is_kept ? keeper->ops->admit(keeper, append) : ERR_OK;
+    enum err err = replication ? replication->ops->admit(replication, append) : ERR_OK;
+    if (!err && hook && !append->is_from_hook)
+        err = hook->ops->admit(hook, append);
     if (!err)
         err = append->is_placed ? store_log_append_at(partition->log, &append->store)
                                 : store_log_append(partition->log, &append->store);
     if (err == ERR_SEQUENCE && partition->leader && !broker_leader_has_lease(partition->leader))
         err = ERR_MOVED; /* another leader may have what seems to be missing */
-    if (!err && keeper)
-        keeper->ops->appended(keeper, append);
+    if (!err && hook)
+        hook->ops->appended(hook, append);
     if (err == ERR_UNVERIFIED)
         append->verify_end = append->store.verify_end;
     if (err == ERR_OFFLINE)

@@ -160,7 +160,7 @@ struct broker_topic_create {
     size_t setting_count;
     bool validate_only;
     bool internal;
-    bool is_kept; /* by the keeper to be: a note is allowed */
+    bool is_from_hook; /* by the future hook (hook.h): nats.stream may be set */
     struct uuid out_id;
     int32_t out_partition_count;
     bool out_is_back; /* a topic of this name was deleted less than a minute ago */
@@ -212,8 +212,8 @@ struct broker_settings_alter {
         name; /* telemetry_alter: the subscription's name; group_settings_alter: the group id */
     bool replace_all;
     bool validate_only;
-    bool is_kept;     /* by the keeper of the topic: the note may change */
-    bool is_misasked; /* out, with ERR_INVALID: the request is invalid, not a value */
+    bool is_from_hook; /* by the topic's hook: nats.stream may change */
+    bool is_misasked;  /* out, with ERR_INVALID: the request is invalid, not a value */
     const struct broker_setting_change *changes;
     size_t change_count;
 };
@@ -250,10 +250,10 @@ struct broker_append {
     struct buf_range batch; /* referenced until done */
     bool internal;     /* made by the server itself: control batches and internal topics allowed */
     bool is_delivered; /* subscribers already have the records: BATCH_DELIVERED may be set */
-    bool is_kept;      /* by the partition's keeper itself */
-    bool is_placed;    /* with is_kept: the batch keeps its offsets and times; empty batches fill
-                          what is between the log's end and it */
-    bool is_open;      /* made by build_write(): the log sets the checksum */
+    bool is_from_hook; /* skips the hook's admit (hook.h), but not replication's */
+    bool is_placed; /* with is_from_hook: the batch keeps its offsets and times; empty batches fill
+                       what is between the log's end and it */
+    bool is_open;   /* made by build_write(): the log sets the checksum */
     bool is_verified; /* the coordinator has confirmed that the producer's transaction includes this
                          partition. Otherwise the transaction's first batch here gets
                          ERR_UNVERIFIED: ask the coordinator, then repeat the call */

@@ -5,14 +5,13 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
-#include "broker/keeper.h"
 #include "broker/leader_state.h"
 
 #define TRIM_POLL_NS UINT64_C(250000000) /* polls, since a lagging follower may get fenced */
 
-static struct broker_leader *leader_of(struct broker_keeper *keeper)
+static struct broker_leader *leader_of(struct broker_replication *replication)
 {
-    return CONTAINER_OF(keeper, struct broker_leader, keeper);
+    return CONTAINER_OF(replication, struct broker_leader, replication);
 }
 
 static struct core *core_of(const struct broker_leader *leader)
@@ -120,9 +119,10 @@ static void trim_timer_run(struct core *core, struct core_timer *timer)
 /* --- the replication interface ---------------------------------------------------------------- */
 
 /* acks=all needs no lease: a deposed leader cannot complete such an append. */
-static enum err keeper_admit(struct broker_keeper *keeper, struct broker_append *append)
+static enum err replication_admit(struct broker_replication *replication,
+                                  struct broker_append *append)
 {
-    const struct cluster_replica *replica = leader_of(keeper)->replica;
+    const struct cluster_replica *replica = leader_of(replication)->replica;
     if (!append->acks_all)
         return cluster_leaders_has_lease(replica) ? ERR_OK : ERR_MOVED;
     if (!cluster_isr_lacks_replicas(replica->isr))
@@ -132,24 +132,20 @@ static enum err keeper_admit(struct broker_keeper *keeper, struct broker_append 
     return ERR_LIMIT;
 }
 
-static void keeper_appended(struct broker_keeper *keeper, const struct broker_append *append)
+static void replication_durable(struct broker_replication *replication)
 {
+    cluster_leaders_grown(leader_of(replication)->replica);
 }
 
-static void keeper_visible(struct broker_keeper *keeper, int64_t next)
+static void replication_trimmed(struct broker_replication *replication)
 {
-    cluster_leaders_grown(leader_of(keeper)->replica);
+    replication->version++;
+    broker_watch_wake(core_of(leader_of(replication)), leader_of(replication)->partition);
 }
 
-static void keeper_trimmed(struct broker_keeper *keeper, int64_t start)
+static void replication_closed(struct broker_replication *replication)
 {
-    keeper->version++;
-    broker_watch_wake(core_of(leader_of(keeper)), leader_of(keeper)->partition);
-}
-
-static void keeper_closed(struct broker_keeper *keeper)
-{
-    struct broker_leader *leader = leader_of(keeper);
+    struct broker_leader *leader = leader_of(replication);
     struct list *node;
     core_timer_cancel(core_of(leader), &leader->timer);
     while ((node = list_pop_front(&leader->waiting)))
@@ -159,9 +155,9 @@ static void keeper_closed(struct broker_keeper *keeper)
         broker_call_finish(core_of(leader), &trim_of(node)->call, ERR_MOVED);
 }
 
-static bool keeper_hold(struct broker_keeper *keeper, struct broker_append *append)
+static bool replication_hold(struct broker_replication *replication, struct broker_append *append)
 {
-    struct broker_leader *leader = leader_of(keeper);
+    struct broker_leader *leader = leader_of(replication);
     if (append_end(append) <= leader->partition->high_watermark)
         return false;
     append->deadline_ns = core_now_ns(core_of(leader)) + append->wait_ns;
@@ -170,18 +166,19 @@ static bool keeper_hold(struct broker_keeper *keeper, struct broker_append *appe
     return true;
 }
 
-static void keeper_hold_trim(struct broker_keeper *keeper, struct broker_trim *trim)
+static void replication_hold_trim(struct broker_replication *replication, struct broker_trim *trim)
 {
-    struct broker_leader *leader = leader_of(keeper);
+    struct broker_leader *leader = leader_of(replication);
     trim->deadline_ns = core_now_ns(core_of(leader)) + trim->wait_ns;
     list_push_back(&leader->trims, &trim->call.node);
     trims_complete(leader);
 }
 
 /* Only an in-sync follower may be marked idle: any other needs its fetches to rejoin the ISR. */
-static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read *read)
+static enum err replication_fetched(struct broker_replication *replication,
+                                    struct broker_read *read)
 {
-    struct broker_leader *leader = leader_of(keeper);
+    struct broker_leader *leader = leader_of(replication);
     const struct cluster_isr *state = leader->replica->isr;
     struct cluster_span has = {read->replica_start, read->offset};
     enum err err =
@@ -193,30 +190,30 @@ static enum err keeper_fetched(struct broker_keeper *keeper, struct broker_read 
     follower->is_idle = follower->is_in_sync && read->offset == state->high_watermark &&
                         read->offset == store_log_durable(leader->partition->log);
     if (follower->is_idle)
-        read->version = keeper->version;
+        read->version = replication->version;
     return ERR_OK;
 }
 
 /* ERR_MOVED makes a client look up the leader again, which is about to change. */
-static enum err keeper_damaged(struct broker_keeper *keeper, const struct broker_read *read)
+static enum err replication_damaged(struct broker_replication *replication,
+                                    const struct broker_read *read)
 {
     struct cluster_span damage = {read->offset, read->store.offset_next};
     bool is_replica = read->replica && read->replica != &broker_cluster_self;
-    if (cluster_leaders_may_skip(leader_of(keeper)->replica, damage, is_replica))
+    if (cluster_leaders_may_skip(leader_of(replication)->replica, damage, is_replica))
         return ERR_CORRUPT;
     return is_replica ? ERR_IO : ERR_MOVED;
 }
 
-static const struct broker_keeper_ops keeper_ops = {
-    .admit = keeper_admit,
-    .appended = keeper_appended,
-    .visible = keeper_visible,
-    .trimmed = keeper_trimmed,
-    .closed = keeper_closed,
-    .hold = keeper_hold,
-    .fetched = keeper_fetched,
-    .damaged = keeper_damaged,
-    .hold_trim = keeper_hold_trim,
+static const struct broker_replication_ops replication_ops = {
+    .admit = replication_admit,
+    .durable = replication_durable,
+    .trimmed = replication_trimmed,
+    .closed = replication_closed,
+    .hold = replication_hold,
+    .fetched = replication_fetched,
+    .damaged = replication_damaged,
+    .hold_trim = replication_hold_trim,
 };
 
 /* --- gaining and losing leadership ------------------------------------------------------------ */
@@ -236,7 +233,7 @@ static void *leader_begin(void *arg, struct cluster_replica *replica)
         free(leader);
         return NULL;
     }
-    leader->keeper = (struct broker_keeper){.ops = &keeper_ops, .version = 1};
+    leader->replication = (struct broker_replication){.ops = &replication_ops, .version = 1};
     leader->broker = broker;
     leader->replica = replica;
     list_init(&leader->waiting);
@@ -245,7 +242,7 @@ static void *leader_begin(void *arg, struct cluster_replica *replica)
     core_timer_init(&leader->trim_timer, trim_timer_run);
     list_push_back(&broker->leaders, &leader->node);
     leader->partition->leader = leader;
-    leader->partition->keeper = &leader->keeper;
+    leader->partition->replication = &leader->replication;
     leader->partition->high_watermark = replica->isr->high_watermark;
     atomic_store_explicit(&leader->partition->epoch, replica->isr->epoch, memory_order_relaxed);
     broker_cluster_leader_changed(broker, &replica->key.topic);
@@ -263,12 +260,11 @@ static void leader_changed(void *arg, void *holder)
 {
     struct broker_leader *leader = holder;
     struct broker_partition *partition = leader->partition;
-    partition->high_watermark = leader->replica->isr->high_watermark;
     atomic_store_explicit(&partition->epoch, leader->replica->isr->epoch, memory_order_relaxed);
     /* The partition epoch grows with each change of the leader or of the replicas. */
-    leader->keeper.version += leader->partition_epoch != leader->replica->isr->partition_epoch;
+    leader->replication.version += leader->partition_epoch != leader->replica->isr->partition_epoch;
     leader->partition_epoch = leader->replica->isr->partition_epoch;
-    broker_watch_wake(core_of(leader), partition);
+    broker_partition_high_watermark_set(partition, leader->replica->isr->high_watermark);
     waiting_complete(leader);
 }
 

@@ -2,14 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "broker/keeper.h"
+#include "broker/replication.h"
 #include "broker/state.h"
 
 struct cluster_image;
 struct cluster_replica;
 
 struct broker_leader {
-    struct broker_keeper keeper;
+    struct broker_replication replication;
     struct list node; /* in broker.leads */
     struct broker *broker;
     struct cluster_replica *replica;
@@ -19,7 +19,7 @@ struct broker_leader {
     uint64_t deadline_ns;    /* expiry of timer */
     struct list trims;       /* trims that a live follower has yet to apply, by broker_call.node */
     struct core_timer trim_timer;
-    int32_t partition_epoch; /* epoch at which keeper.version was last incremented */
+    int32_t partition_epoch; /* epoch at which replication.version was last incremented */
 };
 
 /* Whether the lease is valid. If not, the controllers may have elected another leader. */

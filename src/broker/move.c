@@ -123,7 +123,7 @@ bool broker_move_start(struct core *core, struct broker_partition *partition, un
     struct broker *broker = partition->broker;
     struct broker_core *here = broker_core(core);
     if (partition->move || broker_partition_is_gone(partition) || partition->internal ||
-        partition->keeper || to == core_id(core) || to >= broker->core_count ||
+        broker_partition_is_pinned(partition) || to == core_id(core) || to >= broker->core_count ||
         here->moving >= MOVE_COUNT_MAX || here->draining ||
         store_log_state(partition->log) != ERR_OK)
         return false;

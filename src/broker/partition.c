@@ -2,7 +2,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/hook.h"
 #include "broker/leader_state.h"
+
+static void partition_notify_visible(struct broker_partition *partition)
+{
+    if (partition->hook)
+        partition->hook->ops->visible(partition->hook, broker_partition_visible(partition));
+}
+
+void broker_partition_high_watermark_set(struct broker_partition *partition, int64_t offset)
+{
+    partition->high_watermark = offset;
+    broker_watch_wake(broker_partition_core(partition), partition);
+    partition_notify_visible(partition);
+}
 
 static void partition_on_durable(void *arg, struct store_log *log)
 {
@@ -11,8 +25,9 @@ static void partition_on_durable(void *arg, struct store_log *log)
     if (store_log_state(log) != ERR_OK)
         atomic_store_explicit(&partition->offline, true, memory_order_relaxed);
     broker_watch_wake(core, partition);
-    if (partition->keeper)
-        partition->keeper->ops->visible(partition->keeper, store_log_durable(log));
+    if (partition->replication)
+        partition->replication->ops->durable(partition->replication);
+    partition_notify_visible(partition);
     if (!list_empty(&partition->queue))
         broker_append_retry(core);
 }
@@ -21,8 +36,10 @@ static void partition_on_start(void *arg, struct store_log *log)
 {
     struct broker_partition *partition = arg;
     atomic_store_explicit(&partition->log_start, store_log_start(log), memory_order_relaxed);
-    if (partition->keeper)
-        partition->keeper->ops->trimmed(partition->keeper, store_log_start(log));
+    if (partition->replication)
+        partition->replication->ops->trimmed(partition->replication);
+    if (partition->hook)
+        partition->hook->ops->trimmed(partition->hook, store_log_start(log));
 }
 
 static const struct store_log_events partition_events = {.on_durable = partition_on_durable,
@@ -216,9 +233,12 @@ void broker_partition_close(struct core *core, struct broker_partition *partitio
     list_push_back(&broker_core(core)->dying, &partition->dying);
     broker_append_abandon(core, partition, broker_partition_absence(partition));
     broker_watch_wake_all(core, partition);
-    if (partition->keeper)
-        partition->keeper->ops->closed(partition->keeper);
-    partition->keeper = NULL;
+    if (partition->replication)
+        partition->replication->ops->closed(partition->replication);
+    if (partition->hook)
+        partition->hook->ops->closed(partition->hook);
+    partition->replication = NULL;
+    partition->hook = NULL;
     if (partition->pending == 0)
         partition_delete(core, partition);
 }
@@ -276,6 +296,11 @@ enum err broker_partition_epoch_check(const struct broker_partition *partition, 
     if (epoch == BROKER_EPOCH_ANY || epoch == current)
         return ERR_OK;
     return epoch < current ? ERR_FENCED : ERR_EPOCH_UNKNOWN;
+}
+
+bool broker_partition_is_pinned(const struct broker_partition *partition)
+{
+    return partition->hook || partition->replication;
 }
 
 bool broker_partition_is_gone(const struct broker_partition *partition)

@@ -34,7 +34,8 @@ void broker_placement_count(struct core *core, struct broker_partition *partitio
 {
     struct partition_traffic *traffic = &partition->traffic;
     unsigned from = core_id(origin);
-    if (partition->broker->core_count < 2 || partition->internal || partition->keeper)
+    if (partition->broker->core_count < 2 || partition->internal ||
+        broker_partition_is_pinned(partition))
         return;
     if (traffic->window_ns == 0) {
         traffic->window_ns = core_now_ns(core);

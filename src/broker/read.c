@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
-#include "broker/keeper.h"
+#include "broker/replication.h"
 #include "broker/state.h"
 #include "lib/record/build.h"
 
@@ -11,9 +11,9 @@
 static enum err damage_judge(const struct broker_read *read)
 {
     const struct broker_partition *partition = read->call.partition;
-    struct broker_keeper *keeper = partition->keeper;
-    if (keeper && keeper->ops->damaged)
-        return keeper->ops->damaged(keeper, read);
+    struct broker_replication *replication = partition->replication;
+    if (replication)
+        return replication->ops->damaged(replication, read);
     return partition->leader ? ERR_MOVED : ERR_CORRUPT;
 }
 
@@ -43,7 +43,7 @@ static void read_done(struct store_read *store)
 /* Whether the offset can be read from; a replica says with it what it has. */
 static enum err read_judge(const struct broker_partition *partition, struct broker_read *read)
 {
-    struct broker_keeper *keeper = partition->keeper;
+    struct broker_replication *replication = partition->replication;
     enum err err = broker_partition_epoch_check(partition, read->epoch);
     if (err)
         return err;
@@ -52,7 +52,7 @@ static enum err read_judge(const struct broker_partition *partition, struct brok
         return ERR_OUT_OF_RANGE;
     if (!read->replica || read->replica == &broker_cluster_self)
         return ERR_OK;
-    return keeper && keeper->ops->fetched ? keeper->ops->fetched(keeper, read) : ERR_MOVED;
+    return replication ? replication->ops->fetched(replication, read) : ERR_MOVED;
 }
 
 /* The places of the log at this moment; nothing read lies beyond. */

@@ -73,7 +73,8 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
     if (!err && alter->replace_all)
         settings->stream_config = broker_stream_config_ref(now->stream_config);
     for (size_t i = 0; i < alter->change_count && !err; i++)
-        err = !alter->is_kept && slice_equal_text(alter->changes[i].name, BROKER_STREAM_CONFIG_NAME)
+        err = !alter->is_from_hook &&
+                      slice_equal_text(alter->changes[i].name, BROKER_STREAM_CONFIG_NAME)
                   ? alter_note(now, &alter->changes[i], &alter->call.diag)
                   : broker_topic_config_change(settings, &alter->changes[i], &alter->call.diag);
     if (!err) {

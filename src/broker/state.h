@@ -123,8 +123,9 @@ struct broker_partition {
     struct list dying;       /* in broker_core.dying while the log cannot be deleted yet */
     unsigned pending;        /* calls at the store */
     struct broker_move *move;
-    struct broker_keeper *keeper; /* keeper.h; NULL: none */
-    int64_t high_watermark;       /* readers see nothing from here on */
+    struct broker_hook *hook;               /* hook.h; NULL: none */
+    struct broker_replication *replication; /* replication.h; NULL: none */
+    int64_t high_watermark;                 /* readers see nothing from here on */
     struct broker_leader *leader; /* leader.c: the log is a cluster's; NULL: it is this node's */
     struct partition_traffic traffic;
     struct broker_usage usage;
@@ -159,10 +160,14 @@ void broker_damage_close(struct broker *broker);
 void broker_partition_pending_done(struct core *core, struct broker_partition *partition);
 /* Whether this core is the partition's home and the partition is not in transit. */
 bool broker_partition_is_here(const struct core *core, const struct broker_partition *partition);
+/* Whether a hook or replication keeps the partition on core 0. */
+bool broker_partition_is_pinned(const struct broker_partition *partition);
 /* The log is deleted or about to be. */
 bool broker_partition_is_gone(const struct broker_partition *partition);
 /* Why: it is deleted, or another node of the cluster leads it. */
 enum err broker_partition_absence(const struct broker_partition *partition);
+/* For replication: stores the high watermark, wakes the watches and notifies the hook. */
+void broker_partition_high_watermark_set(struct broker_partition *partition, int64_t offset);
 int64_t broker_partition_visible(const struct broker_partition *partition);
 /* End for readers: the high watermark, or with read_committed the last stable offset. */
 int64_t broker_partition_limit(const struct broker_partition *partition, bool read_committed);

@@ -6,7 +6,7 @@
 #include "lib/base/slice.h"
 
 /* The topic setting that holds the string. Clients can read it; only the stream hook can change it
- * (is_kept). A topic with this setting is a stream: it has one partition, and the hook decides
+ * (is_from_hook). A topic with this setting is a stream: it has one partition, and the hook decides
  * which records are deleted. */
 #define BROKER_STREAM_CONFIG_NAME     "nats.stream"
 #define BROKER_STREAM_CONFIG_SIZE_MAX 65535

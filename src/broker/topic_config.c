@@ -126,7 +126,7 @@ void broker_topic_config_resolve(struct topic_settings *settings,
         .compact_lag_max_ms = config->max_compaction_lag_ms,
         .delete_retention_ms = config->delete_retention_ms,
     };
-    if (settings->stream_config) { /* the stream's keeper counts messages, not segments */
+    if (settings->stream_config) { /* the stream's hook counts messages, not segments */
         settings->log.retention_ms = -1;
         settings->log.retention_bytes = -1;
     }

@@ -243,7 +243,7 @@ static enum err create_settings(struct core *core, struct broker_topic_create *c
         return ERR_NO_MEMORY;
     enum err err = broker_settings_pairs_apply(*out, create->settings, create->setting_count,
                                                &create->call.diag);
-    if (!err && (*out)->stream_config && !create->is_kept) {
+    if (!err && (*out)->stream_config && !create->is_from_hook) {
         diag_set(&create->call.diag,
                  BROKER_STREAM_CONFIG_NAME " can be set only by NATS clients: nats stream add");
         err = ERR_INVALID;

@@ -1,19 +1,19 @@
 // Moves the start of a log.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/keeper.h"
+#include "broker/replication.h"
 #include "broker/state.h"
 
 /* The start is durable on this node. */
 static void trim_finish(struct core *core, struct broker_trim *trim)
 {
     const struct broker_partition *partition = trim->call.partition;
-    struct broker_keeper *keeper = partition->keeper;
+    struct broker_replication *replication = partition->replication;
     if (trim->wait_ns == 0 || !partition->leader)
         broker_call_finish(core, &trim->call, ERR_OK);
-    else if (!keeper) /* another node leads by now */
+    else if (!replication) /* another node leads by now */
         broker_call_finish(core, &trim->call, ERR_MOVED);
     else
-        keeper->ops->hold_trim(keeper, trim);
+        replication->ops->hold_trim(replication, trim);
 }
 
 static void trim_done(void *arg, enum err err)

@@ -1,6 +1,6 @@
 // Watches: who waits for something to become visible.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/keeper.h"
+#include "broker/replication.h"
 #include "broker/state.h"
 
 /* On the origin core, with no message of it under way. */
@@ -40,7 +40,8 @@ static int64_t watch_limit(const struct broker_partition *partition,
 static bool watch_is_outdated(const struct broker_partition *partition,
                               const struct broker_watch *watch)
 {
-    return watch->version != 0 && partition->keeper && partition->keeper->version != watch->version;
+    return watch->version != 0 && partition->replication &&
+           partition->replication->version != watch->version;
 }
 
 static void watch_serve(struct core *core, struct broker_call *call)

@@ -173,7 +173,7 @@ static void topic_create(struct change *change)
         .replication_factor = -1,
         .settings = change->pairs,
         .setting_count = change->count,
-        .is_kept = true,
+        .is_from_hook = true,
     };
     jetstream_drain_hold(change->request->js);
     broker_topic_create(change->request->js->core, &change->create);
@@ -186,7 +186,7 @@ static void topic_alter(struct change *change, const struct broker_topic *topic)
         .topic_id = topic->id,
         .changes = change->changes,
         .change_count = change->count,
-        .is_kept = true,
+        .is_from_hook = true,
     };
     jetstream_drain_hold(change->request->js);
     broker_settings_alter(change->request->js->core, &change->alter);

@@ -203,7 +203,7 @@ static enum err append(struct jetstream_restore *restore, struct slice bytes, ui
     restore->append = (struct broker_append){
         .call.done = appended,
         .batch = {buf, 0, (uint32_t)bytes.size},
-        .is_kept = true,
+        .is_from_hook = true,
         .is_delivered = true,
         .is_placed = true,
     };

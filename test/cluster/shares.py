@@ -32,7 +32,7 @@ def update(partition, start, *runs):
     return key, value + b"".join(struct.pack(">qqbhb", *run, 0) for run in runs) + b"\0"
 
 
-class Keeper(leader.Leader):
+class ShareCoordinator(leader.Leader):
     """A mock broker that is also a share coordinator, like Kafka's."""
     VERSIONS = {**leader.Leader.VERSIONS, "InitializeShareGroupState": (0, 0),
                 "ReadShareGroupState": (0, 0), "WriteShareGroupState": (0, 1)}
@@ -69,7 +69,7 @@ class Keeper(leader.Leader):
 class SharesTest(WithCoordinator):
     """The topic whose leadership moves is the share state topic."""
     topic = "__share_group_state"
-    other_kind = Keeper
+    other_kind = ShareCoordinator
 
     def setUp(self):
         super().setUp()

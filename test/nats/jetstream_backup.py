@@ -141,7 +141,7 @@ class Backup(jetstream.StreamCase):
         self.assertEqual(client.request("orders.a").json()["error"]["err_code"], 10109)
 
     def test_events(self):
-        client = self.client(name="keeper")
+        client = self.client(name="archiver")
         events = client.subscribe("$JS.EVENT.ADVISORY.>")
         about, packed = self.recorded("2.15")
         self.restore(client, about, packed)
@@ -157,7 +157,7 @@ class Backup(jetstream.StreamCase):
             "SNAPSHOT_COMPLETE")])
         del seen["STREAM.CREATED.ORDERS"]
         for (event,) in seen.values():
-            self.assertEqual((event["stream"], event["client"]["name"]), ("ORDERS", "keeper"))
+            self.assertEqual((event["stream"], event["client"]["name"]), ("ORDERS", "archiver"))
         self.assertEqual(seen["STREAM.RESTORE_COMPLETE.ORDERS"][0]["bytes"], len(packed))
         self.assertEqual(seen["STREAM.SNAPSHOT_CREATE.ORDERS"][0]["state"]["last_seq"], 150)
 

@@ -181,7 +181,7 @@ class Listener(Reader):
         self.done = True
 
 
-class Keeper(Worker):
+class KeyWriter(Worker):
     """The only writer of a bucket's keys. Each value derives from the previous one, as with a
     client's update(). After a kill, a key must have the last acknowledged value or the one in
     flight."""
@@ -282,7 +282,7 @@ class Crash(jetstream.StreamCase):
             "name": "KV_bucket", "subjects": ["$KV.bucket.>"], "max_msgs_per_subject": 3,
             "discard": "new", "allow_rollup_hdrs": True, "deny_delete": True,
             "allow_direct": True})
-        return Keeper(self.server.nats_port, "KV_bucket", None)
+        return KeyWriter(self.server.nats_port, "KV_bucket", None)
 
     def is_read(self, stream, consumer):
         info = self.asker.must(f"CONSUMER.INFO.{stream}.{consumer}")
@@ -310,20 +310,20 @@ class Crash(jetstream.StreamCase):
         parts = {"keep": self.make("keep", "limits", ("C", "D")),
                  "work": self.make("work", "workqueue", ("C",))}
         parts["keep"][2].append(self.make_push("keep", parts["keep"][0]))
-        keeper = self.make_bucket()
-        workers = [keeper, *(worker for part in parts.values() for worker in part[1] + part[2])]
+        key_writer = self.make_bucket()
+        workers = [key_writer, *(worker for part in parts.values() for worker in part[1] + part[2])]
         for worker in workers:
             worker.start()
         for _ in range(KILLS):
             pause.wait(dice.uniform(*LIFE_S))
             self.server.restart(kill=True)
-        self.end([worker for worker in workers if isinstance(worker, (Publisher, Keeper))])
+        self.end([worker for worker in workers if isinstance(worker, (Publisher, KeyWriter))])
         self.asker = self.client()
-        for key in keeper.KEYS:
-            keeper.check(self.asker, key)
-        self.assertIsNone(keeper.fault)
-        print(f"bucket: {keeper.count} values", flush=True)
-        self.assertGreater(keeper.count, KILLS // 3)
+        for key in key_writer.KEYS:
+            key_writer.check(self.asker, key)
+        self.assertIsNone(key_writer.fault)
+        print(f"bucket: {key_writer.count} values", flush=True)
+        self.assertGreater(key_writer.count, KILLS // 3)
         readers = [worker for worker in workers if isinstance(worker, Reader)]
         for reader in readers:
             what = reader.stream, reader.consumer

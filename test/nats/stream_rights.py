@@ -98,7 +98,7 @@ class PermissionsTest(RightsCase):
         { user: app, password: p, permissions {
             publish: ["app.>", "$JS.API.>"], subscribe: ["app.>", "_INBOX.>"] } }
         { user: reader, password: p, permissions { publish: "$JS.API.>" } }
-        { user: keeper, password: p, permissions { publish { deny: "$JS.API.STREAM.DELETE.*" } } }
+        { user: limited, password: p, permissions { publish { deny: "$JS.API.STREAM.DELETE.*" } } }
         { user: owner, password: p, permissions {
             publish: ["kafka.*", "$JS.API.>"], subscribe: ["kafka.>", "_INBOX.>"] } }
         { user: listener, password: p, permissions { publish { deny: ">" }, subscribe: ">" } }
@@ -109,7 +109,7 @@ class PermissionsTest(RightsCase):
 
     def test_adoption_needs_permissions_on_the_topic(self):
         name = self.topic()
-        for user in ("app", "reader", "keeper"):
+        for user in ("app", "reader", "limited"):
             with self.subTest(user=user):
                 answer = self.create(self.dial(user), name, metadata={"leat.adopt": "true"})
                 self.assert_refused(answer, name, "may not adopt")

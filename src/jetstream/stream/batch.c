@@ -299,12 +299,12 @@ void jetstream_batch_send(struct jetstream_batch *batch)
         broker_call_fail(core, &batch->append.call, err);
         return;
     }
-    batch->append.is_kept = true;
+    batch->append.is_from_hook = true;
     batch->append.is_open = true;
     batch->append.is_delivered = true;
     broker_append(core, stream->topic, 0, &batch->append);
     buf_unref(batch->append.batch.buf);
-    if (batch->first_seq == 0 && broker_keeper_is_ready(broker_partition_at(stream->topic, 0)))
+    if (batch->first_seq == 0 && broker_hook_is_ready(broker_partition_at(stream->topic, 0)))
         batch_undo(batch);
 }
 

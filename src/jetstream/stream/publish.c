@@ -30,7 +30,7 @@
 static bool is_ready(const struct jetstream_stream *stream)
 {
     return stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_prune_is_busy(stream) &&
-           broker_keeper_is_ready(broker_partition_at(stream->topic, 0));
+           broker_hook_is_ready(broker_partition_at(stream->topic, 0));
 }
 
 /* item must be zeroed or hold the previous message. Clearing its parsed headers every time would

@@ -62,7 +62,7 @@ static enum err skip_to(struct jetstream_stream *stream, uint64_t seq)
         return ERR_OK;
     if (seq - stream->next_seq > SKIP_MAX || seq > (uint64_t)INT64_MAX / 2)
         return ERR_TOO_LARGE;
-    if (!broker_keeper_is_ready(broker_partition_at(stream->topic, 0)))
+    if (!broker_hook_is_ready(broker_partition_at(stream->topic, 0)))
         return ERR_BUSY;
     return jetstream_source_batch_skip_to(stream, seq);
 }

@@ -261,7 +261,7 @@ static enum err append(struct jetstream_source_batch *take_batch, struct slice b
     self->append = (struct broker_append){
         .call.done = appended,
         .batch = {buf, 0, (uint32_t)bytes.size},
-        .is_kept = true,
+        .is_from_hook = true,
         .is_delivered = true,
         .is_placed = true,
     };

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "broker/keeper.h"
+#include "broker/hook.h"
 #include "broker/statelog/statelog.h"
 #include "jetstream/consumer/ack_subject.h"
 #include "jetstream/consumer/consumer.h"
@@ -229,13 +229,13 @@ struct jetstream_stream {
     struct jetstream_subject_service *subjects;
     size_t subject_count;
 
-    struct broker_keeper keeper;
-    struct broker_keeper_set hook_set;
+    struct broker_hook hook;
+    struct broker_hook_set hook_set;
     struct core_timer hook_timer;
     struct core_timer reopen_timer;
     uint64_t stale_ns;    /* time of the last failed write; 0 if none */
     unsigned stale_count; /* writes that failed in close succession */
-    bool is_kept;         /* the hook is installed on the partition */
+    bool has_hook;        /* the hook is installed on the partition */
     bool is_deleted;      /* the topic is being deleted */
     bool is_new;          /* created during this run, so no record of it can be lost */
     bool is_suspended;    /* consumer-based retention is suspended: damage.h */

@@ -213,14 +213,14 @@ enum err jetstream_stream_add_record(struct jetstream_stream *stream,
 
 /* --- the partition hook ----------------------------------------------------------------------- */
 
-static struct jetstream_stream *stream_of(struct broker_keeper *keeper)
+static struct jetstream_stream *stream_of(struct broker_hook *hook)
 {
-    return CONTAINER_OF(keeper, struct jetstream_stream, keeper);
+    return CONTAINER_OF(hook, struct jetstream_stream, hook);
 }
 
-static enum err admit(struct broker_keeper *keeper, struct broker_append *append)
+static enum err admit(struct broker_hook *hook, struct broker_append *append)
 {
-    return jetstream_produce_check(stream_of(keeper), append);
+    return jetstream_produce_check(stream_of(hook), append);
 }
 
 /* Indexes a batch from a Kafka producer or a mirror by parsing its records, as when loading the
@@ -239,13 +239,13 @@ static void take_batch(struct jetstream_stream *stream, const struct broker_appe
     jetstream_record_iter_end(&iter);
 }
 
-static void appended(struct broker_keeper *keeper, const struct broker_append *append)
+static void appended(struct broker_hook *hook, const struct broker_append *append)
 {
-    struct jetstream_stream *stream = stream_of(keeper);
+    struct jetstream_stream *stream = stream_of(hook);
     uint64_t seq = (uint64_t)append->store.base_offset + 1;
     if (stream->stage != JETSTREAM_STAGE_OPEN || seq < stream->next_seq)
         return; /* a duplicate of a producer's batch */
-    if (append->is_kept && !append->is_placed)
+    if (append->is_from_hook && !append->is_placed)
         jetstream_batch_appended(stream, append);
     else
         take_batch(stream, append);
@@ -253,14 +253,14 @@ static void appended(struct broker_keeper *keeper, const struct broker_append *a
     jetstream_index_skip_to(stream->index, stream->next_seq);
 }
 
-static void visible(struct broker_keeper *keeper, int64_t next)
+static void visible(struct broker_hook *hook, int64_t high_watermark)
 {
-    struct jetstream_stream *stream = stream_of(keeper);
-    stream->durable_seq = (uint64_t)next;
+    struct jetstream_stream *stream = stream_of(hook);
+    stream->durable_seq = (uint64_t)high_watermark;
     if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
     const struct broker_partition *partition = broker_partition_at(stream->topic, 0);
-    if ((uint64_t)broker_keeper_end(partition) + 1 < stream->next_seq &&
+    if ((uint64_t)broker_hook_end(partition) + 1 < stream->next_seq &&
         !broker_partition_is_offline(partition)) {
         jetstream_reopen_soon(stream);
         return;
@@ -274,9 +274,9 @@ static void visible(struct broker_keeper *keeper, int64_t next)
 }
 
 /* The log start advanced, through Kafka's DeleteRecords or JetStream's own trim. */
-static void trimmed(struct broker_keeper *keeper, int64_t start)
+static void trimmed(struct broker_hook *hook, int64_t start)
 {
-    struct jetstream_stream *stream = stream_of(keeper);
+    struct jetstream_stream *stream = stream_of(hook);
     struct jetstream_index_state state;
     if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
@@ -285,12 +285,12 @@ static void trimmed(struct broker_keeper *keeper, int64_t start)
         (void)jetstream_limits_trim(stream, (uint64_t)start + 1);
 }
 
-static void closed(struct broker_keeper *keeper)
+static void closed(struct broker_hook *hook)
 {
-    stream_of(keeper)->is_kept = false;
+    stream_of(hook)->has_hook = false;
 }
 
-static const struct broker_keeper_ops keeper_ops = {
+static const struct broker_hook_ops hook_ops = {
     .admit = admit,
     .appended = appended,
     .visible = visible,
@@ -377,15 +377,15 @@ static void hook_installed(struct broker_call *call)
 {
     struct jetstream_stream *stream = CONTAINER_OF(call, struct jetstream_stream, hook_set.call);
     struct core *core = stream->js->core;
-    stream->is_kept = call->err == ERR_OK;
+    stream->has_hook = call->err == ERR_OK;
     if (stream->stage == JETSTREAM_STAGE_LOADING && call->err == ERR_BUSY)
         core_timer_set(core, &stream->hook_timer, core_now_ns(core) + HOOK_RETRY_NS);
     else if (stream->stage == JETSTREAM_STAGE_LOADING && call->err)
         jetstream_stream_opened(stream, call->err);
     else if (stream->stage == JETSTREAM_STAGE_LOADING)
         jetstream_stream_load(stream);
-    else if (stream->is_kept)
-        broker_keeper_unset(core, broker_partition_at(stream->topic, 0));
+    else if (stream->has_hook)
+        broker_hook_unset(core, broker_partition_at(stream->topic, 0));
     struct jetstream *js = stream->js;
     jetstream_stream_unref(stream);
     jetstream_drain_release(js);
@@ -397,9 +397,9 @@ static void install_hook(struct jetstream_stream *stream)
     jetstream_drain_hold(stream->js);
     int64_t begin = MAX((int64_t)stream->config->first_seq, INT64_C(1)) - 1;
     begin = MAX(begin, stream->js->upcalls->restore_first_offset(stream));
-    stream->hook_set = (struct broker_keeper_set){
-        .call.done = hook_installed, .keeper = &stream->keeper, .begin = begin};
-    broker_keeper_set(stream->js->core, broker_partition_at(stream->topic, 0), &stream->hook_set);
+    stream->hook_set = (struct broker_hook_set){
+        .call.done = hook_installed, .hook = &stream->hook, .begin = begin};
+    broker_hook_set(stream->js->core, broker_partition_at(stream->topic, 0), &stream->hook_set);
 }
 
 static void retry_hook(struct core *core, struct core_timer *timer)
@@ -562,7 +562,7 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     stream->creator = (struct jetstream_creator_cache){.until_ms = 0};
     stream->name = config->name;
     stream->created_ns = topic->created_ms * JETSTREAM_NS_PER_MS;
-    stream->keeper.ops = &keeper_ops;
+    stream->hook.ops = &hook_ops;
     list_init(&stream->waiting);
     list_init(&stream->early);
     list_init(&stream->waiters);
@@ -659,8 +659,8 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     jetstream_account_count(stream);
     tree_remove(&stream->account->streams, &stream->node);
     requeue_waiting(stream);
-    if (stream->is_kept)
-        broker_keeper_unset(js->core, broker_partition_at(stream->topic, 0));
+    if (stream->has_hook)
+        broker_hook_unset(js->core, broker_partition_at(stream->topic, 0));
     jetstream_stream_unref(stream);
 }
 

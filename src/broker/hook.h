@@ -1,0 +1,50 @@
+// The partition hook, through which JetStream sees every batch of a stream in log order.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A batch passes admit, appended and visible, in this order. A partition can have both a hook and
+// replication. Replication is then called first for each event, so the hook never sees a batch
+// that min.insync.replicas rejects; replication.h lists the combined order.
+#pragma once
+
+#include "broker/broker.h"
+
+/* A partition with a hook is pinned to core 0, where all callbacks run. They must not call the
+ * broker for this partition, except to append. */
+struct broker_hook {
+    const struct broker_hook_ops *ops;
+};
+
+struct broker_hook_ops {
+    /* Decides whether the batch may be appended; not called for batches with is_from_hook. ERR_BUSY
+     * queues this batch and all later ones. Any other error rejects it, with a message in
+     * append->call.diag. */
+    enum err (*admit)(struct broker_hook *hook, struct broker_append *append);
+    /* The batch has been assigned offsets (append->store.header) but is not yet durable. */
+    void (*appended)(struct broker_hook *hook, const struct broker_append *append);
+    /* All records below high_watermark are durable and, with replication, on all in-sync replicas.
+     * The value may repeat: this is called after every local commit, when the partition goes
+     * offline, and after a failed write has lost the batches from broker_hook_end() on. */
+    void (*visible)(struct broker_hook *hook, int64_t high_watermark);
+    /* All records below start have been deleted. */
+    void (*trimmed)(struct broker_hook *hook, int64_t start);
+    /* The topic is being deleted, or this node has lost leadership; this is the last callback. */
+    void (*closed)(struct broker_hook *hook);
+};
+
+/* Attaches a hook to the partition, after moving it to core 0 if necessary. done runs on core 0.
+ * Errors: ERR_EXISTS (it already has one), ERR_BUSY (it cannot move now; retry). */
+struct broker_hook_set {
+    struct broker_call call;
+    struct broker_hook *hook;
+    int64_t begin; /* start offset for a log that has never had a record; 0 for the default */
+    int64_t start; /* out: the log start offset */
+    int64_t next;  /* out: the offset of the next batch */
+};
+void broker_hook_set(struct core *core, struct broker_partition *partition,
+                     struct broker_hook_set *call);
+/* Detaches the hook; a partition without replication may move between cores again. Core 0 only. */
+void broker_hook_unset(struct core *core, struct broker_partition *partition);
+/* Whether a batch would be appended immediately because none is queued. Core 0 only. */
+bool broker_hook_is_ready(const struct broker_partition *partition);
+/* Returns the offset of the next batch. Core 0 only. */
+int64_t broker_hook_end(const struct broker_partition *partition);
