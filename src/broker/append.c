@@ -122,6 +122,11 @@ void broker_append(struct core *core, const struct broker_topic *topic, int32_t 
     append->faults = NULL;
     append->recode = NULL;
     append->call.diag.text[0] = 0;
+    if (append->may_forward && broker_topic_is_in_cluster(core, topic) &&
+        broker_topic_has(topic, partition)) {
+        broker_cluster_append(core, topic, partition, append);
+        return;
+    }
     enum err err = append_refusal(core, topic, target, append);
     if (err) {
         broker_call_fail(core, &append->call, err);

@@ -22,6 +22,7 @@ void broker_facts_lost(const struct store_lost *lost, struct text *out_key, stru
  * left out and reported to refused(). */
 struct broker_setting_pair;
 struct broker_authorizer_options;
+struct broker_caller;
 struct broker_table_kind;
 struct broker_stream_config;
 struct broker_topic_import {
@@ -150,9 +151,15 @@ enum broker_topic_fault {
 
 /* Creates a topic; done when it is durable and visible on every core. ERR_EXISTS, ERR_INVALID
  * (name, counts or settings: see diag and out_fault), ERR_LIMIT. Everything referenced stays valid
- * until done. */
+ * until done.
+ * On a cluster member, any scope but BROKER_SCOPE_LOCAL has the controller create a cluster topic.
+ * That uses only the name, the counts and the settings, and sets no out field. The result is ERR_OK
+ * even if the wait for the topic to appear in this node's metadata times out. */
 struct broker_topic_create {
     struct broker_call call;
+    enum broker_scope scope;
+    const struct broker_caller *caller; /* the controller authorizes it; NULL: anonymous. Only its
+                                           principal must stay valid until done */
     struct slice name;
     int32_t partition_count;    /* -1: the default */
     int32_t replication_factor; /* -1: the default; more than the number of nodes: ERR_LIMIT */
@@ -172,9 +179,12 @@ void broker_topic_create(struct core *core, struct broker_topic_create *create);
 void broker_topic_create_release(struct broker_topic_create *create);
 
 /* Deletes a topic. ERR_NOT_FOUND, ERR_UNSUPPORTED (delete.topic.enable is false), ERR_ACCESS
- * (internal). */
+ * (internal). The controller deletes a cluster topic: after ERR_TIMEOUT it may have been deleted,
+ * and the result is ERR_OK even if the wait for this node's metadata times out. */
 struct broker_topic_delete {
     struct broker_call call;
+    enum broker_scope scope;
+    const struct broker_caller *caller; /* for a cluster topic; its principal is valid until done */
     struct uuid id;
 };
 void broker_topic_delete(struct core *core, struct broker_topic_delete *call);
@@ -220,7 +230,12 @@ struct broker_settings_alter {
 void broker_settings_alter(struct core *core, struct broker_settings_alter *call);
 
 /* --- Partitions --- */
-/* NULL: the topic has no such partition. */
+/* Whether the topic, which may be NULL, has the partition, whichever broker leads it. */
+static inline bool broker_topic_has(const struct broker_topic *topic, int32_t index)
+{
+    return topic && index >= 0 && (uint32_t)index < topic->partition_count;
+}
+/* NULL: the topic has no such partition, or another broker leads it. */
 struct broker_partition *broker_partition_at(const struct broker_topic *topic, int32_t index);
 
 /* A record that violates a rule of its topic. */
@@ -261,6 +276,11 @@ struct broker_append {
     uint64_t wait_ns; /* or, with ERR_TIMEOUT, when that takes longer */
     bool lacks_replicas; /* out, with ERR_LIMIT: too few are in sync; the batch is not written, or,
                             with a base_offset, it is */
+    /* For publishers that do not contact the leader. If the topic is a cluster topic, the batch is
+     * sent to the partition's leader, and the call is done when all in-sync replicas have it. The
+     * batch must be uncompressed. Additional errors: OFFLINE (no leader), LIMIT (too few in-sync
+     * replicas). After TIMEOUT or MOVED the batch may have been written. */
+    bool may_forward;
     /* Keep between ERR_UNVERIFIED and the repeated call: if the producer's transaction ended in
      * between, the result is ERR_UNVERIFIED again (KIP-890). */
     int64_t verify_end;
@@ -307,7 +327,9 @@ struct broker_marker {
     /* private to the broker */
     struct broker_append append;
 };
-/* Internal topics are allowed. */
+/* Internal topics are allowed; a NULL topic gives NOT_FOUND. If another broker leads the partition,
+ * the marker is sent there (core 0 only), and all errors except FENCED, COORDINATOR_FENCED and
+ * NOT_FOUND are retriable. */
 void broker_marker_write(struct core *core, const struct broker_topic *topic, int32_t partition,
                          struct broker_marker *marker);
 
@@ -359,6 +381,11 @@ struct broker_read {
     struct store_read store; /* release chunks with broker_read_release */
 };
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read);
+/* broker_read() for an existing partition of the topic. If another broker leads the partition, the
+ * read is sent there with read_committed (core 0 only), and the leader waits briefly if it has no
+ * new records. Additional errors: MOVED (retriable), ACCESS (this node may not read the topic). */
+void broker_topic_read(struct core *core, const struct broker_topic *topic, int32_t partition,
+                       struct broker_read *read);
 void broker_read_release(struct broker_read *read);
 /* For a read that skipped damage and found no records after it: returns an empty batch that covers
  * the span, so that clients advance. ERR_BUSY: no memory. */
@@ -456,6 +483,9 @@ struct broker_partition_state {
 };
 void broker_partition_state(struct core *core, struct broker_partition *partition,
                             struct broker_partition_state *call);
+/* Routed like broker_topic_read(). Another broker reports only the high watermark. */
+void broker_topic_state(struct core *core, const struct broker_topic *topic, int32_t partition,
+                        struct broker_partition_state *call);
 /* Range that contains all damaged or missing records; next == first: none. Any core. */
 struct broker_span broker_damage_of(const struct broker_partition *partition);
 /* For metadata: leader epoch and offline state; cheap, any core. */
@@ -467,8 +497,9 @@ unsigned broker_partition_home(const struct broker_partition *partition);
 /* --- Producer ids: reserved durably in blocks before use. --- */
 struct broker_producer_id {
     struct broker_call call;
-    int64_t producer_id; /* out */
-    int16_t epoch;       /* out */
+    enum broker_scope scope; /* unless local, a member asks the controllers (core 0 only) */
+    int64_t producer_id;     /* out */
+    int16_t epoch;           /* out */
 };
 void broker_producer_id_get(struct core *core, struct broker_producer_id *call);
 

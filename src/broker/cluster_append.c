@@ -7,7 +7,6 @@
 // trips for small messages.
 #include <stdlib.h>
 
-#include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "cluster/appends.h"
 #include "cluster/cluster.h"
@@ -400,18 +399,7 @@ static void append_serve(struct core *core, struct broker_call *call)
 void broker_cluster_append(struct core *core, const struct broker_topic *topic, int32_t partition,
                            struct broker_append *append)
 {
-    if (!broker_cluster_is_on(core) ||
-        !broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &topic->id) || partition < 0 ||
-        (uint32_t)partition >= topic->partition_count) {
-        broker_append(core, topic, partition, append);
-        return;
-    }
     append->base_offset = partition; /* carries the partition until offsets are assigned */
-    append->append_time_ms = -1;
-    append->log_start = -1;
-    append->lacks_replicas = false;
-    append->faults = NULL;
-    append->call.diag.text[0] = 0;
     append->topic = broker_topic_ref(topic);
     append->store.batch = append->batch;
     buf_ref(append->batch.buf);

@@ -1,4 +1,4 @@
-// Reads partitions that other brokers of a cluster lead.
+// Routes reads by topic: to the local partition, or to the broker that leads it.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -60,7 +60,7 @@ static struct read_request *request_new(struct core *core, const struct broker_t
                                         int32_t partition)
 {
     struct read_request *request = calloc(1, sizeof(*request));
-    CHECK(core_id(core) == 0);
+    CHECK(core_id(core) == 0 && broker_cluster_is_on(core));
     if (!request)
         return NULL;
     request->core = core;
@@ -69,9 +69,14 @@ static struct read_request *request_new(struct core *core, const struct broker_t
     return request;
 }
 
-void broker_cluster_read(struct core *core, const struct broker_topic *topic, int32_t partition,
-                         struct broker_read *read)
+void broker_topic_read(struct core *core, const struct broker_topic *topic, int32_t partition,
+                       struct broker_read *read)
 {
+    struct broker_partition *led = broker_partition_at(topic, partition);
+    if (led) {
+        broker_read(core, led, read);
+        return;
+    }
     const struct broker *broker = broker_core(core)->broker;
     struct read_request *request = request_new(core, topic, partition);
     memset(&read->store, 0, sizeof(read->store));
@@ -88,9 +93,14 @@ void broker_cluster_read(struct core *core, const struct broker_topic *topic, in
     broker->cluster_ops->read(broker->cluster, &request->remote);
 }
 
-void broker_cluster_state(struct core *core, const struct broker_topic *topic, int32_t partition,
-                          struct broker_partition_state *call)
+void broker_topic_state(struct core *core, const struct broker_topic *topic, int32_t partition,
+                        struct broker_partition_state *call)
 {
+    struct broker_partition *led = broker_partition_at(topic, partition);
+    if (led) {
+        broker_partition_state(core, led, call);
+        return;
+    }
     const struct broker *broker = broker_core(core)->broker;
     struct read_request *request = request_new(core, topic, partition);
     if (!request) {

@@ -4,7 +4,7 @@
 
 #include "broker/authorizer.h"
 #include "broker/cluster.h"
-#include "broker/state.h"
+#include "broker/leader_state.h"
 #include "cluster/cluster.h"
 #include "cluster/create.h"
 #include "cluster/markers.h"
@@ -34,10 +34,6 @@ static void id_done(struct cluster_producer_id *remote)
 
 void broker_cluster_producer_id_get(struct core *core, struct broker_producer_id *call)
 {
-    if (!broker_cluster_is_on(core)) {
-        broker_producer_id_get(core, call);
-        return;
-    }
     struct id_request *request = calloc(1, sizeof(*request));
     if (!request) {
         broker_call_fail(core, &call->call, ERR_NO_MEMORY);
@@ -55,6 +51,7 @@ struct marker_request {
     struct cluster_marker remote;
     struct core *core;
     struct broker_marker *marker;
+    uint8_t name[]; /* a copy, since the topic version may be replaced meanwhile */
 };
 
 static void marker_done(struct cluster_marker *remote)
@@ -64,27 +61,17 @@ static void marker_done(struct cluster_marker *remote)
     free(request);
 }
 
-void broker_cluster_marker_write(struct core *core, struct slice name, int32_t partition,
-                                 struct broker_marker *marker)
+void broker_cluster_marker_write(struct core *core, const struct broker_topic *topic,
+                                 int32_t partition, struct broker_marker *marker)
 {
-    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_CLUSTER, name);
-    bool is_there = topic && partition >= 0 && (uint32_t)partition < topic->partition_count;
-    if (!is_there) {
-        broker_call_fail(core, &marker->call, ERR_NOT_FOUND);
-        return;
-    }
-    if (broker_partition_at(topic, partition)) {
-        broker_marker_write(core, topic, partition, marker);
-        return;
-    }
-    struct marker_request *request = calloc(1, sizeof(*request));
+    struct marker_request *request = calloc(1, sizeof(*request) + topic->name.size);
     if (!request) {
         broker_call_fail(core, &marker->call, ERR_NO_MEMORY);
         return;
     }
     *request = (struct marker_request){
         .remote = {.done = marker_done,
-                   .topic = name,
+                   .topic = slice_make(request->name, topic->name.size),
                    .partition = partition,
                    .producer_id = marker->producer_id,
                    .producer_epoch = marker->epoch,
@@ -94,6 +81,7 @@ void broker_cluster_marker_write(struct core *core, struct slice name, int32_t p
         .core = core,
         .marker = marker,
     };
+    memcpy(request->name, topic->name.data, topic->name.size);
     const struct broker *broker = broker_core(core)->broker;
     broker->cluster_ops->write_marker(broker->cluster, &request->remote);
 }
@@ -182,13 +170,9 @@ static void topic_arrives(struct core *core, struct core_message *message)
     broker->cluster_ops->create_topic(broker->cluster, &request->wanted);
 }
 
-void broker_cluster_topic_create(struct core *core, struct broker_topic_create *create,
-                                 const struct broker_caller *caller)
+void broker_cluster_topic_create(struct core *core, struct broker_topic_create *create)
 {
-    if (!broker_cluster_is_on(core)) {
-        broker_topic_create(core, create);
-        return;
-    }
+    const struct broker_caller *caller = create->caller;
     struct topic_request *request = calloc(1, sizeof(*request));
     if (!request) {
         broker_call_fail(core, &create->call, ERR_NO_MEMORY);
@@ -267,16 +251,10 @@ static void removal_arrives(struct core *core, struct core_message *message)
     broker->cluster_ops->delete_topic(broker->cluster, &request->removal);
 }
 
-void broker_cluster_topic_delete(struct core *core, struct broker_topic_delete *delete,
-                                 const struct broker_caller *caller)
+void broker_cluster_topic_delete(struct core *core, const struct broker_topic *topic,
+                                 struct broker_topic_delete *delete)
 {
-    const struct broker_topic *topic =
-        broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &delete->id);
-    if (!broker_cluster_is_on(core) || !topic) {
-        broker_topic_delete(core, delete);
-        return;
-    }
-    delete->call.diag.text[0] = 0;
+    const struct broker_caller *caller = delete->caller;
     if (topic->internal) {
         diag_set(&delete->call.diag, "internal topics cannot be deleted");
         broker_call_fail(core, &delete->call, ERR_ACCESS);

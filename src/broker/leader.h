@@ -3,7 +3,7 @@
 //
 // Appends and reads work as on a local partition, except that readers stop at the high watermark
 // and an append can wait for the in-sync replicas. The topic is not a local topic: look it up
-// through broker/cluster.h.
+// with BROKER_SCOPE_CLUSTER.
 #pragma once
 
 #include "broker/broker.h"

@@ -1,4 +1,4 @@
-// State of a cluster partition that this node leads; private to this room.
+// Cluster partitions that this node leads, and calls sent to other nodes; private to this room.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -61,6 +61,17 @@ struct cluster_read;
 /* Moves the records of another broker's response into read. On ERR_NO_MEMORY they are dropped. */
 NODISCARD enum err broker_cluster_read_take(struct cluster_read *remote, struct broker_read *read);
 
+/* --- cluster_requests.c: the remote halves of calls in broker.h --- */
+void broker_cluster_producer_id_get(struct core *core, struct broker_producer_id *call);
+void broker_cluster_marker_write(struct core *core, const struct broker_topic *topic,
+                                 int32_t partition, struct broker_marker *marker);
+void broker_cluster_topic_create(struct core *core, struct broker_topic_create *create);
+void broker_cluster_topic_delete(struct core *core, const struct broker_topic *topic,
+                                 struct broker_topic_delete *delete);
+
 /* --- cluster_append.c --- */
+/* Implements broker_append() with may_forward, for an existing partition of a cluster topic. */
+void broker_cluster_append(struct core *core, const struct broker_topic *topic, int32_t partition,
+                           struct broker_append *append);
 /* Call after the reactor has stopped. */
 void broker_cluster_append_close(struct broker *broker);

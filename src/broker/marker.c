@@ -3,7 +3,7 @@
 //
 // One record. Its key: version i16 = 0, type i16 (0: abort, 1: commit); its value: version i16 = 0,
 // coordinator epoch i32; big-endian, as Kafka writes them.
-#include "broker/state.h"
+#include "broker/leader_state.h"
 #include "lib/base/endian.h"
 
 #define MARKER_KEY_SIZE       4
@@ -44,9 +44,17 @@ static void marker_appended(struct broker_call *call)
 void broker_marker_write(struct core *core, const struct broker_topic *topic, int32_t partition,
                          struct broker_marker *marker)
 {
+    marker->offset = -1;
+    if (!broker_topic_has(topic, partition)) {
+        broker_call_fail(core, &marker->call, ERR_NOT_FOUND);
+        return;
+    }
+    if (!broker_partition_at(topic, partition)) {
+        broker_cluster_marker_write(core, topic, partition, marker);
+        return;
+    }
     struct codec_output bytes;
     codec_output_init(&bytes, MARKER_BATCH_SIZE_MAX);
-    marker->offset = -1;
     enum err err = marker_build(core, marker, &bytes);
     struct buf *buf = err == ERR_OK ? buf_pool_get(core_buffers(core), bytes.size) : NULL;
     if (!buf) {

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/cluster.h"
+#include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "lib/base/text.h"
 
@@ -93,5 +95,8 @@ void broker_producer_id_get(struct core *core, struct broker_producer_id *call)
     call->producer_id = -1;
     call->epoch = -1;
     call->call.diag.text[0] = 0;
-    broker_call_to_owner(core, &call->call, producer_serve);
+    if (call->scope != BROKER_SCOPE_LOCAL && broker_cluster_is_on(core))
+        broker_cluster_producer_id_get(core, call);
+    else
+        broker_call_to_owner(core, &call->call, producer_serve);
 }

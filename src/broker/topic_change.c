@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
+#include "broker/cluster.h"
+#include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "broker/retire.h"
 #include "lib/base/text.h"
@@ -254,7 +256,15 @@ void broker_topic_seal(const struct broker_topic *topic, bool is_sealed)
 void broker_topic_delete(struct core *core, struct broker_topic_delete *call)
 {
     call->call.diag.text[0] = 0;
-    broker_call_to_owner(core, &call->call, delete_serve);
+    bool has_cluster = call->scope != BROKER_SCOPE_LOCAL && broker_cluster_is_on(core);
+    const struct broker_topic *topic =
+        has_cluster ? broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &call->id) : NULL;
+    if (topic)
+        broker_cluster_topic_delete(core, topic, call);
+    else if (has_cluster && call->scope == BROKER_SCOPE_CLUSTER)
+        broker_call_fail(core, &call->call, ERR_NOT_FOUND);
+    else
+        broker_call_to_owner(core, &call->call, delete_serve);
 }
 
 /* --- more partitions -------------------------------------------------------------------------- */

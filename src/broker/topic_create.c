@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
+#include "broker/cluster.h"
+#include "broker/leader_state.h"
 #include "broker/owner.h"
 #include "broker/stream_config.h"
 #include "lib/base/text.h"
@@ -321,7 +323,10 @@ void broker_topic_create(struct core *core, struct broker_topic_create *create)
     create->out_settings = NULL;
     memset(&create->out_id, 0, sizeof(create->out_id));
     create->call.diag.text[0] = 0;
-    broker_call_to_owner(core, &create->call, create_serve);
+    if (create->scope != BROKER_SCOPE_LOCAL && broker_cluster_is_on(core))
+        broker_cluster_topic_create(core, create);
+    else
+        broker_call_to_owner(core, &create->call, create_serve);
 }
 
 void broker_topic_create_release(struct broker_topic_create *create)

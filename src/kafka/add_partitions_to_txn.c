@@ -43,8 +43,8 @@ static int16_t add_validate(const struct add_part *part, const struct broker_top
          !(is_of_broker && broker_cluster_is_on(part->request->core))) ||
         (!is_of_broker && kafka_authorizer_topic(part->request, SECURITY_ACL_WRITE, name)))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    return kafka_topic_has(topic, index) ? KAFKA_OPERATION_NOT_ATTEMPTED
-                                         : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    return broker_topic_has(topic, index) ? KAFKA_OPERATION_NOT_ATTEMPTED
+                                          : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 /* Returns false if a partition of the topic cannot be added to a transaction. */

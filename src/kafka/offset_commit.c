@@ -57,7 +57,7 @@ static void commit_topic_fill(struct commit_state *state,
             out->partitions[i].error_code = refused;
             continue;
         }
-        if (!name.data || !kafka_topic_has(topic, part->partition_index)) {
+        if (!name.data || !broker_topic_has(topic, part->partition_index)) {
             out->partitions[i].error_code = request->version >= 10 && !topic
                                                 ? KAFKA_UNKNOWN_TOPIC_ID
                                                 : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

@@ -37,7 +37,7 @@ static void deletion_topic_fill(struct deletion_state *state,
             out->partitions[i].error_code = refused;
             continue;
         }
-        if (!kafka_topic_has(topic, index)) {
+        if (!broker_topic_has(topic, index)) {
             out->partitions[i].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
             continue;
         }

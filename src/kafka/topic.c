@@ -44,11 +44,6 @@ const struct broker_topic *kafka_topic_named(struct core *core, struct slice nam
     return is_hidden(core) ? NULL : broker_topic_find(core, BROKER_SCOPE_CLUSTER, name);
 }
 
-bool kafka_topic_has(const struct broker_topic *topic, int32_t index)
-{
-    return topic && index >= 0 && (uint32_t)index < topic->partition_count;
-}
-
 int16_t kafka_topic_absence(const struct core *core, int16_t code)
 {
     return is_member(core) ? KAFKA_NOT_LEADER_OR_FOLLOWER : code;

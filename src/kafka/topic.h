@@ -17,8 +17,6 @@ int16_t kafka_topic_absence(const struct core *core, int16_t code);
 const struct broker_topic *kafka_topic_find(const struct kafka_request *request, struct slice name);
 const struct broker_topic *kafka_topic_find_id(const struct kafka_request *request,
                                                const struct uuid *id);
-/* Whether there is such a partition, whoever leads it. topic may be NULL. */
-bool kafka_topic_has(const struct broker_topic *topic, int32_t index);
 /* NULL: there is no such partition, or another node leads it. */
 struct broker_partition *kafka_topic_partition(const struct kafka_request *request,
                                                struct slice name, int32_t index);

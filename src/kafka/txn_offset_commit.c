@@ -146,7 +146,7 @@ static void topic_fill(struct txn_commit *state,
             out->partitions[i].error_code = refused;
             continue;
         }
-        if (!kafka_topic_has(topic, part->partition_index)) {
+        if (!broker_topic_has(topic, part->partition_index)) {
             out->partitions[i].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
             continue;
         }

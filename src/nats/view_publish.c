@@ -245,7 +245,8 @@ void nats_view_publish_flush(struct nats_conn *conn)
     conn->append_size_out += append->size;
     append->append.call.done = append_done;
     append->append.is_delivered = append->is_bound;
-    broker_cluster_append(conn->home->core, append->topic, append->partition, &append->append);
+    append->append.may_forward = true;
+    broker_append(conn->home->core, append->topic, append->partition, &append->append);
     buf_unref(append->append.batch.buf);
     if ((conn->append_size_out > NATS_VIEW_OUT_SIZE_MAX || conn->appends_out > NATS_VIEW_OUT_MAX) &&
         nats_conn_is_open(conn) && !(conn->waits & NATS_WAIT_LOG))
@@ -440,6 +441,7 @@ void nats_view_publish_bound(struct nats_conn *conn, const struct wire_nats_requ
 /* A message that waits for its topic. */
 struct creation {
     struct broker_topic_create create;
+    struct broker_caller caller;
     struct nats_conn *conn;
     struct wire_nats_request request; /* in buf */
     struct buf *buf;
@@ -484,15 +486,16 @@ static void create_topic(struct nats_conn *conn, const struct wire_nats_request 
     memcpy(creation->name, name.data, name.size);
     creation->create = (struct broker_topic_create){
         .call.done = created,
+        .scope = BROKER_SCOPE_CLUSTER,
+        .caller = &creation->caller,
         .name = slice_make(creation->name, name.size),
         .partition_count = -1,
         .replication_factor = -1,
     };
     conn_hold_for(conn);
     nats_conn_wait(conn, NATS_WAIT_TOPIC);
-    struct broker_caller caller;
-    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
-    broker_cluster_topic_create(conn->home->core, &creation->create, &caller);
+    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &creation->caller);
+    broker_topic_create(conn->home->core, &creation->create);
 }
 
 void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_request *request,

@@ -8,8 +8,6 @@
 // Of a partition of a cluster that another broker leads the records come from there: core 0 asks
 // for them as a consumer does. Leaders may change between any two reads; the offset says what
 // comes.
-#include "broker/cluster.h"
-#include "broker/routed.h"
 #include "nats/bound.h"
 #include "nats/view_live.h"
 
@@ -136,10 +134,7 @@ static void reader_located(struct broker_call *call)
 static void reader_locate(struct nats_core *home, struct nats_reader *reader)
 {
     reader->state = (struct broker_partition_state){.call.done = reader_located};
-    if (partition_of(reader))
-        broker_partition_state(home->core, partition_of(reader), &reader->state);
-    else
-        broker_cluster_state(home->core, reader->topic, reader->partition, &reader->state);
+    broker_topic_state(home->core, reader->topic, reader->partition, &reader->state);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -231,10 +226,7 @@ static void reader_read(struct nats_core *home, struct nats_reader *reader)
         .want_memory = true,
         .read_committed = true,
     };
-    if (partition_of(reader))
-        broker_read(home->core, partition_of(reader), &reader->read);
-    else
-        broker_cluster_read(home->core, reader->topic, reader->partition, &reader->read);
+    broker_topic_read(home->core, reader->topic, reader->partition, &reader->read);
 }
 
 /* Its partition lives on another core, and nothing that it sent from here is on its way. */

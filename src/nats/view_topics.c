@@ -1,6 +1,5 @@
 // Determines the subject under which NATS clients see a partition.
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/routed.h"
 #include "nats/view.h"
 
 struct slice nats_view_subject(struct core *core, struct slice prefix,

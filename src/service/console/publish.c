@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "broker/binding.h"
-#include "broker/routed.h"
 #include "broker/settings.h"
 #include "broker/subject.h"
 #include "lib/base/hash.h"
@@ -182,7 +181,7 @@ static void append(struct console *console, const struct params *params,
         return;
     }
     *publish = (struct publish){
-        .append.call.done = append_done,
+        .append = {.call.done = append_done, .may_forward = true},
         .call = call,
         .core = core,
         .topic = broker_topic_ref(topic),
@@ -199,7 +198,7 @@ static void append(struct console *console, const struct params *params,
     if (err)
         broker_call_fail(core, &publish->append.call, err);
     else
-        broker_cluster_append(core, topic, publish->partition, &publish->append);
+        broker_append(core, topic, publish->partition, &publish->append);
 }
 
 /* --- validation and authorization ------------------------------------------------------------- */

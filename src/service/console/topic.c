@@ -132,10 +132,12 @@ void console_topic_create(void *arg, struct slice query, struct admin_call *call
         return;
     }
     change->create = (struct broker_topic_create){.call.done = topic_created,
+                                                  .scope = BROKER_SCOPE_CLUSTER,
+                                                  .caller = &change->caller,
                                                   .name = change->stored,
                                                   .partition_count = (int32_t)count,
                                                   .replication_factor = -1};
-    broker_cluster_topic_create(core, &change->create, &change->caller);
+    broker_topic_create(core, &change->create);
 }
 
 void console_topic_delete(void *arg, struct slice query, struct admin_call *call)
@@ -151,6 +153,9 @@ void console_topic_delete(void *arg, struct slice query, struct admin_call *call
         change_free(change);
         return;
     }
-    change->delete = (struct broker_topic_delete){.call.done = topic_deleted, .id = topic->id};
-    broker_cluster_topic_delete(core, &change->delete, &change->caller);
+    change->delete = (struct broker_topic_delete){.call.done = topic_deleted,
+                                                  .scope = BROKER_SCOPE_BOTH,
+                                                  .caller = &change->caller,
+                                                  .id = topic->id};
+    broker_topic_delete(core, &change->delete);
 }

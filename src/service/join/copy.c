@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-#include "broker/cluster.h"
-
 #define READ_SIZE ((size_t)4 << 20)
 #define RETRY_NS  UINT64_C(20000000)
 
@@ -153,8 +151,8 @@ static void id_request(struct join_copy *copy, int64_t old_id)
 {
     copy->old_id = old_id;
     copy->in_flight++;
-    copy->id = (struct broker_producer_id){.call.done = id_given};
-    broker_cluster_producer_id_get(copy->core, &copy->id);
+    copy->id = (struct broker_producer_id){.call.done = id_given, .scope = BROKER_SCOPE_CLUSTER};
+    broker_producer_id_get(copy->core, &copy->id);
 }
 
 static void begun(void *arg, enum err err)

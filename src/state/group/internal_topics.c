@@ -98,6 +98,7 @@ static struct group_topic_creation *creation_new(struct groups *groups,
     arena_init(&creation->arena, CREATION_SIZE_MAX);
     creation->create = (struct broker_topic_create){
         .call.done = creation_done,
+        .scope = BROKER_SCOPE_CLUSTER,
         .name = arena_copy(&creation->arena, topic->name),
         .partition_count = (int32_t)internal->partition_count,
         .replication_factor = topic->replication_factor > 0 ? topic->replication_factor : -1};
@@ -151,7 +152,8 @@ static void topic_create(struct groups *groups, const struct streams_internal *i
     if (!creation)
         return;
     creation->heartbeat_ms = beat->heartbeat_ms;
-    broker_cluster_topic_create(groups->core, &creation->create, beat->caller);
+    creation->create.caller = beat->caller;
+    broker_topic_create(groups->core, &creation->create);
 }
 
 static void status_extend(struct streams_heartbeat *beat, const struct text *message)

@@ -5,7 +5,6 @@
 // between leaves partitions that the group knows without a state, which begin anew.
 #include <stdlib.h>
 
-#include "broker/cluster.h"
 #include "state/group/group.h"
 #include "state/share/share_state.h"
 
@@ -143,7 +142,7 @@ static void start_summed(struct share_state_request *ask)
     }
     if (!led) {
         part->state = (struct broker_partition_state){.call.done = start_lag_told};
-        broker_cluster_state(core, topic, part->index, &part->state);
+        broker_topic_state(core, topic, part->index, &part->state);
         return;
     }
     part->find = (struct broker_offset_find){

@@ -79,8 +79,9 @@ static bool marker_send(struct transaction_entry *entry, struct transaction_part
                                             .transaction_version = (int8_t)now->version};
     part->marker = marker;
     entry->markers++;
-    broker_cluster_marker_write(core, transaction_part_topic(part),
-                                transaction_part_partition(part), &marker->marker);
+    const struct broker_topic *topic =
+        broker_topic_find(core, BROKER_SCOPE_CLUSTER, transaction_part_topic(part));
+    broker_marker_write(core, topic, transaction_part_partition(part), &marker->marker);
     return true;
 }
 

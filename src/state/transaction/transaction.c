@@ -30,7 +30,8 @@ static void step_take(struct transaction_entry *entry, struct transaction_call *
         entry->is_asking = true;
         of->asking = entry;
         of->id_asked.call.done = call_serve_again;
-        broker_cluster_producer_id_get(core, &of->id_asked);
+        of->id_asked.scope = BROKER_SCOPE_CLUSTER;
+        broker_producer_id_get(core, &of->id_asked);
     } else if (step == TRANSACTION_FENCE) {
         transaction_entry_park_first(entry, of);
         transaction_write_move(entry, NULL);
