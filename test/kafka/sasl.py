@@ -18,7 +18,7 @@ from lib import case
 from lib import leatd
 from lib import raw
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src" / "security" / "bearer_sample.h"
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src/lib/security/bearer_sample.h"
 PASSWORDS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 
