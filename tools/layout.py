@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import layout_seams
+import layout_wording
 
 LINES_MAX = 720
 COLUMNS_MAX = 100
@@ -25,7 +26,7 @@ MARKERS = ("TO" + "DO", "FIX" + "ME", "XX" + "X")
 SKIPPED_FOLDERS = {"build", ".git", "node_modules", "__pycache__", "leat-data", "corpus"}
 C_SUFFIXES = {".c", ".h"}
 CODE_SUFFIXES = {".c", ".h", ".def", ".py", ".sh", ".js", ".mjs", ".cmake"}
-TEXT_SUFFIXES = CODE_SUFFIXES | {".md", ".txt", ".msg", ".conf", ".service", ".json"}
+TEXT_SUFFIXES = CODE_SUFFIXES | {".ts", ".tsx", ".md", ".txt", ".msg", ".conf", ".service", ".json"}
 
 # Rooms whose public names need no room in front.
 SHORT_NAME_ROOMS = {
@@ -510,7 +511,7 @@ def check_names(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
 
 
 def check_documents(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
-    """What ARCHITECTURE.md calls a function is one."""
+    """The functions and files that ARCHITECTURE.md names exist, and it links to every room."""
     path = pathlib.Path("ARCHITECTURE.md")
     if not (tree.root / path).exists():
         return
@@ -519,6 +520,12 @@ def check_documents(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
         for name in re.findall(r"`(\w+)\(\)`", line):
             if name not in names:
                 yield Finding(path, number, "document", f"there is no function {name}()")
+        for name in re.findall(r"`((?:[a-z]+/)+\w+\.(?:c|h|def))`", line):
+            if not (tree.root / "src" / name).exists():
+                yield Finding(path, number, "document", f"there is no file src/{name}")
+    for room in tree.rooms:
+        if f"(src/{room}/README.md)" not in tree.text(path):
+            yield Finding(path, 1, "document", f"there is no link to the room {room}")
 
 
 def check_seams(tree: Tree) -> Iterator[Finding]:
@@ -526,6 +533,25 @@ def check_seams(tree: Tree) -> Iterator[Finding]:
     if (tree.root / path).exists():
         for number, problem in layout_seams.problems(tree.root / path):
             yield Finding(path, number, "seams", problem)
+
+
+def check_wording(tree: Tree) -> Iterator[Finding]:
+    """A file has no more unclear phrases than its allowance, and no retired name."""
+    allowances = layout_wording.allowances(tree.root)
+    for path in tree.files:
+        found = layout_wording.phrases(path, tree.text(path))
+        allowed = allowances.pop(str(path), 0)
+        if len(found) > allowed:
+            for number, advice in found:
+                yield Finding(path, number, "wording", advice + (
+                    f" (the file may have {allowed} such phrases)" if allowed else ""))
+        elif len(found) < allowed:
+            yield Finding(layout_wording.ALLOWANCES, 1, "wording", f"lower {path} to {len(found)}")
+        if path.suffix in C_SUFFIXES:
+            for number, advice in layout_wording.retired_names(path, tree.text(path)):
+                yield Finding(path, number, "retired-name", advice)
+    for name in allowances:
+        yield Finding(layout_wording.ALLOWANCES, 1, "wording", f"there is no file {name}")
 
 
 # --- rules on object files --------------------------------------------------------------------
@@ -566,7 +592,7 @@ def check_all(root: pathlib.Path | str, build: pathlib.Path | None = None) -> li
                   check_includes(tree), check_headers_alone(tree, build), check_calls(tree),
                   check_typedefs(tree), check_functions(tree, functions),
                   check_names(tree, functions), check_handlers(tree, functions),
-                  check_documents(tree, functions), check_seams(tree)):
+                  check_documents(tree, functions), check_seams(tree), check_wording(tree)):
         findings.extend(found)
     if build and is_plain(build):
         findings.extend(check_globals(build))

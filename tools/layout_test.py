@@ -71,8 +71,31 @@ class Rules(unittest.TestCase):
                      "src/kafka/kafka.h": HEAD + "#pragma once\nint kafka_go(void);\n"})
 
     def test_documents(self):
-        self.fires("document", {"ARCHITECTURE.md": "1. `store_log_go()` goes.\n"})
-        self.silent({"ARCHITECTURE.md": "1. `slice_size()` and `fdatasync` count.\n"})
+        links = "".join(f"[room](src/{room}/README.md)\n" for room in ("base", "os", "store"))
+        self.fires("document", {"ARCHITECTURE.md": links})
+        links += "[room](src/kafka/README.md)\n"
+        self.fires("document", {"ARCHITECTURE.md": links + "1. `store_log_go()` goes.\n"})
+        self.fires("document", {"ARCHITECTURE.md": links + "See `store/log.c`.\n"})
+        self.silent({"ARCHITECTURE.md": links + "`slice_size()` in `base/slice.c`, `fdatasync`.\n"})
+
+    def test_wording(self):
+        for path, text in {
+                "src/store/x.c": HEAD + "/* Who waits\n * cannot lose. */\n",
+                "src/store/y.c": HEAD + '#define WHY "the topic is made"\n',
+                "src/store/README.md": "The log is opened\nanew.\n",
+                "tools/x.py": f'"""Reads what is under way."""\n# {layout.SPDX}\n'}.items():
+            self.fires("wording", {path: text})
+        self.silent({"src/store/x.c": HEAD + "// Decides\n// who may read.\nint nobody;\n"})
+        self.fires("retired-name", {"src/store/x.c": HEAD + "struct store_inlet;\n"})
+        self.fires("retired-name", {"src/store/haul.c": HEAD})
+
+    def test_an_allowance_may_only_fall(self):
+        allowance = {"test/layout/wording.txt": "src/store/x.c 1\n"}
+        line = "// It is read anew.\n"
+        self.silent(allowance | {"src/store/x.c": HEAD + line})
+        self.fires("wording", allowance | {"src/store/x.c": HEAD + line * 2})
+        self.fires("wording", allowance | {"src/store/x.c": HEAD})
+        self.fires("wording", allowance)
 
     def test_seams(self):
         def page(cell, target="x.py#test_it"):
