@@ -9,13 +9,13 @@
 // message, so it is appended to the new one.
 #include "nats/account_import.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "lib/base/base62.h"
 #include "lib/base/subject.h"
+#include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
 #include "nats/account_interest.h"
 #include "nats/account_state.h"
@@ -415,11 +415,11 @@ static void write_requester(const struct nats_conn *publisher,
         nats_events_write_client(publisher, depth > 0 ? route->from->name : SLICE_NULL, out);
         return;
     }
-    text_add_text(out, "{\"acc\":");
-    text_add_json(out, route->from->name);
-    if (publisher && publisher->rtt_ns > 0)
-        text_add_format(out, ",\"rtt\":%" PRIu64, publisher->rtt_ns);
-    text_add_text(out, "}");
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_string(w, "acc", route->from->name);
+    json_uint_nonzero(w, "rtt", publisher ? publisher->rtt_ns : 0);
+    json_end(w);
 }
 
 static bool forward(struct nats_core *home, struct nats_message *message,

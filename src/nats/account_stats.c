@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/account_stats.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "nats/account_state.h"
@@ -72,28 +71,40 @@ void nats_account_stats_collect(struct nats *nats, nats_account_stats_fn fn, voi
     core_send(nats->cores[0].core, 0, &walk->message);
 }
 
-static void add_traffic(struct text *out, const char *key, uint64_t messages, uint64_t bytes)
+static void add_traffic(struct json_writer *w, const char *key, uint64_t messages, uint64_t bytes)
 {
-    static const char none[] = "{\"msgs\":0,\"bytes\":0}";
-    text_add_format(out,
-                    ",\"%s\":{\"msgs\":%" PRIu64 ",\"bytes\":%" PRIu64
-                    ",\"gateways\":%s,\"routes\":%s,\"leafs\":%s}",
-                    key, messages, bytes, none, none, none);
+    struct slice none = SLICE_LITERAL("{\"msgs\":0,\"bytes\":0}");
+    json_object(w, key);
+    json_uint(w, "msgs", messages);
+    json_uint(w, "bytes", bytes);
+    json_raw(w, "gateways", none);
+    json_raw(w, "routes", none);
+    json_raw(w, "leafs", none);
+    json_end(w);
 }
 
 void nats_account_stats_write(const struct nats_account_stat *account, struct slice name,
-                              struct text *out)
+                              struct json_writer *w)
 {
     const struct nats_traffic *traffic = &account->traffic;
-    text_add_text(out, "\"acc\":");
-    text_add_json(out, name);
-    text_add_text(out, ",\"name\":");
-    text_add_json(out, name);
-    text_add_format(out,
-                    ",\"conns\":%" PRIu64 ",\"leafnodes\":0,\"total_conns\":%" PRIu64
-                    ",\"num_subscriptions\":%" PRIu64,
-                    account->conns, account->conns, account->interest.subs);
-    add_traffic(out, "sent", traffic->out_messages, traffic->out_bytes);
-    add_traffic(out, "received", traffic->in_messages, traffic->in_bytes);
-    text_add_format(out, ",\"slow_consumers\":%" PRIu64, account->slow_consumers);
+    json_string(w, "acc", name);
+    json_string(w, "name", name);
+    json_uint(w, "conns", account->conns);
+    json_uint(w, "leafnodes", 0);
+    json_uint(w, "total_conns", account->conns);
+    json_uint(w, "num_subscriptions", account->interest.subs);
+    add_traffic(w, "sent", traffic->out_messages, traffic->out_bytes);
+    add_traffic(w, "received", traffic->in_messages, traffic->in_bytes);
+    json_uint(w, "slow_consumers", account->slow_consumers);
+}
+
+void nats_account_stats_write_sublist(const struct interest_stats *stats, struct json_writer *w)
+{
+    json_uint(w, "num_subscriptions", stats->subs);
+    json_uint(w, "num_cache", stats->cache_entries);
+    json_uint(w, "num_inserts", stats->inserts);
+    json_uint(w, "num_removes", stats->removes);
+    json_uint(w, "num_matches", stats->matches);
+    JSON_FORMAT(w, "cache_hit_rate", "%g",
+                stats->matches > 0 ? (double)stats->cache_hits / (double)stats->matches : 0.0);
 }

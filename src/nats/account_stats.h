@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/json/json.h"
 #include "nats/conn.h"
 
 struct nats_account_stat {
@@ -29,4 +30,6 @@ nats_account_stats_get(const struct nats_account_stats *counts, uint32_t account
 }
 /* Adds the members of nats-server's AccountStat, without braces. */
 void nats_account_stats_write(const struct nats_account_stat *account, struct slice name,
-                              struct text *out);
+                              struct json_writer *w);
+/* Adds the members of nats-server's SublistStats, without braces. */
+void nats_account_stats_write_sublist(const struct interest_stats *stats, struct json_writer *w);

@@ -1,7 +1,7 @@
 // Builds auth callout requests and validates the responses.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
 
+#include "lib/json/json.h"
 #include "lib/security/xkey.h"
 #include "nats/callout.h"
 
@@ -9,33 +9,24 @@
 
 /* --- requests --------------------------------------------------------------------------------- */
 
-/* Appends "key":"value" unless the value is empty. */
-static void add(struct text *out, const char *key, struct slice value)
-{
-    if (value.size == 0)
-        return;
-    text_add_format(out, "\"%s\":", key);
-    text_add_json(out, value);
-    text_add_text(out, ",");
-}
-
 static void add_server(const struct nats_conn *conn, const struct nats_callout *callout,
-                       struct text *out)
+                       struct json_writer *w)
 {
     const struct nats *nats = conn->home->nats;
     const struct nats_config *config = conn->config;
     struct slice id = slice_text(nats->id);
-    text_add_text(out, "\"server_id\":{");
-    add(out, "name", config->server_name.data ? config->server_name : id);
-    add(out, "host", slice_text(nats->host));
+    json_object(w, "server_id");
+    json_string_nonempty(w, "name", config->server_name.data ? config->server_name : id);
+    json_string_nonempty(w, "host", slice_text(nats->host));
     if (callout->has_xkey)
-        add(out, "xkey", slice_text(nats->xkey));
-    add(out, "version", SLICE_LITERAL(NATS_VERSION));
-    text_add_format(out, "\"id\":\"%s\"}", nats->id);
+        json_string_nonempty(w, "xkey", slice_text(nats->xkey));
+    json_text(w, "version", NATS_VERSION);
+    json_string(w, "id", id);
+    json_end(w);
 }
 
 /* Appends the client's CONNECT fields. A client without credentials is reported as no_auth_user. */
-static void add_client(const struct nats_conn *conn, struct slice name, struct text *out)
+static void add_client(const struct nats_conn *conn, struct slice name, struct json_writer *w)
 {
     struct wire_nats_connect connect = conn->connect;
     const struct nats_user *default_user = conn->config->no_auth_user;
@@ -47,43 +38,48 @@ static void add_client(const struct nats_conn *conn, struct slice name, struct t
         connect.user = default_user->is_nkey ? SLICE_NULL : default_user->name;
         connect.pass = default_user->password;
     }
-    text_add_text(out, ",\"client_info\":{");
-    add(out, "host", slice_text(peer));
-    add(out, "user",
-        name.size == 0 && connect.auth_token.size > 0 ? SLICE_LITERAL("[REDACTED]") : name);
-    add(out, "name", connect.name);
+    json_object(w, "client_info");
+    json_string_nonempty(w, "host", slice_text(peer));
+    json_string_nonempty(w, "user",
+                         name.size == 0 && connect.auth_token.size > 0 ? SLICE_LITERAL("[REDACTED]")
+                                                                       : name);
+    json_string_nonempty(w, "name", connect.name);
     if (connect.sig.size > 0 && conn->has_nonce)
-        add(out, "nonce", slice_make(conn->nonce, sizeof(conn->nonce)));
-    text_add_format(out, "\"kind\":\"Client\",\"type\":\"%s\",\"id\":%" PRIu64 "}",
-                    conn->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats", conn->id);
-    text_add_text(out, ",\"connect_opts\":{");
-    add(out, "jwt", connect.jwt);
-    add(out, "nkey", connect.nkey);
-    add(out, "sig", connect.sig);
-    add(out, "auth_token", connect.auth_token);
-    add(out, "user", connect.user);
-    add(out, "pass", connect.pass);
-    add(out, "name", connect.name);
-    add(out, "lang", connect.lang);
-    add(out, "version", connect.version);
-    text_add_format(out, "\"protocol\":%" PRId64 "}", connect.protocol);
+        json_string_nonempty(w, "nonce", slice_make(conn->nonce, sizeof(conn->nonce)));
+    json_text(w, "kind", "Client");
+    json_text(w, "type", conn->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
+    json_uint(w, "id", conn->id);
+    json_end(w);
+    json_object(w, "connect_opts");
+    json_string_nonempty(w, "jwt", connect.jwt);
+    json_string_nonempty(w, "nkey", connect.nkey);
+    json_string_nonempty(w, "sig", connect.sig);
+    json_string_nonempty(w, "auth_token", connect.auth_token);
+    json_string_nonempty(w, "user", connect.user);
+    json_string_nonempty(w, "pass", connect.pass);
+    json_string_nonempty(w, "name", connect.name);
+    json_string_nonempty(w, "lang", connect.lang);
+    json_string_nonempty(w, "version", connect.version);
+    json_int(w, "protocol", connect.protocol);
+    json_end(w);
 }
 
-static void add_tls(const struct ssl_st *ssl, struct text *out)
+static void add_tls(const struct ssl_st *ssl, struct json_writer *w)
 {
     struct security_tls_info facts;
     struct text chain;
     text_init(&chain);
     security_tls_describe(ssl, &facts);
-    text_add_format(out, ",\"client_tls\":{\"version\":\"%s\",\"cipher\":\"%s\"", facts.version,
-                    facts.cipher);
+    json_object(w, "client_tls");
+    json_text(w, "version", facts.version);
+    json_text(w, "cipher", facts.cipher);
     if (security_certificate_chain(ssl, &chain)) {
-        text_add_text(out, ",\"verified_chains\":[");
-        text_add(out, text_slice(&chain));
-        text_add_text(out, "]");
+        json_array(w, "verified_chains");
+        json_raw(w, NULL, text_slice(&chain));
+        json_end(w);
     }
-    text_add_text(out, "}");
-    out->failed |= chain.failed;
+    json_end(w);
+    w->out->failed |= chain.failed;
     text_deinit(&chain);
 }
 
@@ -93,19 +89,24 @@ bool nats_callout_describe(const struct nats_conn *conn, const struct nats_callo
     int64_t now_ms = core_wall_ms(conn->home->core);
     int64_t until_ms = now_ms + conn->config->auth_timeout_ms;
     const struct ssl_st *ssl = conn_tls(conn->conn);
-    text_add_text(out, "{\"aud\":\"" AUDIENCE "\",");
-    add(out, "jti", key); /* unique, because the key is random */
-    add(out, "sub", callout->issuer);
-    text_add_format(out,
-                    "\"iss\":\"%s\",\"iat\":%" PRId64 ",\"exp\":%" PRId64
-                    ",\"nats\":{\"type\":\"authorization_request\",\"version\":2,",
-                    conn->home->nats->id, now_ms / 1000, (until_ms + 999) / 1000);
-    add(out, "user_nkey", key);
-    add_server(conn, callout, out);
-    add_client(conn, name, out);
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "aud", AUDIENCE);
+    json_string_nonempty(w, "jti", key); /* unique, because the key is random */
+    json_string_nonempty(w, "sub", callout->issuer);
+    json_text(w, "iss", conn->home->nats->id);
+    json_int(w, "iat", now_ms / 1000);
+    json_int(w, "exp", (until_ms + 999) / 1000);
+    json_object(w, "nats");
+    json_text(w, "type", "authorization_request");
+    json_int(w, "version", 2);
+    json_string_nonempty(w, "user_nkey", key);
+    add_server(conn, callout, w);
+    add_client(conn, name, w);
     if (ssl)
-        add_tls(ssl, out);
-    text_add_text(out, "}}");
+        add_tls(ssl, w);
+    json_end(w);
+    json_end(w);
     return !out->failed;
 }
 

@@ -5,7 +5,6 @@
 // all cores, so core 0 publishes that event: immediately, then at most ten times a second.
 #include "nats/events.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "lib/base/base62.h"
@@ -62,46 +61,40 @@ static void publish(struct nats_core *home, struct slice subject, const struct t
     nats_reply_end(&sender);
 }
 
-static void add_head(struct nats_core *home, const char *type, struct text *out)
+static void add_head(struct nats_core *home, const char *type, struct json_writer *w)
 {
     char id[ID_SIZE + 1] = {0};
     for (size_t i = 0; i < ID_SIZE; i += BASE62_RANDOM_MAX)
         base62_put(id + i, MIN(ID_SIZE - i, (size_t)BASE62_RANDOM_MAX), core_random(home->core));
-    text_add_format(out, "{\"type\":\"" TYPES "%s\",\"id\":\"%s\",", type, id);
-    nats_report_time(out, "timestamp", core_wall_ms(home->core));
-    nats_sys_requests_add_server(home, out);
+    json_object(w, NULL);
+    json_text(w, "type", type);
+    json_text(w, "id", id);
+    nats_report_time(w, "timestamp", core_wall_ms(home->core));
+    nats_sys_requests_add_server(home, w);
 }
 
 /* --- one connection --------------------------------------------------------------------------- */
 
-static void add_string(struct text *out, const char *key, struct slice word)
+/* Appends the leading members of nats-server's ClientInfo. */
+static void add_client_info(const struct nats_conn_facts *facts, bool has_rtt,
+                            struct json_writer *w)
 {
-    if (word.size == 0)
-        return;
-    text_add_format(out, ",\"%s\":", key);
-    text_add_json(out, word);
+    nats_report_time(w, "start", facts->opened_ms);
+    json_text(w, "host", facts->ip);
+    json_uint(w, "id", facts->id);
+    json_string_nonempty(w, "acc", facts->account);
+    json_string_nonempty(w, "user", facts->user);
+    json_string_nonempty(w, "name", facts->name);
+    json_string_nonempty(w, "lang", facts->lang);
+    json_string_nonempty(w, "ver", facts->version);
+    if (has_rtt)
+        json_uint_nonzero(w, "rtt", facts->rtt_ns);
 }
 
-/* Appends the leading members of nats-server's ClientInfo and a trailing comma. */
-static void add_client_info(const struct nats_conn_facts *facts, bool has_rtt, struct text *out)
+static void add_kind(const struct nats_conn_facts *facts, struct json_writer *w)
 {
-    text_add_text(out, "{");
-    nats_report_time(out, "start", facts->opened_ms);
-    text_add_format(out, "\"host\":\"%s\",\"id\":%" PRIu64, facts->ip, facts->id);
-    add_string(out, "acc", facts->account);
-    add_string(out, "user", facts->user);
-    add_string(out, "name", facts->name);
-    add_string(out, "lang", facts->lang);
-    add_string(out, "ver", facts->version);
-    if (has_rtt && facts->rtt_ns > 0)
-        text_add_format(out, ",\"rtt\":%" PRIu64, facts->rtt_ns);
-    text_add_text(out, ",");
-}
-
-static void add_kind(const struct nats_conn_facts *facts, struct text *out)
-{
-    text_add_format(out, ",\"kind\":\"Client\",\"client_type\":\"%s\"}",
-                    facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
+    json_text(w, "kind", "Client");
+    json_text(w, "client_type", facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
 }
 
 void nats_events_write_client(const struct nats_conn *conn, struct slice service, struct text *out)
@@ -110,46 +103,50 @@ void nats_events_write_client(const struct nats_conn *conn, struct slice service
     struct slice name = home->config->server_name;
     struct nats_conn_facts facts;
     nats_closed_facts(conn, &facts);
-    add_client_info(&facts, true, out);
-    text_add_text(out, "\"server\":");
-    text_add_json(out, name.data ? name : slice_text(home->nats->id));
-    add_string(out, "svc", service);
-    add_kind(&facts, out);
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    add_client_info(&facts, true, w);
+    json_string(w, "server", name.data ? name : slice_text(home->nats->id));
+    json_string_nonempty(w, "svc", service);
+    add_kind(&facts, w);
+    json_end(w);
 }
 
-static void add_client(const struct nats_conn *conn, bool is_over, struct text *out)
+static void add_client(const struct nats_conn *conn, bool is_over, struct json_writer *w)
 {
     struct nats_conn_facts facts;
     nats_closed_facts(conn, &facts);
-    text_add_text(out, ",\"client\":");
-    add_client_info(&facts, is_over, out);
+    json_object(w, "client");
+    add_client_info(&facts, is_over, w);
     if (is_over)
-        nats_report_time(out, "stop", facts.now_ms);
-    if (conn->connect.jwt.size > 0) {
-        text_add_text(out, "\"jwt\":");
-        text_add_json(out, conn->connect.jwt);
-        text_add_text(out, ",");
-    }
-    text_add_text(out, "\"name_tag\":");
-    text_add_json(out, facts.account);
-    add_kind(&facts, out);
+        nats_report_time(w, "stop", facts.now_ms);
+    json_string_nonempty(w, "jwt", conn->connect.jwt);
+    json_string(w, "name_tag", facts.account);
+    add_kind(&facts, w);
+    json_end(w);
+}
+
+static void add_traffic(struct json_writer *w, const char *key, uint64_t messages, uint64_t bytes)
+{
+    json_object(w, key);
+    json_uint(w, "msgs", messages);
+    json_uint(w, "bytes", bytes);
+    json_end(w);
 }
 
 static void publish_disconnect(const struct nats_conn *conn, struct slice subject,
                                enum nats_reason reason)
 {
-    struct text json;
     if (!is_wanted(conn->home, subject))
         return;
-    text_init(&json);
-    add_head(conn->home, "client_disconnect", &json);
-    add_client(conn, true, &json);
-    text_add_format(&json,
-                    ",\"sent\":{\"msgs\":%" PRIu64 ",\"bytes\":%" PRIu64
-                    "},\"received\":{\"msgs\":%" PRIu64 ",\"bytes\":%" PRIu64
-                    "},\"reason\":\"%s\"}",
-                    conn->in_messages, conn->in_bytes, conn->out_messages, conn->out_bytes,
-                    nats_error_reason_text(reason));
+    struct text json = {0};
+    struct json_writer *w = JSON_WRITER(&json, JSON_PLAIN);
+    add_head(conn->home, TYPES "client_disconnect", w);
+    add_client(conn, true, w);
+    add_traffic(w, "sent", conn->in_messages, conn->in_bytes);
+    add_traffic(w, "received", conn->out_messages, conn->out_bytes);
+    json_text(w, "reason", nats_error_reason_text(reason));
+    json_end(w);
     publish(conn->home, subject, &json);
     text_deinit(&json);
 }
@@ -170,9 +167,10 @@ void nats_events_connect(const struct nats_conn *conn)
     make_subject(&subject, "$SYS.ACCOUNT.", conn->principal->account, ".CONNECT");
     text_init(&json);
     if (!subject.failed && is_wanted(conn->home, text_slice(&subject))) {
-        add_head(conn->home, "client_connect", &json);
-        add_client(conn, false, &json);
-        text_add_text(&json, "}");
+        struct json_writer *w = JSON_WRITER(&json, JSON_PLAIN);
+        add_head(conn->home, TYPES "client_connect", w);
+        add_client(conn, false, w);
+        json_end(w);
         publish(conn->home, text_slice(&subject), &json);
     }
     text_deinit(&subject);
@@ -202,10 +200,10 @@ void nats_events_refuse(const struct nats_conn *conn)
 void nats_events_write_count(struct nats_core *home, const struct nats_account_shared *shared,
                              const struct nats_account_stat *account, struct text *out)
 {
-    add_head(home, "account_connections", out);
-    text_add_text(out, ",");
-    nats_account_stats_write(account, slice_make(shared->name, shared->name_size), out);
-    text_add_text(out, "}");
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    add_head(home, TYPES "account_connections", w);
+    nats_account_stats_write(account, slice_make(shared->name, shared->name_size), w);
+    json_end(w);
 }
 
 static void publish_count(struct nats_events *events, const struct nats_account_shared *shared,

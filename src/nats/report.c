@@ -9,6 +9,7 @@
 #include "lib/base/exposition.h"
 #include "lib/base/subject.h"
 #include "nats/account_state.h"
+#include "nats/account_stats.h"
 #include "nats/closed.h"
 #include "nats/sys_requests.h"
 #include "nats/websocket.h"
@@ -49,85 +50,88 @@ static struct totals totals_of(const struct nats *nats)
     return totals;
 }
 
-void nats_report_time(struct text *out, const char *key, int64_t time_ms)
+void nats_report_time(struct json_writer *w, const char *key, int64_t time_ms)
 {
     char when[DATE_TEXT_SIZE];
-    text_add_format(out, "\"%s\":\"%s\",", key, date_format_ms(time_ms, when));
+    json_text(w, key, date_format_ms(time_ms, when));
 }
 
 /* As Go writes it: 1d2h3m4s. */
-static void add_duration(struct text *out, const char *key, uint64_t seconds)
+static void add_duration(struct json_writer *w, const char *key, uint64_t seconds)
 {
-    text_add_format(out, "\"%s\":\"", key);
+    struct text *out = w->out;
+    json_raw(w, key, SLICE_LITERAL("\""));
     if (seconds >= 86400)
         text_add_format(out, "%" PRIu64 "d", seconds / 86400);
     if (seconds >= 3600)
         text_add_format(out, "%" PRIu64 "h", seconds / 3600 % 24);
     if (seconds >= 60)
         text_add_format(out, "%" PRIu64 "m", seconds / 60 % 60);
-    text_add_format(out, "%" PRIu64 "s\",", seconds % 60);
+    text_add_format(out, "%" PRIu64 "s\"", seconds % 60);
 }
 
-static void add_limits(struct text *out, const struct nats_config *config)
+static void add_limits(struct json_writer *w, const struct nats_config *config)
 {
-    text_add_format(out, "\"max_connections\":%u,", config->connections_max);
-    if (config->subscriptions_max > 0)
-        text_add_format(out, "\"max_subscriptions\":%u,", config->subscriptions_max);
-    text_add_format(out,
-                    "\"ping_interval\":%" PRIu64 ",\"ping_max\":%u,\"max_control_line\":%zu,"
-                    "\"max_payload\":%zu,\"max_pending\":%zu,\"auth_timeout\":%g,"
-                    "\"write_deadline\":%" PRIu64 ",",
-                    config->ping_interval_ms * (uint64_t)1000000, config->ping_max,
-                    config->control_line_size_max, config->payload_size_max,
-                    config->pending_size_max, config->auth_timeout_ms / 1000.0,
-                    config->write_deadline_ms * (uint64_t)1000000);
+    json_uint(w, "max_connections", config->connections_max);
+    json_uint_nonzero(w, "max_subscriptions", config->subscriptions_max);
+    json_uint(w, "ping_interval", config->ping_interval_ms * (uint64_t)1000000);
+    json_uint(w, "ping_max", config->ping_max);
+    json_uint(w, "max_control_line", config->control_line_size_max);
+    json_uint(w, "max_payload", config->payload_size_max);
+    json_uint(w, "max_pending", config->pending_size_max);
+    JSON_FORMAT(w, "auth_timeout", "%g", config->auth_timeout_ms / 1000.0);
+    json_uint(w, "write_deadline", config->write_deadline_ms * (uint64_t)1000000);
 }
 
 /* Connections of clients are all there are. */
-static void add_kinds(struct text *out, const char *name, uint64_t clients)
+static void add_kinds(struct json_writer *w, const char *name, uint64_t clients)
 {
-    text_add_format(out,
-                    "\"%s\":{\"clients\":%" PRIu64 ",\"routes\":0,\"gateways\":0,\"leafs\":0},",
-                    name, clients);
+    json_object(w, name);
+    json_uint(w, "clients", clients);
+    json_uint(w, "routes", 0);
+    json_uint(w, "gateways", 0);
+    json_uint(w, "leafs", 0);
+    json_end(w);
 }
 
-static void add_totals(struct text *out, const struct totals *totals)
+static void add_totals(struct json_writer *w, const struct totals *totals)
 {
     uint64_t pending = totals->closed[NATS_REASON_SLOW_CONSUMER_PENDING];
     uint64_t deadline = totals->closed[NATS_REASON_SLOW_CONSUMER_DEADLINE];
-    add_kinds(out, "slow_consumer_stats", pending + deadline);
-    add_kinds(out, "stale_connection_stats", totals->closed[NATS_REASON_STALE]);
-    text_add_format(out,
-                    "\"connections\":%" PRIu64 ",\"total_connections\":%" PRIu64
-                    ",\"in_msgs\":%" PRIu64 ",\"out_msgs\":%" PRIu64 ",\"in_bytes\":%" PRIu64
-                    ",\"out_bytes\":%" PRIu64 ",\"in_client_msgs\":%" PRIu64
-                    ",\"out_client_msgs\":%" PRIu64 ",\"in_client_bytes\":%" PRIu64
-                    ",\"out_client_bytes\":%" PRIu64 ",\"slow_consumers\":%" PRIu64
-                    ",\"stale_connections\":%" PRIu64 ",\"stalled_clients\":%" PRIu64
-                    ",\"subscriptions\":%" PRIu64 "}",
-                    totals->connections, totals->opened, totals->in_messages, totals->out_messages,
-                    totals->in_bytes, totals->out_bytes, totals->in_messages, totals->out_messages,
-                    totals->in_bytes, totals->out_bytes, pending + deadline,
-                    totals->closed[NATS_REASON_STALE], totals->stalls, totals->subscriptions);
+    add_kinds(w, "slow_consumer_stats", pending + deadline);
+    add_kinds(w, "stale_connection_stats", totals->closed[NATS_REASON_STALE]);
+    json_uint(w, "connections", totals->connections);
+    json_uint(w, "total_connections", totals->opened);
+    json_uint(w, "in_msgs", totals->in_messages);
+    json_uint(w, "out_msgs", totals->out_messages);
+    json_uint(w, "in_bytes", totals->in_bytes);
+    json_uint(w, "out_bytes", totals->out_bytes);
+    json_uint(w, "in_client_msgs", totals->in_messages);
+    json_uint(w, "out_client_msgs", totals->out_messages);
+    json_uint(w, "in_client_bytes", totals->in_bytes);
+    json_uint(w, "out_client_bytes", totals->out_bytes);
+    json_uint(w, "slow_consumers", pending + deadline);
+    json_uint(w, "stale_connections", totals->closed[NATS_REASON_STALE]);
+    json_uint(w, "stalled_clients", totals->stalls);
+    json_uint(w, "subscriptions", totals->subscriptions);
 }
 
-static void add_names(struct text *out, const struct nats *nats)
+static void add_names(struct json_writer *w, const struct nats *nats)
 {
     const struct nats_config *config = nats->cores[0].config;
     struct slice id = slice_text(nats->id);
-    text_add_format(out, "{\"server_id\":\"%s\",\"server_name\":", nats->id);
-    text_add_json(out, config->server_name.data ? config->server_name : id);
-    text_add_format(out, ",\"version\":\"%s\",\"proto\":1,\"go\":", NATS_VERSION);
-    text_add_json(out, slice_text(nats->options.software));
-    text_add_format(out, ",\"host\":\"%s\",\"port\":%u,", nats->host, nats->port);
-    if (nats_config_needs_login(config))
-        text_add_text(out, "\"auth_required\":true,");
-    if (nats->has_tls && !config->tls.is_optional)
-        text_add_text(out, "\"tls_required\":true,");
-    if (nats->has_tls && config->tls.verifies)
-        text_add_text(out, "\"tls_verify\":true,");
-    text_add_format(out, "\"tls_timeout\":%g,",
-                    nats->has_tls ? config->tls.timeout_ms / 1000.0 : TLS_TIMEOUT_S);
+    json_string(w, "server_id", id);
+    json_string(w, "server_name", config->server_name.data ? config->server_name : id);
+    json_text(w, "version", NATS_VERSION);
+    json_uint(w, "proto", 1);
+    json_text(w, "go", nats->options.software);
+    json_text(w, "host", nats->host);
+    json_uint(w, "port", nats->port);
+    json_flag(w, "auth_required", nats_config_needs_login(config));
+    json_flag(w, "tls_required", nats->has_tls && !config->tls.is_optional);
+    json_flag(w, "tls_verify", nats->has_tls && config->tls.verifies);
+    JSON_FORMAT(w, "tls_timeout", "%g",
+                nats->has_tls ? config->tls.timeout_ms / 1000.0 : TLS_TIMEOUT_S);
 }
 
 static void answer(struct text *text, nats_report_fn fn, void *arg)
@@ -141,31 +145,37 @@ void nats_report_varz(struct nats *nats, const struct nats_report_process *proce
 {
     struct totals totals = totals_of(nats);
     struct core *core = nats->cores[0].core;
-    struct text text;
-    text_init(&text);
-    add_names(&text, nats);
-    add_limits(&text, nats->cores[0].config);
-    nats_websocket_report(nats, &text);
-    text_add_format(&text, "\"http_port\":%u,\"cores\":%u,\"mem\":%" PRIu64 ",\"cpu\":%.1f,",
-                    process->http_port, nats->core_count, process->memory_bytes,
-                    process->cpu_percent);
-    text_add_format(&text, "\"gomaxprocs\":%u,\"jetstream\":", nats->core_count);
-    text_add(&text, process->jetstream.size > 0 ? process->jetstream : SLICE_LITERAL("{}"));
-    text_add_text(&text, ",\"routes\":0,\"remotes\":0,\"leafnodes\":0,\"system_account\":");
-    text_add_json(&text, nats->cores[0].config->system_account);
-    text_add_text(&text, ",");
-    nats_report_time(&text, "config_load_time", nats->configured_ms);
-    nats_report_time(&text, "start", nats->opened_ms);
-    nats_report_time(&text, "now", core_wall_ms(core));
-    add_duration(&text, "uptime", (core_now_ns(core) - nats->opened_ns) / NS_PER_S);
-    add_totals(&text, &totals);
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    json_object(w, NULL);
+    add_names(w, nats);
+    add_limits(w, nats->cores[0].config);
+    nats_websocket_report(nats, w);
+    json_uint(w, "http_port", process->http_port);
+    json_uint(w, "cores", nats->core_count);
+    json_uint(w, "mem", process->memory_bytes);
+    JSON_FORMAT(w, "cpu", "%.1f", process->cpu_percent);
+    json_uint(w, "gomaxprocs", nats->core_count);
+    json_raw(w, "jetstream",
+             process->jetstream.size > 0 ? process->jetstream : SLICE_LITERAL("{}"));
+    json_uint(w, "routes", 0);
+    json_uint(w, "remotes", 0);
+    json_uint(w, "leafnodes", 0);
+    json_string(w, "system_account", nats->cores[0].config->system_account);
+    nats_report_time(w, "config_load_time", nats->configured_ms);
+    nats_report_time(w, "start", nats->opened_ms);
+    nats_report_time(w, "now", core_wall_ms(core));
+    add_duration(w, "uptime", (core_now_ns(core) - nats->opened_ns) / NS_PER_S);
+    add_totals(w, &totals);
+    json_end(w);
     answer(&text, fn, arg);
 }
 
-void nats_report_head(const struct nats *nats, struct text *out)
+void nats_report_head(const struct nats *nats, struct json_writer *w)
 {
-    text_add_format(out, "{\"server_id\":\"%s\",", nats->id);
-    nats_report_time(out, "now", core_wall_ms(nats->cores[0].core));
+    json_object(w, NULL);
+    json_text(w, "server_id", nats->id);
+    nats_report_time(w, "now", core_wall_ms(nats->cores[0].core));
 }
 
 void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats_report_fn fn,
@@ -181,17 +191,15 @@ void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats
             "\"ha_assets\":0,\"api\":{\"total\":0,\"errors\":0},\"streams\":0,\"consumers\":0,"
             "\"messages\":0,\"bytes\":0,\"total\":0}",
     };
-    struct text text;
-    text_init(&text);
-    nats_report_head(nats, &text);
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    nats_report_head(nats, w);
     if (absent == NATS_REPORT_ROUTES) {
         struct nats_report_identity server;
         nats_report_identity(nats, &server);
-        text_add_text(&text, "\"server_name\":");
-        text_add_json(&text, server.name);
-        text_add_text(&text, ",");
+        json_string(w, "server_name", server.name);
     }
-    text_add_text(&text, FIELDS[absent]);
+    json_raw(w, NULL, slice_text(FIELDS[absent]));
     answer(&text, fn, arg);
 }
 
@@ -224,96 +232,79 @@ struct walk {
 static void walk_step(struct core *core, struct core_message *message);
 
 /* As nats-server shows a subscription; has_tag: in the list of all. */
-static void add_sub(struct text *out, const struct nats_sub *sub, bool has_tag)
+static void add_sub(struct json_writer *w, const struct nats_sub *sub, bool has_tag)
 {
     const struct nats_conn *conn = sub->conn;
-    text_add_text(out, "{\"account\":");
-    text_add_json(out, conn->principal->account);
-    if (has_tag) {
-        text_add_text(out, ",\"account_tag\":");
-        text_add_json(out, conn->principal->account);
-    }
-    text_add_text(out, ",\"subject\":");
-    text_add_json(out, interest_subject(&sub->interest));
-    if (interest_queue_size(&sub->interest) > 0) {
-        text_add_text(out, ",\"qgroup\":");
-        text_add_json(out, interest_queue(&sub->interest));
-    }
-    text_add_text(out, ",\"sid\":");
-    text_add_json(out, nats_conn_sid(sub));
-    text_add_format(out, ",\"msgs\":%" PRIu64, sub->delivered);
-    if (sub->max > 0)
-        text_add_format(out, ",\"max\":%" PRIu64, sub->max);
-    text_add_format(out, ",\"cid\":%" PRIu64 "}", conn->id);
+    json_object(w, NULL);
+    json_string(w, "account", conn->principal->account);
+    if (has_tag)
+        json_string(w, "account_tag", conn->principal->account);
+    json_string(w, "subject", interest_subject(&sub->interest));
+    json_string_nonempty(w, "qgroup", interest_queue(&sub->interest));
+    json_string(w, "sid", nats_conn_sid(sub));
+    json_uint(w, "msgs", sub->delivered);
+    json_uint_nonzero(w, "max", sub->max);
+    json_uint(w, "cid", conn->id);
+    json_end(w);
 }
 
-static void add_subscriptions(struct text *out, const struct nats_conn *conn, bool detail)
+static void add_subscriptions(struct json_writer *w, const struct nats_conn *conn, bool detail)
 {
     struct nats_sids_walk at_sub = {0};
     const struct nats_sub *sub;
-    const char *between = "";
-    text_add_format(out, ",\"subscriptions_list%s\":[", detail ? "_detail" : "");
+    json_array(w, detail ? "subscriptions_list_detail" : "subscriptions_list");
     while ((sub = nats_sids_next(&conn->subs, &at_sub)) != NULL) {
-        text_add_text(out, between);
         if (detail)
-            add_sub(out, sub, false);
+            add_sub(w, sub, false);
         else
-            text_add_json(out, interest_subject(&sub->interest));
-        between = ",";
+            json_string(w, NULL, interest_subject(&sub->interest));
     }
-    text_add_text(out, "]");
+    json_end(w);
 }
 
-static void add_text_field(struct text *out, const char *key, struct slice value)
-{
-    if (value.size == 0)
-        return;
-    text_add_format(out, ",\"%s\":", key);
-    text_add_json(out, value);
-}
-
-static void add_conn(struct text *out, const struct nats_conn_facts *facts,
+static void add_conn(struct json_writer *w, const struct nats_conn_facts *facts,
                      const struct nats_conn *conn, const struct nats_report_options *options)
 {
-    text_add_format(out,
-                    "{\"cid\":%" PRIu64 ",\"kind\":\"Client\",\"type\":\"%s\",\"ip\":\"%s\","
-                    "\"port\":%u,",
-                    facts->id, facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats", facts->ip,
-                    facts->port);
-    nats_report_time(out, "start", facts->opened_ms);
-    nats_report_time(out, "last_activity", facts->now_ms - (int64_t)(facts->idle_ns / 1000000));
+    json_object(w, NULL);
+    json_uint(w, "cid", facts->id);
+    json_text(w, "kind", "Client");
+    json_text(w, "type", facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
+    json_text(w, "ip", facts->ip);
+    json_uint(w, "port", facts->port);
+    nats_report_time(w, "start", facts->opened_ms);
+    nats_report_time(w, "last_activity", facts->now_ms - (int64_t)(facts->idle_ns / 1000000));
     if (facts->reason != NATS_REASON_NONE) {
-        nats_report_time(out, "stop", facts->now_ms);
-        text_add_format(out, "\"reason\":\"%s\",", nats_error_reason_text(facts->reason));
+        nats_report_time(w, "stop", facts->now_ms);
+        json_text(w, "reason", nats_error_reason_text(facts->reason));
     }
     if (facts->rtt_ns > 0)
-        text_add_format(out, "\"rtt\":\"%gµs\",", (double)facts->rtt_ns / 1000);
-    add_duration(out, "uptime", (uint64_t)MAX(facts->now_ms - facts->opened_ms, (int64_t)0) / 1000);
-    add_duration(out, "idle", facts->idle_ns / NS_PER_S);
-    text_add_format(out,
-                    "\"pending_bytes\":%zu,\"in_msgs\":%" PRIu64 ",\"out_msgs\":%" PRIu64
-                    ",\"in_bytes\":%" PRIu64 ",\"out_bytes\":%" PRIu64 ",\"subscriptions\":%zu",
-                    facts->pending_bytes, facts->in_messages, facts->out_messages, facts->in_bytes,
-                    facts->out_bytes, facts->subscription_count);
-    add_text_field(out, "name", facts->name);
-    add_text_field(out, "lang", facts->lang);
-    add_text_field(out, "version", facts->version);
-    if (options->auth)
-        add_text_field(out, "authorized_user", facts->user);
+        JSON_FORMAT(w, "rtt", "\"%gµs\"", (double)facts->rtt_ns / 1000);
+    add_duration(w, "uptime", (uint64_t)MAX(facts->now_ms - facts->opened_ms, (int64_t)0) / 1000);
+    add_duration(w, "idle", facts->idle_ns / NS_PER_S);
+    json_uint(w, "pending_bytes", facts->pending_bytes);
+    json_uint(w, "in_msgs", facts->in_messages);
+    json_uint(w, "out_msgs", facts->out_messages);
+    json_uint(w, "in_bytes", facts->in_bytes);
+    json_uint(w, "out_bytes", facts->out_bytes);
+    json_uint(w, "subscriptions", facts->subscription_count);
+    json_string_nonempty(w, "name", facts->name);
+    json_string_nonempty(w, "lang", facts->lang);
+    json_string_nonempty(w, "version", facts->version);
     if (options->auth) {
-        add_text_field(out, "account", facts->account);
-        add_text_field(out, "name_tag", facts->account);
+        json_string_nonempty(w, "authorized_user", facts->user);
+        json_string_nonempty(w, "account", facts->account);
+        json_string_nonempty(w, "name_tag", facts->account);
     }
     const struct ssl_st *ssl = conn ? conn_tls(conn->conn) : NULL;
     struct security_tls_info tls;
     if (ssl) {
         security_tls_describe(ssl, &tls);
-        text_add_format(out, ",\"tls_version\":\"%s\",\"tls_cipher_suite\":\"%s\"", tls.version,
-                        tls.cipher);
+        json_text(w, "tls_version", tls.version);
+        json_text(w, "tls_cipher_suite", tls.cipher);
     }
     if (conn && (options->subscriptions || options->detail))
-        add_subscriptions(out, conn, options->detail);
-    text_add_text(out, "}");
+        add_subscriptions(w, conn, options->detail);
+    json_end(w);
 }
 
 /* The words that come first have the greatest. */
@@ -389,7 +380,7 @@ static void walk_conn(struct walk *walk, const struct nats_conn_facts *facts,
     }
     row->id = facts->id;
     row->weight = weight_of(facts, options->sort);
-    add_conn(&row->text, facts, conn, options);
+    add_conn(JSON_WRITER(&row->text, JSON_PLAIN), facts, conn, options);
     walk->failed |= row->text.failed;
 }
 
@@ -431,7 +422,7 @@ static void walk_subs(struct walk *walk, const struct nats_conn *conn)
         }
         row->id = conn->id;
         row->weight = 0;
-        add_sub(&row->text, sub, true);
+        add_sub(JSON_WRITER(&row->text, JSON_PLAIN), sub, true);
         walk->failed |= row->text.failed;
     }
 }
@@ -484,61 +475,50 @@ static uint64_t rows_shown(struct walk *walk, uint64_t *out_first)
     return MIN(options->limit, walk->count - *out_first);
 }
 
-static void add_rows(struct text *out, const struct walk *walk, uint64_t first, uint64_t count)
+static void add_rows(struct json_writer *w, const char *key, const struct walk *walk,
+                     uint64_t first, uint64_t count)
 {
-    for (uint64_t i = 0; i < count; i++) {
-        text_add_text(out, i > 0 ? "," : "");
-        text_add(out, text_slice(&walk->rows[first + i].text));
-    }
+    json_array(w, key);
+    for (uint64_t i = 0; i < count; i++)
+        json_raw(w, NULL, text_slice(&walk->rows[first + i].text));
+    json_end(w);
 }
 
-static void add_connections(struct text *out, struct walk *walk)
+static void add_connections(struct json_writer *w, struct walk *walk)
 {
-    const struct nats_report_options *options = &walk->options;
     uint64_t first;
     uint64_t count = rows_shown(walk, &first);
-    text_add_format(out, "{\"server_id\":\"%s\",", walk->nats->id);
-    nats_report_time(out, "now", core_wall_ms(walk->nats->cores[0].core));
-    text_add_format(out,
-                    "\"num_connections\":%" PRIu64 ",\"total\":%zu,\"offset\":%" PRIu64
-                    ",\"limit\":%" PRIu64 ",\"connections\":[",
-                    count, walk->count, options->offset, options->limit);
-    add_rows(out, walk, first, count);
-    text_add_text(out, "]}");
+    json_uint(w, "num_connections", count);
+    json_uint(w, "total", walk->count);
+    json_uint(w, "offset", walk->options.offset);
+    json_uint(w, "limit", walk->options.limit);
+    add_rows(w, "connections", walk, first, count);
 }
 
-static void add_stats(struct text *out, struct walk *walk)
+static void add_stats(struct json_writer *w, struct walk *walk)
 {
-    const struct interest_stats *stats = &walk->stats;
     const struct nats_report_options *options = &walk->options;
-    text_add_format(out, "{\"server_id\":\"%s\",", walk->nats->id);
-    nats_report_time(out, "now", core_wall_ms(walk->nats->cores[0].core));
-    text_add_format(
-        out,
-        "\"num_subscriptions\":%" PRIu64 ",\"num_cache\":%" PRIu64 ",\"num_inserts\":%" PRIu64
-        ",\"num_removes\":%" PRIu64 ",\"num_matches\":%" PRIu64 ",\"cache_hit_rate\":%g",
-        stats->subs, stats->cache_entries, stats->inserts, stats->removes, stats->matches,
-        stats->matches > 0 ? (double)stats->cache_hits / (double)stats->matches : 0.0);
-    text_add_format(out, ",\"total\":%zu,\"offset\":%" PRIu64 ",\"limit\":%" PRIu64,
-                    options->subscriptions ? walk->count : 0, options->offset, options->limit);
+    nats_account_stats_write_sublist(&walk->stats, w);
+    json_uint(w, "total", options->subscriptions ? walk->count : 0);
+    json_uint(w, "offset", options->offset);
+    json_uint(w, "limit", options->limit);
     if (options->subscriptions) {
         uint64_t first;
         uint64_t count = rows_shown(walk, &first);
-        text_add_text(out, ",\"subscriptions_list\":[");
-        add_rows(out, walk, first, count);
-        text_add_text(out, "]");
+        add_rows(w, "subscriptions_list", walk, first, count);
     }
-    text_add_text(out, "}");
 }
 
 static void walk_end(struct walk *walk)
 {
-    struct text text;
-    text_init(&text);
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    nats_report_head(walk->nats, w);
     if (walk->is_conns)
-        add_connections(&text, walk);
+        add_connections(w, walk);
     else
-        add_stats(&text, walk);
+        add_stats(w, walk);
+    json_end(w);
     text.failed |= walk->failed;
     answer(&text, walk->fn, walk->arg);
     for (size_t i = 0; i < walk->count; i++)
@@ -693,8 +673,8 @@ void nats_report_identity(const struct nats *nats, struct nats_report_identity *
     out->name = config->server_name.data ? config->server_name : out->id;
 }
 
-void nats_report_server(const struct nats *nats, struct text *out)
+void nats_report_server(const struct nats *nats, struct json_writer *w)
 {
-    text_add_text(out, "{");
-    nats_sys_requests_add_server(&nats->cores[0], out);
+    json_object(w, NULL);
+    nats_sys_requests_add_server(&nats->cores[0], w);
 }

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/base/text.h"
+#include "lib/json/json.h"
 #include "nats/nats.h"
 
 /* Sort orders; descending, except the first two. */
@@ -70,11 +70,11 @@ struct nats_report_identity {
 };
 void nats_report_identity(const struct nats *nats, struct nats_report_identity *out);
 /* Core 0. Adds {"server":{...} as answers below $SYS.REQ. begin. */
-void nats_report_server(const struct nats *nats, struct text *out);
-/* Adds the first fields of a page, with a comma behind them. */
-void nats_report_head(const struct nats *nats, struct text *out);
-/* Adds "key":"2026-01-02T03:04:05.678Z", with the comma. */
-void nats_report_time(struct text *out, const char *key, int64_t time_ms);
+void nats_report_server(const struct nats *nats, struct json_writer *w);
+/* Opens a page and adds its first fields. */
+void nats_report_head(const struct nats *nats, struct json_writer *w);
+/* Adds "key":"2026-01-02T03:04:05.678Z". */
+void nats_report_time(struct json_writer *w, const char *key, int64_t time_ms);
 bool nats_report_has_account(const struct nats *nats, struct slice name);
 /* The names of all accounts, or one of them in detail (name null: all). */
 void nats_report_accountz(struct nats *nats, struct slice name, nats_report_fn fn, void *arg);

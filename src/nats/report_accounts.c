@@ -1,6 +1,5 @@
 // Writes nats-server's account monitoring endpoints, /accountz and /accstatz.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "nats/account_state.h"
@@ -87,13 +86,12 @@ static void on_accstatz(void *arg, const struct nats_account_stats *counts)
     const struct nats_config *config = query->nats->cores[0].config;
     const struct nats_account *account;
     struct slice name;
-    struct text text;
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     size_t position = 0;
     unsigned stage = 0;
-    const char *between = "{";
-    text_init(&text);
-    nats_report_head(query->nats, &text);
-    text_add_text(&text, "\"account_statz\":[");
+    nats_report_head(query->nats, w);
+    json_array(w, "account_statz");
     while (counts && next_account(config, &position, &stage, &name, &account)) {
         bool is_known = account || slice_equal_text(name, "$G");
         const struct nats_account_stat *found =
@@ -102,12 +100,12 @@ static void on_accstatz(void *arg, const struct nats_account_stats *counts)
             found = &unused;
         if (!is_selected(query, name) || (found->conns == 0 && !query->has_unused))
             continue;
-        text_add_text(&text, between);
-        nats_account_stats_write(found, name, &text);
-        text_add_text(&text, "}");
-        between = ",{";
+        json_object(w, NULL);
+        nats_account_stats_write(found, name, w);
+        json_end(w);
     }
-    text_add_text(&text, "]}");
+    json_end(w);
+    json_end(w);
     text.failed |= !counts;
     respond(query, &text);
 }
@@ -121,35 +119,36 @@ void nats_report_accstatz(struct nats *nats, struct slice names, bool has_unused
 
 /* --- /accountz -------------------------------------------------------------------------------- */
 
-static void add_head(const struct nats *nats, struct text *out)
+static void add_head(const struct nats *nats, struct json_writer *w)
 {
-    nats_report_head(nats, out);
-    text_add_text(out, "\"system_account\":");
-    text_add_json(out, nats->cores[0].config->system_account);
+    nats_report_head(nats, w);
+    json_string(w, "system_account", nats->cores[0].config->system_account);
 }
 
 static void add_exports(const struct nats_config *config, const struct nats_account *account,
-                        struct text *out)
+                        struct json_writer *w)
 {
-    const char *before = ",\"exports\":[";
+    size_t count = 0;
     for (const struct nats_export *export = config->exports; export; export = export->next) {
         if (export->account != account)
             continue;
-        text_add_text(out, before);
-        text_add_text(out, "{\"subject\":");
-        text_add_json(out, export->subject);
-        text_add_format(out, ",\"type\":\"%s\"", export->is_service ? "service" : "stream");
+        if (count++ == 0)
+            json_array(w, "exports");
+        json_object(w, NULL);
+        json_string(w, "subject", export->subject);
+        json_text(w, "type", export->is_service ? "service" : "stream");
         if (export->is_service)
-            text_add_format(out, ",\"response_type\":\"%s\"",
-                            export->is_streamed ? "Streamed" : "Singleton");
-        for (size_t i = 0; i < export->importer_count; i++) {
-            text_add_text(out, i > 0 ? "," : ",\"approved_accounts\":[");
-            text_add_json(out, export->importers[i]);
+            json_text(w, "response_type", export->is_streamed ? "Streamed" : "Singleton");
+        if (export->importer_count > 0) {
+            json_array(w, "approved_accounts");
+            for (size_t i = 0; i < export->importer_count; i++)
+                json_string(w, NULL, export->importers[i]);
+            json_end(w);
         }
-        text_add_text(out, export->importer_count > 0 ? "]}" : "}");
-        before = ",";
+        json_end(w);
     }
-    text_add_text(out, before[1] ? "" : "]");
+    if (count > 0)
+        json_end(w);
 }
 
 struct import {
@@ -160,26 +159,24 @@ struct import {
 };
 
 /* subject is the subject in the exporting account. */
-static void add_import(struct text *out, struct slice subject, const struct import *import)
+static void add_import(struct json_writer *w, struct slice subject, const struct import *import)
 {
-    text_add_text(out, "{\"subject\":");
-    text_add_json(out, subject);
-    text_add_text(out, ",\"account\":");
-    text_add_json(out, import->exporter);
-    if (import->is_service) {
-        text_add_text(out, ",\"to\":");
-        text_add_json(out, import->local);
-    }
-    text_add_text(out, ",\"local_subject\":");
-    text_add_json(out, import->local);
-    text_add_format(out, ",\"type\":\"%s\",\"invalid\":false,\"share\":%s,\"tracking\":false}",
-                    import->is_service ? "service" : "stream",
-                    import->is_shared ? "true" : "false");
+    json_object(w, NULL);
+    json_string(w, "subject", subject);
+    json_string(w, "account", import->exporter);
+    if (import->is_service)
+        json_string(w, "to", import->local);
+    json_string(w, "local_subject", import->local);
+    json_text(w, "type", import->is_service ? "service" : "stream");
+    json_bool(w, "invalid", false);
+    json_bool(w, "share", import->is_shared);
+    json_bool(w, "tracking", false);
+    json_end(w);
 }
 
 /* Lists the services available in every account, which nats-server shows as system imports. */
-static const char *add_services(const struct nats_config *config, struct slice importer,
-                                bool has_jetstream, struct text *out)
+static void add_services(const struct nats_config *config, struct slice importer,
+                         bool has_jetstream, struct json_writer *w)
 {
     static const struct {
         const char *local;
@@ -193,7 +190,6 @@ static const char *add_services(const struct nats_config *config, struct slice i
         {"$SYS.REQ.USER.INFO", "USER", "INFO", true},
         {"$JS.API.>", NULL, NULL, true},
     };
-    const char *before = ",\"imports\":[";
     struct text subject;
     text_init(&subject);
     for (size_t i = 0; i < COUNT_OF(all) - !has_jetstream; i++) {
@@ -204,102 +200,95 @@ static const char *add_services(const struct nats_config *config, struct slice i
             text_add(&subject, importer);
             text_add_format(&subject, ".%s", all[i].name);
         }
-        text_add_text(out, before);
-        add_import(out, text_slice(&subject),
+        add_import(w, text_slice(&subject),
                    &(struct import){config->system_account, slice_text(all[i].local), true,
                                     all[i].is_shared});
-        before = ",";
     }
-    out->failed |= subject.failed;
+    w->out->failed |= subject.failed;
     text_deinit(&subject);
-    return before;
 }
 
 /* An import route is stored with the publishing account: the importer of a service or the exporter
- * of a stream. */
-static void add_imports(const struct nats_config *config, const struct nats_account *importer,
-                        const char *before, struct text *out)
+ * of a stream. The array of the system account is omitted if it is empty. */
+static void add_imports(const struct nats_config *config, struct slice name,
+                        const struct nats_account *importer, bool has_jetstream,
+                        struct json_writer *w)
 {
     const struct nats_account *account;
     size_t position = 0;
-    while ((account = map_next(&config->accounts, &position)) != NULL)
+    bool is_open = !slice_equal(name, config->system_account);
+    if (is_open) {
+        json_array(w, "imports");
+        add_services(config, name, has_jetstream, w);
+    }
+    while (importer && (account = map_next(&config->accounts, &position)) != NULL)
         for (const struct nats_import_route *one = account->import_routes; one; one = one->next) {
             if ((one->is_service ? one->from : one->to) != importer)
                 continue;
-            text_add_text(out, before);
+            if (!is_open)
+                json_array(w, "imports");
+            is_open = true;
             if (one->is_service)
-                add_import(out, one->to_filter,
+                add_import(w, one->to_filter,
                            &(struct import){one->to->name, one->from_filter, true, one->is_shared});
             else
-                add_import(out, one->from_filter,
+                add_import(w, one->from_filter,
                            &(struct import){one->from->name, one->to_filter, false, false});
-            before = ",";
         }
-    text_add_text(out, before[1] ? "" : "]");
+    if (is_open)
+        json_end(w);
 }
 
-static void add_mappings(const struct nats_mapping *mapping, struct text *out)
+static void add_mappings(const struct nats_mapping *mapping, struct json_writer *w)
 {
-    const char *before = ",\"mappings\":{";
     if (!mapping)
         return;
+    json_object(w, "mappings");
     for (; mapping; mapping = mapping->next) {
         unsigned upto = 0;
-        text_add_text(out, before);
-        text_add_json(out, mapping->source);
+        json_key_string(w, mapping->source);
+        json_array(w, NULL);
         for (size_t i = 0; i < mapping->destination_count; i++) {
             const struct nats_destination *destination = &mapping->destinations[i];
-            text_add_text(out, i > 0 ? ",{\"subject\":" : ":[{\"subject\":");
-            text_add_json(out, destination->target);
-            text_add_format(out, ",\"weight\":%u}", destination->upto - upto);
+            json_object(w, NULL);
+            json_string(w, "subject", destination->target);
+            json_uint(w, "weight", destination->upto - upto);
+            json_end(w);
             upto = destination->upto;
         }
-        text_add_text(out, "]");
-        before = ",";
+        json_end(w);
     }
-    text_add_text(out, "}");
+    json_end(w);
 }
 
 /* account is NULL for $G and for an account without users. */
 static void add_account(const struct query *query, struct slice name,
                         const struct nats_account *account, const struct nats_account_stat *counts,
-                        struct text *out)
+                        struct json_writer *w)
 {
     const struct nats_config *config = query->nats->cores[0].config;
-    const struct interest_stats *stats = &counts->interest;
     bool is_global = slice_equal_text(name, "$G");
-    bool is_system = slice_equal(name, config->system_account);
     bool has_jetstream =
         account ? account->jetstream.has_jetstream : is_global && config->has_jetstream;
-    text_add_text(out, ",\"account_detail\":{\"account_name\":");
-    text_add_json(out, name);
-    text_add_text(out, ",");
-    nats_report_time(out, "update_time", query->nats->configured_ms);
-    if (is_system)
-        text_add_text(out, "\"is_system\":true,");
-    text_add_format(out,
-                    "\"expired\":false,\"complete\":true,\"jetstream_enabled\":%s,"
-                    "\"leafnode_connections\":0,\"client_connections\":%" PRIu64
-                    ",\"subscriptions\":%" PRIu64,
-                    has_jetstream ? "true" : "false", counts->conns, stats->subs);
-    add_mappings(account ? account->mappings : is_global ? config->mappings : NULL, out);
+    json_object(w, "account_detail");
+    json_string(w, "account_name", name);
+    nats_report_time(w, "update_time", query->nats->configured_ms);
+    json_flag(w, "is_system", slice_equal(name, config->system_account));
+    json_bool(w, "expired", false);
+    json_bool(w, "complete", true);
+    json_bool(w, "jetstream_enabled", has_jetstream);
+    json_uint(w, "leafnode_connections", 0);
+    json_uint(w, "client_connections", counts->conns);
+    json_uint(w, "subscriptions", counts->interest.subs);
+    add_mappings(account ? account->mappings : is_global ? config->mappings : NULL, w);
     if (account)
-        add_exports(config, account, out);
-    const char *before =
-        is_system ? ",\"imports\":[" : add_services(config, name, has_jetstream, out);
-    if (account)
-        add_imports(config, account, before, out);
-    else if (!before[1])
-        text_add_text(out, "]");
-    text_add_text(out, ",\"name_tag\":");
-    text_add_json(out, name);
-    text_add_format(out,
-                    ",\"sublist_stats\":{\"num_subscriptions\":%" PRIu64 ",\"num_cache\":%" PRIu64
-                    ",\"num_inserts\":%" PRIu64 ",\"num_removes\":%" PRIu64
-                    ",\"num_matches\":%" PRIu64 ",\"cache_hit_rate\":%g}}",
-                    stats->subs, stats->cache_entries, stats->inserts, stats->removes,
-                    stats->matches,
-                    stats->matches > 0 ? (double)stats->cache_hits / (double)stats->matches : 0.0);
+        add_exports(config, account, w);
+    add_imports(config, name, account, has_jetstream, w);
+    json_string(w, "name_tag", name);
+    json_object(w, "sublist_stats");
+    nats_account_stats_write_sublist(&counts->interest, w);
+    json_end(w);
+    json_end(w);
 }
 
 static void on_accountz(void *arg, const struct nats_account_stats *counts)
@@ -313,11 +302,11 @@ static void on_accountz(void *arg, const struct nats_account_stats *counts)
     const struct nats_account_stat *found =
         counts && is_known ? nats_account_stats_get(counts, account ? account->shared->number : 0)
                            : NULL;
-    struct text text;
-    text_init(&text);
-    add_head(query->nats, &text);
-    add_account(query, name, account, found ? found : &unused, &text);
-    text_add_text(&text, "}");
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    add_head(query->nats, w);
+    add_account(query, name, account, found ? found : &unused, w);
+    json_end(w);
     text.failed |= !counts;
     respond(query, &text);
 }
@@ -332,23 +321,21 @@ bool nats_report_has_account(const struct nats *nats, struct slice name)
 void nats_report_accountz(struct nats *nats, struct slice name, nats_report_fn fn, void *arg)
 {
     const struct nats_account *account;
-    struct text text;
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     size_t position = 0;
     unsigned stage = 0;
-    const char *before = ",\"accounts\":[";
     if (name.data) {
         query_start(&(struct query){.nats = nats, .has_unused = true, .fn = fn, .arg = arg}, name,
                     on_accountz);
         return;
     }
-    text_init(&text);
-    add_head(nats, &text);
-    while (next_account(nats->cores[0].config, &position, &stage, &name, &account)) {
-        text_add_text(&text, before);
-        text_add_json(&text, name);
-        before = ",";
-    }
-    text_add_text(&text, "]}");
+    add_head(nats, w);
+    json_array(w, "accounts");
+    while (next_account(nats->cores[0].config, &position, &stage, &name, &account))
+        json_string(w, NULL, name);
+    json_end(w);
+    json_end(w);
     fn(arg, text.failed ? SLICE_NULL : text_slice(&text));
     text_deinit(&text);
 }

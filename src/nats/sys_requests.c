@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "lib/base/date.h"
 #include "lib/json/json.h"
 #include "nats/account_stats.h"
 #include "nats/reply.h"
@@ -28,79 +27,64 @@ struct query {
     uint8_t reply[];
 };
 
-void nats_sys_requests_add_server(const struct nats_core *home, struct text *out)
+void nats_sys_requests_add_server(const struct nats_core *home, struct json_writer *w)
 {
-    const struct nats *nats = home->nats;
+    struct nats *nats = home->nats;
     const struct nats_config *config = home->config;
     struct slice id = slice_make(nats->id, NATS_ID_SIZE);
-    char when[DATE_TEXT_SIZE];
-    text_add_text(out, "\"server\":{\"name\":");
-    text_add_json(out, config->server_name.data ? config->server_name : id);
-    if (nats->options.domain.data) {
-        text_add_text(out, ",\"domain\":");
-        text_add_json(out, nats->options.domain);
-    }
-    text_add_format(out,
-                    ",\"host\":\"%s\",\"id\":\"%s\",\"ver\":\"" NATS_VERSION
-                    "\",\"jetstream\":%s,\"flags\":%d,\"seq\":%llu,\"time\":\"%s\"}",
-                    nats->host, nats->id, config->has_jetstream ? "true" : "false",
-                    config->has_jetstream ? FLAGS_JETSTREAM : 0,
-                    (unsigned long long)(atomic_fetch_add(&home->nats->response_count, 1) + 1),
-                    date_format_ms(core_wall_ms(home->core), when));
+    json_object(w, "server");
+    json_string(w, "name", config->server_name.data ? config->server_name : id);
+    json_string_nonnull(w, "domain", nats->options.domain);
+    json_text(w, "host", nats->host);
+    json_string(w, "id", id);
+    json_text(w, "ver", NATS_VERSION);
+    json_bool(w, "jetstream", config->has_jetstream);
+    json_int(w, "flags", config->has_jetstream ? FLAGS_JETSTREAM : 0);
+    json_uint(w, "seq", atomic_fetch_add(&nats->response_count, 1) + 1);
+    nats_report_time(w, "time", core_wall_ms(home->core));
+    json_end(w);
 }
 
-/* Opens the response; the caller appends the data. */
-static void add_server(const struct nats_core *home, struct text *out)
+static void add_rules(struct json_writer *w, const char *key, const struct security_rules *rules)
 {
-    text_add_text(out, "{");
-    nats_sys_requests_add_server(home, out);
-    text_add_text(out, ",\"data\":");
+    if (rules->count == 0)
+        return;
+    json_array(w, key);
+    for (size_t i = 0; i < rules->count; i++)
+        json_string(w, NULL, rules->items[i].subject);
+    json_end(w);
 }
 
-static void add_rules(struct text *out, const char *key, const struct security_rules *rules)
-{
-    text_add_format(out, "\"%s\":[", key);
-    for (size_t i = 0; i < rules->count; i++) {
-        text_add_text(out, i > 0 ? "," : "");
-        text_add_json(out, rules->items[i].subject);
-    }
-    text_add_text(out, "]");
-}
-
-static void add_sides(struct text *out, const char *key, const struct security_rules *allow,
+static void add_sides(struct json_writer *w, const char *key, const struct security_rules *allow,
                       const struct security_rules *deny)
 {
-    text_add_format(out, "\"%s\":{", key);
-    if (allow->count > 0)
-        add_rules(out, "allow", allow);
-    text_add_text(out, allow->count > 0 && deny->count > 0 ? "," : "");
-    if (deny->count > 0)
-        add_rules(out, "deny", deny);
-    text_add_text(out, "}");
+    json_object(w, key);
+    add_rules(w, "allow", allow);
+    add_rules(w, "deny", deny);
+    json_end(w);
 }
 
-static void add_user(const struct nats_conn *conn, struct text *out)
+static void add_user(const struct nats_conn *conn, struct json_writer *w)
 {
     const struct security_permissions *may = conn->principal->permissions;
     bool has_name = conn->principal != &security_principal_anonymous;
-    text_add_text(out, "{\"user\":");
-    text_add_json(out, has_name ? conn->principal->name : SLICE_LITERAL(""));
-    text_add_text(out, ",\"account\":");
-    text_add_json(out, conn->principal->account);
-    text_add_text(out, ",\"account_name\":");
-    text_add_json(out, conn->principal->account);
+    json_object(w, NULL);
+    json_string(w, "user", has_name ? conn->principal->name : SLICE_NULL);
+    json_string(w, "account", conn->principal->account);
+    json_string(w, "account_name", conn->principal->account);
     if (may) {
-        text_add_text(out, ",\"permissions\":{");
-        add_sides(out, "publish", &may->publish_allow, &may->publish_deny);
-        text_add_text(out, ",");
-        add_sides(out, "subscribe", &may->subscribe_allow, &may->subscribe_deny);
-        if (may->has_responses)
-            text_add_format(
-                out, ",\"responses\":{\"max\":%lld,\"ttl\":%lld}", (long long)may->responses_max,
-                (long long)MIN(may->response_ttl_ms, INT64_MAX / NS_PER_MS) * NS_PER_MS);
-        text_add_text(out, "}");
+        json_object(w, "permissions");
+        add_sides(w, "publish", &may->publish_allow, &may->publish_deny);
+        add_sides(w, "subscribe", &may->subscribe_allow, &may->subscribe_deny);
+        if (may->has_responses) {
+            json_object(w, "responses");
+            json_int(w, "max", may->responses_max);
+            json_int(w, "ttl", MIN(may->response_ttl_ms, INT64_MAX / NS_PER_MS) * NS_PER_MS);
+            json_end(w);
+        }
+        json_end(w);
     }
-    text_add_text(out, "}}");
+    json_end(w);
 }
 
 static void respond(struct nats_core *home, uint32_t account, struct slice reply,
@@ -145,9 +129,13 @@ static void on_statz(void *arg, const struct nats_account_stats *counts)
     struct query *query = arg;
     const struct nats_account_stat *account =
         counts ? nats_account_stats_get(counts, query->account) : NULL;
+    struct json_writer *w = JSON_WRITER(&query->body, JSON_PLAIN);
     query->body.failed |= !account;
+    nats_report_head(nats_state_of(query->core)->nats, w);
+    json_array(w, "account_statz");
+    json_object(w, NULL);
     if (account)
-        nats_account_stats_write(account, query->account_name, &query->body);
+        nats_account_stats_write(account, query->account_name, w);
     text_add_text(&query->body, "}]}}");
     query->message.run = query_returns;
     core_send(query->core, query->home, &query->message);
@@ -156,11 +144,8 @@ static void on_statz(void *arg, const struct nats_account_stats *counts)
 static void collect_statz(struct core *core, struct core_message *message)
 {
     struct query *query = CONTAINER_OF(message, struct query, message);
-    struct nats *nats = nats_state_of(core)->nats;
     query->core = core;
-    nats_report_head(nats, &query->body);
-    text_add_text(&query->body, "\"account_statz\":[{");
-    nats_account_stats_collect(nats, on_statz, query);
+    nats_account_stats_collect(nats_state_of(core)->nats, on_statz, query);
 }
 
 /* Parses the /connz options in the request's JSON object and ignores unknown keys. */
@@ -237,14 +222,17 @@ bool nats_sys_requests_handle(struct nats_conn *conn, const struct wire_nats_req
         return false;
     if (which > 0 && slice_equal(conn->principal->account, conn->home->config->system_account))
         return false; /* in the system account these requests cover all accounts */
-    struct text json;
-    text_init(&json);
-    add_server(conn->home, &json);
+    struct text json = {0};
+    struct json_writer *w = JSON_WRITER(&json, JSON_PLAIN);
+    json_object(w, NULL);
+    nats_sys_requests_add_server(conn->home, w);
+    json_key(w, "data");
     if (which != 0) {
         query_start(conn, request, &json, which == 1 ? collect_statz : collect_connz);
         return true;
     }
-    add_user(conn, &json);
+    add_user(conn, w);
+    json_end(w);
     respond(conn->home, conn->account, request->reply, &json);
     text_deinit(&json);
     return true;

@@ -2,10 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/json/json.h"
 #include "nats/conn.h"
 
 /* Appends "server":{...}, with the server's identity and the response's sequence number. */
-void nats_sys_requests_add_server(const struct nats_core *home, struct text *out);
+void nats_sys_requests_add_server(const struct nats_core *home, struct json_writer *w);
 
 /* Responds to $SYS.REQ.USER.INFO, $SYS.REQ.ACCOUNT.PING.CONNZ or .STATZ. Returns false for any
  * other subject, or if there is no reply subject. */

@@ -5,7 +5,6 @@
 // and streams. Complete parts return to the publisher's core, and the last one publishes the event.
 #include "nats/trace.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -27,7 +26,7 @@ struct root {
     bool is_only;
     bool sets_encoding; /* the client sent Accept-Encoding; respond with "identity" */
     bool is_refused;
-    struct text start;  /* the request and its ingress event */
+    struct text start;  /* the request and its ingress event, which is still open */
     struct text events; /* each preceded by a comma */
     size_t to_size;
     uint8_t to[]; /* destination subject of the event */
@@ -38,6 +37,7 @@ struct nats_trace {
     struct root *root;
     struct core *core;
     struct text events;
+    struct json_writer writer; /* appends to events */
     struct bus_trace service;
 };
 
@@ -58,7 +58,7 @@ static int field_compare(const void *a, const void *b)
 }
 
 /* Appends the headers sorted by name; values of the same name keep their order. */
-static void add_fields(struct text *out, struct slice block)
+static void add_fields(struct json_writer *w, struct slice block)
 {
     struct wire_nats_headers headers;
     struct wire_nats_header header;
@@ -66,55 +66,52 @@ static void add_fields(struct text *out, struct slice block)
     for (size_t i = 0; i < block.size; i++)
         room += block.data[i] == '\n';
     struct field *fields = calloc(room + 1, sizeof(*fields));
-    out->failed |= !fields;
+    w->out->failed |= !fields;
     if (fields && wire_nats_headers_start(block, &headers) == ERR_OK)
         while (count < room && wire_nats_headers_next(&headers, &header))
             if (header.name.size > 0 && header.value.size > 0)
                 fields[count++] = (struct field){header.name, header.value};
     if (fields)
         qsort(fields, count, sizeof(*fields), field_compare);
-    for (size_t i = 0; i < count; i++) {
-        bool is_more = i > 0 && slice_equal(fields[i - 1].name, fields[i].name);
-        if (!is_more) {
-            text_add_text(out, i > 0 ? "]," : "");
-            text_add_json(out, fields[i].name);
-        }
-        text_add_text(out, is_more ? "," : ":[");
-        text_add_json(out, fields[i].value);
+    for (size_t i = 0; i < count;) {
+        struct slice name = fields[i].name;
+        json_key_string(w, name);
+        json_array(w, NULL);
+        for (; i < count && slice_equal(fields[i].name, name); i++)
+            json_string(w, NULL, fields[i].value);
+        json_end(w);
     }
-    text_add_text(out, count > 0 ? "]" : "");
     free(fields);
 }
 
-static void add_start(struct text *out, const char *type, struct core *core)
+static void add_start(struct json_writer *w, const char *type, struct core *core)
 {
-    text_add_format(out, "{\"type\":\"%s\",", type);
-    nats_report_time(out, "ts", core_wall_ms(core));
+    json_object(w, NULL);
+    json_text(w, "type", type);
+    nats_report_time(w, "ts", core_wall_ms(core));
 }
 
-static void add_string(struct text *out, const char *key, struct slice word)
+static void add_conn(struct json_writer *w, const struct nats_conn *conn)
 {
-    text_add_format(out, ",\"%s\":", key);
-    text_add_json(out, word);
-}
-
-static void add_conn(struct text *out, const struct nats_conn *conn)
-{
-    text_add_format(out, "\"kind\":0,\"cid\":%" PRIu64, conn->id);
-    if (conn->connect.name.size > 0)
-        add_string(out, "name", conn->connect.name);
+    json_int(w, "kind", 0);
+    json_uint(w, "cid", conn->id);
+    json_string_nonempty(w, "name", conn->connect.name);
 }
 
 static void describe(const struct nats_conn *conn, const struct wire_nats_request *request,
-                     struct text *out)
+                     struct json_writer *w)
 {
-    text_add_text(out, ",\"request\":{\"header\":{");
-    add_fields(out, slice_make(request->payload.data, request->header_size));
-    text_add_format(out, "},\"msgsize\":%zu},\"events\":[", request->payload.size);
-    add_start(out, "in", conn->home->core);
-    add_conn(out, conn);
-    add_string(out, "acc", conn->principal->account);
-    add_string(out, "subj", request->subject);
+    json_object(w, "request");
+    json_object(w, "header");
+    add_fields(w, slice_make(request->payload.data, request->header_size));
+    json_end(w);
+    json_uint(w, "msgsize", request->payload.size);
+    json_end(w);
+    json_array(w, "events");
+    add_start(w, "in", conn->home->core);
+    add_conn(w, conn);
+    json_string(w, "acc", conn->principal->account);
+    json_string(w, "subj", request->subject);
 }
 
 static bool is_yes(struct slice value)
@@ -136,7 +133,7 @@ static struct nats_trace *part_new(struct root *root, struct core *core)
         return NULL;
     part->root = root;
     part->core = core;
-    text_init(&part->events);
+    part->writer = (struct json_writer){.out = &part->events, .style = JSON_PLAIN};
     atomic_fetch_add(&root->parts, 1);
     return part;
 }
@@ -144,14 +141,13 @@ static struct nats_trace *part_new(struct root *root, struct core *core)
 static void publish(struct nats_core *home, const struct root *root)
 {
     struct nats_reply_sender sender = {.home = home, .account = root->account};
-    struct text json;
-    text_init(&json);
-    text_add_text(&json, "{");
-    nats_sys_requests_add_server(home, &json);
-    text_add(&json, text_slice(&root->start));
+    struct text json = {0};
+    struct json_writer *w = JSON_WRITER(&json, JSON_PLAIN);
+    json_object(w, NULL);
+    nats_sys_requests_add_server(home, w);
+    json_raw(w, NULL, text_slice(&root->start));
     if (root->is_refused)
-        text_add_text(&json,
-                      ",\"error\":\"Not delivered because publish denied for this subject\"");
+        json_text(w, "error", "Not delivered because publish denied for this subject");
     text_add_text(&json, "}");
     text_add(&json, text_slice(&root->events));
     text_add_text(&json, "]}");
@@ -234,7 +230,7 @@ static bool root_new(struct nats_conn *conn, const struct wire_nats_request *req
     memcpy(root->to, to.data, to.size);
     text_init(&root->start);
     text_init(&root->events);
-    describe(conn, request, &root->start);
+    describe(conn, request, JSON_WRITER(&root->start, JSON_PLAIN));
     *out = root;
     return true;
 }
@@ -274,31 +270,29 @@ void nats_trace_refuse(struct nats_trace *trace)
     trace->root->is_refused = true;
 }
 
-static struct text *event(struct nats_trace *trace, const char *type)
+static struct json_writer *event(struct nats_trace *trace, const char *type)
 {
     text_add_text(&trace->events, ",");
-    add_start(&trace->events, type, trace->core);
-    return &trace->events;
+    add_start(&trace->writer, type, trace->core);
+    return &trace->writer;
 }
 
 void nats_trace_map(struct nats_trace *trace, struct slice subject)
 {
-    struct text *out = event(trace, "sm");
-    text_add_text(out, "\"to\":");
-    text_add_json(out, subject);
-    text_add_text(out, "}");
+    struct json_writer *w = event(trace, "sm");
+    json_string(w, "to", subject);
+    json_end(w);
 }
 
 void nats_trace_import(struct nats_trace *trace, bool is_service, struct slice account,
                        struct slice from, struct slice to)
 {
-    struct text *out = event(trace, is_service ? "si" : "se");
-    text_add_text(out, "\"acc\":");
-    text_add_json(out, account);
+    struct json_writer *w = event(trace, is_service ? "si" : "se");
+    json_string(w, "acc", account);
     if (is_service)
-        add_string(out, "from", from);
-    add_string(out, "to", to);
-    text_add_text(out, "}");
+        json_string(w, "from", from);
+    json_string(w, "to", to);
+    json_end(w);
 }
 
 void nats_trace_api(struct nats_trace *trace, struct slice subject)
@@ -311,15 +305,13 @@ void nats_trace_api(struct nats_trace *trace, struct slice subject)
 
 void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, const char *reason)
 {
-    struct text *out = event(trace, "eg");
-    struct slice queue = interest_queue(&sub->interest);
-    add_conn(out, sub->conn);
-    add_string(out, "sub", interest_subject(&sub->interest));
-    if (queue.size > 0)
-        add_string(out, "queue", queue);
+    struct json_writer *w = event(trace, "eg");
+    add_conn(w, sub->conn);
+    json_string(w, "sub", interest_subject(&sub->interest));
+    json_string_nonempty(w, "queue", interest_queue(&sub->interest));
     if (reason)
-        add_string(out, "error", slice_text(reason));
-    text_add_text(out, "}");
+        json_text(w, "error", reason);
+    json_end(w);
 }
 
 /* --- services --------------------------------------------------------------------------------- */
@@ -327,15 +319,12 @@ void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, co
 static void served(struct bus_trace *service, const struct bus_store_result *stored)
 {
     struct nats_trace *trace = CONTAINER_OF(service, struct nats_trace, service);
-    struct text *out = event(trace, "js");
-    text_add_text(out, "\"stream\":");
-    text_add_json(out, stored->stream);
-    add_string(out, "subject", stored->subject);
-    if (stored->lacks_interest)
-        text_add_text(out, ",\"nointerest\":true");
-    if (stored->reason.size > 0)
-        add_string(out, "error", stored->reason);
-    text_add_text(out, "}");
+    struct json_writer *w = event(trace, "js");
+    json_string(w, "stream", stored->stream);
+    json_string(w, "subject", stored->subject);
+    json_flag(w, "nointerest", stored->lacks_interest);
+    json_string_nonempty(w, "error", stored->reason);
+    json_end(w);
     nats_trace_end(nats_state_of(trace->core), trace);
 }
 

@@ -11,6 +11,7 @@
 #include "broker/cluster.h"
 #include "broker/routed.h"
 #include "lib/base/hash.h"
+#include "lib/json/json.h"
 #include "lib/wire/nats_record.h"
 #include "nats/authorizer.h"
 #include "nats/move.h"
@@ -56,22 +57,29 @@ static void say_error(struct text *json, enum pub_error error, struct slice stre
     bool is_wrong = error == BAD_REQUEST || error == MESSAGE_TOO_LARGE;
     int code = is_wrong ? 400 : error == NOT_FOUND ? 404 : 503;
     text_clear(json);
-    text_add_format(json, "{\"error\":{\"code\":%d,\"err_code\":%d,\"description\":", code,
-                    (int)error);
-    text_add_json(json, slice_text(words));
-    text_add_text(json, "},\"stream\":");
-    text_add_json(json, stream);
-    text_add_text(json, ",\"seq\":0}");
+    struct json_writer *w = JSON_WRITER(json, JSON_PLAIN);
+    json_object(w, NULL);
+    json_object(w, "error");
+    json_int(w, "code", code);
+    json_int(w, "err_code", error);
+    json_text(w, "description", words);
+    json_end(w);
+    json_string(w, "stream", stream);
+    json_int(w, "seq", 0);
+    json_end(w);
 }
 
 static void say_stored(struct text *json, const struct nats_view_append *append, uint32_t index)
 {
     long long offset = (long long)append->append.base_offset + index;
     text_clear(json);
-    text_add_text(json, "{\"stream\":");
-    text_add_json(json, append->topic->name);
-    text_add_format(json, ",\"seq\":%lld,\"partition\":%d,\"offset\":%lld}", offset + 1,
-                    append->partition, offset);
+    struct json_writer *w = JSON_WRITER(json, JSON_PLAIN);
+    json_object(w, NULL);
+    json_string(w, "stream", append->topic->name);
+    json_int(w, "seq", offset + 1);
+    json_int(w, "partition", append->partition);
+    json_int(w, "offset", offset);
+    json_end(w);
 }
 
 /* -ERR for who did not ask to be answered, in the only words that no client closes for. */

@@ -115,33 +115,23 @@ void nats_websocket_describe(const struct nats *nats, const struct nats_config *
     info->tls_verify = false;
 }
 
-void nats_websocket_report(const struct nats *nats, struct text *out)
+void nats_websocket_report(const struct nats *nats, struct json_writer *w)
 {
     const struct nats_websocket *ws = &nats->ws;
-    if (!ws->config) {
-        text_add_text(out, "\"websocket\":{},");
-        return;
+    json_object(w, "websocket");
+    if (ws->config) {
+        const struct nats_config_websocket *own = &ws->config->websocket;
+        json_text(w, "host", ws->host);
+        json_uint(w, "port", ws->port);
+        json_string_nonempty(w, "advertise", own->advertise);
+        json_string_nonempty(w, "no_auth_user", own->no_auth_name);
+        json_string_nonempty(w, "jwt_cookie", own->rules.cookies[WEBSOCKET_COOKIE_JWT]);
+        json_uint(w, "handshake_timeout", own->handshake_timeout_ms * 1000000ull);
+        json_flag(w, "no_tls", !ws->has_tls);
+        json_flag(w, "same_origin", own->rules.same_origin);
+        json_flag(w, "compression", own->rules.compresses);
     }
-    const struct nats_config_websocket *own = &ws->config->websocket;
-    text_add_format(out, "\"websocket\":{\"host\":\"%s\",\"port\":%u", ws->host, ws->port);
-    const struct {
-        const char *key;
-        struct slice value;
-    } texts[] = {
-        {"advertise", own->advertise},
-        {"no_auth_user", own->no_auth_name},
-        {"jwt_cookie", own->rules.cookies[WEBSOCKET_COOKIE_JWT]},
-    };
-    for (size_t i = 0; i < COUNT_OF(texts); i++) {
-        if (texts[i].value.size == 0)
-            continue;
-        text_add_format(out, ",\"%s\":", texts[i].key);
-        text_add_json(out, texts[i].value);
-    }
-    text_add_format(out, ",\"handshake_timeout\":%llu", own->handshake_timeout_ms * 1000000ull);
-    text_add_text(out, ws->has_tls ? "" : ",\"no_tls\":true");
-    text_add_text(out, own->rules.same_origin ? ",\"same_origin\":true" : "");
-    text_add_text(out, own->rules.compresses ? ",\"compression\":true}," : "},");
+    json_end(w);
 }
 
 enum err nats_listen_websocket(struct nats *nats, const struct sockaddr_storage *address,

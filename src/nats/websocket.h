@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/json/json.h"
 #include "nats/conn.h"
 
 /* Creates the view of the configuration for WebSocket clients. Call it before other cores see the
@@ -17,5 +18,5 @@ void nats_websocket_add_cookies(const struct nats_conn *conn, struct wire_nats_c
 void nats_websocket_describe(const struct nats *nats, const struct nats_config *config,
                              struct wire_nats_info *info);
 /* Appends the "websocket" field of /varz. */
-void nats_websocket_report(const struct nats *nats, struct text *out);
+void nats_websocket_report(const struct nats *nats, struct json_writer *w);
 void nats_websocket_close(struct nats *nats);

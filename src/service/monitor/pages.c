@@ -107,7 +107,7 @@ static void jsz(void *arg, struct slice query, struct admin_call *call)
         return;
     }
     text_init(&text);
-    nats_report_head(pages->options.nats, &text);
+    nats_report_head(pages->options.nats, JSON_WRITER(&text, JSON_PLAIN));
     jetstream_report(pages->options.jetstream, &options, &text);
     report_is_there(call, text.failed ? SLICE_NULL : text_slice(&text));
     text_deinit(&text);
@@ -302,7 +302,7 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
 
 /* Lost records and full memory are warnings: the server still serves, and a restart cures neither.
  */
-static void add_warning(const struct monitor_pages *pages, struct text *out)
+static void add_warning(const struct monitor_pages *pages, struct json_writer *w)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
     struct damages damages = {.count = 0};
@@ -320,31 +320,24 @@ static void add_warning(const struct monitor_pages *pages, struct text *out)
     if (budget_is_full(reactor_budget(pages->options.reactor)))
         text_add_format(&damages.words, "%sthe memory limit is reached, so new state is refused",
                         damages.count > 0 ? "; " : "");
-    if (damages.words.size > 0) {
-        text_add_text(out, ",\"warning\":");
-        text_add_json(out, text_slice(&damages.words));
-    }
-    out->failed |= damages.words.failed;
+    json_string_nonempty(w, "warning", text_slice(&damages.words));
+    w->out->failed |= damages.words.failed;
     text_deinit(&damages.words);
 }
 
 static void answer_health(const struct monitor_pages *pages, int status, const char *words,
                           struct admin_call *call)
 {
-    struct text text;
-    text_init(&text);
-    if (!words) {
-        text_add_text(&text, "{\"status\":\"ok\"");
-        add_warning(pages, &text);
-        text_add_text(&text, "}");
-        admin_answer(call, 200, text_slice(&text));
-        text_deinit(&text);
-        return;
-    }
-    text_add_text(&text, "{\"status\":\"unavailable\",\"error\":");
-    text_add_json(&text, slice_text(words));
-    text_add_text(&text, "}");
-    admin_answer(call, status, text_slice(&text));
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "status", words ? "unavailable" : "ok");
+    if (words)
+        json_text(w, "error", words);
+    else
+        add_warning(pages, w);
+    json_end(w);
+    admin_answer(call, words ? status : 200, text_slice(&text));
     text_deinit(&text);
 }
 

@@ -130,47 +130,48 @@ static struct slice member_of(struct slice object, const char *name)
                                     : token.source;
 }
 
-static void add_member(struct text *out, const char *name, struct slice page, const char *from)
+static void copy_member(struct json_writer *w, const char *name, struct slice page,
+                        const char *from)
 {
     struct slice value = member_of(page, from);
-    text_add_format(out, "\"%s\":", name);
-    text_add(out, value.data ? value : SLICE_LITERAL("0"));
+    json_raw(w, name, value.data ? value : SLICE_LITERAL("0"));
 }
 
-static void add_traffic(struct text *out, const char *name, struct slice page, const char *messages,
-                        const char *bytes)
+static void add_traffic(struct json_writer *w, const char *name, struct slice page,
+                        const char *messages, const char *bytes)
 {
-    text_add_format(out, ",\"%s\":{", name);
-    add_member(out, "msgs", page, messages);
-    text_add_text(out, ",");
-    add_member(out, "bytes", page, bytes);
-    text_add_text(out, "}");
+    json_object(w, name);
+    copy_member(w, "msgs", page, messages);
+    copy_member(w, "bytes", page, bytes);
+    json_end(w);
 }
 
-static void add_statsz(const struct monitor_system *system, struct slice varz, struct text *out)
+static void add_statsz(const struct monitor_system *system, struct slice varz,
+                       struct json_writer *w)
 {
     static const char *const names[] = {"start", "mem",         "cores",
                                         "cpu",   "connections", "total_connections"};
-    struct slice jetstream = member_of(varz, "jetstream");
-    text_add_text(out, "\"statsz\":{");
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        text_add_text(out, i > 0 ? "," : "");
-        add_member(out, names[i], varz, names[i]);
-    }
-    text_add_format(out, ",\"active_accounts\":%u,", nats_report_active_accounts(system->nats));
-    add_member(out, "subscriptions", varz, "subscriptions");
-    add_traffic(out, "sent", varz, "out_msgs", "out_bytes");
-    add_traffic(out, "sent_to_clients", varz, "out_msgs", "out_bytes");
-    add_traffic(out, "received", varz, "in_msgs", "in_bytes");
-    add_traffic(out, "received_from_clients", varz, "in_msgs", "in_bytes");
-    text_add_text(out, ",");
-    add_member(out, "slow_consumers", varz, "slow_consumers");
-    text_add_text(out, ",\"active_servers\":1");
-    if (jetstream.size > 0) {
-        text_add_text(out, ",\"jetstream\":");
-        text_add(out, jetstream);
-    }
-    text_add_text(out, "}}");
+    json_object(w, "statsz");
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        copy_member(w, names[i], varz, names[i]);
+    json_uint(w, "active_accounts", nats_report_active_accounts(system->nats));
+    copy_member(w, "subscriptions", varz, "subscriptions");
+    add_traffic(w, "sent", varz, "out_msgs", "out_bytes");
+    add_traffic(w, "sent_to_clients", varz, "out_msgs", "out_bytes");
+    add_traffic(w, "received", varz, "in_msgs", "in_bytes");
+    add_traffic(w, "received_from_clients", varz, "in_msgs", "in_bytes");
+    copy_member(w, "slow_consumers", varz, "slow_consumers");
+    json_uint(w, "active_servers", 1);
+    json_raw(w, "jetstream", member_of(varz, "jetstream"));
+    json_end(w);
+}
+
+static void add_error(struct json_writer *w, int code, struct slice description)
+{
+    json_object(w, "error");
+    json_int(w, "code", code);
+    json_string(w, "description", description);
+    json_end(w);
 }
 
 /* An account without clients gets no STATZ reply, unless include_unused is set. */
@@ -185,12 +186,12 @@ static void on_page(void *arg, int status, struct slice page)
 {
     struct request *request = arg;
     enum kind kind = request->page->kind;
-    struct text text;
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     if (is_unused(request, page)) {
         request_free(request);
         return;
     }
-    text_init(&text);
     while (page.size > 0 && page.data[page.size - 1] == '\n')
         page.size--;
     bool is_json = page.size > 0 && page.data[0] == '{';
@@ -203,31 +204,25 @@ static void on_page(void *arg, int status, struct slice page)
         status = is_json ? status : 404;
     }
     if (kind == KIND_IDZ) {
-        text_add_text(&text, "{");
-        add_member(&text, "name", page, "server_name");
-        text_add_text(&text, ",");
-        add_member(&text, "host", page, "host");
-        text_add_text(&text, ",");
-        add_member(&text, "id", page, "server_id");
-        text_add_text(&text, "}");
+        json_object(w, NULL);
+        copy_member(w, "name", page, "server_name");
+        copy_member(w, "host", page, "host");
+        copy_member(w, "id", page, "server_id");
     } else {
-        nats_report_server(request->system->nats, &text);
-        text_add_text(&text, ",");
+        nats_report_server(request->system->nats, w);
         if (!is_json) {
-            text_add_format(&text, "\"error\":{\"code\":%d,\"description\":", status);
-            text_add_json(&text, page);
-            text_add_text(&text, "}}");
+            add_error(w, status, page);
         } else if (kind == KIND_STATSZ) {
-            add_statsz(request->system, page, &text);
-        } else {
-            text_add_text(&text, "\"data\":");
-            page.size -= kind == KIND_HEALTHZ;
-            text_add(&text, page);
-            if (kind == KIND_HEALTHZ)
-                text_add_format(&text, ",\"status_code\":%d}", status);
+            add_statsz(request->system, page, w);
+        } else if (kind == KIND_HEALTHZ) {
+            json_raw(w, "data", slice_make(page.data, page.size - 1)); /* without its last brace */
+            json_int(w, "status_code", status);
             text_add_text(&text, "}");
+        } else {
+            json_raw(w, "data", page);
         }
     }
+    json_end(w);
     send_reply(request, &text);
     text_deinit(&text);
     request_free(request);
@@ -446,15 +441,12 @@ static bool receive_account(struct bus_service *service, struct bus_message *mes
 static void reply_result(void *arg, const char *reason)
 {
     struct request *request = arg;
-    struct text text;
-    text_init(&text);
-    nats_report_server(request->system->nats, &text);
-    if (reason) {
-        text_add_text(&text, ",\"error\":{\"code\":500,\"description\":");
-        text_add_json(&text, slice_text(reason));
-        text_add_text(&text, "}");
-    }
-    text_add_text(&text, "}");
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    nats_report_server(request->system->nats, w);
+    if (reason)
+        add_error(w, 500, slice_text(reason));
+    json_end(w);
     send_reply(request, &text);
     text_deinit(&text);
     request_free(request);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tenant.h"
 #include "kafka/users.h"
+#include "lib/json/json.h"
 #include "nats/auth/config.h"
 #include "service/monitor/tables.h"
 #include "state/users/scram.h"
@@ -66,34 +67,33 @@ static void add_kafka(void *arg, struct slice name)
     add_user(arg, name, "password", "configuration", NULL);
 }
 
-static void add_rules(struct text *out, const char *name, const struct security_rules *rules)
+static void add_rules(struct json_writer *w, const char *name, const struct security_rules *rules)
 {
     if (!rules->is_set && rules->count == 0)
         return;
-    text_add_format(out, "%s\"%s\":[", out->size > 1 ? "," : "", name);
-    for (size_t i = 0; i < rules->count; i++) {
-        text_add_text(out, i > 0 ? "," : "");
-        text_add_json(out, rules->items[i].subject);
-    }
-    text_add_text(out, "]");
+    json_array(w, name);
+    for (size_t i = 0; i < rules->count; i++)
+        json_string(w, NULL, rules->items[i].subject);
+    json_end(w);
 }
 
 static void add_nats(struct walk *walk)
 {
     struct nats_config *config = nats_config_now(walk->tables->nats);
     const struct nats_user *user;
+    struct json_writer *w = JSON_WRITER(&walk->scratch, JSON_PLAIN);
     size_t position = 0;
     while ((user = map_next(&config->users, &position))) {
         const struct security_permissions *permissions = user->permissions;
         text_clear(&walk->scratch);
-        text_add_text(&walk->scratch, "{");
+        json_object(w, NULL);
         if (permissions) {
-            add_rules(&walk->scratch, "publish", &permissions->publish_allow);
-            add_rules(&walk->scratch, "publish_deny", &permissions->publish_deny);
-            add_rules(&walk->scratch, "subscribe", &permissions->subscribe_allow);
-            add_rules(&walk->scratch, "subscribe_deny", &permissions->subscribe_deny);
+            add_rules(w, "publish", &permissions->publish_allow);
+            add_rules(w, "publish_deny", &permissions->publish_deny);
+            add_rules(w, "subscribe", &permissions->subscribe_allow);
+            add_rules(w, "subscribe_deny", &permissions->subscribe_deny);
         }
-        text_add_text(&walk->scratch, "}");
+        json_end(w);
         add_user(walk, user->name, user->is_nkey ? "nkey" : "password", "configuration", user);
     }
     nats_config_unref(config);
