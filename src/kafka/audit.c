@@ -3,7 +3,6 @@
 #include "kafka/audit.h"
 
 #include <arpa/inet.h>
-#include <inttypes.h>
 
 #include "kafka/configs.h"
 #include "kafka/error.h"
@@ -46,51 +45,22 @@ struct kafka_audit {
 
 /* --- one event -------------------------------------------------------------------------------- */
 
-static void add(struct text *out, const char *key, struct slice value)
-{
-    if (!value.data)
-        return;
-    text_add_format(out, ",\"%s\":", key);
-    text_add_json(out, value);
-}
-
-static void add_number(struct text *out, const char *key, int64_t value)
-{
-    text_add_format(out, ",\"%s\":%" PRId64, key, value);
-}
-
-static void add_address(struct text *out, const uint8_t address[SECURITY_ACL_ADDRESS_SIZE])
+static void add_address(struct json_writer *w, const uint8_t address[SECURITY_ACL_ADDRESS_SIZE])
 {
     static const uint8_t v4[12] = {[10] = 0xff, [11] = 0xff};
     char text[INET6_ADDRSTRLEN] = "";
     bool is_v4 = memcmp(address, v4, sizeof(v4)) == 0;
     (void)inet_ntop(is_v4 ? AF_INET : AF_INET6, is_v4 ? address + sizeof(v4) : address, text,
                     sizeof(text));
-    add(out, "address", slice_text(text));
+    json_text(w, "address", text);
 }
 
-static void event_begin(const struct kafka_request *request, const char *what, struct text *out)
+static void event_begin(const struct kafka_request *request, const char *what,
+                        struct json_writer *w)
 {
-    const struct security_principal *principal = request->caller.principal;
-    text_init(out);
-    text_add_format(out, "{\"event\":\"%s\",\"api\":\"%s\",\"principal\":", what,
-                    request->frame.api->name);
-    struct text user;
-    text_init(&user);
-    text_add_text(&user, "User:");
-    text_add(&user, principal->name);
-    text_add_json(out, text_slice(&user));
-    out->failed |= user.failed;
-    text_deinit(&user);
-    add_address(out, request->caller.address);
-    add(out, "client", request->frame.header.client_id);
-}
-
-static void event_end(const struct kafka_request *request, enum audit_kind kind, struct text *event)
-{
-    text_add_text(event, "}");
-    audit_write(request->core, kind, event);
-    text_deinit(event);
+    audit_begin(w, what, request->frame.api->name, request->caller.principal->name);
+    add_address(w, request->caller.address);
+    json_string_nonnull(w, "client", request->frame.header.client_id);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -100,19 +70,19 @@ struct reporter {
     const struct kafka_request *request;
     const void *asked;
     const void *response;
-    struct text event;
+    struct json_writer *w;
 };
 
 static void change_begin(struct reporter *reporter, const char *resource, struct slice name)
 {
-    event_begin(reporter->request, "change", &reporter->event);
-    add(&reporter->event, "resource", slice_text(resource));
-    add(&reporter->event, "name", name);
+    event_begin(reporter->request, "change", reporter->w);
+    json_text(reporter->w, "resource", resource);
+    json_string_nonnull(reporter->w, "name", name);
 }
 
 static void change_end(struct reporter *reporter)
 {
-    event_end(reporter->request, AUDIT_CHANGE, &reporter->event);
+    audit_end(reporter->request->core, AUDIT_CHANGE, reporter->w);
 }
 
 static void change(struct reporter *reporter, const char *resource, struct slice name)
@@ -146,7 +116,7 @@ static void report_create_partitions(struct reporter *reporter)
         if (response->results[i].error_code)
             continue;
         change_begin(reporter, "topic", response->results[i].name);
-        add_number(&reporter->event, "partitions", asked->topics[i].count);
+        json_int(reporter->w, "partitions", asked->topics[i].count);
         change_end(reporter);
     }
 }
@@ -160,8 +130,8 @@ static void report_delete_records(struct reporter *reporter)
             if (topic->partitions[j].error_code)
                 continue;
             change_begin(reporter, "topic", topic->name);
-            add_number(&reporter->event, "partition", topic->partitions[j].partition_index);
-            add_number(&reporter->event, "log_start", topic->partitions[j].low_watermark);
+            json_int(reporter->w, "partition", topic->partitions[j].partition_index);
+            json_int(reporter->w, "log_start", topic->partitions[j].low_watermark);
             change_end(reporter);
         }
     }
@@ -187,7 +157,6 @@ static const char *resource_type_name(int8_t type)
 static void add_setting(struct reporter *reporter, int8_t type, struct slice name,
                         struct slice value)
 {
-    struct text *event = &reporter->event;
     struct text message;
     text_init(&message);
     text_add(&message, name);
@@ -195,9 +164,8 @@ static void add_setting(struct reporter *reporter, int8_t type, struct slice nam
         text_add_text(&message, "=");
         text_add(&message, value);
     }
-    text_add_text(event, event->data && event->data[event->size - 1] == '[' ? "" : ",");
-    text_add_json(event, text_slice(&message));
-    event->failed |= message.failed;
+    json_string(reporter->w, NULL, text_slice(&message));
+    reporter->w->out->failed |= message.failed;
     text_deinit(&message);
 }
 
@@ -210,10 +178,10 @@ static void report_alter_configs(struct reporter *reporter)
         if (response->responses[i].error_code)
             continue;
         change_begin(reporter, resource_type_name(one->resource_type), one->resource_name);
-        text_add_text(&reporter->event, ",\"settings\":[");
+        json_array(reporter->w, "settings");
         for (size_t j = 0; j < one->configs_count; j++)
             add_setting(reporter, one->resource_type, one->configs[j].name, one->configs[j].value);
-        text_add_text(&reporter->event, "]");
+        json_end(reporter->w);
         change_end(reporter);
     }
 }
@@ -227,10 +195,10 @@ static void report_incremental_alter_configs(struct reporter *reporter)
         if (response->responses[i].error_code)
             continue;
         change_begin(reporter, resource_type_name(one->resource_type), one->resource_name);
-        text_add_text(&reporter->event, ",\"settings\":[");
+        json_array(reporter->w, "settings");
         for (size_t j = 0; j < one->configs_count; j++)
             add_setting(reporter, one->resource_type, one->configs[j].name, one->configs[j].value);
-        text_add_text(&reporter->event, "]");
+        json_end(reporter->w);
         change_end(reporter);
     }
 }
@@ -239,16 +207,16 @@ static void report_acl(struct reporter *reporter, const struct security_acl *acl
 {
     const char *resource = security_acl_resource_name(acl->resource);
     const char *operation = security_acl_operation_name(acl->operation);
-    struct text *event = &reporter->event;
+    struct json_writer *w = reporter->w;
     change_begin(reporter, "acl", SLICE_NULL);
-    text_add_format(event, ",\"acl\":{\"%s\":\"%s\",\"pattern\":\"%s\"",
-                    acl->permission == SECURITY_ACL_DENY ? "deny" : "allow",
-                    operation ? operation : "?",
-                    acl->pattern == SECURITY_ACL_PREFIXED ? "prefixed" : "literal");
-    add(event, "principal", acl->principal);
-    add(event, "host", acl->host);
-    add(event, resource ? resource : "?", acl->name);
-    text_add_text(event, "}");
+    json_object(w, "acl");
+    json_text(w, acl->permission == SECURITY_ACL_DENY ? "deny" : "allow",
+              operation ? operation : "?");
+    json_text(w, "pattern", acl->pattern == SECURITY_ACL_PREFIXED ? "prefixed" : "literal");
+    json_string_nonnull(w, "principal", acl->principal);
+    json_string_nonnull(w, "host", acl->host);
+    json_string_nonnull(w, resource ? resource : "?", acl->name);
+    json_end(w);
     change_end(reporter);
 }
 
@@ -296,32 +264,30 @@ static void report_alter_client_quotas(struct reporter *reporter)
 {
     const struct kafka_alter_client_quotas_request *asked = reporter->asked;
     const struct kafka_alter_client_quotas_response *response = reporter->response;
-    struct text *event = &reporter->event;
+    struct json_writer *w = reporter->w;
     for (size_t i = 0; i < response->entries_count && !asked->validate_only; i++) {
         const struct kafka_alter_client_quotas_request_entry *one = &asked->entries[i];
         if (response->entries[i].error_code)
             continue;
         change_begin(reporter, "quota", SLICE_NULL);
-        text_add_text(event, ",\"of\":{");
+        json_object(w, "of");
         for (size_t j = 0; j < one->entity_count; j++) {
-            text_add_text(event, j > 0 ? "," : "");
-            text_add_json(event, one->entity[j].entity_type);
-            text_add_text(event, ":");
+            json_key_string(w, one->entity[j].entity_type);
             if (one->entity[j].entity_name.data)
-                text_add_json(event, one->entity[j].entity_name);
+                json_string(w, NULL, one->entity[j].entity_name);
             else
-                text_add_text(event, "null");
+                json_null(w, NULL);
         }
-        text_add_text(event, "},\"limits\":{");
+        json_end(w);
+        json_object(w, "limits");
         for (size_t j = 0; j < one->ops_count; j++) {
-            text_add_text(event, j > 0 ? "," : "");
-            text_add_json(event, one->ops[j].key);
+            json_key_string(w, one->ops[j].key);
             if (one->ops[j].remove)
-                text_add_text(event, ":null");
+                json_null(w, NULL);
             else
-                text_add_format(event, ":%.17g", one->ops[j].value);
+                JSON_FORMAT(w, NULL, "%.17g", one->ops[j].value);
         }
-        text_add_text(event, "}");
+        json_end(w);
         change_end(reporter);
     }
 }
@@ -340,8 +306,8 @@ static void report_create_delegation_token(struct reporter *reporter)
     if (response->error_code)
         return;
     change_begin(reporter, "token", response->token_id);
-    add(&reporter->event, "owner", response->principal_name);
-    add_number(&reporter->event, "expires_ms", response->expiry_timestamp_ms);
+    json_string_nonnull(reporter->w, "owner", response->principal_name);
+    json_int(reporter->w, "expires_ms", response->expiry_timestamp_ms);
     change_end(reporter);
 }
 
@@ -352,7 +318,7 @@ static void report_renew_delegation_token(struct reporter *reporter)
     if (response->error_code)
         return;
     change_begin(reporter, "token", SLICE_NULL);
-    add_number(&reporter->event, "expires_ms", response->expiry_timestamp_ms);
+    json_int(reporter->w, "expires_ms", response->expiry_timestamp_ms);
     change_end(reporter);
 }
 
@@ -362,7 +328,7 @@ static void report_expire_delegation_token(struct reporter *reporter)
     if (response->error_code)
         return;
     change_begin(reporter, "token", SLICE_NULL);
-    add_number(&reporter->event, "expires_ms", response->expiry_timestamp_ms);
+    json_int(reporter->w, "expires_ms", response->expiry_timestamp_ms);
     change_end(reporter);
 }
 
@@ -377,7 +343,7 @@ static void report_delete_groups(struct reporter *reporter)
 static void report_group_topic(struct reporter *reporter, struct slice group, struct slice topic)
 {
     change_begin(reporter, "group", group);
-    add(&reporter->event, "topic", topic);
+    json_string_nonnull(reporter->w, "topic", topic);
     change_end(reporter);
 }
 
@@ -455,7 +421,8 @@ void kafka_audit_changes(struct kafka_request *request, const void *response)
         return;
     /* Decode the request again: the handler's copy may no longer exist. */
     void *asked = arena_alloc(&request->arena, api->request_codec->size);
-    struct reporter reporter = {.request = request, .asked = asked, .response = response};
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    struct reporter reporter = {.request = request, .asked = asked, .response = response, .w = w};
     if (asked && wire_kafka_codec_decode(api->request_codec, request->frame.body, request->version,
                                          &request->arena, asked) == ERR_OK)
         api->report(&reporter);
@@ -519,39 +486,41 @@ static bool has_other_than_cluster(const struct kafka_audit *audit)
 void kafka_audit_end(struct kafka_request *request)
 {
     const struct kafka_audit *audit = request->audit;
-    struct text event;
     /* With acks=0 there is no response: a denial closes the connection. */
     if (!audit->is_refused && !(request->silent && request->close))
         return;
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
     bool leaves_cluster = has_other_than_cluster(audit);
     for (const struct denied *one = audit->denied; one; one = one->next) {
         if (leaves_cluster && one->resource == SECURITY_ACL_CLUSTER)
             continue;
-        event_begin(request, "refusal", &event);
-        add(&event, "operation", slice_text(security_acl_operation_name(one->operation)));
-        add(&event, "resource", slice_text(security_acl_resource_name(one->resource)));
-        add(&event, "name", one->name);
-        event_end(request, AUDIT_REFUSAL, &event);
+        event_begin(request, "refusal", w);
+        json_string_nonnull(w, "operation",
+                            slice_text(security_acl_operation_name(one->operation)));
+        json_string_nonnull(w, "resource", slice_text(security_acl_resource_name(one->resource)));
+        json_string_nonnull(w, "name", one->name);
+        audit_end(request->core, AUDIT_REFUSAL, w);
     }
     if (audit->omitted > 0) {
-        event_begin(request, "refusal", &event);
-        add_number(&event, "more", audit->omitted);
-        event_end(request, AUDIT_REFUSAL, &event);
+        event_begin(request, "refusal", w);
+        json_int(w, "more", audit->omitted);
+        audit_end(request->core, AUDIT_REFUSAL, w);
     }
 }
 
 void kafka_audit_login(const struct kafka_request *request, const struct kafka_audit_login *login)
 {
-    struct text event, message;
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    struct text message;
     text_init(&message);
     text_add(&message, login->message);
     text_add_text(&message, login->why ? ": " : "");
     text_add_text(&message, login->why ? login->why : "");
-    event_begin(request, "refusal", &event);
-    add(&event, "user", login->user);
-    add(&event, "mechanism", slice_text(login->mechanism));
-    add(&event, "reason", text_slice(&message));
-    event.failed |= message.failed;
-    event_end(request, AUDIT_REFUSAL, &event);
+    event_begin(request, "refusal", w);
+    json_string_nonnull(w, "user", login->user);
+    json_string_nonnull(w, "mechanism", slice_text(login->mechanism));
+    json_string_nonnull(w, "reason", text_slice(&message));
+    w->out->failed |= message.failed;
+    audit_end(request->core, AUDIT_REFUSAL, w);
     text_deinit(&message);
 }

@@ -8,61 +8,38 @@
 
 #define API_PREFIX "$JS.API."
 
-static void add(struct text *out, const char *key, struct slice value)
-{
-    if (value.size == 0)
-        return;
-    text_add_format(out, ",\"%s\":", key);
-    text_add_json(out, value);
-}
-
 static void event_begin(const struct nats_conn *conn, const char *what, const char *api,
-                        struct text *out)
+                        struct json_writer *w)
 {
     struct nats_conn_facts facts;
-    struct text user;
     nats_closed_facts(conn, &facts);
-    text_init(out);
-    text_init(&user);
-    text_add_format(out, "{\"event\":\"%s\",\"api\":\"%s\"", what, api);
-    text_add_text(&user, "User:");
-    text_add(&user, conn->principal ? conn->principal->name : SLICE_LITERAL("ANONYMOUS"));
-    add(out, "principal", text_slice(&user));
-    out->failed |= user.failed;
-    text_deinit(&user);
+    audit_begin(w, what, api, conn->principal ? conn->principal->name : SLICE_LITERAL("ANONYMOUS"));
     if (conn->principal && !slice_equal_text(conn->principal->account, SECURITY_ACCOUNT_GLOBAL))
-        add(out, "account", conn->principal->account);
-    add(out, "address", slice_text(facts.ip));
-    add(out, "client", facts.name);
-}
-
-static void event_end(const struct nats_conn *conn, enum audit_kind kind, struct text *event)
-{
-    text_add_text(event, "}");
-    audit_write(conn->home->core, kind, event);
-    text_deinit(event);
+        json_string_nonempty(w, "account", conn->principal->account);
+    json_string_nonempty(w, "address", slice_text(facts.ip));
+    json_string_nonempty(w, "client", facts.name);
 }
 
 void nats_audit_refuse_login(const struct nats_conn *conn)
 {
-    struct text event;
     if (!audit_is_on(conn->home->core))
         return;
-    event_begin(conn, "refusal", "CONNECT", &event);
-    add(&event, "user", conn->connect.user);
-    event_end(conn, AUDIT_REFUSAL, &event);
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    event_begin(conn, "refusal", "CONNECT", w);
+    json_string_nonempty(w, "user", conn->connect.user);
+    audit_end(conn->home->core, AUDIT_REFUSAL, w);
 }
 
 void nats_audit_refuse(const struct nats_conn *conn, const char *operation, struct slice subject)
 {
-    struct text event;
     if (!audit_is_on(conn->home->core))
         return;
-    event_begin(conn, "refusal", "NATS", &event);
-    add(&event, "operation", slice_text(operation));
-    add(&event, "resource", SLICE_LITERAL("subject"));
-    add(&event, "name", subject);
-    event_end(conn, AUDIT_REFUSAL, &event);
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    event_begin(conn, "refusal", "NATS", w);
+    json_string_nonempty(w, "operation", slice_text(operation));
+    json_text(w, "resource", "subject");
+    json_string_nonempty(w, "name", subject);
+    audit_end(conn->home->core, AUDIT_REFUSAL, w);
 }
 
 void nats_audit_request(const struct nats_conn *conn, struct slice subject)
@@ -73,7 +50,6 @@ void nats_audit_request(const struct nats_conn *conn, struct slice subject)
         "STREAM.MSG.DELETE.", "STREAM.RESTORE.", "CONSUMER.PAUSE.", "CONSUMER.RESET.",
         "ACCOUNT.PURGE.",     "STREAM.CONFIRM.",
     };
-    struct text event;
     struct slice stream, consumer = SLICE_NULL;
     size_t prefix = sizeof(API_PREFIX) - 1;
     if (!audit_is_on(conn->home->core))
@@ -87,12 +63,13 @@ void nats_audit_request(const struct nats_conn *conn, struct slice subject)
         char api[32];
         memcpy(api, changes[i], size - 1);
         api[size - 1] = 0;
-        event_begin(conn, "request", api, &event);
+        struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+        event_begin(conn, "request", api, w);
         if (subject_token_next(&rest, &stream))
-            add(&event, api[0] == 'A' ? "name" : "stream", stream);
+            json_string_nonempty(w, api[0] == 'A' ? "name" : "stream", stream);
         if (api[0] == 'C' && subject_token_next(&rest, &consumer))
-            add(&event, "consumer", consumer);
-        event_end(conn, AUDIT_CHANGE, &event);
+            json_string_nonempty(w, "consumer", consumer);
+        audit_end(conn->home->core, AUDIT_CHANGE, w);
         return;
     }
 }

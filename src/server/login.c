@@ -62,7 +62,6 @@ static void report_failure(struct core *core, const struct attempt *attempt)
     char memory[INET6_ADDRSTRLEN];
     struct slice address = address_of(attempt->call, memory);
     struct slice name = attempt->given.user;
-    struct text event;
     const char *why =
         name.data ? "Invalid username or password" : "the request has no user name and password";
     log_info(core_logger(core), "http", "login failed: %s user=%.*s peer=%.*s", why,
@@ -70,17 +69,12 @@ static void report_failure(struct core *core, const struct attempt *attempt)
              (int)address.size, (const char *)address.data);
     if (!audit_is_on(core))
         return;
-    text_init(&event);
-    text_add_text(&event, "{\"event\":\"refusal\",\"api\":\"HTTP\","
-                          "\"principal\":\"User:ANONYMOUS\",\"address\":");
-    text_add_json(&event, address);
-    if (name.data) {
-        text_add_text(&event, ",\"user\":");
-        text_add_json(&event, name);
-    }
-    text_add_format(&event, ",\"reason\":\"%s\"}", why);
-    audit_write(core, AUDIT_REFUSAL, &event);
-    text_deinit(&event);
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    audit_begin(w, "refusal", "HTTP", SLICE_LITERAL("ANONYMOUS"));
+    json_string(w, "address", address);
+    json_string_nonnull(w, "user", name);
+    json_text(w, "reason", why);
+    audit_end(core, AUDIT_REFUSAL, w);
 }
 
 static void fail_now(struct core *core, struct core_timer *timer)

@@ -7,13 +7,7 @@
 
 #define MESSAGE "\"message\":" /* precedes the reason in the body of an error response */
 
-static void add(struct text *out, const char *key, struct slice value)
-{
-    text_add_format(out, ",\"%s\":", key);
-    text_add_json(out, value);
-}
-
-static void add_caller(const struct admin_call *call, struct text *out)
+static void add_caller(const struct admin_call *call, struct json_writer *w)
 {
     const struct security_principal *principal = call->principal;
     const struct sockaddr_storage *peer = &call->peer;
@@ -21,32 +15,25 @@ static void add_caller(const struct admin_call *call, struct text *out)
     const void *bytes = peer->ss_family == AF_INET6
                             ? (const void *)&((const struct sockaddr_in6 *)peer)->sin6_addr
                             : (const void *)&((const struct sockaddr_in *)peer)->sin_addr;
-    struct text user;
     (void)inet_ntop(peer->ss_family, bytes, address, sizeof(address));
-    text_init(&user);
-    text_add_text(&user, "User:");
-    text_add(&user, principal->name);
-    add(out, "principal", text_slice(&user));
-    out->failed |= user.failed;
-    text_deinit(&user);
     if (!slice_equal_text(principal->account, SECURITY_ACCOUNT_GLOBAL))
-        add(out, "account", principal->account);
-    add(out, "address", slice_text(address));
+        json_string(w, "account", principal->account);
+    json_text(w, "address", address);
 }
 
 /* Adds the URL-decoded value of a query parameter. */
 static void add_value(const struct admin_call *call, const char *name, const char *key,
-                      struct text *out)
+                      struct json_writer *w)
 {
     uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
     struct slice value;
     if (name && admin_http_query(call->request.query, name, &value) &&
         admin_http_decode(value, memory, &value))
-        add(out, key, value);
+        json_string(w, key, value);
 }
 
 /* Copies the "message" string from the JSON response body, still escaped. */
-static void add_reason(struct slice body, struct text *out)
+static void add_reason(struct slice body, struct json_writer *w)
 {
     const size_t size = sizeof(MESSAGE) - 1;
     const uint8_t *at = body.size > 0 ? memmem(body.data, body.size, MESSAGE "\"", size + 1) : NULL;
@@ -58,8 +45,7 @@ static void add_reason(struct slice body, struct text *out)
         end += *end == '\\' ? 2 : 1;
     if (end >= body.data + body.size)
         return;
-    text_add_text(out, ",\"reason\":");
-    text_add(out, slice_make(start, (size_t)(end - start) + 1));
+    json_raw(w, "reason", slice_make(start, (size_t)(end - start) + 1));
 }
 
 void admin_audit_response(const struct admin_call *call, int status, struct slice body)
@@ -67,26 +53,22 @@ void admin_audit_response(const struct admin_call *call, int status, struct slic
     const struct admin_act *act = call->act ? call->act : &call->page->act;
     bool is_refused = status == 403;
     bool is_change = status >= 200 && status < 300 && !act->is_read;
-    struct text event;
     if (!act->operation || !call->admin || !(is_refused || is_change))
         return;
     struct core *core = reactor_core(call->admin->options.reactor, 0);
     if (!audit_is_on(core))
         return;
-    text_init(&event);
-    text_add_format(&event, "{\"event\":\"%s\",\"api\":\"HTTP\"",
-                    is_refused ? "refusal" : "change");
-    add_caller(call, &event);
-    add(&event, "operation", slice_text(act->operation));
-    add(&event, "resource", slice_text(act->resource));
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    audit_begin(w, is_refused ? "refusal" : "change", "HTTP", call->principal->name);
+    add_caller(call, w);
+    json_text(w, "operation", act->operation);
+    json_text(w, "resource", act->resource);
     if (act->name)
-        add_value(call, act->name, "name", &event);
+        add_value(call, act->name, "name", w);
     else
-        add(&event, "name", call->request.path);
-    add_value(call, act->more, act->more, &event);
+        json_string(w, "name", call->request.path);
+    add_value(call, act->more, act->more, w);
     if (is_refused)
-        add_reason(body, &event);
-    text_add_text(&event, "}");
-    audit_write(core, is_refused ? AUDIT_REFUSAL : AUDIT_CHANGE, &event);
-    text_deinit(&event);
+        add_reason(body, w);
+    audit_end(core, is_refused ? AUDIT_REFUSAL : AUDIT_CHANGE, w);
 }

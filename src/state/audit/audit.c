@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "state/audit/audit.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "broker/settings.h"
@@ -96,11 +95,14 @@ static void write_next(struct audit *audit);
 static void add_lost(struct audit *audit, struct build *build)
 {
     uint64_t lost = atomic_exchange_explicit(&audit->lost, 0, memory_order_relaxed);
-    struct text text;
     if (lost == 0)
         return;
-    text_init(&text);
-    text_add_format(&text, "{\"event\":\"lost\",\"count\":%" PRIu64 "}", lost);
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "event", "lost");
+    json_uint(w, "count", lost);
+    json_end(w);
     const struct build_record record = {.timestamp_ms = core_wall_ms(audit->core),
                                         .value = text_slice(&text)};
     if (text.failed || build_add(build, &record) != ERR_OK)
@@ -235,10 +237,11 @@ static void queue_add(struct audit *audit, struct audit_event *take_event)
 /* Queues a copy of the JSON object with one counter field added. */
 static void queue_count(struct audit *audit, struct slice text, const char *field, uint64_t count)
 {
-    struct text more;
-    text_init(&more);
+    struct text more = {0};
+    struct json_writer *w = JSON_WRITER(&more, JSON_PLAIN);
     text_add(&more, slice_make(text.data, text.size - 1));
-    text_add_format(&more, ",\"%s\":%" PRIu64 "}", field, count);
+    json_uint(w, field, count);
+    json_end(w);
     struct audit_event *event = more.failed ? NULL : event_new(audit->core, text_slice(&more));
     if (event)
         queue_add(audit, event);
@@ -316,6 +319,26 @@ void audit_write(struct core *core, enum audit_kind kind, const struct text *eve
     copy->kind = kind;
     copy->message.run = on_event;
     core_send(core, 0, &copy->message);
+}
+
+void audit_begin(struct json_writer *w, const char *event, const char *api, struct slice user)
+{
+    struct text principal = {0};
+    text_add_text(&principal, "User:");
+    text_add(&principal, user);
+    json_object(w, NULL);
+    json_text(w, "event", event);
+    json_text(w, "api", api);
+    json_string(w, "principal", text_slice(&principal));
+    w->out->failed |= principal.failed;
+    text_deinit(&principal);
+}
+
+void audit_end(struct core *core, enum audit_kind kind, struct json_writer *w)
+{
+    json_end(w);
+    audit_write(core, kind, w->out);
+    text_deinit(w->out);
 }
 
 void audit_finish(struct core *core)

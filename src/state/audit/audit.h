@@ -4,6 +4,7 @@
 
 #include "broker/broker.h"
 #include "lib/base/text.h"
+#include "lib/json/json.h"
 
 extern const struct broker_module audit_module;
 
@@ -24,5 +25,9 @@ bool audit_is_on(struct core *core);
 /* Queues an event; any core may call it. event is one JSON object without secrets, and is
  * copied. */
 void audit_write(struct core *core, enum audit_kind kind, const struct text *event);
+/* Opens an event in an empty text and writes its first members: event, api and principal. */
+void audit_begin(struct json_writer *w, const char *event, const char *api, struct slice user);
+/* Closes the event, passes it to audit_write() and frees the text, which is then empty. */
+void audit_end(struct core *core, enum audit_kind kind, struct json_writer *w);
 /* Writes the pending counts. Call on core 0, before the broker drains. */
 void audit_finish(struct core *core);
