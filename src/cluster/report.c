@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/replication/safe_stop.h"
 #include "cluster/state.h"
+#include "lib/json/json.h"
 
 static const char *state_name(const struct cluster *cluster)
 {
@@ -15,145 +16,154 @@ static const char *state_name(const struct cluster *cluster)
                                     : CLUSTER_STATE_LEFT];
 }
 
-static void add_ids(struct text *out, const char *name, const int32_t *ids, size_t count)
+static void add_ids(struct json_writer *w, const char *name, const int32_t *ids, size_t count)
 {
-    text_add_format(out, ",\"%s\":[", name);
+    json_array(w, name);
     for (size_t i = 0; i < count; i++)
-        text_add_format(out, "%s%d", i ? "," : "", ids[i]);
-    text_add_text(out, "]");
+        json_int(w, NULL, ids[i]);
+    json_end(w);
 }
 
-static void add_broker(const struct cluster_record *record, struct text *out)
+static void add_uuid(struct json_writer *w, const char *key, const struct uuid *uuid)
+{
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(uuid, id);
+    json_text(w, key, id);
+}
+
+static void add_broker(const struct cluster_record *record, struct json_writer *w)
 {
     const struct kafka_register_broker_record *broker = &record->register_broker;
-    text_add_format(out, "{\"id\":%d,\"epoch\":%lld,\"fenced\":%s,\"rack\":", broker->broker_id,
-                    (long long)broker->broker_epoch, broker->fenced ? "true" : "false");
+    json_int(w, "id", broker->broker_id);
+    json_int(w, "epoch", broker->broker_epoch);
+    json_bool(w, "fenced", broker->fenced);
     if (broker->rack.data)
-        text_add_json(out, broker->rack);
+        json_string(w, "rack", broker->rack);
     else
-        text_add_text(out, "null");
-    text_add_text(out, ",\"listeners\":{");
+        json_null(w, "rack");
+    json_object(w, "listeners");
     for (size_t i = 0; i < broker->end_points_count; i++) {
-        text_add_text(out, i ? "," : "");
-        text_add_json(out, broker->end_points[i].name);
-        text_add_text(out, ":[");
-        text_add_json(out, broker->end_points[i].host);
-        text_add_format(out, ",%u]", broker->end_points[i].port);
+        json_key_string(w, broker->end_points[i].name);
+        json_array(w, NULL);
+        json_string(w, NULL, broker->end_points[i].host);
+        json_uint(w, NULL, broker->end_points[i].port);
+        json_end(w);
     }
-    text_add_text(out, "}}");
+    json_end(w);
 }
 
-static void add_topic(const struct cluster_record *record, struct text *out)
+static void add_topic(const struct cluster_record *record, struct json_writer *w)
 {
-    char id[UUID_TEXT_SIZE + 1];
-    uuid_to_text(&record->topic.topic_id, id);
-    text_add_text(out, "{\"name\":");
-    text_add_json(out, record->topic.name);
-    text_add_format(out, ",\"id\":\"%s\"}", id);
+    json_string(w, "name", record->topic.name);
+    add_uuid(w, "id", &record->topic.topic_id);
 }
 
-static void add_partition(const struct cluster_record *record, struct text *out)
+static void add_partition(const struct cluster_record *record, struct json_writer *w)
 {
     const struct kafka_partition_record *partition = &record->partition;
-    char id[UUID_TEXT_SIZE + 1];
-    uuid_to_text(&partition->topic_id, id);
-    text_add_format(out, "{\"topic\":\"%s\",\"partition\":%d,\"leader\":%d,\"leader_epoch\":%d", id,
-                    partition->partition_id, partition->leader, partition->leader_epoch);
-    add_ids(out, "replicas", partition->replicas, partition->replicas_count);
-    add_ids(out, "isr", partition->isr, partition->isr_count);
-    add_ids(out, "elr", partition->eligible_leader_replicas,
+    add_uuid(w, "topic", &partition->topic_id);
+    json_int(w, "partition", partition->partition_id);
+    json_int(w, "leader", partition->leader);
+    json_int(w, "leader_epoch", partition->leader_epoch);
+    add_ids(w, "replicas", partition->replicas, partition->replicas_count);
+    add_ids(w, "isr", partition->isr, partition->isr_count);
+    add_ids(w, "elr", partition->eligible_leader_replicas,
             partition->eligible_leader_replicas_count);
-    text_add_text(out, "}");
 }
 
-static void add_config(const struct cluster_record *record, struct text *out)
+/* Omits the value, which may be secret. */
+static void add_config(const struct cluster_record *record, struct json_writer *w)
 {
-    text_add_format(out, "{\"type\":%d,\"resource\":", record->config.resource_type);
-    text_add_json(out, record->config.resource_name);
-    text_add_text(out, ",\"name\":");
-    text_add_json(out, record->config.name);
-    text_add_text(out, "}"); /* values may be secret */
+    json_int(w, "type", record->config.resource_type);
+    json_string(w, "resource", record->config.resource_name);
+    json_string(w, "name", record->config.name);
 }
 
 /* Adds the follower positions of a partition that this node leads. */
-static void add_followers(const struct cluster_isr *isr, struct text *out)
+static void add_followers(const struct cluster_isr *isr, struct json_writer *w)
 {
-    text_add_format(out, ",\"high\":%lld,\"followers\":[", (long long)isr->high_watermark);
-    for (size_t i = 0; i < isr->follower_count; i++)
-        text_add_format(out, "%s{\"id\":%d,\"end\":%lld,\"in_sync\":%s}", i ? "," : "",
-                        isr->followers[i].id, (long long)isr->followers[i].end,
-                        isr->followers[i].is_in_sync ? "true" : "false");
-    text_add_text(out, "]");
+    json_int(w, "high", isr->high_watermark);
+    json_array(w, "followers");
+    for (size_t i = 0; i < isr->follower_count; i++) {
+        json_object(w, NULL);
+        json_int(w, "id", isr->followers[i].id);
+        json_int(w, "end", isr->followers[i].end);
+        json_bool(w, "in_sync", isr->followers[i].is_in_sync);
+        json_end(w);
+    }
+    json_end(w);
 }
 
-static void add_trouble(const struct cluster_replica *replica, struct text *out)
+static void add_trouble(const struct cluster_replica *replica, struct json_writer *w)
 {
     struct cluster_span damage = cluster_marks_damage(replica);
-    if (replica->refusal)
-        text_add_format(out, ",\"fetch_error\":%d", replica->refusal);
-    if (damage.next > damage.first)
-        text_add_format(out, ",\"damage\":[%lld,%lld]", (long long)damage.first,
-                        (long long)damage.next - 1);
+    json_int_nonzero(w, "fetch_error", replica->refusal);
+    if (damage.next > damage.first) {
+        json_array(w, "damage");
+        json_int(w, NULL, damage.first);
+        json_int(w, NULL, damage.next - 1);
+        json_end(w);
+    }
 }
 
 /* Adds this node's replicas. */
-static void add_replicas(const struct cluster_replicas *replicas, struct text *out)
+static void add_replicas(const struct cluster_replicas *replicas, struct json_writer *w)
 {
     const struct cluster_replica *replica;
     size_t position = 0;
-    bool has_one = false;
-    text_add_text(out, ",\"copies\":[");
+    json_array(w, "copies");
     while ((replica = cluster_replicas_next(replicas, &position))) {
-        char id[UUID_TEXT_SIZE + 1];
         if (!replica->log)
             continue;
-        uuid_to_text(&replica->key.topic, id);
-        text_add_format(out,
-                        "%s{\"topic\":\"%s\",\"partition\":%u,\"leader\":%d,\"start\":%lld,"
-                        "\"end\":%lld,\"leader_end\":%lld,\"error\":\"%s\"",
-                        has_one ? "," : "", id, replica->key.partition, replica->leader,
-                        (long long)store_log_start(replica->log),
-                        (long long)store_log_durable(replica->log), (long long)replica->leader_end,
-                        replica->err ? err_name(replica->err) : "");
-        add_trouble(replica, out);
+        json_object(w, NULL);
+        add_uuid(w, "topic", &replica->key.topic);
+        json_uint(w, "partition", replica->key.partition);
+        json_int(w, "leader", replica->leader);
+        json_int(w, "start", store_log_start(replica->log));
+        json_int(w, "end", store_log_durable(replica->log));
+        json_int(w, "leader_end", replica->leader_end);
+        json_text(w, "error", replica->err ? err_name(replica->err) : "");
+        add_trouble(replica, w);
         if (replica->isr)
-            add_followers(replica->isr, out);
-        text_add_text(out, "}");
-        has_one = true;
+            add_followers(replica->isr, w);
+        json_end(w);
     }
-    text_add_text(out, "]");
+    json_end(w);
 }
 
 static void add_stop(const struct cluster *cluster, const struct cluster_image *image,
-                     struct text *out)
+                     struct json_writer *w)
 {
     struct cluster_safe_stop stop;
     cluster_safe_stop_check(image, cluster->options.node_id, cluster->options.in_sync_min, &stop);
-    text_add_format(out, ",\"stop\":{\"safe\":%s,\"why\":", stop.why.text[0] ? "false" : "true");
-    text_add_json(out, slice_text(stop.why.text));
-    text_add_format(out, ",\"without_leader\":%zu,\"without_replicas\":%zu}", stop.without_leader,
-                    stop.without_replicas);
+    json_object(w, "stop");
+    json_bool(w, "safe", !stop.why.text[0]);
+    json_text(w, "why", stop.why.text);
+    json_uint(w, "without_leader", stop.without_leader);
+    json_uint(w, "without_replicas", stop.without_replicas);
+    json_end(w);
 }
 
+/* Adds an array with one object per record; add() writes the members. */
 static void add_all(const struct cluster_image *image, enum cluster_record_type type,
-                    const char *name, void (*add)(const struct cluster_record *, struct text *),
-                    struct text *out)
+                    const char *name,
+                    void (*add)(const struct cluster_record *, struct json_writer *),
+                    struct json_writer *w)
 {
     struct arena arena;
-    bool has_one = false;
     arena_init(&arena, 0);
-    text_add_format(out, ",\"%s\":[", name);
+    json_array(w, name);
     for (const struct cluster_entry *entry = cluster_image_first(image, type); entry;
          entry = cluster_image_next(entry)) {
         struct cluster_record record;
         if (cluster_record_decode(entry->value, &arena, &record, NULL) != ERR_OK)
             continue;
-        text_add_text(out, has_one ? "," : "");
-        add(&record, out);
-        has_one = true;
+        json_object(w, NULL);
+        add(&record, w);
+        json_end(w);
         arena_reset(&arena);
     }
-    text_add_text(out, "]");
+    json_end(w);
     arena_deinit(&arena);
 }
 
@@ -190,34 +200,31 @@ void cluster_report(const struct cluster *cluster, bool with_topics, struct text
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
     const char *why = cluster->lifecycle ? cluster_lifecycle_why(cluster->lifecycle) : "";
-    text_add_format(out, "{\"state\":\"%s\",\"why\":", state_name(cluster));
-    text_add_json(out, slice_text(cluster->why.text[0] ? cluster->why.text : why));
-    text_add_text(out, ",\"cluster_id\":");
-    text_add_json(out, slice_text(cluster->identity.cluster_id));
-    text_add_format(
-        out, ",\"node_id\":%d,\"broker_epoch\":%lld,\"controller\":%d", cluster->options.node_id,
-        (long long)(cluster->lifecycle ? cluster_lifecycle_epoch(cluster->lifecycle) : -1),
-        cluster->quorum.leader_id);
-    text_add_format(out, ",\"disk_full\":%s",
-                    cluster->log_dirs && cluster_log_dirs_are_full(cluster->log_dirs) ? "true"
-                                                                                      : "false");
-    add_stop(cluster, image, out);
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "state", state_name(cluster));
+    json_text(w, "why", cluster->why.text[0] ? cluster->why.text : why);
+    json_text(w, "cluster_id", cluster->identity.cluster_id);
+    json_int(w, "node_id", cluster->options.node_id);
+    json_int(w, "broker_epoch",
+             cluster->lifecycle ? cluster_lifecycle_epoch(cluster->lifecycle) : -1);
+    json_int(w, "controller", cluster->quorum.leader_id);
+    json_bool(w, "disk_full", cluster->log_dirs && cluster_log_dirs_are_full(cluster->log_dirs));
+    add_stop(cluster, image, w);
     if (image) {
-        text_add_format(out,
-                        ",\"metadata_offset\":%lld,\"topic_count\":%zu,\"partition_count\":%zu,"
-                        "\"replicas_here\":%zu",
-                        (long long)cluster_observer_offset(cluster->observer),
-                        cluster_image_count(image, CLUSTER_RECORD_TOPIC),
-                        cluster_image_count(image, CLUSTER_RECORD_PARTITION),
-                        cluster_image_here(image));
-        add_all(image, CLUSTER_RECORD_REGISTER_BROKER, "brokers", add_broker, out);
+        json_int(w, "metadata_offset", cluster_observer_offset(cluster->observer));
+        json_uint(w, "topic_count", cluster_image_count(image, CLUSTER_RECORD_TOPIC));
+        json_uint(w, "partition_count", cluster_image_count(image, CLUSTER_RECORD_PARTITION));
+        json_uint(w, "replicas_here", cluster_image_here(image));
+        add_all(image, CLUSTER_RECORD_REGISTER_BROKER, "brokers", add_broker, w);
     }
     if (with_topics)
-        add_replicas(cluster->options.replicas, out);
+        add_replicas(cluster->options.replicas, w);
     if (image && with_topics) {
-        add_all(image, CLUSTER_RECORD_TOPIC, "topics", add_topic, out);
-        add_all(image, CLUSTER_RECORD_PARTITION, "partitions", add_partition, out);
-        add_all(image, CLUSTER_RECORD_CONFIG, "settings", add_config, out);
+        add_all(image, CLUSTER_RECORD_TOPIC, "topics", add_topic, w);
+        add_all(image, CLUSTER_RECORD_PARTITION, "partitions", add_partition, w);
+        add_all(image, CLUSTER_RECORD_CONFIG, "settings", add_config, w);
     }
-    text_add_text(out, "}\n");
+    json_end(w);
+    text_add_text(out, "\n");
 }

@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/usage.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "kafka/conn.h"
 #include "kafka/state.h"
+#include "lib/json/json.h"
 
 void kafka_usage_open(struct kafka_usage *usage, const struct kafka_conn *conn)
 {
@@ -63,29 +63,28 @@ struct walk {
     unsigned next; /* next core to visit */
     unsigned count;
     struct text text;
+    struct json_writer writer; /* appends to text */
     kafka_usage_fn fn;
     void *arg;
 };
 
-static void add_usage(struct text *out, const struct kafka_usage *usage)
+static void add_usage(struct json_writer *w, const struct kafka_usage *usage)
 {
     char peer[KAFKA_ENDPOINT_PEER_SIZE];
     const struct security_principal *principal = kafka_conn_principal(usage->conn);
     kafka_endpoint_of_peer(kafka_conn_conn(usage->conn), peer);
-    text_add_format(out,
-                    "%s{\"id\":%" PRIu64 ",\"address\":\"%s\",\"name\":", out->size > 1 ? "," : "",
-                    usage->id, peer);
-    text_add_json(out, text_slice(&usage->client_id));
-    text_add_text(out, ",\"user\":");
-    text_add_json(out,
-                  principal->login == SECURITY_LOGIN_NONE ? SLICE_LITERAL("") : principal->name);
-    text_add_text(out, ",\"account\":");
-    text_add_json(out, principal->account);
-    text_add_format(out,
-                    ",\"opened_ms\":%" PRId64 ",\"records_in\":%" PRIu64 ",\"records_out\":%" PRIu64
-                    ",\"bytes_in\":%" PRIu64 ",\"bytes_out\":%" PRIu64 "}",
-                    usage->opened_ms, usage->records_in, usage->records_out, usage->bytes_in,
-                    usage->bytes_out);
+    json_object(w, NULL);
+    json_uint(w, "id", usage->id);
+    json_text(w, "address", peer);
+    json_string(w, "name", text_slice(&usage->client_id));
+    json_string(w, "user", principal->login == SECURITY_LOGIN_NONE ? SLICE_NULL : principal->name);
+    json_string(w, "account", principal->account);
+    json_int(w, "opened_ms", usage->opened_ms);
+    json_uint(w, "records_in", usage->records_in);
+    json_uint(w, "records_out", usage->records_out);
+    json_uint(w, "bytes_in", usage->bytes_in);
+    json_uint(w, "bytes_out", usage->bytes_out);
+    json_end(w);
 }
 
 /* Visits the cores in order, starting with core 0, and then returns to core 0. */
@@ -93,14 +92,14 @@ static void walk_step(struct core *core, struct core_message *message)
 {
     struct walk *walk = CONTAINER_OF(message, struct walk, message);
     if (walk->next > walk->count) {
-        text_add_text(&walk->text, "]");
+        json_end(&walk->writer);
         walk->fn(walk->arg, walk->text.failed ? SLICE_NULL : text_slice(&walk->text));
         text_deinit(&walk->text);
         free(walk);
         return;
     }
     list_for_each (node, &kafka_core(core)->usages)
-        add_usage(&walk->text, LIST_ENTRY(node, struct kafka_usage, node));
+        add_usage(&walk->writer, LIST_ENTRY(node, struct kafka_usage, node));
     unsigned to = walk->next++;
     core_send(core, to < walk->count ? to : 0, message);
 }
@@ -116,9 +115,9 @@ void kafka_usage_report(const struct kafka *kafka, kafka_usage_fn fn, void *arg)
     *walk = (struct walk){.message.run = walk_step,
                           .next = 1,
                           .count = reactor_core_count(kafka->options.reactor),
+                          .writer = {.out = &walk->text, .style = JSON_PLAIN},
                           .fn = fn,
                           .arg = arg};
-    text_init(&walk->text);
-    text_add_text(&walk->text, "[");
+    json_array(&walk->writer, NULL);
     core_send(core, 0, &walk->message);
 }

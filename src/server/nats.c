@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "lib/json/json.h"
+
 size_t server_nats_line(unsigned pid, struct slice line, char *out)
 {
     static const char *const levels[][2] = {
@@ -104,13 +106,16 @@ static enum err write_file(const struct server_options *options, const char *pat
     return err;
 }
 
-static void add_url(struct text *content, const char *before, const struct listener *listener)
+static void add_url(struct json_writer *w, const char *key, const char *scheme,
+                    const struct listener *listener)
 {
     struct sockaddr_storage bound;
     listener_address(listener, &bound);
-    text_add_text(content, before);
-    server_address_add(content, &bound);
-    text_add_text(content, "\"]");
+    json_array(w, key);
+    JSON_FORMAT(w, NULL, "\"%s://", scheme);
+    server_address_add(w->out, &bound);
+    text_add_text(w->out, "\"");
+    json_end(w);
 }
 
 static enum err write_ports(const struct server_options *options,
@@ -121,18 +126,15 @@ static enum err write_ports(const struct server_options *options,
     text_init(&path);
     text_init(&content);
     add_ports_path(options, &path);
-    add_url(&content, "{\"nats\":[\"nats://", places->nats);
+    struct json_writer *w = JSON_WRITER(&content, JSON_PLAIN);
+    json_object(w, NULL);
+    add_url(w, "nats", "nats", places->nats);
     if (places->http)
-        add_url(&content,
-                options->settings->http_is_secure ? ",\"monitoring\":[\"https://"
-                                                  : ",\"monitoring\":[\"http://",
+        add_url(w, "monitoring", options->settings->http_is_secure ? "https" : "http",
                 places->http);
     if (places->websocket)
-        add_url(&content,
-                options->settings->websocket.tls ? ",\"websocket\":[\"wss://"
-                                                 : ",\"websocket\":[\"ws://",
-                places->websocket);
-    text_add_text(&content, "}");
+        add_url(w, "websocket", options->settings->websocket.tls ? "wss" : "ws", places->websocket);
+    json_end(w);
     enum err err = path.failed || content.failed ? ERR_NO_MEMORY
                                                  : write_file(options, path.data, &content, diag);
     text_deinit(&path);

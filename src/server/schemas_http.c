@@ -6,6 +6,7 @@
 
 #include "broker/subject.h"
 #include "broker/tenant.h"
+#include "lib/json/json.h"
 #include "nats/auth/config.h"
 #include "server/settings/address.h"
 
@@ -129,9 +130,12 @@ static void respond(struct server_schemas_http *registry, struct admin_call *cal
 static void respond_error(struct server_schemas_http *registry, struct admin_call *call, int code,
                           const char *message)
 {
-    struct text text;
-    text_init(&text);
-    text_add_format(&text, "{\"error_code\":%d,\"message\":\"%s\"}", code, message);
+    struct text text = {0};
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    json_object(w, NULL);
+    json_int(w, "error_code", code);
+    json_text(w, "message", message);
+    json_end(w);
     respond(registry, call, code >= 1000 ? code / 100 : code, TYPES[0], text_slice(&text));
     text_deinit(&text);
 }

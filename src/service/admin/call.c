@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/json/json.h"
 #include "lib/security/certificate.h"
 #include "service/admin/state.h"
 
@@ -205,7 +206,7 @@ void admin_end_failed(struct admin_call *call, const char *message)
     struct text text;
     text_init(&text);
     text_add_text(&text, "0\r\nLeat-Error: ");
-    text_add_json(&text, slice_text(message));
+    json_quote(&text, slice_text(message), JSON_PLAIN);
     text_add_text(&text, "\r\n\r\n");
     if (call->conn && call->is_chunked && !call->head_only && !text.failed && codings.data &&
         memmem(codings.data, codings.size, "trailers", strlen("trailers")))
@@ -258,15 +259,29 @@ void admin_ask(const struct admin_page *pages, size_t page_count,
     page->fn(page->arg, call->request.query, call);
 }
 
-void admin_refuse(struct admin_call *call, int status, const char *message)
+void admin_call_add_error(struct text *out, const char *key, const char *message, size_t offset)
 {
-    static const char json[] = "application/json";
-    const struct admin_http_head head = {.status = status, .content_type = json};
-    struct text text;
-    text_init(&text);
-    text_add_text(&text, "{\"error\":{\"message\":");
-    text_add_json(&text, slice_text(message));
-    text_add_text(&text, "}}\n");
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_object(w, key);
+    json_text(w, "message", message);
+    if (offset != SIZE_MAX)
+        json_uint(w, "offset", offset);
+    json_end(w);
+    json_end(w);
+    text_add_text(out, "\n");
+}
+
+void admin_call_refuse_at(struct admin_call *call, int status, const char *message, size_t offset)
+{
+    const struct admin_http_head head = {.status = status, .content_type = "application/json"};
+    struct text text = {0};
+    admin_call_add_error(&text, "error", message, offset);
     admin_answer_with(call, &head, text.failed ? SLICE_NULL : text_slice(&text));
     text_deinit(&text);
+}
+
+void admin_refuse(struct admin_call *call, int status, const char *message)
+{
+    admin_call_refuse_at(call, status, message, SIZE_MAX);
 }

@@ -39,20 +39,6 @@ static int status_of(enum err err)
     }
 }
 
-static void respond_error(struct admin_call *call, int status, const char *message, size_t offset)
-{
-    const struct admin_http_head head = {.status = status, .content_type = "application/json"};
-    struct text text;
-    text_init(&text);
-    text_add_text(&text, "{\"error\":{\"message\":");
-    text_add_json(&text, slice_text(message));
-    if (offset != SIZE_MAX)
-        text_add_format(&text, ",\"offset\":%zu", offset);
-    text_add_text(&text, "}}\n");
-    admin_answer_with(call, &head, text.failed ? SLICE_NULL : text_slice(&text));
-    text_deinit(&text);
-}
-
 static void begin(struct running_query *running_query)
 {
     if (!running_query->has_begun)
@@ -79,9 +65,7 @@ static void end_with_error_line(struct admin_call *call, const char *message)
 {
     struct text text;
     text_init(&text);
-    text_add_text(&text, "{\"@error\":{\"message\":");
-    text_add_json(&text, slice_text(message));
-    text_add_text(&text, "}}\n");
+    admin_call_add_error(&text, "@error", message, SIZE_MAX);
     admin_end(call, !text.failed && admin_write(call, text_slice(&text)));
     text_deinit(&text);
 }
@@ -90,7 +74,7 @@ static void on_query_done(void *arg, const struct query_end *end)
 {
     struct running_query *running_query = arg;
     if (end->err && !running_query->has_begun) {
-        respond_error(running_query->call, status_of(end->err), end->message, end->offset);
+        admin_call_refuse_at(running_query->call, status_of(end->err), end->message, end->offset);
     } else if (end->err && running_query->content_type[0] != 'a') {
         admin_end_failed(running_query->call, end->message); /* CSV cannot represent an error */
     } else if (end->err && !end->has_begun) {
@@ -208,8 +192,7 @@ static void start(const struct admin_sql *sql, struct parsed *parsed, struct adm
     if (running_query)
         running_query->query = query_start(sql->query, &parsed->request);
     if (!running_query || !running_query->query) {
-        respond_error(call, 503, "Too many queries are running, or the server is stopping.",
-                      SIZE_MAX);
+        admin_refuse(call, 503, "Too many queries are running, or the server is stopping.");
         free(running_query);
         return;
     }
@@ -228,9 +211,9 @@ static void handle(void *arg, struct slice query, struct admin_call *call)
     text_init(&parsed.scratch);
     const char *error = parse_body(&parsed, admin_body(call));
     if (error)
-        respond_error(call, 400, error, SIZE_MAX);
+        admin_refuse(call, 400, error);
     else if (parsed.sql.failed)
-        respond_error(call, 503, err_text(ERR_NO_MEMORY), SIZE_MAX);
+        admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
     else
         start(sql, &parsed, call);
     text_deinit(&parsed.sql);

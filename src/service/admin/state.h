@@ -58,3 +58,7 @@ bool admin_origin_is_same(const struct admin_http_request *request);
  * one that DNS rebinding cannot produce. */
 bool admin_origin_is_trusted(const struct admin_http_request *request,
                              const struct sockaddr_storage *peer, struct slice networks);
+/* Appends the line {"key":{"message":...,"offset":...}}. An offset of SIZE_MAX is omitted. */
+void admin_call_add_error(struct text *out, const char *key, const char *message, size_t offset);
+/* Like admin_refuse(), with the offset of the error in the request. */
+void admin_call_refuse_at(struct admin_call *call, int status, const char *message, size_t offset);

@@ -85,51 +85,41 @@ static struct security_acl *collect(const struct core *core, struct slice accoun
     return acls;
 }
 
-static void add_member(struct text *out, const char *name, struct slice value)
-{
-    text_add_format(out, "\"%s\":", name);
-    text_add_json(out, value);
-}
-
-static void add_acl(struct text *out, const struct security_acl *acl)
+static void add_acl(struct json_writer *w, const struct security_acl *acl)
 {
     struct slice user = security_acl_user(acl->principal);
-    text_add_text(out, "{");
-    add_member(out, "user", user.data ? user : acl->principal);
-    text_add_format(out, ",\"access\":\"%s\",\"operation\":\"%s\",\"kind\":\"%s\",",
-                    acl->permission == SECURITY_ACL_DENY ? "deny" : "allow",
-                    security_acl_operation_name(acl->operation),
-                    security_acl_resource_name(acl->resource));
-    add_member(out, "name", acl->name);
-    text_add_format(out, ",\"match\":\"%s\",",
-                    acl->pattern == SECURITY_ACL_PREFIXED ? "prefix" : "whole");
-    add_member(out, "host", acl->host);
-    text_add_text(out, "}");
+    json_object(w, NULL);
+    json_string(w, "user", user.data ? user : acl->principal);
+    json_text(w, "access", acl->permission == SECURITY_ACL_DENY ? "deny" : "allow");
+    json_text(w, "operation", security_acl_operation_name(acl->operation));
+    json_text(w, "kind", security_acl_resource_name(acl->resource));
+    json_string(w, "name", acl->name);
+    json_text(w, "match", acl->pattern == SECURITY_ACL_PREFIXED ? "prefix" : "whole");
+    json_string(w, "host", acl->host);
+    json_end(w);
 }
 
 static void respond(const struct core *core, const struct params *params, struct admin_call *call)
 {
     struct security_acl_explain why = {0};
-    struct text text;
     size_t count;
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     struct slice account = broker_account_prefix(admin_principal(call), memory);
     struct security_acl *acls = collect(core, account, &params->query, &count);
-    text_init(&text);
-    if (acls)
-        security_acl_explain(acls, count, &params->query, &why);
-    text_add_format(&text, "{\"allowed\":%s,\"why\":\"%s\",\"rules\":[",
-                    why.is_allowed ? "true" : "false", why.message ? why.message : "");
-    for (size_t i = 0; i < why.count; i++) {
-        text_add_text(&text, i > 0 ? "," : "");
-        add_acl(&text, &acls[i]);
-    }
-    text_add_text(&text, "]}\n");
-    if (!acls || text.failed)
+    if (!acls) {
         console_fail(call, ERR_NO_MEMORY, "");
-    else
-        admin_answer(call, 200, text_slice(&text));
-    text_deinit(&text);
+        return;
+    }
+    security_acl_explain(acls, count, &params->query, &why);
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_bool(w, "allowed", why.is_allowed);
+    json_text(w, "why", why.message);
+    json_array(w, "rules");
+    for (size_t i = 0; i < why.count; i++)
+        add_acl(w, &acls[i]);
+    json_end(w);
+    console_respond(call, w);
     free(acls);
 }
 

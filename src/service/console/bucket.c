@@ -7,8 +7,6 @@
 //   about=NAME  The body is the object's metadata (JSON). NAME is its name in base64url.
 //   purge=ID    Removes the object's chunks.
 #include <ctype.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "lib/json/json.h"
@@ -87,9 +85,10 @@ static void chunk_send(struct op *op)
 
 static void respond(const struct op *op)
 {
-    char text[64];
-    (void)snprintf(text, sizeof(text), "{\"pieces\":%zu}\n", op->chunk_count);
-    admin_answer(op->call, 200, slice_text(text));
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_uint(w, "pieces", op->chunk_count);
+    console_respond(op->call, w);
 }
 
 static void op_done(struct console_request *request, enum err err)
@@ -192,16 +191,25 @@ static void add_stream(struct op *op, bool has_keys, int64_t history)
     const char *name = (const char *)op->bucket.data;
     text_add_format(&op->topic, "%s%.*s", has_keys ? "KV_" : "OBJ_", size, name);
     text_add_format(&op->subject, "$JS.API.STREAM.CREATE.%s", op->topic.data);
-    text_add_format(&op->body, "{\"name\":\"%s\",\"subjects\":[", op->topic.data);
+    struct json_writer *w = JSON_WRITER(&op->body, JSON_PLAIN);
+    json_object(w, NULL);
+    json_string(w, "name", text_slice(&op->topic));
+    json_array(w, "subjects");
     if (has_keys)
-        text_add_format(&op->body,
-                        "\"$KV.%.*s.>\"],\"max_msgs_per_subject\":%" PRId64 ",\"deny_delete\":true",
-                        size, name, history);
+        JSON_FORMAT(w, NULL, "\"$KV.%.*s.>\"", size, name);
     else
-        text_add_format(&op->body, "\"$O.%.*s.C.>\",\"$O.%.*s.M.>\"]", size, name, size, name);
-    text_add_text(&op->body,
-                  ",\"retention\":\"limits\",\"discard\":\"new\",\"storage\":\"file\","
-                  "\"num_replicas\":1,\"allow_rollup_hdrs\":true,\"allow_direct\":true}");
+        JSON_FORMAT(w, NULL, "\"$O.%.*s.C.>\",\"$O.%.*s.M.>\"", size, name, size, name);
+    json_end(w);
+    if (has_keys)
+        json_int(w, "max_msgs_per_subject", history);
+    json_flag(w, "deny_delete", has_keys);
+    json_text(w, "retention", "limits");
+    json_text(w, "discard", "new");
+    json_text(w, "storage", "file");
+    json_int(w, "num_replicas", 1);
+    json_bool(w, "allow_rollup_hdrs", true);
+    json_bool(w, "allow_direct", true);
+    json_end(w);
 }
 
 void console_bucket_create(void *arg, struct slice query, struct admin_call *call)
@@ -265,9 +273,10 @@ void console_bucket_object(void *arg, struct slice query, struct admin_call *cal
     if (op->operation == SECURITY_ACL_DELETE) {
         text_add_text(&op->subject, "$JS.API.STREAM.PURGE.");
         text_add(&op->subject, text_slice(&op->topic));
-        text_add_text(&op->body, "{\"filter\":");
-        text_add_json(&op->body, text_slice(&subject));
-        text_add_text(&op->body, "}");
+        struct json_writer *w = JSON_WRITER(&op->body, JSON_PLAIN);
+        json_object(w, NULL);
+        json_string(w, "filter", text_slice(&subject));
+        json_end(w);
     } else {
         text_add(&op->subject, text_slice(&subject));
     }

@@ -20,6 +20,17 @@ void console_fail(struct admin_call *call, enum err err, const char *message)
     admin_refuse(call, status, message[0] ? message : err_text(err));
 }
 
+void console_respond(struct admin_call *call, struct json_writer *w)
+{
+    json_end(w);
+    text_add_text(w->out, "\n");
+    if (w->out->failed)
+        console_fail(call, ERR_NO_MEMORY, "");
+    else
+        admin_answer(call, 200, text_slice(w->out));
+    text_deinit(w->out);
+}
+
 enum err console_parameter(struct slice query, const char *name, uint8_t **out_memory,
                            struct slice *out)
 {
@@ -62,28 +73,21 @@ void console_about(void *arg, struct slice query, struct admin_call *call)
 {
     const struct console *console = arg;
     const struct security_principal *principal = admin_principal(call);
-    struct text text;
-    text_init(&text);
-    text_add_format(&text, "{\"version\":\"%s\",\"kafka_port\":%u,\"nats_port\":%u,\"user\":",
-                    LEAT_VERSION, console->options.kafka_port, console->options.nats_port);
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "version", LEAT_VERSION);
+    json_uint(w, "kafka_port", console->options.kafka_port);
+    json_uint(w, "nats_port", console->options.nats_port);
     if (principal->login == SECURITY_LOGIN_NONE)
-        text_add_text(&text, "null");
+        json_null(w, "user");
     else
-        text_add_json(&text, principal->name);
-    text_add_text(&text, ",\"prefix\":");
-    text_add_json(&text, console->options.view_prefix);
-    text_add_format(&text, ",\"member\":%s,\"cluster\":%s",
-                    console->options.is_member ? "true" : "false",
-                    console->options.has_cluster ? "true" : "false");
-    text_add_format(
-        &text, ",\"acls\":%s,\"read_only\":%s}\n",
-        broker_authorizer_is_enabled(reactor_core(console->options.reactor, 0)) ? "true" : "false",
-        console->options.is_read_only ? "true" : "false");
-    if (text.failed)
-        console_fail(call, ERR_NO_MEMORY, "");
-    else
-        admin_answer(call, 200, text_slice(&text));
-    text_deinit(&text);
+        json_string(w, "user", principal->name);
+    json_string(w, "prefix", console->options.view_prefix);
+    json_bool(w, "member", console->options.is_member);
+    json_bool(w, "cluster", console->options.has_cluster);
+    json_bool(w, "acls", broker_authorizer_is_enabled(reactor_core(console->options.reactor, 0)));
+    json_bool(w, "read_only", console->options.is_read_only);
+    console_respond(call, w);
 }
 
 static size_t asset_count(void)

@@ -3,7 +3,6 @@
 //
 // If progress could change the diagnosis, the offsets are polled for watch=MILLISECONDS (default
 // 3000). With type=jetstream the group is STREAM/CONSUMER, and JetStream's reply is returned.
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "lib/base/subject.h"
@@ -39,34 +38,24 @@ static void reason_free(struct reason *reason)
 
 /* --- groups ----------------------------------------------------------------------------------- */
 
-static void add_place(struct text *out, const struct group_why_partition *partition)
-{
-    text_add_text(out, ",\"topic\":");
-    text_add_json(out, partition->topic);
-    text_add_format(out, ",\"partition\":%d,\"committed\":%" PRId64, partition->partition,
-                    partition->committed);
-}
-
 static void respond(const struct reason *reason, const struct group_why_answer *why)
 {
-    struct text text;
-    text_init(&text);
-    text_add_format(&text, "{\"reason\":\"%s\",\"stuck\":%s,\"lag\":%" PRId64 ",\"what\":",
-                    membership_why_name(why->reason), why->stuck ? "true" : "false", why->lag);
-    text_add_json(&text, slice_text(why->what));
-    text_add_text(&text, ",\"fix\":");
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "reason", membership_why_name(why->reason));
+    json_bool(w, "stuck", why->stuck);
+    json_int(w, "lag", why->lag);
+    json_text(w, "what", why->what);
     if (why->fix)
-        text_add_json(&text, slice_text(why->fix));
+        json_text(w, "fix", why->fix);
     else
-        text_add_text(&text, "null");
-    if (why->partition)
-        add_place(&text, why->partition);
-    text_add_text(&text, "}\n");
-    if (text.failed)
-        console_fail(reason->call, ERR_NO_MEMORY, "");
-    else
-        admin_answer(reason->call, 200, text_slice(&text));
-    text_deinit(&text);
+        json_null(w, "fix");
+    if (why->partition) {
+        json_string(w, "topic", why->partition->topic);
+        json_int(w, "partition", why->partition->partition);
+        json_int(w, "committed", why->partition->committed);
+    }
+    console_respond(reason->call, w);
 }
 
 static void watch_step(struct core *core, struct core_timer *timer)

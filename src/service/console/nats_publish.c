@@ -3,7 +3,6 @@
 //
 // With wait=1 the response carries the first reply. For a subject that is bound to a topic, the
 // page produces a record instead, and the topic delivers it to the subject's subscribers.
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "broker/binding.h"
@@ -54,20 +53,19 @@ static enum err build_header(struct publish *publish, struct slice lines)
 static void request_done(struct console_request *request, enum err err)
 {
     struct publish *publish = CONTAINER_OF(request, struct publish, request);
-    struct text text;
-    text_init(&text);
-    text_add_text(&text, "{\"reply\":");
-    text_add_json(&text, text_slice(&request->reply));
-    text_add_format(&text, ",\"milliseconds\":%" PRIu64 "}\n", request->time_ns / 1000000);
-    if (err == ERR_TIMEOUT)
+    if (err == ERR_TIMEOUT) {
         admin_refuse(publish->call, 504, "No reply arrived within 5 seconds.");
-    else if (err == ERR_NOT_FOUND)
+    } else if (err == ERR_NOT_FOUND) {
         admin_refuse(publish->call, 404, "The subject has no subscribers.");
-    else if (err || text.failed)
-        console_fail(publish->call, err ? err : ERR_NO_MEMORY, "");
-    else
-        admin_answer(publish->call, 200, text_slice(&text));
-    text_deinit(&text);
+    } else if (err) {
+        console_fail(publish->call, err, "");
+    } else {
+        struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+        json_object(w, NULL);
+        json_string(w, "reply", text_slice(&request->reply));
+        json_uint(w, "milliseconds", request->time_ns / 1000000);
+        console_respond(publish->call, w);
+    }
     text_deinit(&request->reply);
     publish_free(publish);
 }

@@ -5,7 +5,6 @@
 // partition=N chooses the partition. hex_headers replaces headers where they are binary: each is
 // NAME:VALUE in hexadecimal, or NAME alone for a null value, and ends with a comma.
 #include <ctype.h>
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "broker/binding.h"
@@ -141,21 +140,20 @@ static void append_done(struct broker_call *broker_call)
 {
     struct publish *publish = CONTAINER_OF(broker_call, struct publish, append.call);
     uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
-    struct text text;
-    text_init(&text);
     if (publish->append.batch.buf)
         buf_unref(publish->append.batch.buf);
-    text_add_text(&text, "{\"topic\":");
-    text_add_json(
-        &text, broker_tenant_plain(admin_principal(publish->call), publish->topic->name, memory));
-    text_add_format(&text, ",\"partition\":%d,\"offset\":%" PRId64 "}\n", publish->partition,
-                    publish->append.base_offset);
-    if (broker_call->err || text.failed)
-        console_fail(publish->call, broker_call->err ? broker_call->err : ERR_NO_MEMORY,
-                     broker_call->diag.text);
-    else
-        admin_answer(publish->call, 200, text_slice(&text));
-    text_deinit(&text);
+    if (broker_call->err) {
+        console_fail(publish->call, broker_call->err, broker_call->diag.text);
+    } else {
+        struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+        json_object(w, NULL);
+        json_string(
+            w, "topic",
+            broker_tenant_plain(admin_principal(publish->call), publish->topic->name, memory));
+        json_int(w, "partition", publish->partition);
+        json_int(w, "offset", publish->append.base_offset);
+        console_respond(publish->call, w);
+    }
     broker_topic_unref(publish->topic);
     free(publish->append.faults);
     free(publish);

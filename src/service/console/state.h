@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/tenant.h"
+#include "lib/json/json.h"
 #include "service/console/assets.h"
 #include "service/console/console.h"
 
@@ -53,3 +54,5 @@ void console_caller(const struct admin_call *call, struct broker_caller *out);
 bool console_account(const struct console *console, const struct admin_call *call, uint32_t *out);
 /* Calls admin_refuse() with the HTTP status that matches a broker error. */
 void console_fail(struct admin_call *call, enum err err, const char *message);
+/* Closes the open object, sends it as the response and frees the text. */
+void console_respond(struct admin_call *call, struct json_writer *w);

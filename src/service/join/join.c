@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/join/join.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "broker/retire.h"
 #include "broker/stream_config.h"
 #include "broker/tenant.h"
+#include "lib/json/json.h"
 #include "service/join/state.h"
 
 #define NAME_SIZE_MAX 1024 /* limit on a URL-encoded topic name */
@@ -162,11 +162,13 @@ static void move(void *arg, struct slice query, struct admin_call *call)
     if (progress.state == JOIN_HAS_MOVED)
         admin_set_audit_action(call, &act);
     text_init(&text);
-    text_add_format(&text,
-                    "{\"state\":\"%s\",\"bytes\":%" PRIu64 ",\"why\":", names[progress.state],
-                    progress.bytes);
-    text_add_json(&text, slice_text(progress.error_text ? progress.error_text : ""));
-    text_add_text(&text, "}\n");
+    struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "state", names[progress.state]);
+    json_uint(w, "bytes", progress.bytes);
+    json_text(w, "why", progress.error_text);
+    json_end(w);
+    text_add_text(&text, "\n");
     admin_answer(call, text.failed ? 503 : 200, text_slice(&text));
     text_deinit(&text);
 }

@@ -1,9 +1,9 @@
 // Reports the node's local topics, why some cannot join, and the offsets that move with them.
 // SPDX-License-Identifier: Apache-2.0
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "broker/account.h"
+#include "lib/json/json.h"
 #include "service/join/state.h"
 
 struct plan {
@@ -11,6 +11,7 @@ struct plan {
     struct join *join;
     struct admin_call *call;
     struct text text;
+    struct json_writer writer;        /* appends to text */
     const struct broker_topic *topic; /* reference to the topic being measured, or NULL */
     uint32_t partition;
     uint64_t bytes;
@@ -43,6 +44,14 @@ static void plan_end(struct plan *plan, enum err err)
     broker_release(join->core);
 }
 
+/* Opens an array element on a line of its own. */
+static void line_begin(struct json_writer *w)
+{
+    json_key(w, NULL);
+    text_add_text(w->out, "\n");
+    json_object(w, NULL);
+}
+
 /* --- offsets ---------------------------------------------------------------------------------- */
 
 static void offsets_read(struct join_offsets *offsets, enum err err)
@@ -50,31 +59,30 @@ static void offsets_read(struct join_offsets *offsets, enum err err)
     struct plan *plan = CONTAINER_OF(offsets, struct plan, offsets);
     const struct join_offset *offset;
     size_t position = 0;
-    const char *before = "";
-    text_add_text(&plan->text, "],\"offsets\":[");
+    struct json_writer *w = &plan->writer;
+    json_end(w); /* topics */
+    json_array(w, "offsets");
     while ((offset = map_next(&offsets->found, &position))) {
         if (offset->group.size > 0 && offset->group.data[0] == BROKER_ACCOUNT_MARK)
             continue; /* the group belongs to another account */
-        text_add_format(&plan->text, "%s\n{\"group\":", before);
-        text_add_json(&plan->text, offset->group);
-        text_add_text(&plan->text, ",\"topic\":");
-        text_add_json(&plan->text, offset->topic);
-        text_add_format(&plan->text,
-                        ",\"partition\":%" PRId32 ",\"offset\":%" PRId64 ",\"metadata\":",
-                        offset->partition, offset->offset);
-        text_add_json(&plan->text, offset->metadata);
-        text_add_text(&plan->text, "}");
-        before = ",";
+        line_begin(w);
+        json_string(w, "group", offset->group);
+        json_string(w, "topic", offset->topic);
+        json_int(w, "partition", offset->partition);
+        json_int(w, "offset", offset->offset);
+        json_string(w, "metadata", offset->metadata);
+        json_end(w);
     }
-    text_add_text(&plan->text, "]}\n");
+    json_end(w);
+    json_end(w);
+    text_add_text(&plan->text, "\n");
     plan_end(plan, err);
 }
 
 /* --- topics ----------------------------------------------------------------------------------- */
 
 struct settings {
-    struct text *text;
-    const char *before;
+    struct json_writer *w;
     bool is_known; /* list settings that Kafka knows; if false, Leat's own */
 };
 
@@ -84,20 +92,18 @@ static void setting_add(void *arg, const struct config_entry *entry)
     bool is_known = strncmp(entry->name, "leat.", 5) != 0 && strncmp(entry->name, "nats.", 5) != 0;
     if (entry->source != CONFIG_SOURCE_TOPIC || is_known != settings->is_known)
         return;
-    text_add_format(settings->text, "%s{\"name\":", settings->before);
-    text_add_json(settings->text, slice_text(entry->name));
-    text_add_text(settings->text, ",\"value\":");
-    text_add_json(settings->text, slice_text(entry->value));
-    text_add_text(settings->text, "}");
-    settings->before = ",";
+    json_object(settings->w, NULL);
+    json_text(settings->w, "name", entry->name);
+    json_text(settings->w, "value", entry->value);
+    json_end(settings->w);
 }
 
 static void settings_add(struct plan *plan, const char *name, bool is_known)
 {
-    struct settings settings = {&plan->text, "", is_known};
-    text_add_format(&plan->text, ",\"%s\":[", name);
+    struct settings settings = {&plan->writer, is_known};
+    json_array(settings.w, name);
     broker_topic_config_each(plan->join->core, plan->topic, setting_add, &settings);
-    text_add_text(&plan->text, "]");
+    json_end(settings.w);
 }
 
 static void topic_add(struct plan *plan)
@@ -108,17 +114,18 @@ static void topic_add(struct plan *plan)
     const char *obstacle = join_obstacle(topic);
     struct uuid id;
     bool is_there = image && cluster_image_topic(image, topic->name, &id);
-    text_add_text(&plan->text, "\n{\"topic\":");
-    text_add_json(&plan->text, topic->name);
-    text_add_format(&plan->text,
-                    ",\"partitions\":%" PRIu32 ",\"records\":%" PRId64 ",\"bytes\":%" PRIu64
-                    ",\"is_there\":%s,\"is_taken\":%s,\"stays\":",
-                    topic->partition_count, plan->records, plan->bytes, is_there ? "true" : "false",
-                    is_there && !obstacle && !join_may_fill(join, topic) ? "true" : "false");
-    text_add_json(&plan->text, slice_text(obstacle ? obstacle : ""));
+    struct json_writer *w = &plan->writer;
+    line_begin(w);
+    json_string(w, "topic", topic->name);
+    json_uint(w, "partitions", topic->partition_count);
+    json_int(w, "records", plan->records);
+    json_uint(w, "bytes", plan->bytes);
+    json_bool(w, "is_there", is_there);
+    json_bool(w, "is_taken", is_there && !obstacle && !join_may_fill(join, topic));
+    json_text(w, "stays", obstacle);
     settings_add(plan, "settings", true);
     settings_add(plan, "left_out", false);
-    text_add_text(&plan->text, "}");
+    json_end(w);
 }
 
 static void topic_next(struct plan *plan);
@@ -156,8 +163,6 @@ static void topic_next(struct plan *plan)
         broker_topic_after(join->core, BROKER_SCOPE_LOCAL, before ? before->name : SLICE_NULL);
     while (next && next->internal)
         next = broker_topic_after(join->core, BROKER_SCOPE_LOCAL, next->name);
-    if (next && before)
-        text_add_text(&plan->text, ",");
     plan->topic = next ? broker_topic_ref(next) : NULL;
     broker_topic_unref(before);
     plan->partition = 0;
@@ -186,11 +191,13 @@ void join_plan_start(struct join *join, struct admin_call *call)
     plan->join = join;
     plan->call = call;
     list_push_back(&join->plans, &plan->node);
-    text_init(&plan->text);
+    plan->writer = (struct json_writer){.out = &plan->text, .style = JSON_PLAIN};
     broker_hold(join->core);
     broker_space(join->core, &total_bytes, &free_bytes);
-    text_add_format(&plan->text, "{\"node\":%" PRId32 ",\"free_bytes\":%" PRIu64 ",\"topics\":[",
-                    broker_node_id(join->options.broker), free_bytes);
+    json_object(&plan->writer, NULL);
+    json_int(&plan->writer, "node", broker_node_id(join->options.broker));
+    json_uint(&plan->writer, "free_bytes", free_bytes);
+    json_array(&plan->writer, "topics");
     topic_next(plan);
 }
 
