@@ -28,8 +28,17 @@ function page(script, style) {
     .replace('main.css', style)
 }
 
+/** Returns a comment with the licences of the bundled packages, which must accompany their code. */
+function notices() {
+  const texts = ['preact', '@preact/signals', '@preact/signals-core', '@noble/hashes'].map(
+    (name) => `${name}\n\n${readFileSync(join('node_modules', name, 'LICENSE'), 'utf8')}`,
+  )
+  return `/*!\n${texts.join('\n')}*/`
+}
+
 async function build() {
-  const result = await esbuild.build({ ...options, outdir: 'build', minify: true, write: false })
+  const output = { outdir: 'build', minify: true, write: false, footer: { js: notices() } }
+  const result = await esbuild.build({ ...options, ...output })
   const names = {}
   rmSync('build', { recursive: true, force: true })
   mkdirSync('build/assets', { recursive: true })

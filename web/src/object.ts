@@ -1,8 +1,8 @@
 // The NATS object store format: files stored as consecutive chunks, plus a metadata message.
 // SPDX-License-Identifier: Apache-2.0
+import { sha256 } from '@noble/hashes/sha2'
 import { change, Fault, query, quoted, type Row, rows } from './api'
 import { jsonOf } from './json'
-import { Sha256 } from './sha256'
 import { bytesOf } from './words'
 
 /** The stream name prefix of object stores, as in all NATS clients. */
@@ -21,6 +21,9 @@ export type About = {
   options?: { link?: { bucket: string; name?: string } }
 }
 export type Stored = About & { at: number }
+
+/** An incremental hash, because the Web Crypto API can hash only a complete buffer. */
+type Sha256 = ReturnType<typeof sha256.create>
 
 /** URL-safe Base64. */
 const base64 = (bytes: Uint8Array) =>
@@ -44,14 +47,14 @@ export async function objectsOf(bucket: string, signal: AbortSignal): Promise<St
 export async function download(bucket: string, object: Stored): Promise<Blob> {
   const { name, nuid, size, digest } = object
   const parts: BlobPart[] = []
-  const hash = new Sha256()
+  const hash = sha256.create()
   await query({
     sql: `select _value from ${quoted(OBJECTS + bucket)} where _key = :key order by _offset`,
     params: { key: `$O.${bucket}.C.${nuid}` },
     onRows: (some) => {
       for (const { _value } of some) {
         const bytes = bytesOf(_value)
-        hash.add(bytes)
+        hash.update(bytes)
         parts.push(new Blob([bytes as BlobPart]))
       }
     },
@@ -65,7 +68,7 @@ export async function download(bucket: string, object: Stored): Promise<Blob> {
 /** Hashes in steps, so that the page stays responsive. */
 async function hashAll(hash: Sha256, bytes: Uint8Array) {
   for (let at = 0; at < bytes.length; at += STEP) {
-    hash.add(bytes.subarray(at, at + STEP))
+    hash.update(bytes.subarray(at, at + STEP))
     await new Promise((done) => setTimeout(done))
   }
 }
@@ -94,7 +97,7 @@ export async function upload({ bucket, name, file, before, onProgress, signal }:
   const nuid = Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) =>
     part.toString(36),
   ).join('')
-  const hash = new Sha256()
+  const hash = sha256.create()
   let chunks = 0
   try {
     for (let at = 0; at < file.size; at += PART) {
