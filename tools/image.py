@@ -22,9 +22,11 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 USER = 65532
 DATA = "var/lib/leat"
 # Packages in the image besides the libraries: a shell with its tools, common licence texts, CA
-# certificates and time zones.
-EXTRA_PACKAGES = ["busybox-static", "base-files", "ca-certificates", "tzdata"]
-COPIED = re.compile(r"usr/share/(common-licenses|zoneinfo(?!/right/|/posix/))/")
+# certificates, time zones, and the terminal descriptions and UTF-8 locale that libedit needs.
+EXTRA_PACKAGES = ["busybox-static", "base-files", "ca-certificates", "tzdata", "ncurses-base",
+                  "libc-bin"]
+COPIED = re.compile(r"usr/share/(common-licenses|zoneinfo(?!/right/|/posix/))/"
+                    r"|usr/lib/terminfo/|usr/lib/locale/C\.utf8/LC_CTYPE")
 AUTHORITIES = "usr/share/ca-certificates/mozilla/"
 TOOLS = """[ awk base64 basename cat chmod chown cp cut date dd df diff dirname du echo env expr
     false find grep gunzip gzip head hostname id kill less ln ls md5sum mkdir mktemp more mv nc

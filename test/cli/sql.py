@@ -3,8 +3,10 @@
 import contextlib
 import json
 import os
+import pathlib
 import pty
 import select
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -118,6 +120,111 @@ class FormatsTest(SqlCommandCase):
             with open(os.path.join(folder, "leat", "sql_history"), encoding="utf-8") as history:
                 self.assertEqual(history.read(), "SELECT 3 AS three\nSELECT 3+1 AS three\n"
                                                  "help\nquit;\n")
+
+
+class Prompt:
+    """An interactive leat sql on a pseudo-terminal."""
+
+    def __init__(self, case, **environment):
+        self.case, self.text = case, b""
+        self.child, self.terminal = pty.fork()
+        if self.child == 0:
+            os.execve(command.BINARY, ["leat", "sql", "--http", f"127.0.0.1:{case.http_port}"],
+                      {"HOME": case.home, "TERM": "xterm"} | environment)
+        case.addCleanup(os.close, self.terminal)
+        os.set_blocking(self.terminal, False)
+        self.expect("sql> ")
+
+    def expect(self, output, keys=b""):
+        """Types the keys, and consumes the terminal's text through `output`."""
+        while keys or output.encode() not in self.text:
+            readable, writable, _ = select.select(
+                [self.terminal], [self.terminal] if keys else [], [], 30)
+            self.case.assertTrue(readable or writable, f"no {output!r} in {self.text[-500:]!r}")
+            if readable:
+                self.text += os.read(self.terminal, 65536)
+            if writable:
+                keys = keys[os.write(self.terminal, keys):]
+        before, _, self.text = self.text.partition(output.encode())
+        return before
+
+    def enter(self, keys, output):
+        """Types the keys, then waits for `output` and the next prompt."""
+        before = self.expect(output, keys.encode())
+        self.expect("sql> ")
+        return before
+
+    def leave(self, keys="\x04"):
+        """Types the keys, and waits for a successful exit."""
+        os.set_blocking(self.terminal, True)
+        os.write(self.terminal, keys.encode())
+        with contextlib.suppress(OSError):  # a closed pty raises OSError
+            while select.select([self.terminal], [], [], 30)[0] and os.read(self.terminal, 4096):
+                pass
+            os.kill(self.child, signal.SIGKILL)
+        self.case.assertEqual(os.waitpid(self.child, 0)[1], 0)
+
+
+class PromptTest(SqlCommandCase):
+    """Tests of line editing, completion and the history."""
+
+    def setUp(self):
+        super().setUp()
+        self.home = self.enterContext(tempfile.TemporaryDirectory())
+        self.history = pathlib.Path(self.home, ".local/state/leat/sql_history")
+
+    def test_keys(self):
+        prompt = Prompt(self)
+        prompt.enter("wrong\x03SELECT 1 + 1 AS a\r", "2\r\n")
+        prompt.enter("wrong 20 + 1 AS a\x01\x06\x06\x06\x06\x06\x15SELECT\r", "21\r\n")
+        prompt.enter("SELECT 30 + 1 AS wrong\x17a\r", "31\r\n")
+        prompt.enter("xySELECT 40 + 1\x1b[1~\x1b[3~\x04\x1b[4~ AS a\r", "41\r\n")
+        prompt.leave("unsent\x03\x04")
+        self.assertEqual(self.history.read_text().splitlines(),
+                         [f"SELECT {number} + 1 AS a" for number in (1, 20, 30, 40)])
+
+    def test_pasted_lines_are_separate_queries(self):
+        prompt = Prompt(self)
+        prompt.enter("SELECT 10 + 1 AS a\nSELECT 20 + 1 AS a\n", "11\r\n")
+        prompt.enter("", "21\r\n")
+        prompt.leave()
+
+    def test_utf8_in_every_locale(self):
+        for environment in ({}, {"LANG": "C"}, {"LC_ALL": "POSIX"}, {"LANG": "C.UTF-8"},
+                            {"LANG": "xx_XX.UTF-8"}, {"TERM": "dumb"}, {"TERM": "unknown"}):
+            with self.subTest(environment):
+                prompt = Prompt(self, **environment)
+                prompt.enter("SELECT hex('ä日ö\x7f😀')\r", "C3A4E697A5F09F9880")
+                prompt.enter("\x1b[A\x02\x02\x02\x7f\r", "C3A4F09F9880")
+                prompt.leave()
+
+    def test_history_file(self):
+        prompt = Prompt(self)
+        for _ in range(2):
+            prompt.enter("SELECT 10 + 1 AS a\r", "11\r\n")
+        prompt.leave()
+        self.assertEqual(self.history.read_text(), "SELECT 10 + 1 AS a\n")
+        self.assertEqual(self.history.stat().st_mode & 0o777, 0o600)
+        self.assertEqual(self.history.parent.stat().st_mode & 0o777, 0o700)
+        lines = [f"SELECT {number} + 1 AS a" for number in range(1200)]
+        self.history.write_bytes("\n".join(lines).encode() + b"\nnot UTF-8: \xff")
+        prompt = Prompt(self)
+        prompt.enter("\x1b[A\x1b[A\r", "1199\r\n")
+        prompt.leave()
+        self.assertEqual(self.history.read_text().splitlines(), [*lines[-999:], lines[-2]])
+
+    def test_completion(self):
+        self.leat("produce", "sizes", '{"größe": 40, "grün": 1}')
+        prompt = Prompt(self)
+        prompt.expect('"größe"  "grün"', b"SELECT  + 2 FROM siz\t\x01" + b"\x06" * 7 + b'"gr\t')
+        prompt.enter("ö\t\r", "42\r\n")
+        prompt.leave()
+
+    def test_line_limit(self):
+        prompt = Prompt(self)
+        prompt.enter("SELECT '" + "😀" * 16384 + "'\r", "the line is longer than 65536 bytes")
+        prompt.leave()
+        self.assertEqual(self.history.read_text(), "")
 
 
 class LoginTest(SqlCommandCase):
