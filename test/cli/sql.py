@@ -220,6 +220,14 @@ class PromptTest(SqlCommandCase):
         prompt.enter("ö\t\r", "42\r\n")
         prompt.leave()
 
+    def test_completion_escapes_names(self):
+        """A field name from a record cannot send control sequences to the terminal."""
+        self.leat("produce", "titles", '{"ab\\u001b]0;x\\u0007": 1, "abc": 2}')
+        prompt = Prompt(self)
+        listed = prompt.expect("abc", b"SELECT 1 FROM titles WHERE ab\t")
+        self.assertIn(b'"ab\\x1b]0;x\\x07"', listed)
+        prompt.leave("\x03\x04")
+
     def test_line_limit(self):
         prompt = Prompt(self)
         prompt.enter("SELECT '" + "😀" * 16384 + "'\r", "the line is longer than 65536 bytes")

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "cli/term/cli.h"
+#include "cli/term/escape.h"
 
 /* --- history ---------------------------------------------------------------------------------- */
 
@@ -150,11 +151,17 @@ size_t cli_editor_complete(const struct cli_editor *editor, struct slice text, s
 static void print_matches(const struct cli_editor *editor, struct slice word)
 {
     bool is_exact = has_exact(editor, word);
-    (void)cli_write(SLICE_LITERAL("\n"));
+    struct text list;
+    text_init(&list);
+    text_add_text(&list, "\n");
     for (size_t i = 0; i < editor->word_count; i++)
-        if (begins(editor->words[i], word, is_exact))
-            (void)(cli_write(slice_text(editor->words[i])) && cli_write(SLICE_LITERAL("  ")));
-    (void)cli_write(SLICE_LITERAL("\n"));
+        if (begins(editor->words[i], word, is_exact)) {
+            cli_escape_add(&list, slice_text(editor->words[i]), CLI_ESCAPE_WORD);
+            text_add_text(&list, "  ");
+        }
+    text_add_text(&list, "\n");
+    (void)cli_write(text_slice(&list));
+    text_deinit(&list);
 }
 
 /* --- libedit ---------------------------------------------------------------------------------- */
