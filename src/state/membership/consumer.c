@@ -8,7 +8,6 @@ void membership_consumer_init(struct group_consumer *group, struct consumer_env 
                               struct slice id, void *owner)
 {
     *group = (struct group_consumer){.env = env,
-                                     .owner = owner,
                                      .id = id,
                                      .epoch = 1, /* the first member makes it 2, as in Kafka */
                                      .target_ms = CONSUMER_NEVER_MS,
@@ -20,7 +19,13 @@ void membership_consumer_init(struct group_consumer *group, struct consumer_env 
     list_init(&group->regexes);
     map_init(&group->regex_by_text, env->random(env));
     membership_topics_init(&group->lists, env->budget, env->random(env));
-    codec_output_init(&group->scratch, (size_t)INT32_MAX);
+    group->writer =
+        (struct record_writer){.env = env,
+                               .owner = owner,
+                               .facts = {CONSUMER_FACT_MEMBER, CONSUMER_FACT_TARGET_EPOCH,
+                                         CONSUMER_FACT_TARGET, CONSUMER_FACT_CURRENT},
+                               .is_broken = &group->is_broken};
+    codec_output_init(&group->writer.scratch, (size_t)INT32_MAX);
 }
 
 void membership_consumer_deinit(struct group_consumer *group)
@@ -34,7 +39,7 @@ void membership_consumer_deinit(struct group_consumer *group)
     membership_owners_deinit(&group->owners);
     map_deinit(&group->regex_by_text);
     membership_topics_deinit(&group->lists);
-    codec_output_deinit(&group->scratch);
+    codec_output_deinit(&group->writer.scratch);
 }
 
 /* --- what does not fit together --- */
@@ -147,9 +152,7 @@ void membership_consumer_expire(struct group_consumer *group)
 
 void membership_consumer_drop(struct group_consumer *group, struct consumer_member *member)
 {
-    membership_consumer_record_gone(group, CONSUMER_FACT_CURRENT, member->id);
-    membership_consumer_record_gone(group, CONSUMER_FACT_TARGET, member->id);
-    membership_consumer_record_gone(group, CONSUMER_FACT_MEMBER, member->id);
+    membership_record_member_gone(&group->writer, member->id);
     membership_consumer_member_free(group, member);
 }
 
@@ -212,14 +215,12 @@ static enum err member_look_up(const struct group_consumer *group, const struct 
 static enum err member_replace(struct group_consumer *group, struct consumer_member *member,
                                struct slice id)
 {
-    membership_consumer_record_gone(group, CONSUMER_FACT_CURRENT, member->id);
-    membership_consumer_record_gone(group, CONSUMER_FACT_TARGET, member->id);
-    membership_consumer_record_gone(group, CONSUMER_FACT_MEMBER, member->id);
+    membership_record_member_gone(&group->writer, member->id);
     enum err err = membership_consumer_member_rename(group, member, id);
     if (err)
         return err;
     membership_consumer_record_member(group, member);
-    membership_consumer_record_target(group, member);
+    membership_record_target(&group->writer, member->id, &member->target);
     membership_consumer_record_current(group, member);
     return ERR_OK;
 }

@@ -17,10 +17,10 @@
 
 #include "lib/base/list.h"
 #include "lib/base/map.h"
-#include "lib/record/codec.h"
 #include "state/membership/calls.h"
 #include "state/membership/owners.h"
 #include "state/membership/reconcile.h"
+#include "state/membership/record.h"
 #include "state/membership/topics.h"
 
 #define CONSUMER_NEVER_MS INT64_MAX
@@ -39,31 +39,6 @@
 #define CONSUMER_REGEX_STEPS_MAX      10000000
 #define CONSUMER_WORD_SIZE_MAX        256 /* limit on the name that topic_word() returns */
 #define CONSUMER_REGEX_BYTE_STEPS_MAX 32
-
-/* Kinds of records, as in their keys. */
-enum consumer_fact {
-    CONSUMER_FACT_EPOCH = 3,
-    CONSUMER_FACT_PARTITIONS = 4, /* written by older versions of Kafka; skipped */
-    CONSUMER_FACT_MEMBER = 5,
-    CONSUMER_FACT_TARGET_EPOCH = 6,
-    CONSUMER_FACT_TARGET = 7,
-    CONSUMER_FACT_CURRENT = 8,
-    /* of share groups: share.h */
-    SHARE_FACT_MEMBER = 10,
-    SHARE_FACT_EPOCH = 11,
-    SHARE_FACT_TARGET_EPOCH = 12,
-    SHARE_FACT_TARGET = 13,
-    SHARE_FACT_CURRENT = 14,
-    SHARE_FACT_PARTITIONS = 15,
-    CONSUMER_FACT_REGEX = 16,
-    /* of streams groups: streams.h */
-    STREAMS_FACT_EPOCH = 17,
-    STREAMS_FACT_MEMBER = 19,
-    STREAMS_FACT_TARGET_EPOCH = 20,
-    STREAMS_FACT_TARGET = 21,
-    STREAMS_FACT_CURRENT = 22,
-    STREAMS_FACT_TOPOLOGY = 23,
-};
 
 struct consumer_topic {
     struct uuid id;
@@ -151,7 +126,6 @@ struct consumer_regex {
 
 struct group_consumer {
     struct consumer_env *env;
-    void *owner;     /* for env->record */
     struct slice id; /* borrowed */
     int32_t epoch;
     int32_t assignment_epoch;
@@ -170,7 +144,7 @@ struct group_consumer {
     struct owners owners; /* owner of each partition: struct consumer_member */
     int64_t deadline_ms;  /* nothing expires earlier */
     bool is_broken;
-    struct codec_output scratch;
+    struct record_writer writer;
 };
 
 /* --- consumer.c: calls of members --- */
@@ -281,17 +255,12 @@ bool membership_consumer_reconcile_is_waiting(const struct group_consumer *group
 /* --- consumer_record.c: records in Kafka's format --- */
 /* Each writes through env->record; an error sets is_broken. */
 void membership_consumer_record_epoch(struct group_consumer *group);
-void membership_consumer_record_target_epoch(struct group_consumer *group);
 void membership_consumer_record_member(struct group_consumer *group,
-                                       const struct consumer_member *member);
-void membership_consumer_record_target(struct group_consumer *group,
                                        const struct consumer_member *member);
 void membership_consumer_record_current(struct group_consumer *group,
                                         const struct consumer_member *member);
 void membership_consumer_record_regex(struct group_consumer *group,
                                       const struct consumer_regex *regex);
-void membership_consumer_record_gone(struct group_consumer *group, enum consumer_fact fact,
-                                     struct slice name);
 /* Tombstones of all the group's records. */
 void membership_consumer_record_none(struct group_consumer *group);
 /* Applies one loaded record, in any order; call _restored() after the last. ERR_CORRUPT,

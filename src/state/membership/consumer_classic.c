@@ -87,12 +87,13 @@ static enum err words_take(struct group_consumer *group, struct consumer_member 
     struct budget *budget = group->env->budget;
     bool is_changed = false;
     bool is_new = !member->client_id.data;
-    group->scratch.size = 0;
+    group->writer.scratch.size = 0;
     enum err err = membership_subscription_protocols_write(join->protocols, join->protocol_count,
-                                                           &group->scratch);
+                                                           &group->writer.scratch);
     if (!err)
-        err = membership_parts_text(budget, &member->protocols,
-                                    slice_make(group->scratch.data, group->scratch.size));
+        err = membership_parts_text(
+            budget, &member->protocols,
+            slice_make(group->writer.scratch.data, group->writer.scratch.size));
     if (!err)
         err = text_put(group, &member->client_id, join->client_id);
     if (!err)
@@ -176,13 +177,11 @@ static enum err member_join(struct group_consumer *group, struct consumer_member
 static enum err static_replace(struct group_consumer *group, struct consumer_member *member,
                                struct slice id)
 {
-    membership_consumer_record_gone(group, CONSUMER_FACT_CURRENT, member->id);
-    membership_consumer_record_gone(group, CONSUMER_FACT_TARGET, member->id);
-    membership_consumer_record_gone(group, CONSUMER_FACT_MEMBER, member->id);
+    membership_record_member_gone(&group->writer, member->id);
     enum err err = membership_consumer_member_rename(group, member, id);
     if (err)
         return err;
-    membership_consumer_record_target(group, member);
+    membership_record_target(&group->writer, member->id, &member->target);
     membership_consumer_record_current(group, member);
     return ERR_OK;
 }
@@ -294,16 +293,16 @@ enum err membership_consumer_classic_sync(struct group_consumer *group, struct g
         return err;
     int16_t version = words.version;
     membership_subscription_free(group->env, &words);
-    group->scratch.size = 0;
+    group->writer.scratch.size = 0;
     err = membership_subscription_assignment_write(group->env, version, &member->assigned,
-                                                   &group->scratch);
+                                                   &group->writer.scratch);
     if (err)
         return err;
-    size_t size = group->scratch.size;
+    size_t size = group->writer.scratch.size;
     uint8_t *block = membership_member_result_new(group->env->budget, size + protocol.name.size);
     if (!block)
         return ERR_NO_MEMORY;
-    memcpy(block, group->scratch.data, size);
+    memcpy(block, group->writer.scratch.data, size);
     if (protocol.name.size > 0)
         memcpy(block + size, protocol.name.data, protocol.name.size);
     sync->private = block;

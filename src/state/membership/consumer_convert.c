@@ -44,13 +44,14 @@ static enum err words_take(struct group_consumer *group, struct consumer_member 
     if (!err)
         err = membership_parts_text(budget, &member->rack_id, words.rack);
     membership_subscription_free(group->env, &words);
-    group->scratch.size = 0;
+    group->writer.scratch.size = 0;
     if (!err)
         err = membership_subscription_protocols_write(from->protocols, from->protocol_count,
-                                                      &group->scratch);
+                                                      &group->writer.scratch);
     if (!err)
-        err = membership_parts_text(budget, &member->protocols,
-                                    slice_make(group->scratch.data, group->scratch.size));
+        err = membership_parts_text(
+            budget, &member->protocols,
+            slice_make(group->writer.scratch.data, group->writer.scratch.size));
     return err;
 }
 
@@ -99,7 +100,7 @@ static enum err member_take(struct group_consumer *group, const struct group_mem
     if (err)
         return err;
     membership_consumer_record_member(group, member);
-    membership_consumer_record_target(group, member);
+    membership_record_target(&group->writer, member->id, &member->target);
     member->has_target = true;
     membership_consumer_record_current(group, member);
     membership_consumer_touch(group, member);
@@ -118,7 +119,7 @@ enum err membership_consumer_convert_take(struct group_consumer *group, const st
         err = membership_consumer_target_hash(group, &group->hash);
     if (!err) {
         membership_consumer_record_epoch(group);
-        membership_consumer_record_target_epoch(group);
+        membership_record_target_epoch(&group->writer, group->assignment_epoch);
     }
     if (!err && group->is_broken)
         err = ERR_NO_MEMORY;

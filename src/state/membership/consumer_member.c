@@ -1,26 +1,6 @@
 // Members of a consumer group: their memory, and the owner of each partition.
 // SPDX-License-Identifier: Apache-2.0
-#include <stdlib.h>
-
 #include "state/membership/consumer.h"
-
-static void *take(struct group_consumer *group, size_t size)
-{
-    struct budget *budget = group->env->budget;
-    if (budget && !budget_charge(budget, size))
-        return NULL;
-    void *memory = calloc(1, size);
-    if (!memory && budget)
-        budget_release(budget, size);
-    return memory;
-}
-
-static void give(struct group_consumer *group, void *memory, size_t size)
-{
-    if (memory && group->env->budget)
-        budget_release(group->env->budget, size);
-    free(memory);
-}
 
 struct consumer_member *membership_consumer_member_find(const struct group_consumer *group,
                                                         struct slice id)
@@ -40,21 +20,21 @@ static void member_release(struct group_consumer *group, struct consumer_member 
     membership_parts_free(budget, &member->assigned, member->assigned.count);
     membership_parts_free(budget, &member->revoking, member->revoking.count);
     membership_parts_free(budget, &member->target, member->target.count);
-    give(group, member, sizeof(*member));
+    membership_parts_give(budget, member, sizeof(*member));
 }
 
 struct consumer_member *membership_consumer_member_new(struct group_consumer *group,
                                                        struct slice id, struct slice instance_id)
 {
     struct budget *budget = group->env->budget;
-    struct consumer_member *member = take(group, sizeof(*member));
+    struct consumer_member *member = membership_parts_take(budget, sizeof(*member));
     if (!member)
         return NULL;
-    member->rebalance_timeout_ms = -1;
-    member->session_deadline_ms = CONSUMER_NEVER_MS;
-    member->rebalance_deadline_ms = CONSUMER_NEVER_MS;
-    member->join_deadline_ms = CONSUMER_NEVER_MS;
-    member->sync_deadline_ms = CONSUMER_NEVER_MS;
+    *member = (struct consumer_member){.rebalance_timeout_ms = -1,
+                                       .session_deadline_ms = CONSUMER_NEVER_MS,
+                                       .rebalance_deadline_ms = CONSUMER_NEVER_MS,
+                                       .join_deadline_ms = CONSUMER_NEVER_MS,
+                                       .sync_deadline_ms = CONSUMER_NEVER_MS};
     list_init(&member->node);
     bool changed;
     enum err err = membership_parts_text(budget, &member->id, id);

@@ -19,59 +19,26 @@
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
-#include "lib/base/varint.h"
 #include "state/membership/consumer.h"
 #include "state/membership/parts_codec.h"
 
-#define VALUE_VERSION 0
-
 /* --- writing --- */
-
-static struct form_out value_begin(struct group_consumer *group)
-{
-    group->scratch.size = 0;
-    struct form_out w = {.out = &group->scratch};
-    form_put_i16(&w, VALUE_VERSION);
-    return w;
-}
-
-static void value_send(struct group_consumer *group, const struct form_out *w,
-                       enum consumer_fact fact, struct slice name)
-{
-    enum err err = w->err;
-    if (!err)
-        err = group->env->record(group->env, group->owner, fact, name,
-                                 slice_make(group->scratch.data, group->scratch.size));
-    if (err)
-        group->is_broken = true;
-}
 
 void membership_consumer_record_epoch(struct group_consumer *group)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_i32(&w, group->epoch);
     uint8_t hash[8];
     be64_put(hash, group->hash);
     form_put_count(&w, 1);
     form_put_tag(&w, 0, hash, sizeof(hash));
-    value_send(group, &w, CONSUMER_FACT_EPOCH, SLICE_NULL);
-}
-
-void membership_consumer_record_target_epoch(struct group_consumer *group)
-{
-    struct form_out w = value_begin(group);
-    uint8_t made[8];
-    be64_put(made, (uint64_t)group->env->wall_ms);
-    form_put_i32(&w, group->assignment_epoch);
-    form_put_count(&w, 1);
-    form_put_tag(&w, 0, made, sizeof(made));
-    value_send(group, &w, CONSUMER_FACT_TARGET_EPOCH, SLICE_NULL);
+    membership_record_end(&group->writer, &w, CONSUMER_FACT_EPOCH, SLICE_NULL);
 }
 
 void membership_consumer_record_member(struct group_consumer *group,
                                        const struct consumer_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_text(&w, member->instance_id);
     form_put_text(&w, member->rack_id);
     form_put_text_not_null(&w, member->client_id);
@@ -90,34 +57,19 @@ void membership_consumer_record_member(struct group_consumer *group,
         form_put(&w, member->protocols.data, member->protocols.size);
         form_put_count(&w, 0);
     }
-    value_send(group, &w, CONSUMER_FACT_MEMBER, member->id);
-}
-
-void membership_consumer_record_target(struct group_consumer *group,
-                                       const struct consumer_member *member)
-{
-    struct form_out w = value_begin(group);
-    membership_parts_codec_put_parts(&w, &member->target);
-    form_put_count(&w, 0);
-    value_send(group, &w, CONSUMER_FACT_TARGET, member->id);
+    membership_record_end(&group->writer, &w, CONSUMER_FACT_MEMBER, member->id);
 }
 
 /* As form_put_parts, each topic with the epochs of its parts. */
 static void put_held(struct form_out *w, const struct group_consumer *group,
                      const struct group_parts *parts)
 {
-    size_t topics = 0;
-    for (size_t i = 0; i < parts->count; i = membership_parts_codec_topic_end(parts, i))
-        topics++;
-    form_put_count(w, topics + 1);
+    membership_parts_codec_put_topic_count(w, parts);
     for (size_t i = 0; i < parts->count;) {
         size_t end = membership_parts_codec_topic_end(parts, i);
         form_put(w, parts->items[i].topic.bytes, sizeof(parts->items[i].topic.bytes));
         membership_parts_codec_put_indexes(w, parts, i, end);
-        form_put_count(w, 1);
-        form_put_count(w, 0);
-        form_put_count(w, varint_u32_size((uint32_t)(end - i + 1)) + 4 * (end - i));
-        form_put_count(w, end - i + 1);
+        membership_record_epochs_begin(w, end - i);
         for (; i < end; i++)
             form_put_i32(w, membership_consumer_member_since(group, &parts->items[i]));
     }
@@ -126,7 +78,7 @@ static void put_held(struct form_out *w, const struct group_consumer *group,
 void membership_consumer_record_current(struct group_consumer *group,
                                         const struct consumer_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     uint8_t state = (uint8_t)member->state;
     form_put_i32(&w, member->epoch);
     form_put_i32(&w, member->previous_epoch);
@@ -134,40 +86,30 @@ void membership_consumer_record_current(struct group_consumer *group,
     put_held(&w, group, &member->assigned);
     put_held(&w, group, &member->revoking);
     form_put_count(&w, 0);
-    value_send(group, &w, CONSUMER_FACT_CURRENT, member->id);
+    membership_record_end(&group->writer, &w, CONSUMER_FACT_CURRENT, member->id);
 }
 
 void membership_consumer_record_regex(struct group_consumer *group,
                                       const struct consumer_regex *regex)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     membership_parts_codec_put_names(&w, &regex->topics);
     form_put_i64(&w, (int64_t)(regex->generation & INT64_MAX));
     form_put_i64(&w, group->env->wall_ms);
     form_put_count(&w, 0);
-    value_send(group, &w, CONSUMER_FACT_REGEX, regex->text);
-}
-
-void membership_consumer_record_gone(struct group_consumer *group, enum consumer_fact fact,
-                                     struct slice name)
-{
-    if (group->env->record(group->env, group->owner, fact, name, SLICE_NULL))
-        group->is_broken = true;
+    membership_record_end(&group->writer, &w, CONSUMER_FACT_REGEX, regex->text);
 }
 
 void membership_consumer_record_none(struct group_consumer *group)
 {
-    list_for_each (node, &group->order) {
-        const struct consumer_member *member = LIST_ENTRY(node, struct consumer_member, node);
-        membership_consumer_record_gone(group, CONSUMER_FACT_CURRENT, member->id);
-        membership_consumer_record_gone(group, CONSUMER_FACT_TARGET, member->id);
-        membership_consumer_record_gone(group, CONSUMER_FACT_MEMBER, member->id);
-    }
+    list_for_each (node, &group->order)
+        membership_record_member_gone(&group->writer,
+                                      LIST_ENTRY(node, struct consumer_member, node)->id);
     list_for_each (node, &group->regexes)
-        membership_consumer_record_gone(group, CONSUMER_FACT_REGEX,
-                                        LIST_ENTRY(node, struct consumer_regex, node)->text);
-    membership_consumer_record_gone(group, CONSUMER_FACT_TARGET_EPOCH, SLICE_NULL);
-    membership_consumer_record_gone(group, CONSUMER_FACT_EPOCH, SLICE_NULL);
+        membership_record_gone(&group->writer, CONSUMER_FACT_REGEX,
+                               LIST_ENTRY(node, struct consumer_regex, node)->text);
+    membership_record_gone(&group->writer, CONSUMER_FACT_TARGET_EPOCH, SLICE_NULL);
+    membership_record_gone(&group->writer, CONSUMER_FACT_EPOCH, SLICE_NULL);
 }
 
 /* --- keys --- */
@@ -395,8 +337,7 @@ enum err membership_consumer_record_restore(struct group_consumer *group, enum c
                                             struct slice name, struct slice value)
 {
     struct form_in r = {.rest = value};
-    int16_t version = form_take_i16(&r);
-    if (!r.err && version != VALUE_VERSION)
+    if (!membership_record_take_version(&r))
         return ERR_UNSUPPORTED;
     struct consumer_member *member = NULL;
     if (fact == CONSUMER_FACT_MEMBER || fact == CONSUMER_FACT_TARGET ||

@@ -54,18 +54,18 @@ static void write_all(struct group_consumer *group, struct world *world)
 {
     struct group_consumer again;
     membership_consumer_init(&again, &world->env, SLICE_LITERAL("g"), NULL);
-    group->owner = &again;
+    group->writer.owner = &again;
     list_for_each (node, &group->order) {
         const struct consumer_member *member = LIST_ENTRY(node, struct consumer_member, node);
         membership_consumer_record_member(group, member);
-        membership_consumer_record_target(group, member);
+        membership_record_target(&group->writer, member->id, &member->target);
         membership_consumer_record_current(group, member);
     }
     membership_consumer_record_epoch(group);
     CHECK(!group->is_broken);
     CHECK(again.epoch == group->epoch && again.members.count == group->members.count);
     membership_consumer_deinit(&again);
-    group->owner = NULL;
+    group->writer.owner = NULL;
 }
 
 static void read_records(struct world *world, const uint8_t *data, size_t size)

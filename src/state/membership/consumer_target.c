@@ -242,7 +242,7 @@ void membership_consumer_target_tidy(struct group_consumer *group)
         struct consumer_regex *regex = LIST_ENTRY(node, struct consumer_regex, node);
         if (regex->walk == walk)
             continue;
-        membership_consumer_record_gone(group, CONSUMER_FACT_REGEX, regex->text);
+        membership_record_gone(&group->writer, CONSUMER_FACT_REGEX, regex->text);
         regex_free(group, regex);
     }
 }
@@ -608,7 +608,7 @@ static void making_apply(struct group_consumer *group, struct making *making)
         member->target = *parts;
         *parts = former;
         if (!is_same || !member->has_target)
-            membership_consumer_record_target(group, member);
+            membership_record_target(&group->writer, member->id, &member->target);
         member->has_target = true;
     }
 }
@@ -665,7 +665,7 @@ enum err membership_consumer_target_make(struct group_consumer *group)
             membership_parts_free(budget, &making.parts[i], making.parts[i].count);
         group->assignment_epoch = group->epoch;
         group->target_ms = group->env->now_ms;
-        membership_consumer_record_target_epoch(group);
+        membership_record_target_epoch(&group->writer, group->assignment_epoch);
     }
     making_free(group, &making);
     if (err)

@@ -27,12 +27,17 @@ void membership_parts_codec_put_indexes(struct form_out *w, const struct group_p
         form_put_i32(w, parts->items[first].index);
 }
 
-void membership_parts_codec_put_parts(struct form_out *w, const struct group_parts *parts)
+void membership_parts_codec_put_topic_count(struct form_out *w, const struct group_parts *parts)
 {
     size_t topics = 0;
     for (size_t i = 0; i < parts->count; i = membership_parts_codec_topic_end(parts, i))
         topics++;
     form_put_count(w, topics + 1);
+}
+
+void membership_parts_codec_put_parts(struct form_out *w, const struct group_parts *parts)
+{
+    membership_parts_codec_put_topic_count(w, parts);
     for (size_t i = 0; i < parts->count;) {
         size_t end = membership_parts_codec_topic_end(parts, i);
         form_put(w, parts->items[i].topic.bytes, sizeof(parts->items[i].topic.bytes));

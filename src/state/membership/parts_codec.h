@@ -9,6 +9,8 @@ void membership_parts_codec_put_names(struct form_out *w, const struct group_nam
 /* Writes the indexes of one topic's parts, first to end - 1, as an array of i32. */
 void membership_parts_codec_put_indexes(struct form_out *w, const struct group_parts *parts,
                                         size_t first, size_t end);
+/* Starts an array with one element for each topic of the parts. */
+void membership_parts_codec_put_topic_count(struct form_out *w, const struct group_parts *parts);
 /* Writes an array of topic id and partitions. */
 void membership_parts_codec_put_parts(struct form_out *w, const struct group_parts *parts);
 /* Returns the index after the last partition that has the same topic as the one at first. */

@@ -19,7 +19,6 @@ void membership_share_init(struct group_share *group, struct consumer_env *env, 
                            void *owner)
 {
     *group = (struct group_share){.env = env,
-                                  .owner = owner,
                                   .id = id,
                                   .epoch = 1, /* the first member makes it 2, as in Kafka */
                                   .target_ms = CONSUMER_NEVER_MS,
@@ -27,7 +26,12 @@ void membership_share_init(struct group_share *group, struct consumer_env *env, 
     map_init(&group->members, env->random(env));
     list_init(&group->order);
     membership_topics_init(&group->lists, env->budget, env->random(env));
-    codec_output_init(&group->scratch, (size_t)INT32_MAX);
+    group->writer = (struct record_writer){.env = env,
+                                           .owner = owner,
+                                           .facts = {SHARE_FACT_MEMBER, SHARE_FACT_TARGET_EPOCH,
+                                                     SHARE_FACT_TARGET, SHARE_FACT_CURRENT},
+                                           .is_broken = &group->is_broken};
+    codec_output_init(&group->writer.scratch, (size_t)INT32_MAX);
 }
 
 void membership_share_deinit(struct group_share *group)
@@ -37,7 +41,7 @@ void membership_share_deinit(struct group_share *group)
     membership_parts_free(group->env->budget, &group->parts, group->parts.count);
     map_deinit(&group->members);
     membership_topics_deinit(&group->lists);
-    codec_output_deinit(&group->scratch);
+    codec_output_deinit(&group->writer.scratch);
 }
 
 /* --- members --- */
@@ -58,22 +62,17 @@ static void member_release(struct group_share *group, struct group_share_member 
     membership_topics_drop(&group->lists, &member->topics);
     membership_parts_free(budget, &member->assigned, member->assigned.count);
     membership_parts_free(budget, &member->target, member->target.count);
-    budget_release(budget, sizeof(*member));
-    free(member);
+    membership_parts_give(budget, member, sizeof(*member));
 }
 
 struct group_share_member *membership_share_member_new(struct group_share *group, struct slice id)
 {
     struct budget *budget = group->env->budget;
-    if (!budget_charge(budget, sizeof(struct group_share_member)))
+    struct group_share_member *member = membership_parts_take(budget, sizeof(*member));
+    if (!member)
         return NULL;
-    struct group_share_member *member = calloc(1, sizeof(*member));
-    if (!member) {
-        budget_release(budget, sizeof(*member));
-        return NULL;
-    }
-    member->session_deadline_ms = CONSUMER_NEVER_MS;
-    member->previous_epoch = -1;
+    *member =
+        (struct group_share_member){.previous_epoch = -1, .session_deadline_ms = CONSUMER_NEVER_MS};
     bool changed;
     enum err err = membership_parts_text(budget, &member->id, id);
     if (!err)
@@ -230,9 +229,7 @@ bool membership_share_has_topic(const struct group_share *group, const struct uu
 
 static void member_drop(struct group_share *group, struct group_share_member *member)
 {
-    membership_share_record_gone(group, SHARE_FACT_CURRENT, member->id);
-    membership_share_record_gone(group, SHARE_FACT_TARGET, member->id);
-    membership_share_record_gone(group, SHARE_FACT_MEMBER, member->id);
+    membership_record_member_gone(&group->writer, member->id);
     membership_share_member_free(group, member);
 }
 

@@ -54,7 +54,6 @@ struct group_share_member {
 
 struct group_share {
     struct consumer_env *env;
-    void *owner;     /* for env->record */
     struct slice id; /* borrowed */
     int32_t epoch;
     int32_t assignment_epoch;
@@ -72,7 +71,7 @@ struct group_share {
     int64_t target_ms;        /* time of the last target; CONSUMER_NEVER_MS: unknown */
     int64_t deadline_ms;      /* nothing expires earlier */
     bool is_broken;
-    struct codec_output scratch;
+    struct record_writer writer;
 };
 
 /* --- share.c --- */
@@ -130,14 +129,9 @@ int32_t membership_share_target_wait_ms(const struct group_share *group, int32_t
 void membership_share_record_member(struct group_share *group,
                                     const struct group_share_member *member);
 void membership_share_record_epoch(struct group_share *group);
-void membership_share_record_target_epoch(struct group_share *group);
-void membership_share_record_target(struct group_share *group,
-                                    const struct group_share_member *member);
 void membership_share_record_current(struct group_share *group,
                                      const struct group_share_member *member);
 void membership_share_record_parts(struct group_share *group);
-void membership_share_record_gone(struct group_share *group, enum consumer_fact fact,
-                                  struct slice name);
 /* Tombstones of all the group's records. */
 void membership_share_record_none(struct group_share *group);
 /* Applies one loaded record, in any order; call _restored() after the last. ERR_CORRUPT,

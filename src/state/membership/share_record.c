@@ -11,93 +11,48 @@
 //   key 15: group           value: beginning []{topic uuid, name string, partitions []i32},
 //                           begun: the same, ending []{topic uuid, name string}
 // Here nothing is ever beginning or ending: what a group forgets goes before this record says so.
-#include "lib/base/endian.h"
 #include "state/membership/parts_codec.h"
 #include "state/membership/share.h"
 
-#define VALUE_VERSION 0
-
 /* --- writing --- */
-
-static struct form_out value_begin(struct group_share *group)
-{
-    group->scratch.size = 0;
-    struct form_out w = {.out = &group->scratch};
-    form_put_i16(&w, VALUE_VERSION);
-    return w;
-}
-
-static void value_send(struct group_share *group, const struct form_out *w, enum consumer_fact fact,
-                       struct slice name)
-{
-    enum err err = w->err;
-    if (!err)
-        err = group->env->record(group->env, group->owner, fact, name,
-                                 slice_make(group->scratch.data, group->scratch.size));
-    if (err)
-        group->is_broken = true;
-}
 
 void membership_share_record_member(struct group_share *group,
                                     const struct group_share_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_text(&w, member->rack_id);
     form_put_text_not_null(&w, member->client_id);
     form_put_text_not_null(&w, member->client_host);
     membership_parts_codec_put_names(&w, &member->topics->names);
     form_put_count(&w, 0);
-    value_send(group, &w, SHARE_FACT_MEMBER, member->id);
+    membership_record_end(&group->writer, &w, SHARE_FACT_MEMBER, member->id);
 }
 
 void membership_share_record_epoch(struct group_share *group)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_i32(&w, group->epoch);
     form_put_i64(&w, (int64_t)group->hash);
     form_put_count(&w, 0);
-    value_send(group, &w, SHARE_FACT_EPOCH, SLICE_NULL);
-}
-
-void membership_share_record_target_epoch(struct group_share *group)
-{
-    struct form_out w = value_begin(group);
-    uint8_t made[8];
-    be64_put(made, (uint64_t)group->env->wall_ms);
-    form_put_i32(&w, group->assignment_epoch);
-    form_put_count(&w, 1);
-    form_put_tag(&w, 0, made, sizeof(made));
-    value_send(group, &w, SHARE_FACT_TARGET_EPOCH, SLICE_NULL);
-}
-
-void membership_share_record_target(struct group_share *group,
-                                    const struct group_share_member *member)
-{
-    struct form_out w = value_begin(group);
-    membership_parts_codec_put_parts(&w, &member->target);
-    form_put_count(&w, 0);
-    value_send(group, &w, SHARE_FACT_TARGET, member->id);
+    membership_record_end(&group->writer, &w, SHARE_FACT_EPOCH, SLICE_NULL);
 }
 
 void membership_share_record_current(struct group_share *group,
                                      const struct group_share_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_i32(&w, member->epoch);
     form_put_i32(&w, member->previous_epoch);
     form_put_i8(&w, CONSUMER_STABLE);
     membership_parts_codec_put_parts(&w, &member->assigned);
     form_put_count(&w, 0);
-    value_send(group, &w, SHARE_FACT_CURRENT, member->id);
+    membership_record_end(&group->writer, &w, SHARE_FACT_CURRENT, member->id);
 }
 
 static void put_begun(struct group_share *group, struct form_out *w)
 {
     const struct group_parts *parts = &group->parts;
-    size_t topics = 0;
-    for (size_t i = 0; i < parts->count; i = membership_parts_codec_topic_end(parts, i))
-        topics++;
-    form_put_count(w, topics + 1);
+    membership_parts_codec_put_topic_count(w, parts);
     for (size_t i = 0; i < parts->count;) {
         size_t end = membership_parts_codec_topic_end(parts, i);
         const struct uuid *id = &parts->items[i].topic;
@@ -114,32 +69,22 @@ static void put_begun(struct group_share *group, struct form_out *w)
 
 void membership_share_record_parts(struct group_share *group)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_count(&w, 1); /* nothing is beginning */
     put_begun(group, &w);
     form_put_count(&w, 1); /* nor ending */
     form_put_count(&w, 0);
-    value_send(group, &w, SHARE_FACT_PARTITIONS, SLICE_NULL);
-}
-
-void membership_share_record_gone(struct group_share *group, enum consumer_fact fact,
-                                  struct slice name)
-{
-    if (group->env->record(group->env, group->owner, fact, name, SLICE_NULL))
-        group->is_broken = true;
+    membership_record_end(&group->writer, &w, SHARE_FACT_PARTITIONS, SLICE_NULL);
 }
 
 void membership_share_record_none(struct group_share *group)
 {
-    list_for_each (node, &group->order) {
-        const struct group_share_member *member = LIST_ENTRY(node, struct group_share_member, node);
-        membership_share_record_gone(group, SHARE_FACT_CURRENT, member->id);
-        membership_share_record_gone(group, SHARE_FACT_TARGET, member->id);
-        membership_share_record_gone(group, SHARE_FACT_MEMBER, member->id);
-    }
-    membership_share_record_gone(group, SHARE_FACT_TARGET_EPOCH, SLICE_NULL);
-    membership_share_record_gone(group, SHARE_FACT_PARTITIONS, SLICE_NULL);
-    membership_share_record_gone(group, SHARE_FACT_EPOCH, SLICE_NULL);
+    list_for_each (node, &group->order)
+        membership_record_member_gone(&group->writer,
+                                      LIST_ENTRY(node, struct group_share_member, node)->id);
+    membership_record_gone(&group->writer, SHARE_FACT_TARGET_EPOCH, SLICE_NULL);
+    membership_record_gone(&group->writer, SHARE_FACT_PARTITIONS, SLICE_NULL);
+    membership_record_gone(&group->writer, SHARE_FACT_EPOCH, SLICE_NULL);
 }
 
 /* --- back from the log --- */
@@ -238,8 +183,7 @@ enum err membership_share_record_restore(struct group_share *group, enum consume
                                          struct slice name, struct slice value)
 {
     struct form_in r = {.rest = value};
-    int16_t version = form_take_i16(&r);
-    if (!r.err && version != VALUE_VERSION)
+    if (!membership_record_take_version(&r))
         return ERR_UNSUPPORTED;
     struct group_share_member *member = NULL;
     if (fact == SHARE_FACT_MEMBER || fact == SHARE_FACT_TARGET || fact == SHARE_FACT_CURRENT) {

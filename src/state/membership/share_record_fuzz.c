@@ -44,21 +44,21 @@ static void write_all(struct group_share *group, struct world *world)
 {
     struct group_share again;
     membership_share_init(&again, &world->env, SLICE_LITERAL("g"), NULL);
-    group->owner = &again;
+    group->writer.owner = &again;
     list_for_each (node, &group->order) {
         const struct group_share_member *member = LIST_ENTRY(node, struct group_share_member, node);
         membership_share_record_member(group, member);
-        membership_share_record_target(group, member);
+        membership_record_target(&group->writer, member->id, &member->target);
         membership_share_record_current(group, member);
     }
     membership_share_record_epoch(group);
-    membership_share_record_target_epoch(group);
+    membership_record_target_epoch(&group->writer, group->assignment_epoch);
     membership_share_record_parts(group);
     CHECK(!group->is_broken);
     CHECK(again.epoch == group->epoch && again.members.count == group->members.count);
     CHECK(membership_parts_equal(&again.parts, &group->parts));
     membership_share_deinit(&again);
-    group->owner = NULL;
+    group->writer.owner = NULL;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

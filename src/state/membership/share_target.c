@@ -127,7 +127,7 @@ static enum err parts_begin(struct group_share *group, struct group_parts *parts
     parts->count = count;
     if (count == 0 || group->is_beginning)
         return ERR_OK;
-    enum err err = env->share_begin(env, group->owner, parts->items, count);
+    enum err err = env->share_begin(env, group->writer.owner, parts->items, count);
     group->is_beginning = !err;
     return err == ERR_UNSUPPORTED ? membership_share_begin(group, parts->items, count) : err;
 }
@@ -255,7 +255,7 @@ static enum err member_take(struct group_share *group, struct group_share_member
         return ERR_OK;
     enum err err = membership_parts_set(group->env->budget, &member->target, &member->making);
     if (!err)
-        membership_share_record_target(group, member);
+        membership_record_target(&group->writer, member->id, &member->target);
     member->has_target = true;
     return err;
 }
@@ -434,7 +434,7 @@ enum err membership_share_target_make(struct group_share *group)
     group->assignment_epoch = group->epoch;
     group->target_ms = group->env->now_ms;
     group->is_pending = false;
-    membership_share_record_target_epoch(group);
+    membership_record_target_epoch(&group->writer, group->assignment_epoch);
     return ERR_OK;
 }
 

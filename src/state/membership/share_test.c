@@ -276,8 +276,8 @@ static void bytes_of_kafka(void **state)
     assert_int_equal(member->previous_epoch, 2);
     membership_share_record_member(&model.share, member);
     membership_share_record_epoch(&model.share);
-    membership_share_record_target(&model.share, member);
-    membership_share_record_target_epoch(&model.share);
+    membership_record_target(&model.share.writer, member->id, &member->target);
+    membership_record_target_epoch(&model.share.writer, model.share.assignment_epoch);
     membership_share_record_current(&model.share, member);
     membership_share_record_parts(&model.share);
     assert_int_equal(world->fact_count, COUNT_OF(facts));

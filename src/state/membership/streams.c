@@ -8,7 +8,6 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
                              void *owner)
 {
     *group = (struct group_streams){.env = env,
-                                    .owner = owner,
                                     .id = id,
                                     .epoch = 1, /* the first member makes it 2, as in Kafka */
                                     .assignment_epoch = 1,
@@ -22,7 +21,12 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
     list_init(&group->order);
     membership_owners_init(&group->active, env->budget, env->random(env));
     membership_owners_init(&group->held, env->budget, env->random(env));
-    codec_output_init(&group->scratch, (size_t)INT32_MAX);
+    group->writer = (struct record_writer){.env = env,
+                                           .owner = owner,
+                                           .facts = {STREAMS_FACT_MEMBER, STREAMS_FACT_TARGET_EPOCH,
+                                                     STREAMS_FACT_TARGET, STREAMS_FACT_CURRENT},
+                                           .is_broken = &group->is_broken};
+    codec_output_init(&group->writer.scratch, (size_t)INT32_MAX);
 }
 
 static void topology_clear(struct group_streams *group)
@@ -49,7 +53,7 @@ void membership_streams_deinit(struct group_streams *group)
     map_deinit(&group->processes);
     membership_owners_deinit(&group->active);
     membership_owners_deinit(&group->held);
-    codec_output_deinit(&group->scratch);
+    codec_output_deinit(&group->writer.scratch);
 }
 
 /* --- request validation --- */
@@ -155,10 +159,10 @@ enum err membership_streams_refresh(struct group_streams *group, struct diag *di
 /* The group keeps its first topology. A member with an older one gets the STALE_TOPOLOGY status. */
 static enum err topology_admit(struct group_streams *group, struct streams_heartbeat *beat)
 {
-    group->scratch.size = 0;
+    group->writer.scratch.size = 0;
     enum err err =
-        membership_streams_topology_write(beat->topology, &group->scratch, &beat->call.diag);
-    struct slice record = slice_make(group->scratch.data, group->scratch.size);
+        membership_streams_topology_write(beat->topology, &group->writer.scratch, &beat->call.diag);
+    struct slice record = slice_make(group->writer.scratch.data, group->writer.scratch.size);
     if (err)
         return err;
     if (!group->record.data)
@@ -195,7 +199,7 @@ static void member_drop(struct group_streams *group, struct group_streams_member
 {
     if (member->endpoint_host.data)
         group->endpoint_epoch++;
-    membership_streams_record_member_gone(group, member);
+    membership_record_member_gone(&group->writer, member->id);
     membership_streams_member_free(group, member);
     if (group->members.count > 0)
         return;
@@ -275,17 +279,17 @@ void membership_streams_expire(struct group_streams *group)
 static enum err tags_update(struct group_streams *group, struct group_streams_member *member,
                             const struct streams_heartbeat *beat, bool *changed)
 {
-    struct form_out w = {.out = &group->scratch};
+    struct form_out w = {.out = &group->writer.scratch};
     if (!beat->tags && member->tags.data)
         return ERR_OK;
-    group->scratch.size = 0;
+    group->writer.scratch.size = 0;
     form_put_count(&w, beat->tag_count + 1);
     for (size_t i = 0; i < beat->tag_count; i++) {
         form_put_text_not_null(&w, beat->tags[i].key);
         form_put_text_not_null(&w, beat->tags[i].value);
         form_put_count(&w, 0);
     }
-    struct slice tags = slice_make(group->scratch.data, group->scratch.size);
+    struct slice tags = slice_make(group->writer.scratch.data, group->writer.scratch.size);
     return w.err ? w.err
                  : membership_parts_text_update(group->env->budget, &member->tags, tags, changed);
 }

@@ -61,7 +61,6 @@ struct group_streams_member {
 
 struct group_streams {
     struct consumer_env *env;
-    void *owner;     /* for env->record */
     struct slice id; /* borrowed */
     int32_t epoch;
     int32_t assignment_epoch;
@@ -87,7 +86,7 @@ struct group_streams {
     int64_t delay_ms;                   /* end of the initial delay; CONSUMER_NEVER_MS: none */
     int64_t deadline_ms;                /* nothing is due earlier */
     bool is_broken;
-    struct codec_output scratch;
+    struct record_writer writer;
 };
 
 /* --- streams.c --- */
@@ -176,15 +175,11 @@ void membership_streams_record_member(struct group_streams *group,
                                       const struct group_streams_member *member);
 void membership_streams_record_topology(struct group_streams *group);
 void membership_streams_record_epoch(struct group_streams *group);
-void membership_streams_record_target_epoch(struct group_streams *group);
 void membership_streams_record_target(struct group_streams *group,
                                       const struct group_streams_member *member);
 void membership_streams_record_current(struct group_streams *group,
                                        const struct group_streams_member *member);
-/* Writes tombstones for the member's records, in the order that Kafka brokers require. */
-void membership_streams_record_member_gone(struct group_streams *group,
-                                           const struct group_streams_member *member);
-/* The same for the whole group. */
+/* Writes tombstones for all the group's records, in the order that Kafka brokers require. */
 void membership_streams_record_none(struct group_streams *group);
 /* Applies one loaded record. Pass the topology first, then the members, then the other records, and
  * call _restored() after the last. Records of unknown members are ignored. ERR_CORRUPT,

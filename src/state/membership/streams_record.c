@@ -26,7 +26,6 @@
 #include "state/membership/parts_codec.h"
 #include "state/membership/streams.h"
 
-#define VALUE_VERSION   0
 #define ARENA_SIZE_MAX  ((size_t)64 << 20)
 #define TAG_VALIDATED   0
 #define TAG_SETTINGS    1
@@ -34,29 +33,10 @@
 
 /* --- writing --- */
 
-static struct form_out value_begin(struct group_streams *group)
-{
-    group->scratch.size = 0;
-    struct form_out w = {.out = &group->scratch};
-    form_put_i16(&w, VALUE_VERSION);
-    return w;
-}
-
-static void value_send(struct group_streams *group, const struct form_out *w,
-                       enum consumer_fact fact, struct slice name)
-{
-    enum err err = w->err;
-    if (!err)
-        err = group->env->record(group->env, group->owner, fact, name,
-                                 slice_make(group->scratch.data, group->scratch.size));
-    if (err)
-        group->is_broken = true;
-}
-
 void membership_streams_record_member(struct group_streams *group,
                                       const struct group_streams_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_text(&w, SLICE_NULL);
     form_put_text(&w, member->rack_id);
     form_put_text_not_null(&w, member->client_id);
@@ -72,19 +52,17 @@ void membership_streams_record_member(struct group_streams *group,
     }
     form_put(&w, member->tags.data, member->tags.size);
     form_put_count(&w, 0);
-    value_send(group, &w, STREAMS_FACT_MEMBER, member->id);
+    membership_record_end(&group->writer, &w, STREAMS_FACT_MEMBER, member->id);
 }
 
 void membership_streams_record_topology(struct group_streams *group)
 {
-    if (group->env->record(group->env, group->owner, STREAMS_FACT_TOPOLOGY, SLICE_NULL,
-                           group->record))
-        group->is_broken = true;
+    membership_record_put(&group->writer, STREAMS_FACT_TOPOLOGY, SLICE_NULL, group->record);
 }
 
 void membership_streams_record_epoch(struct group_streams *group)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     bool is_validated = group->validated_epoch != -1;
     char count[16];
     snprintf(count, sizeof(count), "%" PRId32, group->standby_count);
@@ -103,27 +81,13 @@ void membership_streams_record_epoch(struct group_streams *group)
     form_put_text(&w, SLICE_LITERAL(SETTING_STANDBY));
     form_put_text(&w, value);
     form_put_count(&w, 0);
-    value_send(group, &w, STREAMS_FACT_EPOCH, SLICE_NULL);
-}
-
-void membership_streams_record_target_epoch(struct group_streams *group)
-{
-    struct form_out w = value_begin(group);
-    uint8_t made[8];
-    be64_put(made, (uint64_t)group->env->wall_ms);
-    form_put_i32(&w, group->assignment_epoch);
-    form_put_count(&w, 1);
-    form_put_tag(&w, 0, made, sizeof(made));
-    value_send(group, &w, STREAMS_FACT_TARGET_EPOCH, SLICE_NULL);
+    membership_record_end(&group->writer, &w, STREAMS_FACT_EPOCH, SLICE_NULL);
 }
 
 static void put_epochs(struct form_out *w, const struct group_streams *group,
                        const struct group_part *tasks, size_t count)
 {
-    form_put_count(w, 1);
-    form_put_count(w, 0);
-    form_put_count(w, varint_u32_size((uint32_t)count + 1) + 4 * count);
-    form_put_count(w, count + 1);
+    membership_record_epochs_begin(w, count);
     for (size_t i = 0; i < count; i++) {
         const struct owner *owner = membership_owners_get(&group->active, &tasks[i]);
         form_put_i32(w, owner ? owner->epoch : 0);
@@ -158,55 +122,42 @@ static void put_tasks(struct form_out *w, const struct group_streams *group,
 void membership_streams_record_target(struct group_streams *group,
                                       const struct group_streams_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     put_tasks(&w, group, &member->target, false);
     form_put_count(&w, 0);
-    value_send(group, &w, STREAMS_FACT_TARGET, member->id);
+    membership_record_end(&group->writer, &w, STREAMS_FACT_TARGET, member->id);
 }
 
 void membership_streams_record_current(struct group_streams *group,
                                        const struct group_streams_member *member)
 {
-    struct form_out w = value_begin(group);
+    struct form_out w = membership_record_begin(&group->writer);
     form_put_i32(&w, member->epoch);
     form_put_i32(&w, member->previous_epoch);
     form_put_i8(&w, (int8_t)(member->state + 1));
     put_tasks(&w, group, &member->assigned, true);
     put_tasks(&w, group, &member->revoking, true);
     form_put_count(&w, 0);
-    value_send(group, &w, STREAMS_FACT_CURRENT, member->id);
+    membership_record_end(&group->writer, &w, STREAMS_FACT_CURRENT, member->id);
 }
 
 /* --- tombstones --- */
 
-static void record_gone(struct group_streams *group, enum consumer_fact fact, struct slice name)
-{
-    if (group->env->record(group->env, group->owner, fact, name, SLICE_NULL))
-        group->is_broken = true;
-}
-
-void membership_streams_record_member_gone(struct group_streams *group,
-                                           const struct group_streams_member *member)
-{
-    record_gone(group, STREAMS_FACT_CURRENT, member->id);
-    record_gone(group, STREAMS_FACT_TARGET, member->id);
-    record_gone(group, STREAMS_FACT_MEMBER, member->id);
-}
-
 static void members_gone(struct group_streams *group, enum consumer_fact fact)
 {
     list_for_each (node, &group->order)
-        record_gone(group, fact, LIST_ENTRY(node, struct group_streams_member, node)->id);
+        membership_record_gone(&group->writer, fact,
+                               LIST_ENTRY(node, struct group_streams_member, node)->id);
 }
 
 void membership_streams_record_none(struct group_streams *group)
 {
     members_gone(group, STREAMS_FACT_CURRENT);
     members_gone(group, STREAMS_FACT_TARGET);
-    record_gone(group, STREAMS_FACT_TARGET_EPOCH, SLICE_NULL);
+    membership_record_gone(&group->writer, STREAMS_FACT_TARGET_EPOCH, SLICE_NULL);
     members_gone(group, STREAMS_FACT_MEMBER);
-    record_gone(group, STREAMS_FACT_EPOCH, SLICE_NULL);
-    record_gone(group, STREAMS_FACT_TOPOLOGY, SLICE_NULL);
+    membership_record_gone(&group->writer, STREAMS_FACT_EPOCH, SLICE_NULL);
+    membership_record_gone(&group->writer, STREAMS_FACT_TOPOLOGY, SLICE_NULL);
 }
 
 /* --- loading --- */
@@ -463,8 +414,7 @@ enum err membership_streams_record_restore(struct group_streams *group, enum con
                                            struct slice name, struct slice value)
 {
     struct form_in r = {.rest = value};
-    int16_t version = form_take_i16(&r);
-    if (!r.err && version != VALUE_VERSION)
+    if (!membership_record_take_version(&r))
         return ERR_UNSUPPORTED;
     struct group_streams_member *member = membership_streams_member_find(group, name);
     enum err err = ERR_OK;

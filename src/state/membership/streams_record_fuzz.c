@@ -42,7 +42,7 @@ static void write_all(struct group_streams *group, struct world *world)
 {
     struct group_streams again;
     membership_streams_init(&again, &world->env, SLICE_LITERAL("g"), NULL);
-    group->owner = &again;
+    group->writer.owner = &again;
     if (group->record.data)
         membership_streams_record_topology(group);
     list_for_each (node, &group->order)
@@ -55,13 +55,13 @@ static void write_all(struct group_streams *group, struct world *world)
         membership_streams_record_current(group, member);
     }
     membership_streams_record_epoch(group);
-    membership_streams_record_target_epoch(group);
+    membership_record_target_epoch(&group->writer, group->assignment_epoch);
     CHECK(!group->is_broken);
     CHECK(again.epoch == group->epoch && again.members.count == group->members.count);
     CHECK(again.active.by_part.count == group->active.by_part.count);
     CHECK(again.held.by_part.count == group->held.by_part.count);
     membership_streams_deinit(&again);
-    group->owner = NULL;
+    group->writer.owner = NULL;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -416,6 +416,6 @@ enum err membership_streams_target_compute(struct group_streams *group)
         return err;
     group->assignment_epoch = group->epoch;
     group->target_ms = group->env->now_ms;
-    membership_streams_record_target_epoch(group);
+    membership_record_target_epoch(&group->writer, group->assignment_epoch);
     return ERR_OK;
 }

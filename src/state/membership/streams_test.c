@@ -500,7 +500,7 @@ static void golden_write(struct group_streams *streams)
                                          LIST_ENTRY(node, struct group_streams_member, node));
     membership_streams_record_topology(streams);
     membership_streams_record_epoch(streams);
-    membership_streams_record_target_epoch(streams);
+    membership_record_target_epoch(&streams->writer, streams->assignment_epoch);
     list_for_each (node, &streams->order) {
         const struct group_streams_member *member =
             LIST_ENTRY(node, struct group_streams_member, node);
