@@ -3,12 +3,10 @@
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
-#include "kafka/fanout.h"
+#include "kafka/group.h"
 #include "kafka/handlers.h"
-#include "kafka/topic.h"
 #include "lib/wire/kafka_consumer_group_describe.h"
 #include "lib/wire/kafka_consumer_group_heartbeat.h"
-#include "state/group/group.h"
 
 #define MEMBER_TYPE_CLASSIC  0
 #define MEMBER_TYPE_CONSUMER 1
@@ -20,48 +18,24 @@ struct beat_state {
     struct kafka_request *request;
 };
 
-static size_t topic_end(const struct group_part *parts, size_t count, size_t first)
-{
-    size_t next = first + 1;
-    while (next < count && uuid_equal(&parts[next].topic, &parts[first].topic))
-        next++;
-    return next;
-}
-
-static size_t topic_count(const struct group_part *parts, size_t count)
-{
-    size_t topics = 0;
-    for (size_t i = 0; i < count; i = topic_end(parts, count, i))
-        topics++;
-    return topics;
-}
-
+/* False: rejected. */
 static bool beat_assignment(struct kafka_request *request, const struct group_beat *beat,
                             struct kafka_consumer_group_heartbeat_response *response)
 {
-    const struct group_part *parts = beat->assignment;
-    size_t count = beat->assignment_count;
+    size_t count;
+    const struct kafka_group_topic *topics =
+        kafka_group_assignment(request, beat->assignment, beat->assignment_count, &count);
     struct kafka_consumer_group_heartbeat_response_assignment *out =
-        kafka_request_alloc(request, 1, sizeof(*out));
-    int32_t *indexes = out ? kafka_request_alloc(request, count, sizeof(*indexes)) : NULL;
-    if (!indexes)
+        topics ? kafka_request_alloc(request, 1, sizeof(*out)) : NULL;
+    if (!out)
         return false;
-    out->topic_partitions =
-        kafka_request_alloc(request, topic_count(parts, count), sizeof(*out->topic_partitions));
-    if (!out->topic_partitions)
-        return false;
-    for (size_t i = 0; i < count;) {
-        size_t end = topic_end(parts, count, i);
-        struct kafka_consumer_group_heartbeat_response_topic *topic =
-            &out->topic_partitions[out->topic_partitions_count++];
-        topic->topic_id = parts[i].topic;
-        topic->partitions = indexes + i;
-        topic->partitions_count = end - i;
-        for (; i < end; i++)
-            indexes[i] = parts[i].index;
-    }
+    out->topic_partitions = kafka_request_alloc(request, count, sizeof(*out->topic_partitions));
+    for (size_t i = 0; i < count && out->topic_partitions; i++)
+        out->topic_partitions[i] = (struct kafka_consumer_group_heartbeat_response_topic){
+            topics[i].id, topics[i].partitions, topics[i].partition_count};
+    out->topic_partitions_count = count;
     response->assignment = out;
-    return true;
+    return out->topic_partitions != NULL;
 }
 
 static void beat_done(struct broker_call *call)
@@ -73,8 +47,7 @@ static void beat_done(struct broker_call *call)
     kafka_consumer_group_heartbeat_response_init(&response);
     response.error_code = kafka_error_of_group(call->err);
     if (call->err) {
-        response.error_message =
-            slice_text(call->diag.text[0] ? call->diag.text : err_text(call->err));
+        response.error_message = kafka_group_error_message(call);
         kafka_request_answer(state->request, &kafka_consumer_group_heartbeat_response_codec,
                              &response);
     } else {
@@ -106,20 +79,6 @@ static bool beat_held(struct kafka_request *request, struct group_beat *beat,
     return true;
 }
 
-/* One topic that the caller may not see refuses the whole heartbeat. */
-static bool topics_are_refused(struct kafka_request *request,
-                               const struct kafka_consumer_group_heartbeat_request *asked)
-{
-    int16_t refused = KAFKA_NONE;
-    for (size_t i = 0; i < asked->subscribed_topic_names_count && !refused; i++)
-        refused = kafka_authorizer_topic(request, SECURITY_ACL_DESCRIBE,
-                                         asked->subscribed_topic_names[i]);
-    if (refused)
-        kafka_authorizer_refuse(request, refused, &kafka_consumer_group_heartbeat_response_codec,
-                                asked);
-    return refused;
-}
-
 void kafka_consumer_group_heartbeat_handle(struct kafka_request *request)
 {
     struct kafka_consumer_group_heartbeat_request asked;
@@ -127,9 +86,15 @@ void kafka_consumer_group_heartbeat_handle(struct kafka_request *request)
     if (!state ||
         !kafka_request_decode(request, &kafka_consumer_group_heartbeat_request_codec, &asked) ||
         kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
-                                       &kafka_consumer_group_heartbeat_response_codec, &asked) ||
-        topics_are_refused(request, &asked))
+                                       &kafka_consumer_group_heartbeat_response_codec, &asked))
         return;
+    /* One topic that the caller may not see refuses the whole heartbeat. */
+    if (!kafka_group_topics_are_visible(request, asked.subscribed_topic_names,
+                                        asked.subscribed_topic_names_count)) {
+        kafka_authorizer_refuse(request, KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                                &kafka_consumer_group_heartbeat_response_codec, &asked);
+        return;
+    }
     state->request = request;
     state->beat = (struct group_beat){.call.done = beat_done,
                                       .group_id = asked.group_id,
@@ -152,62 +117,33 @@ void kafka_consumer_group_heartbeat_handle(struct kafka_request *request)
 
 /* --- ConsumerGroupDescribe --- */
 
-struct describe_part {
-    struct kafka_fanout_part base;
-    struct group_beat_describe describe;
-    struct kafka_consumer_group_describe_response_group *out;
-};
-
-struct describe_state {
-    struct kafka_fanout fanout;
-    struct kafka_consumer_group_describe_request asked;
-    struct kafka_consumer_group_describe_response response;
-};
-
-/* Topics that are gone have no name, and are left out. */
-static enum err describe_parts(struct describe_part *part, const struct group_part *parts,
-                               size_t count,
-                               struct kafka_consumer_group_describe_response_assignment *out)
+static enum err describe_assignment(struct kafka_group_part *part, const struct group_parts *parts,
+                                    struct kafka_consumer_group_describe_response_assignment *out)
 {
-    struct arena *arena = &part->describe.arena;
-    int32_t *indexes = arena_alloc_array(arena, count, sizeof(*indexes));
-    out->topic_partitions =
-        arena_alloc_array(arena, topic_count(parts, count), sizeof(*out->topic_partitions));
-    if (!indexes || !out->topic_partitions)
-        return ERR_NO_MEMORY;
-    for (size_t i = 0; i < count;) {
-        size_t end = topic_end(parts, count, i);
-        const struct broker_topic *topic = kafka_topic_find_id(part->base.request, &parts[i].topic);
-        struct kafka_consumer_group_describe_response_topic *to =
-            &out->topic_partitions[out->topic_partitions_count];
-        to->topic_id = parts[i].topic;
-        to->partitions = indexes + i;
-        to->partitions_count = end - i;
-        for (; i < end; i++)
-            indexes[i] = parts[i].index;
-        if (!topic)
-            continue;
-        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, topic->name))
-            return ERR_ACCESS;
-        to->topic_name = arena_copy(arena, topic->name);
-        if (!to->topic_name.data)
-            return ERR_NO_MEMORY;
-        out->topic_partitions_count++;
-    }
-    return ERR_OK;
+    struct kafka_group_topic *topics;
+    enum err err =
+        kafka_group_describe_assignment(part, parts, &topics, &out->topic_partitions_count);
+    if (err)
+        return err;
+    out->topic_partitions = arena_alloc_array(&part->describe.arena, out->topic_partitions_count,
+                                              sizeof(*out->topic_partitions));
+    for (size_t i = 0; i < out->topic_partitions_count && out->topic_partitions; i++)
+        out->topic_partitions[i] = (struct kafka_consumer_group_describe_response_topic){
+            topics[i].id, topics[i].name, topics[i].partitions, topics[i].partition_count};
+    return out->topic_partitions ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err describe_members(struct describe_part *part)
+static enum err describe_fill(struct kafka_group_part *part)
 {
-    struct group_beat_describe *from = &part->describe;
-    struct kafka_consumer_group_describe_response_group *out = part->out;
-    enum err err = ERR_OK;
+    struct group_describe *from = &part->describe;
+    struct kafka_consumer_group_describe_response *response = part->response;
+    struct kafka_consumer_group_describe_response_group *out = &response->groups[part->index];
     out->members = arena_alloc_array(&from->arena, from->member_count, sizeof(*out->members));
-    if (!out->members)
-        return ERR_NO_MEMORY;
+    enum err err = out->members ? ERR_OK : ERR_NO_MEMORY;
     for (size_t i = 0; i < from->member_count && !err; i++) {
-        const struct group_beat_member *member = &from->members[i];
-        struct kafka_consumer_group_describe_response_member *to = &out->members[i];
+        const struct group_member_description *member = &from->members[i];
+        struct kafka_consumer_group_describe_response_member *to =
+            &out->members[out->members_count++];
         kafka_consumer_group_describe_response_member_init(to);
         to->member_id = member->member_id;
         to->instance_id = member->instance_id;
@@ -215,98 +151,46 @@ static enum err describe_members(struct describe_part *part)
         to->member_epoch = member->epoch;
         to->client_id = member->client_id;
         to->client_host = member->client_host;
-        to->subscribed_topic_names = (struct slice *)(uintptr_t)member->topics;
+        to->subscribed_topic_names = member->topics;
         to->subscribed_topic_names_count = member->topic_count;
-        for (size_t j = 0; j < member->topic_count && !err; j++)
-            if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE,
-                                       member->topics[j]))
-                err = ERR_ACCESS;
         to->subscribed_topic_regex = member->regex;
         to->member_type = member->is_classic ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER;
+        if (!kafka_group_topics_are_visible(part->base.request, member->topics,
+                                            member->topic_count))
+            return ERR_ACCESS;
+        err = describe_assignment(part, &member->assigned, &to->assignment);
         if (!err)
-            err =
-                describe_parts(part, member->assignment, member->assignment_count, &to->assignment);
-        if (!err)
-            err =
-                describe_parts(part, member->target, member->target_count, &to->target_assignment);
-        out->members_count++;
+            err = describe_assignment(part, &member->target, &to->target_assignment);
     }
     return err;
 }
 
-static int16_t consumer_group_describe_code(enum err err)
+static void describe_finish(struct kafka_group_part *part, int16_t code, struct slice message)
 {
-    return err == ERR_PROTOCOL ? KAFKA_GROUP_ID_NOT_FOUND : kafka_error_of_group(err);
-}
-
-static void describe_fail(struct describe_part *part, enum err err)
-{
-    struct kafka_consumer_group_describe_response_group *out = part->out;
-    const char *what = err == ERR_PROTOCOL ? "is not a consumer group." : "not found.";
-    out->error_code = consumer_group_describe_code(err);
-    out->members_count = 0;
-    if (out->error_code != KAFKA_GROUP_ID_NOT_FOUND)
+    struct kafka_consumer_group_describe_response *response = part->response;
+    struct kafka_consumer_group_describe_response_group *out = &response->groups[part->index];
+    out->error_code = code;
+    out->error_message = code == KAFKA_GROUP_ID_NOT_FOUND ? message : SLICE_NULL;
+    if (code) {
+        out->members_count = 0;
         return;
-    diag_set(&part->describe.call.diag, "Group %.*s %s", (int)MIN(out->group_id.size, (size_t)200),
-             (const char *)out->group_id.data, what);
-    out->error_message = slice_text(part->describe.call.diag.text);
-}
-
-static void describe_ask(struct kafka_fanout_part *base)
-{
-    struct describe_part *part = CONTAINER_OF(base, struct describe_part, base);
-    group_beat_describe(base->request->core, &part->describe);
-}
-
-static void describe_done(struct broker_call *call)
-{
-    struct describe_part *part = CONTAINER_OF(call, struct describe_part, describe.call);
-    const struct describe_state *state = part->base.request->state;
-    struct kafka_consumer_group_describe_response_group *out = part->out;
-    enum err err = call->err ? call->err : describe_members(part);
-    if (!err)
-        err = kafka_fanout_charge(&part->base);
-    if (err) {
-        describe_fail(part, err);
-    } else {
-        out->group_state = slice_text(part->describe.state);
-        out->group_epoch = part->describe.epoch;
-        out->assignment_epoch = part->describe.assignment_epoch;
-        out->assignor_name = slice_text(part->describe.assignor);
-        if (state->asked.include_authorized_operations)
-            out->authorized_operations =
-                kafka_authorizer_group_operations(part->base.request, part->describe.group_id);
     }
-    kafka_fanout_end(&part->base);
+    out->group_state = slice_text(part->describe.state);
+    out->group_epoch = part->describe.epoch;
+    out->assignment_epoch = part->describe.assignment_epoch;
+    out->assignor_name = slice_text(part->describe.assignor);
+    kafka_group_describe_operations(part, &out->authorized_operations);
 }
 
 void kafka_consumer_group_describe_handle(struct kafka_request *request)
 {
-    size_t count;
-    struct describe_state *state = kafka_request_alloc(request, 1, sizeof(*state));
-    if (!state ||
-        !kafka_request_decode(request, &kafka_consumer_group_describe_request_codec,
-                              &state->asked) ||
-        !kafka_request_echo(request, &kafka_consumer_group_describe_response_codec, &state->asked,
-                            &state->response, &count))
-        return;
-    struct describe_part *parts = kafka_request_alloc(request, count, sizeof(*parts));
-    if (!parts)
-        return;
-    request->state = state;
-    kafka_fanout_init(&state->fanout, request, describe_ask);
-    for (size_t i = 0; i < count; i++) {
-        parts[i].out = &state->response.groups[i];
-        parts[i].describe.call.done = describe_done;
-        parts[i].describe.group_id = state->asked.group_ids[i];
-        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                     state->asked.group_ids[i])) {
-            parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
-            continue;
-        }
-        kafka_fanout_add(request, &parts[i].base, &parts[i].describe.arena);
-    }
-    kafka_fanout_start(request);
-    kafka_request_answer_after_calls(request, &kafka_consumer_group_describe_response_codec,
-                                     &state->response);
+    static const struct kafka_group_describe_ops ops = {
+        .kind = GROUP_KIND_CONSUMER,
+        .response_codec = &kafka_consumer_group_describe_response_codec,
+        .fill = describe_fill,
+        .finish = describe_finish};
+    struct kafka_consumer_group_describe_request asked;
+    if (kafka_request_decode(request, &kafka_consumer_group_describe_request_codec, &asked))
+        kafka_group_describe(request, &ops, &asked, asked.group_ids,
+                             asked.include_authorized_operations);
 }

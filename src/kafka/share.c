@@ -6,6 +6,7 @@
 
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
+#include "kafka/group.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
 #include "kafka/topic.h"
@@ -195,8 +196,7 @@ static void fetch_done(struct broker_call *call)
     kafka_share_fetch_response_init(&response);
     response.error_code = share_code(call->err);
     if (call->err) {
-        response.error_message =
-            slice_text(call->diag.text[0] ? call->diag.text : err_text(call->err));
+        response.error_message = kafka_group_error_message(call);
         kafka_request_answer(request, &kafka_share_fetch_response_codec, &response);
         return;
     }

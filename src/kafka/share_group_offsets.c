@@ -3,6 +3,7 @@
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fanout.h"
+#include "kafka/group.h"
 #include "kafka/handlers.h"
 #include "kafka/topic.h"
 #include "lib/wire/kafka_alter_share_group_offsets.h"
@@ -17,7 +18,7 @@ static struct slice words_of(const struct broker_call *call)
 {
     if (call->err == ERR_NOT_EMPTY)
         return SLICE_LITERAL("The group is not empty.");
-    return slice_text(call->diag.text[0] ? call->diag.text : err_text(call->err));
+    return kafka_group_error_message(call);
 }
 
 /* --- DescribeShareGroupOffsets --- */

@@ -3,7 +3,7 @@
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/error.h"
-#include "kafka/fanout.h"
+#include "kafka/group.h"
 #include "kafka/handlers.h"
 #include "lib/wire/kafka_streams_group_describe.h"
 #include "lib/wire/kafka_streams_group_heartbeat.h"
@@ -108,8 +108,7 @@ static void heartbeat_done(struct broker_call *call)
     response.status = statuses; /* never null */
     response.error_code = kafka_error_of_group(call->err);
     if (call->err)
-        response.error_message =
-            slice_text(call->diag.text[0] ? call->diag.text : err_text(call->err));
+        response.error_message = kafka_group_error_message(call);
     else if (!heartbeat_fill(&state->beat, &response) ||
              !kafka_request_charge(state->request, 2 * state->beat.arena.size_total)) {
         kafka_request_reject_memory(state->request);
@@ -307,18 +306,6 @@ void kafka_streams_group_heartbeat_handle(struct kafka_request *request)
 
 /* --- StreamsGroupDescribe --- */
 
-struct streams_describe_part {
-    struct kafka_fanout_part base;
-    struct streams_describe describe;
-    struct kafka_streams_group_describe_response_group *out;
-};
-
-struct streams_describe_state {
-    struct kafka_fanout fanout;
-    struct kafka_streams_group_describe_request asked;
-    struct kafka_streams_group_describe_response response;
-};
-
 static struct kafka_streams_group_describe_response_key_value *
 describe_pairs(struct arena *arena, const struct streams_pair *from, size_t count)
 {
@@ -353,15 +340,16 @@ static bool describe_assignment(struct arena *arena, const struct streams_parts_
     return out->active_tasks && out->standby_tasks && out->warmup_tasks;
 }
 
-static bool describe_member(struct arena *arena, const struct streams_member_view *from,
+static bool describe_member(struct arena *arena, const struct group_member_description *member,
                             struct kafka_streams_group_describe_response_member *out)
 {
+    const struct streams_member_view *from = member->streams;
     kafka_streams_group_describe_response_member_init(out);
-    out->member_id = from->member_id;
-    out->member_epoch = from->epoch;
-    out->rack_id = from->rack_id;
-    out->client_id = from->client_id;
-    out->client_host = from->client_host;
+    out->member_id = member->member_id;
+    out->member_epoch = member->epoch;
+    out->rack_id = member->rack_id;
+    out->client_id = member->client_id;
+    out->client_host = member->client_host;
     out->topology_epoch = from->topology_epoch;
     out->process_id = from->process_id;
     if (from->endpoint.host.data) {
@@ -378,8 +366,8 @@ static bool describe_member(struct arena *arena, const struct streams_member_vie
 }
 
 /* Returns ERR_ACCESS if the caller lacks DESCRIBE on any topic. */
-static enum err describe_topics(struct streams_describe_part *part,
-                                const struct streams_topic *from, size_t count,
+static enum err describe_topics(struct kafka_group_part *part, const struct streams_topic *from,
+                                size_t count,
                                 struct kafka_streams_group_describe_response_topic_info **out)
 {
     struct arena *arena = &part->describe.arena;
@@ -399,16 +387,13 @@ static enum err describe_topics(struct streams_describe_part *part,
     return *out ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err describe_subtopology(struct streams_describe_part *part,
+static enum err describe_subtopology(struct kafka_group_part *part,
                                      const struct streams_subtopology *from,
                                      struct kafka_streams_group_describe_response_subtopology *out)
 {
-    for (size_t i = 0; i < from->source_count; i++)
-        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->sources[i]))
-            return ERR_ACCESS;
-    for (size_t i = 0; i < from->sink_count; i++)
-        if (kafka_authorizer_topic(part->base.request, SECURITY_ACL_DESCRIBE, from->sinks[i]))
-            return ERR_ACCESS;
+    if (!kafka_group_topics_are_visible(part->base.request, from->sources, from->source_count) ||
+        !kafka_group_topics_are_visible(part->base.request, from->sinks, from->sink_count))
+        return ERR_ACCESS;
     *out = (struct kafka_streams_group_describe_response_subtopology){
         .subtopology_id = from->id,
         .source_topics = from->sources,
@@ -424,10 +409,11 @@ static enum err describe_subtopology(struct streams_describe_part *part,
                                  &out->repartition_source_topics);
 }
 
-static enum err describe_fill(struct streams_describe_part *part)
+static enum err describe_fill(struct kafka_group_part *part)
 {
-    struct streams_describe *from = &part->describe;
-    struct kafka_streams_group_describe_response_group *out = part->out;
+    struct group_describe *from = &part->describe;
+    struct kafka_streams_group_describe_response *response = part->response;
+    struct kafka_streams_group_describe_response_group *out = &response->groups[part->index];
     struct arena *arena = &from->arena;
     enum err err = ERR_OK;
     out->members = arena_alloc_array(arena, from->member_count, sizeof(*out->members));
@@ -455,64 +441,32 @@ static enum err describe_fill(struct streams_describe_part *part)
     return err;
 }
 
-static void describe_start(struct kafka_fanout_part *base)
+static void describe_finish(struct kafka_group_part *part, int16_t code, struct slice message)
 {
-    struct streams_describe_part *part = CONTAINER_OF(base, struct streams_describe_part, base);
-    group_streams_describe(base->request->core, &part->describe);
-}
-
-static void describe_done(struct broker_call *call)
-{
-    struct streams_describe_part *part =
-        CONTAINER_OF(call, struct streams_describe_part, describe.call);
-    const struct streams_describe_state *state = part->base.request->state;
-    struct kafka_streams_group_describe_response_group *out = part->out;
-    enum err err = call->err ? call->err : describe_fill(part);
-    if (!err)
-        err = kafka_fanout_charge(&part->base);
-    out->error_code = kafka_error_of_group(err);
-    if (err) {
+    struct kafka_streams_group_describe_response *response = part->response;
+    struct kafka_streams_group_describe_response_group *out = &response->groups[part->index];
+    out->error_code = code;
+    out->error_message = message;
+    if (code) {
         out->members_count = 0;
         out->topology = NULL;
-        out->error_message = slice_text(call->diag.text[0] ? call->diag.text : err_text(err));
-    } else {
-        out->group_state = slice_text(part->describe.state);
-        out->group_epoch = part->describe.epoch;
-        out->assignment_epoch = part->describe.assignment_epoch;
-        if (state->asked.include_authorized_operations)
-            out->authorized_operations =
-                kafka_authorizer_group_operations(part->base.request, part->describe.group_id);
+        return;
     }
-    kafka_fanout_end(&part->base);
+    out->group_state = slice_text(part->describe.state);
+    out->group_epoch = part->describe.epoch;
+    out->assignment_epoch = part->describe.assignment_epoch;
+    kafka_group_describe_operations(part, &out->authorized_operations);
 }
 
 void kafka_streams_group_describe_handle(struct kafka_request *request)
 {
-    size_t count;
-    struct streams_describe_state *state = kafka_request_alloc(request, 1, sizeof(*state));
-    if (!state ||
-        !kafka_request_decode(request, &kafka_streams_group_describe_request_codec,
-                              &state->asked) ||
-        !kafka_request_echo(request, &kafka_streams_group_describe_response_codec, &state->asked,
-                            &state->response, &count))
-        return;
-    struct streams_describe_part *parts = kafka_request_alloc(request, count, sizeof(*parts));
-    if (!parts)
-        return;
-    request->state = state;
-    kafka_fanout_init(&state->fanout, request, describe_start);
-    for (size_t i = 0; i < count; i++) {
-        parts[i].out = &state->response.groups[i];
-        parts[i].describe.call.done = describe_done;
-        parts[i].describe.group_id = state->asked.group_ids[i];
-        if (!kafka_authorizer_allows(request, SECURITY_ACL_GROUP, SECURITY_ACL_DESCRIBE,
-                                     state->asked.group_ids[i])) {
-            parts[i].out->error_code = KAFKA_GROUP_AUTHORIZATION_FAILED;
-            continue;
-        }
-        kafka_fanout_add(request, &parts[i].base, &parts[i].describe.arena);
-    }
-    kafka_fanout_start(request);
-    kafka_request_answer_after_calls(request, &kafka_streams_group_describe_response_codec,
-                                     &state->response);
+    static const struct kafka_group_describe_ops ops = {
+        .kind = GROUP_KIND_STREAMS,
+        .response_codec = &kafka_streams_group_describe_response_codec,
+        .fill = describe_fill,
+        .finish = describe_finish};
+    struct kafka_streams_group_describe_request asked;
+    if (kafka_request_decode(request, &kafka_streams_group_describe_request_codec, &asked))
+        kafka_group_describe(request, &ops, &asked, asked.group_ids,
+                             asked.include_authorized_operations);
 }

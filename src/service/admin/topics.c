@@ -123,10 +123,7 @@ struct report {
 
     struct group_list list;
     size_t group;
-    union {
-        struct group_describe classic;
-        struct group_beat_describe consumer;
-    } describe;
+    struct group_describe describe;
     struct group_fetch fetch;
     struct arena arena; /* of offsets */
     struct group_offset *offsets;
@@ -393,31 +390,18 @@ static void group_has_offsets(struct broker_call *call)
     offset_next(report);
 }
 
-static void members_are_known(struct report *report, enum err err, size_t count)
+static void group_is_described(struct broker_call *call)
 {
+    struct report *report = CONTAINER_OF(call, struct report, describe.call);
     struct slice id = report->list.groups[report->group].group_id;
-    if (!err)
-        add_line(report, FAMILY_MEMBERS, &(struct labels){id, SLICE_NULL, -1}, (int64_t)count);
+    arena_deinit(&report->describe.arena);
+    if (!call->err)
+        add_line(report, FAMILY_MEMBERS, &(struct labels){id, SLICE_NULL, -1},
+                 (int64_t)report->describe.member_count);
     report->fetch =
         (struct group_fetch){.call.done = group_has_offsets, .group_id = id, .all = true};
     arena_init(&report->fetch.arena, GROUP_ARENA_SIZE_MAX);
     group_fetch(report->core, &report->fetch);
-}
-
-static void group_is_described(struct broker_call *call)
-{
-    struct report *report = CONTAINER_OF(call, struct report, describe.classic.call);
-    size_t count = report->describe.classic.member_count;
-    arena_deinit(&report->describe.classic.arena);
-    members_are_known(report, call->err, count);
-}
-
-static void consumers_are_described(struct broker_call *call)
-{
-    struct report *report = CONTAINER_OF(call, struct report, describe.consumer.call);
-    size_t count = report->describe.consumer.member_count;
-    arena_deinit(&report->describe.consumer.arena);
-    members_are_known(report, call->err, count);
 }
 
 static void group_next(struct report *report)
@@ -427,17 +411,12 @@ static void group_next(struct report *report)
         return;
     }
     const struct group_listed *group = &report->list.groups[report->group];
-    if (strcmp(group->type, "consumer") == 0) {
-        report->describe.consumer = (struct group_beat_describe){
-            .call.done = consumers_are_described, .group_id = group->group_id};
-        arena_init(&report->describe.consumer.arena, GROUP_ARENA_SIZE_MAX);
-        group_beat_describe(report->core, &report->describe.consumer);
-        return;
-    }
-    report->describe.classic =
-        (struct group_describe){.call.done = group_is_described, .group_id = group->group_id};
-    arena_init(&report->describe.classic.arena, GROUP_ARENA_SIZE_MAX);
-    group_describe(report->core, &report->describe.classic);
+    /* Members are counted only for classic and consumer groups. */
+    enum group_kind kind = group->kind == GROUP_KIND_CONSUMER ? group->kind : GROUP_KIND_CLASSIC;
+    report->describe = (struct group_describe){
+        .call.done = group_is_described, .group_id = group->group_id, .kind = kind};
+    arena_init(&report->describe.arena, GROUP_ARENA_SIZE_MAX);
+    group_describe(report->core, &report->describe);
 }
 
 static void groups_are_listed(struct broker_call *call)

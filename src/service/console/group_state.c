@@ -103,80 +103,10 @@ static bool members_alloc(struct console_group_state *info, const char *state, s
 
 static void offsets_fetch(struct console_group_state *info);
 
-static void classic_is_described(struct broker_call *call)
-{
-    struct console_group_state *info =
-        CONTAINER_OF(call, struct console_group_state, describe.classic.call);
-    const struct group_describe *from = &info->describe.classic;
-    size_t count = call->err ? 0 : from->member_count;
-    if (!call->err && members_alloc(info, from->state, count)) {
-        bool is_foreign =
-            from->protocol_type.size > 0 && !slice_equal_text(from->protocol_type, "consumer");
-        if (is_foreign)
-            info->why.state = GROUP_WHY_FOREIGN;
-        for (size_t i = 0; i < count; i++) {
-            const struct group_member_description *member = &from->members[i];
-            info->member = (int)i;
-            info->why.members[i] = (struct group_why_member){.id = member->member_id,
-                                                             .instance = member->instance_id,
-                                                             .client = member->client_id,
-                                                             .host = member->client_host};
-            if (!is_foreign && member->assignment.size > 0)
-                (void)wire_kafka_consumer_assignment(member->assignment, add_assignment, info);
-            if (!is_foreign && member->metadata.size > 0)
-                (void)wire_kafka_consumer_subscription(member->metadata, add_assignment, info);
-        }
-    }
-    offsets_fetch(info);
-}
-
-static void consumer_is_described(struct broker_call *call)
-{
-    struct console_group_state *info =
-        CONTAINER_OF(call, struct console_group_state, describe.consumer.call);
-    const struct group_beat_describe *from = &info->describe.consumer;
-    size_t count = call->err ? 0 : from->member_count;
-    info->why.modern = true;
-    if (!call->err && members_alloc(info, from->state, count))
-        for (size_t i = 0; i < count; i++) {
-            const struct group_beat_member *member = &from->members[i];
-            info->member = (int)i;
-            info->why.members[i] = (struct group_why_member){.id = member->member_id,
-                                                             .instance = member->instance_id,
-                                                             .client = member->client_id,
-                                                             .host = member->client_host};
-            for (size_t p = 0; p < member->assignment_count; p++)
-                take_part(info, &member->assignment[p]);
-            for (size_t t = 0; t < member->topic_count; t++)
-                add_assignment(info, member->topics[t], -1);
-        }
-    offsets_fetch(info);
-}
-
-static void share_is_described(struct broker_call *call)
-{
-    struct console_group_state *info =
-        CONTAINER_OF(call, struct console_group_state, describe.share.call);
-    const struct share_describe *from = &info->describe.share;
-    size_t count = call->err ? 0 : from->member_count;
-    if (!call->err && members_alloc(info, from->state, count))
-        for (size_t i = 0; i < count; i++) {
-            const struct share_member_view *member = &from->members[i];
-            info->member = (int)i;
-            info->why.members[i] = (struct group_why_member){
-                .id = member->member_id, .client = member->client_id, .host = member->client_host};
-            for (size_t p = 0; p < member->assignment.count; p++)
-                take_part(info, &member->assignment.items[p]);
-            for (size_t t = 0; t < member->topic_count; t++)
-                add_assignment(info, member->topics[t], -1);
-        }
-    offsets_fetch(info);
-}
-
 /* Task N of a subtopology reads partition N of each of its topics. */
 static void take_tasks(struct console_group_state *info, const struct streams_parts *tasks)
 {
-    const struct streams_topology *topology = &info->describe.streams.topology;
+    const struct streams_topology *topology = &info->describe.topology;
     for (size_t i = 0; i < topology->count; i++) {
         const struct streams_subtopology *part = &topology->items[i];
         for (size_t n = 0; slice_equal(part->id, tasks->name) && n < tasks->partition_count; n++) {
@@ -188,68 +118,68 @@ static void take_tasks(struct console_group_state *info, const struct streams_pa
     }
 }
 
-static void streams_are_described(struct broker_call *call)
+static void take_member(struct console_group_state *info,
+                        const struct group_member_description *member, bool is_foreign)
+{
+    info->why.members[info->member] = (struct group_why_member){.id = member->member_id,
+                                                                .instance = member->instance_id,
+                                                                .client = member->client_id,
+                                                                .host = member->client_host};
+    if (!is_foreign && member->assignment.size > 0)
+        (void)wire_kafka_consumer_assignment(member->assignment, add_assignment, info);
+    if (!is_foreign && member->metadata.size > 0)
+        (void)wire_kafka_consumer_subscription(member->metadata, add_assignment, info);
+    for (size_t p = 0; p < member->assigned.count; p++)
+        take_part(info, &member->assigned.items[p]);
+    for (size_t t = 0; t < member->topic_count; t++)
+        add_assignment(info, member->topics[t], -1);
+    for (size_t t = 0; member->streams && t < member->streams->assigned[STREAMS_ACTIVE].count; t++)
+        take_tasks(info, &member->streams->assigned[STREAMS_ACTIVE].items[t]);
+}
+
+static void group_is_described(struct broker_call *call)
 {
     struct console_group_state *info =
-        CONTAINER_OF(call, struct console_group_state, describe.streams.call);
-    const struct streams_describe *from = &info->describe.streams;
+        CONTAINER_OF(call, struct console_group_state, describe.call);
+    const struct group_describe *from = &info->describe;
     size_t count = call->err ? 0 : from->member_count;
-    info->why.modern = true;
-    if (!call->err && members_alloc(info, from->state, count))
+    if (!call->err && members_alloc(info, from->state, count)) {
+        bool is_foreign =
+            from->protocol_type.size > 0 && !slice_equal_text(from->protocol_type, "consumer");
+        if (is_foreign)
+            info->why.state = GROUP_WHY_FOREIGN;
         for (size_t i = 0; i < count; i++) {
-            const struct streams_member_view *member = &from->members[i];
             info->member = (int)i;
-            info->why.members[i] = (struct group_why_member){
-                .id = member->member_id, .client = member->client_id, .host = member->client_host};
-            for (size_t t = 0; t < member->assigned[STREAMS_ACTIVE].count; t++)
-                take_tasks(info, &member->assigned[STREAMS_ACTIVE].items[t]);
+            take_member(info, &from->members[i], is_foreign);
         }
+    }
     for (size_t i = 0; count > 0 && i < from->topology.count; i++)
         for (size_t t = 0; t < from->topology.items[i].source_count; t++)
             add_assignment(info, from->topology.items[i].sources[t], -1);
     offsets_fetch(info);
 }
 
-static void members_describe(struct console_group_state *info, const char *type)
+static void members_describe(struct console_group_state *info, enum group_kind kind)
 {
-    if (strcmp(type, "share") == 0) {
-        info->why.share = true;
-        info->describe.share =
-            (struct share_describe){.call.done = share_is_described, .group_id = info->group};
-        info->described = &info->describe.share.arena;
-        arena_init(info->described, ARENA_SIZE_MAX);
-        group_share_describe(info->core, &info->describe.share);
-    } else if (strcmp(type, "streams") == 0) {
-        info->describe.streams =
-            (struct streams_describe){.call.done = streams_are_described, .group_id = info->group};
-        info->described = &info->describe.streams.arena;
-        arena_init(info->described, ARENA_SIZE_MAX);
-        group_streams_describe(info->core, &info->describe.streams);
-    } else if (strcmp(type, "consumer") == 0) {
-        info->describe.consumer = (struct group_beat_describe){.call.done = consumer_is_described,
-                                                               .group_id = info->group};
-        info->described = &info->describe.consumer.arena;
-        arena_init(info->described, ARENA_SIZE_MAX);
-        group_beat_describe(info->core, &info->describe.consumer);
-    } else {
-        info->describe.classic =
-            (struct group_describe){.call.done = classic_is_described, .group_id = info->group};
-        info->described = &info->describe.classic.arena;
-        arena_init(info->described, ARENA_SIZE_MAX);
-        group_describe(info->core, &info->describe.classic);
-    }
+    info->why.share = kind == GROUP_KIND_SHARE;
+    info->why.modern = kind == GROUP_KIND_CONSUMER || kind == GROUP_KIND_STREAMS;
+    info->describe = (struct group_describe){
+        .call.done = group_is_described, .group_id = info->group, .kind = kind};
+    info->described = &info->describe.arena;
+    arena_init(info->described, ARENA_SIZE_MAX);
+    group_describe(info->core, &info->describe);
 }
 
 static void groups_are_listed(struct broker_call *call)
 {
     struct console_group_state *info = CONTAINER_OF(call, struct console_group_state, list.call);
-    const char *type = NULL;
+    struct group_listed found = {.type = NULL};
     for (size_t i = 0; !call->err && i < info->list.count; i++)
         if (slice_equal(info->list.groups[i].group_id, info->group))
-            type = info->list.groups[i].type;
+            found = info->list.groups[i];
     arena_deinit(&info->list.arena);
-    if (type) {
-        members_describe(info, type);
+    if (found.type) {
+        members_describe(info, found.kind);
         return;
     }
     info->why.state = call->err ? GROUP_WHY_LOADING : GROUP_WHY_MISSING;

@@ -6,7 +6,6 @@
 #include "broker/routed.h"
 #include "lib/base/map.h"
 #include "state/group/group.h"
-#include "state/group/streams.h"
 #include "state/membership/why.h"
 #include "state/share/share.h"
 #include "state/transaction/transaction.h"
@@ -26,12 +25,7 @@ struct console_group_state {
     struct map topics; /* by name */
     struct arena arena;
     struct group_list list;
-    union {
-        struct group_describe classic;
-        struct group_beat_describe consumer;
-        struct share_describe share;
-        struct streams_describe streams;
-    } describe;
+    struct group_describe describe;
     struct arena *described; /* holds the member names; may be NULL */
     union {
         struct group_fetch fetch;

@@ -12,8 +12,6 @@
 #include "service/monitor/tables.h"
 #include "service/query/json.h"
 #include "state/group/group.h"
-#include "state/group/share.h"
-#include "state/group/streams.h"
 #include "state/share/share.h"
 
 #define ARENA_SIZE_MAX ((size_t)64 << 20)
@@ -53,12 +51,7 @@ struct walk {
     struct slice name;    /* the current group */
     struct slice type;    /* as shown in the table */
     struct slice state;
-    union {
-        struct group_describe group;
-        struct group_beat_describe consumer;
-        struct share_describe share;
-        struct streams_describe streams;
-    } describe;
+    struct group_describe describe;
     int64_t members;    /* -1 if unknown */
     struct arena arena; /* for places */
     struct map topics;  /* struct subscribed, by topic name */
@@ -399,7 +392,7 @@ static void on_share_starts(struct broker_call *call)
 static void fetch_offsets(struct walk *walk)
 {
     const struct group_listed *group = &walk->list.groups[walk->group++];
-    if (strcmp(group->type, "share") == 0) {
+    if (group->kind == GROUP_KIND_SHARE) {
         walk->offsets.starts = (struct share_start_call){
             .call.done = on_share_starts, .group_id = group->group_id, .is_all = true};
         arena_init(&walk->offsets.starts.arena, ARENA_SIZE_MAX);
@@ -414,85 +407,45 @@ static void fetch_offsets(struct walk *walk)
 
 /* --- members ---------------------------------------------------------------------------------- */
 
+static void subscribe_member(struct walk *walk, const struct group_member_description *member)
+{
+    if (slice_equal_text(walk->describe.protocol_type, "consumer")) {
+        (void)wire_kafka_consumer_subscription(member->metadata, subscribe_named, walk);
+        (void)wire_kafka_consumer_assignment(member->assignment, subscribe_named, walk);
+    }
+    for (size_t t = 0; t < member->topic_count; t++)
+        subscribe(walk, broker_topic_find(walk->core, BROKER_SCOPE_BOTH, member->topics[t]));
+    for (size_t p = 0; p < member->assigned.count; p++)
+        subscribe(walk, broker_topic_find_id(walk->core, BROKER_SCOPE_BOTH,
+                                             &member->assigned.items[p].topic));
+}
+
 static void group_is_described(struct broker_call *call)
 {
-    struct walk *walk = CONTAINER_OF(call, struct walk, describe.group.call);
-    const struct group_describe *from = &walk->describe.group;
+    struct walk *walk = CONTAINER_OF(call, struct walk, describe.call);
+    const struct group_describe *from = &walk->describe;
     walk->members = call->err ? 0 : (int64_t)from->member_count;
-    for (int64_t i = 0; i < walk->members && slice_equal_text(from->protocol_type, "consumer");
-         i++) {
-        (void)wire_kafka_consumer_subscription(from->members[i].metadata, subscribe_named, walk);
-        (void)wire_kafka_consumer_assignment(from->members[i].assignment, subscribe_named, walk);
-    }
-    arena_deinit(&walk->describe.group.arena);
-    fetch_offsets(walk);
-}
-
-static void consumers_are_described(struct broker_call *call)
-{
-    struct walk *walk = CONTAINER_OF(call, struct walk, describe.consumer.call);
-    walk->members = call->err ? 0 : (int64_t)walk->describe.consumer.member_count;
-    for (int64_t i = 0; i < walk->members; i++) {
-        const struct group_beat_member *member = &walk->describe.consumer.members[i];
-        for (size_t t = 0; t < member->topic_count; t++)
-            subscribe(walk, broker_topic_find(walk->core, BROKER_SCOPE_BOTH, member->topics[t]));
-        for (size_t p = 0; p < member->assignment_count; p++)
-            subscribe(walk, broker_topic_find_id(walk->core, BROKER_SCOPE_BOTH,
-                                                 &member->assignment[p].topic));
-    }
-    arena_deinit(&walk->describe.consumer.arena);
-    fetch_offsets(walk);
-}
-
-static void share_is_described(struct broker_call *call)
-{
-    struct walk *walk = CONTAINER_OF(call, struct walk, describe.share.call);
-    walk->members = call->err ? 0 : (int64_t)walk->describe.share.member_count;
-    arena_deinit(&walk->describe.share.arena);
-    fetch_offsets(walk);
-}
-
-static void streams_are_described(struct broker_call *call)
-{
-    struct walk *walk = CONTAINER_OF(call, struct walk, describe.streams.call);
-    walk->members = call->err ? 0 : (int64_t)walk->describe.streams.member_count;
-    const struct streams_topology *topology = &walk->describe.streams.topology;
-    for (size_t i = 0; walk->members > 0 && i < topology->count; i++) {
-        const struct streams_subtopology *part = &topology->items[i];
+    for (int64_t i = 0; i < walk->members && from->kind != GROUP_KIND_SHARE; i++)
+        subscribe_member(walk, &from->members[i]);
+    for (size_t i = 0; walk->members > 0 && i < from->topology.count; i++) {
+        const struct streams_subtopology *part = &from->topology.items[i];
         for (size_t t = 0; t < part->source_count; t++)
             subscribe(walk, broker_topic_find(walk->core, BROKER_SCOPE_BOTH, part->sources[t]));
         for (size_t t = 0; t < part->repartition_count; t++)
             subscribe(walk,
                       broker_topic_find(walk->core, BROKER_SCOPE_BOTH, part->repartitions[t].name));
     }
-    arena_deinit(&walk->describe.streams.arena);
+    arena_deinit(&walk->describe.arena);
     fetch_offsets(walk);
 }
 
 static void describe_members(struct walk *walk, const struct group_listed *group)
 {
     begin_group(walk, group->group_id, slice_text(group->type), slice_text(group->state));
-    if (strcmp(group->type, "share") == 0) {
-        walk->describe.share =
-            (struct share_describe){.call.done = share_is_described, .group_id = group->group_id};
-        arena_init(&walk->describe.share.arena, ARENA_SIZE_MAX);
-        group_share_describe(walk->core, &walk->describe.share);
-    } else if (strcmp(group->type, "streams") == 0) {
-        walk->describe.streams = (struct streams_describe){.call.done = streams_are_described,
-                                                           .group_id = group->group_id};
-        arena_init(&walk->describe.streams.arena, ARENA_SIZE_MAX);
-        group_streams_describe(walk->core, &walk->describe.streams);
-    } else if (strcmp(group->type, "consumer") == 0) {
-        walk->describe.consumer = (struct group_beat_describe){.call.done = consumers_are_described,
-                                                               .group_id = group->group_id};
-        arena_init(&walk->describe.consumer.arena, ARENA_SIZE_MAX);
-        group_beat_describe(walk->core, &walk->describe.consumer);
-    } else {
-        walk->describe.group =
-            (struct group_describe){.call.done = group_is_described, .group_id = group->group_id};
-        arena_init(&walk->describe.group.arena, ARENA_SIZE_MAX);
-        group_describe(walk->core, &walk->describe.group);
-    }
+    walk->describe = (struct group_describe){
+        .call.done = group_is_described, .group_id = group->group_id, .kind = group->kind};
+    arena_init(&walk->describe.arena, ARENA_SIZE_MAX);
+    group_describe(walk->core, &walk->describe);
 }
 
 /* --- groups of other nodes -------------------------------------------------------------------- */

@@ -14,7 +14,7 @@ static void beat_fn(struct core *core, void *arg)
 
 static void beat_describe_fn(struct core *core, void *arg)
 {
-    group_beat_describe(core, arg);
+    group_describe(core, arg);
 }
 
 struct beat {
@@ -57,7 +57,8 @@ static int32_t speak(struct fixture *f, const char *member, int32_t epoch, size_
 /* Members there are; -1: no such group. */
 static int look(struct fixture *f, int32_t *out_epoch)
 {
-    struct group_beat_describe describe = {.group_id = SLICE_LITERAL("team")};
+    struct group_describe describe = {.group_id = SLICE_LITERAL("team"),
+                                      .kind = GROUP_KIND_CONSUMER};
     arena_init(&describe.arena, 1 << 20);
     enum err err = fixture_call(f, 0, &describe.call, beat_describe_fn, &describe);
     int count = err ? -1 : (int)describe.member_count;

@@ -69,6 +69,23 @@ void group_coordinator_diag(struct broker_call *call, const char *kind, struct s
              (const char *)group_id.data, what);
 }
 
+const char *group_coordinator_kind_name(enum group_kind kind)
+{
+    static const char *const names[] = {[GROUP_KIND_CLASSIC] = "classic",
+                                        [GROUP_KIND_CONSUMER] = "consumer",
+                                        [GROUP_KIND_SHARE] = "share",
+                                        [GROUP_KIND_STREAMS] = "streams"};
+    return names[kind];
+}
+
+enum err group_coordinator_wrong_kind(struct broker_call *call, struct slice group_id,
+                                      enum group_kind kind)
+{
+    diag_set(&call->diag, "Group %.*s is not a %s group.", (int)MIN(group_id.size, (size_t)200),
+             (const char *)group_id.data, group_coordinator_kind_name(kind));
+    return ERR_NOT_FOUND;
+}
+
 static enum err part_open(struct core *core)
 {
     struct groups *groups = calloc(1, sizeof(*groups));

@@ -124,8 +124,11 @@ static inline struct group_partition *group_partition_at(const struct groups *gr
 /* On core 0. */
 struct groups *group_coordinator(struct core *core);
 void group_coordinator_now(struct groups *groups);
+/* Kafka's name of the group type. */
+const char *group_coordinator_kind_name(enum group_kind kind);
 
 /* --- entry.c --- */
+enum group_kind group_entry_kind(const struct group_entry *entry);
 struct group_entry *group_entry_find(struct groups *groups, struct slice id);
 /* Answers the calls that wait until the classic group's writes are durable. */
 void group_entry_left(struct group_entry *entry, enum err err);

@@ -15,6 +15,15 @@ struct group_entry *group_entry_find(struct groups *groups, struct slice id)
     return map_get(&groups->by_id, id);
 }
 
+enum group_kind group_entry_kind(const struct group_entry *entry)
+{
+    if (entry->consumer)
+        return GROUP_KIND_CONSUMER;
+    if (entry->share)
+        return GROUP_KIND_SHARE;
+    return entry->streams ? GROUP_KIND_STREAMS : GROUP_KIND_CLASSIC;
+}
+
 void group_entry_count_overhead(struct group_entry *entry)
 {
     budget_overhead_set(&entry->overhead, SMALL_PARTS_SIZE + map_size(&entry->offsets) +

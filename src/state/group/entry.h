@@ -76,6 +76,9 @@ struct group_entry *group_coordinator_find(struct core *core, struct slice group
 /* Sets the call's error message: "<kind> <id> <what>." */
 void group_coordinator_diag(struct broker_call *call, const char *kind, struct slice group_id,
                             const char *what);
+/* Sets the call's error message for a group that is not of this kind. Returns ERR_NOT_FOUND. */
+enum err group_coordinator_wrong_kind(struct broker_call *call, struct slice group_id,
+                                      enum group_kind kind);
 
 /* --- entry.c --- */
 /* NULL: out of memory or budget. */

@@ -46,15 +46,14 @@ void group_fetch(struct core *core, struct group_fetch *fetch);
 
 void group_beat(struct core *core, struct group_beat *beat);
 
-void group_beat_describe(struct core *core, struct group_beat_describe *describe);
-
 void group_describe(struct core *core, struct group_describe *describe);
 
 struct group_listed {
     struct slice group_id;
     struct slice protocol_type;
     const char *state;
-    const char *type; /* "classic", "consumer", "share", "streams" */
+    enum group_kind kind;
+    const char *type; /* name of the kind: "classic", "consumer", "share", "streams" */
 };
 struct group_list {
     struct broker_call call;

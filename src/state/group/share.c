@@ -1,4 +1,4 @@
-// Members of share groups: heartbeats, descriptions. KIP-932.
+// Members of share groups: heartbeats. KIP-932.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A share group lies beside the others in __consumer_offsets: state/membership/share.h is its state
@@ -125,86 +125,4 @@ void group_share_begun(struct core *core, struct slice group_id, const struct gr
         entry->share->is_broken = true;
     group_turn_end(entry);
     group_entry_settle(entry);
-}
-
-/* --- describe --- */
-
-static struct slice keep(struct arena *arena, struct slice bytes, enum err *err)
-{
-    if (!bytes.data)
-        return SLICE_NULL;
-    struct slice copy = arena_copy(arena, bytes);
-    if (!copy.data)
-        *err = ERR_NO_MEMORY;
-    return copy;
-}
-
-static enum err describe_member(struct arena *arena, const struct group_share_member *member,
-                                struct share_member_view *out)
-{
-    enum err err = ERR_OK;
-    out->member_id = keep(arena, member->id, &err);
-    out->rack_id = keep(arena, member->rack_id, &err);
-    out->client_id = keep(arena, member->client_id, &err);
-    out->client_host = keep(arena, member->client_host, &err);
-    out->epoch = member->epoch;
-    out->topic_count = member->topics->names.count;
-    out->topics = arena_alloc_array(arena, member->topics->names.count, sizeof(*out->topics));
-    out->assignment.count = member->assigned.count;
-    out->assignment.items =
-        arena_alloc_array(arena, member->assigned.count, sizeof(*out->assignment.items));
-    if (!out->topics || !out->assignment.items)
-        return ERR_NO_MEMORY;
-    for (size_t i = 0; i < member->topics->names.count; i++)
-        out->topics[i] = keep(arena, member->topics->names.items[i], &err);
-    for (size_t i = 0; i < member->assigned.count; i++)
-        out->assignment.items[i] = member->assigned.items[i];
-    return err;
-}
-
-static enum err describe_fill(struct share_describe *out, const struct group_share *group)
-{
-    out->state = group->members.count > 0 ? "Stable" : "Empty";
-    out->epoch = group->epoch;
-    out->assignment_epoch = group->assignment_epoch;
-    out->member_count = 0;
-    out->members = arena_alloc_array(&out->arena, group->members.count, sizeof(*out->members));
-    enum err err = out->members ? ERR_OK : ERR_NO_MEMORY;
-    list_for_each (node, &group->order)
-        if (!err)
-            err = describe_member(&out->arena, LIST_ENTRY(node, struct group_share_member, node),
-                                  &out->members[out->member_count++]);
-    return err;
-}
-
-static void describe_serve(struct core *core, struct broker_call *call)
-{
-    struct share_describe *out = CONTAINER_OF(call, struct share_describe, call);
-    struct group_partition *partition;
-    if (out->group_id.size == 0) {
-        broker_call_finish(core, call, ERR_GROUP_ID);
-        return;
-    }
-    if (group_coordinator_enter(core, call, out->group_id, false, &partition) == STATELOG_WAIT)
-        return;
-    struct group_entry *entry = group_coordinator_find(core, out->group_id);
-    if (!entry) {
-        group_coordinator_diag(call, "Group", out->group_id, "not found");
-        broker_call_finish(core, call, ERR_NOT_FOUND);
-        return;
-    }
-    enum err err = group_turn_is_ready(entry) ? ERR_OK : ERR_LOADING;
-    if (!err && !entry->share) {
-        group_coordinator_diag(call, "Group", out->group_id, "is not a share group");
-        err = ERR_NOT_FOUND;
-    }
-    if (!err)
-        err = describe_fill(out, entry->share);
-    group_turn_answer(entry, call, err); /* of what is durable only */
-}
-
-void group_share_describe(struct core *core, struct share_describe *describe)
-{
-    describe->member_count = 0;
-    broker_call_to_owner(core, &describe->call, describe_serve);
 }

@@ -1,4 +1,4 @@
-// Members of share groups: join, assignment, description. KIP-932.
+// Members of share groups: joining, leaving and assignment. KIP-932.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -12,5 +12,3 @@ void group_share_beat(struct core *core, struct share_beat *beat);
 /* Call on core 0 after group_above.begin, with the partitions whose state was initialised. */
 void group_share_begun(struct core *core, struct slice group_id, const struct group_part *parts,
                        size_t count);
-
-void group_share_describe(struct core *core, struct share_describe *describe);

@@ -1,4 +1,4 @@
-// Members of streams groups: heartbeats, descriptions. KIP-1071.
+// Members of streams groups: heartbeats. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A streams group is stored in __consumer_offsets like any other group. state/membership/streams.h
@@ -163,38 +163,4 @@ void group_streams_heartbeat(struct core *core, struct streams_heartbeat *beat)
         broker_call_fail(core, &beat->call, err);
     else
         broker_call_to_owner(core, &beat->call, heartbeat_serve);
-}
-
-/* --- describe --- */
-
-static void describe_serve(struct core *core, struct broker_call *call)
-{
-    struct streams_describe *out = CONTAINER_OF(call, struct streams_describe, call);
-    struct group_partition *partition;
-    if (out->group_id.size == 0) {
-        broker_call_finish(core, call, ERR_GROUP_ID);
-        return;
-    }
-    if (group_coordinator_enter(core, call, out->group_id, false, &partition) == STATELOG_WAIT)
-        return;
-    struct group_entry *entry = group_coordinator_find(core, out->group_id);
-    if (!entry) {
-        group_coordinator_diag(call, "Group", out->group_id, "not found");
-        broker_call_finish(core, call, ERR_NOT_FOUND);
-        return;
-    }
-    enum err err = group_turn_is_ready(entry) ? ERR_OK : ERR_LOADING;
-    if (!err && !entry->streams) {
-        group_coordinator_diag(call, "Group", out->group_id, "is not a streams group");
-        err = ERR_NOT_FOUND;
-    }
-    if (!err)
-        err = membership_streams_view_all(entry->streams, out);
-    group_turn_answer(entry, call, err); /* respond only once the described state is durable */
-}
-
-void group_streams_describe(struct core *core, struct streams_describe *describe)
-{
-    describe->member_count = 0;
-    broker_call_to_owner(core, &describe->call, describe_serve);
 }

@@ -1,4 +1,4 @@
-// Members of streams groups: join, tasks, description. KIP-1071.
+// Members of streams groups: joining, leaving and tasks. KIP-1071.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,5 +8,3 @@
 /* Calls are served on core 0. Slices stay valid until done. */
 
 void group_streams_heartbeat(struct core *core, struct streams_heartbeat *beat);
-
-void group_streams_describe(struct core *core, struct streams_describe *describe);

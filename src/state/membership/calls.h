@@ -5,8 +5,11 @@
 #include "broker/call.h"
 #include "lib/base/arena.h"
 #include "state/membership/parts.h"
+#include "state/membership/streams_calls.h"
 
 #define GROUP_ID_SIZE_MAX 32767
+
+enum group_kind { GROUP_KIND_CLASSIC, GROUP_KIND_CONSUMER, GROUP_KIND_SHARE, GROUP_KIND_STREAMS };
 
 /* --- classic groups --- */
 
@@ -108,25 +111,47 @@ struct group_leave {
 };
 
 /* --- For administrators --- */
+/* Fields that the group's kind does not have are zero or null. */
 struct group_member_description {
     struct slice member_id;
     struct slice instance_id; /* null: dynamic */
     struct slice client_id;
     struct slice client_host;
+    /* classic groups */
     struct slice metadata;   /* empty unless the group is stable */
     struct slice assignment; /* empty unless the group is stable */
+    /* all other kinds */
+    struct slice rack_id;
+    int32_t epoch;
+    /* consumer and share groups */
+    struct slice *topics;
+    size_t topic_count;
+    struct group_parts assigned;
+    /* consumer groups */
+    struct group_parts target;
+    struct slice regex;
+    bool is_classic;
+    /* streams groups */
+    struct streams_member_view *streams;
 };
 
 /* The results are in arena, which the caller initialises before and frees after the call. */
 struct group_describe {
-    struct broker_call call; /* err: NOT_FOUND, GROUP_ID */
+    struct broker_call call; /* err: NOT_FOUND (also for a group of another kind), GROUP_ID */
     struct slice group_id;
+    enum group_kind kind;
     struct arena arena;
     const char *state; /* out: Kafka's name */
-    struct slice protocol_type;
-    struct slice protocol_name; /* empty unless the group is stable */
     struct group_member_description *members;
     size_t member_count;
+    /* classic groups */
+    struct slice protocol_type;
+    struct slice protocol_name; /* empty unless the group is stable */
+    /* all other kinds */
+    int32_t epoch;
+    int32_t assignment_epoch;
+    const char *assignor;             /* of a consumer group */
+    struct streams_topology topology; /* of a streams group; items NULL: none */
 };
 
 struct group_offset {
@@ -206,36 +231,6 @@ struct group_beat {
     char member_id_text[UUID_TEXT_SIZE + 1];
 };
 
-struct group_beat_member {
-    struct slice member_id;
-    struct slice instance_id;
-    struct slice rack_id;
-    struct slice client_id;
-    struct slice client_host;
-    struct slice regex;
-    const struct slice *topics;
-    size_t topic_count;
-    int32_t epoch;
-    const struct group_part *assignment;
-    size_t assignment_count;
-    const struct group_part *target;
-    size_t target_count;
-    bool is_classic;
-};
-
-/* The results are in arena, which the caller initialises before and frees after the call. */
-struct group_beat_describe {
-    struct broker_call call; /* err: NOT_FOUND, PROTOCOL (a classic group), GROUP_ID */
-    struct slice group_id;
-    struct arena arena;
-    const char *state;
-    const char *assignor;
-    int32_t epoch;
-    int32_t assignment_epoch;
-    struct group_beat_member *members;
-    size_t member_count;
-};
-
 /* --- share groups, KIP-932 --- */
 
 struct share_beat {
@@ -257,27 +252,4 @@ struct share_beat {
     int32_t heartbeat_ms;
     bool has_assignment;
     struct group_parts assignment;
-};
-
-struct share_member_view {
-    struct slice member_id;
-    struct slice rack_id;
-    struct slice client_id;
-    struct slice client_host;
-    struct slice *topics;
-    size_t topic_count;
-    int32_t epoch;
-    struct group_parts assignment;
-};
-
-/* The results are in arena, which the caller initialises before and frees after the call. */
-struct share_describe {
-    struct broker_call call; /* err: NOT_FOUND (diag), GROUP_ID, LOADING */
-    struct slice group_id;
-    struct arena arena;
-    const char *state;
-    int32_t epoch;
-    int32_t assignment_epoch;
-    struct share_member_view *members;
-    size_t member_count;
 };

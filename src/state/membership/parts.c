@@ -210,3 +210,11 @@ void membership_parts_text_free(struct budget *budget, struct slice *own)
     membership_parts_give(budget, (void *)(uintptr_t)own->data, own->size);
     *own = SLICE_NULL;
 }
+
+struct slice membership_parts_text_keep(struct arena *arena, struct slice bytes, enum err *err)
+{
+    struct slice copy = arena_copy(arena, bytes);
+    if (bytes.data && !copy.data)
+        *err = ERR_NO_MEMORY;
+    return copy;
+}

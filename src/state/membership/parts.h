@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/base/arena.h"
 #include "lib/base/budget.h"
 #include "lib/base/err.h"
 #include "lib/base/slice.h"
@@ -65,3 +66,5 @@ NODISCARD enum err membership_parts_text(struct budget *budget, struct slice *ow
 NODISCARD enum err membership_parts_text_update(struct budget *budget, struct slice *own,
                                                 struct slice bytes, bool *changed);
 void membership_parts_text_free(struct budget *budget, struct slice *own);
+/* Returns a copy in the arena; null stays null. Sets *err only if out of memory. */
+struct slice membership_parts_text_keep(struct arena *arena, struct slice bytes, enum err *err);

@@ -151,7 +151,7 @@ NODISCARD bool membership_streams_view_endpoints(const struct group_streams *gro
                                                  struct streams_heartbeat *beat);
 /* ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_view_all(const struct group_streams *group,
-                                               struct streams_describe *out);
+                                               struct group_describe *out);
 /* Whether the member may commit offsets: MEMBER_UNKNOWN, EPOCH_STALE. *out_each: the epoch is older
  * than the member's, check each partition. */
 NODISCARD enum err membership_streams_view_commit(const struct group_streams *group,

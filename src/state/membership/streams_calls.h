@@ -131,30 +131,13 @@ struct streams_heartbeat {
     size_t endpoint_count;
 };
 
+/* The part of a member's description that only streams groups have. */
 struct streams_member_view {
-    struct slice member_id;
-    struct slice rack_id;
-    struct slice client_id;
-    struct slice client_host;
     struct slice process_id;
     struct streams_endpoint endpoint;
     struct streams_pair *tags;
     size_t tag_count;
-    int32_t epoch;
     int32_t topology_epoch;
     struct streams_parts_list assigned[STREAMS_ROLES];
     struct streams_parts_list target[STREAMS_ROLES];
-};
-
-/* The results are in arena, which the caller initialises before and frees after the call. */
-struct streams_describe {
-    struct broker_call call; /* err: NOT_FOUND (diag), GROUP_ID, LOADING */
-    struct slice group_id;
-    struct arena arena;
-    const char *state;
-    int32_t epoch;
-    int32_t assignment_epoch;
-    struct streams_topology topology; /* items NULL: none */
-    struct streams_member_view *members;
-    size_t member_count;
 };

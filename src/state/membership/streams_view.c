@@ -163,51 +163,48 @@ bool membership_streams_view_endpoints(const struct group_streams *group,
 
 /* --- the whole group --- */
 
-static struct slice keep(struct arena *arena, struct slice bytes, bool *is_good)
-{
-    struct slice copy = bytes.data ? arena_copy(arena, bytes) : SLICE_NULL;
-    *is_good = *is_good && !copy.data == !bytes.data;
-    return copy;
-}
-
-static bool view_tags(struct arena *arena, struct slice tags, struct streams_member_view *out)
+static enum err view_tags(struct arena *arena, struct slice tags, struct streams_member_view *out)
 {
     size_t count = membership_streams_record_tag_count(&tags);
-    bool is_good = true;
     struct streams_pair pair;
-    out->tag_count = 0;
     out->tags = arena_alloc_array(arena, count, sizeof(*out->tags));
-    while (out->tags && membership_streams_record_tag_next(&tags, &count, &pair))
-        out->tags[out->tag_count++] = (struct streams_pair){keep(arena, pair.key, &is_good),
-                                                            keep(arena, pair.value, &is_good)};
-    return out->tags && is_good;
+    enum err err = out->tags ? ERR_OK : ERR_NO_MEMORY;
+    while (!err && membership_streams_record_tag_next(&tags, &count, &pair))
+        out->tags[out->tag_count++] =
+            (struct streams_pair){membership_parts_text_keep(arena, pair.key, &err),
+                                  membership_parts_text_keep(arena, pair.value, &err)};
+    return err;
 }
 
-static bool view_member(const struct group_streams *group,
-                        const struct group_streams_member *member, struct arena *arena,
-                        struct streams_member_view *out)
+static enum err view_member(const struct group_streams *group,
+                            const struct group_streams_member *member, struct arena *arena,
+                            struct group_member_description *out)
 {
-    bool is_good = true;
-    out->member_id = keep(arena, member->id, &is_good);
-    out->rack_id = keep(arena, member->rack_id, &is_good);
-    out->client_id = keep(arena, member->client_id, &is_good);
-    out->client_host = keep(arena, member->client_host, &is_good);
-    out->process_id = keep(arena, member->process->id, &is_good);
-    out->endpoint.host = keep(arena, member->endpoint_host, &is_good);
-    out->endpoint.port = member->endpoint_port;
+    enum err err = ERR_OK;
+    struct streams_member_view *view = arena_alloc_array(arena, 1, sizeof(*view));
+    if (!view)
+        return ERR_NO_MEMORY;
+    out->member_id = membership_parts_text_keep(arena, member->id, &err);
+    out->rack_id = membership_parts_text_keep(arena, member->rack_id, &err);
+    out->client_id = membership_parts_text_keep(arena, member->client_id, &err);
+    out->client_host = membership_parts_text_keep(arena, member->client_host, &err);
     out->epoch = member->epoch;
-    out->topology_epoch = member->topology_epoch;
+    out->streams = view;
+    view->process_id = membership_parts_text_keep(arena, member->process->id, &err);
+    view->endpoint.host = membership_parts_text_keep(arena, member->endpoint_host, &err);
+    view->endpoint.port = member->endpoint_port;
+    view->topology_epoch = member->topology_epoch;
     for (unsigned role = 0; role < STREAMS_ROLES; role++)
-        is_good = is_good &&
-                  membership_streams_view_tasks(group, &member->assigned, (enum streams_role)role,
-                                                arena, &out->assigned[role]) &&
-                  membership_streams_view_tasks(group, &member->target, (enum streams_role)role,
-                                                arena, &out->target[role]);
-    return is_good && view_tags(arena, member->tags, out);
+        if (!membership_streams_view_tasks(group, &member->assigned, (enum streams_role)role, arena,
+                                           &view->assigned[role]) ||
+            !membership_streams_view_tasks(group, &member->target, (enum streams_role)role, arena,
+                                           &view->target[role]))
+            return ERR_NO_MEMORY;
+    return err ? err : view_tags(arena, member->tags, view);
 }
 
 /* Describes the topology with the computed partition counts. */
-static enum err view_topology(const struct group_streams *group, struct streams_describe *out)
+static enum err view_topology(const struct group_streams *group, struct group_describe *out)
 {
     out->topology = (struct streams_topology){.items = NULL};
     if (!group->record.data)
@@ -228,19 +225,16 @@ static enum err view_topology(const struct group_streams *group, struct streams_
     return err;
 }
 
-enum err membership_streams_view_all(const struct group_streams *group,
-                                     struct streams_describe *out)
+enum err membership_streams_view_all(const struct group_streams *group, struct group_describe *out)
 {
-    out->state = membership_streams_state(group);
     out->epoch = group->epoch;
     out->assignment_epoch = group->assignment_epoch;
-    out->member_count = 0;
     out->members = arena_alloc_array(&out->arena, group->members.count, sizeof(*out->members));
     if (!out->members)
         return ERR_NO_MEMORY;
     list_for_each (node, &group->order)
-        if (!view_member(group, LIST_ENTRY(node, struct group_streams_member, node), &out->arena,
-                         &out->members[out->member_count++]))
+        if (view_member(group, LIST_ENTRY(node, struct group_streams_member, node), &out->arena,
+                        &out->members[out->member_count++]))
             return ERR_NO_MEMORY;
     return view_topology(group, out);
 }

@@ -33,10 +33,8 @@ static enum err group_find_empty(struct core *core, struct broker_call *call, st
         return ERR_OK;
     if (!group_turn_is_ready(entry))
         return ERR_LOADING;
-    if (!entry->share) {
-        group_coordinator_diag(call, "Group", group_id, "is not a share group");
-        return ERR_NOT_FOUND;
-    }
+    if (!entry->share)
+        return group_coordinator_wrong_kind(call, group_id, GROUP_KIND_SHARE);
     *out = entry;
     return entry->share->members.count > 0 ? ERR_NOT_EMPTY : ERR_OK;
 }
