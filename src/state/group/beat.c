@@ -1,4 +1,4 @@
-// Serves the heartbeats of consumer groups, creates these groups and converts them.
+// Runs the heartbeats of consumer, share and streams groups; creates and converts consumer groups.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/account.h"
 #include "state/group/coordinator.h"
@@ -99,14 +99,16 @@ void group_beat_init(struct groups *groups)
 
 enum err group_beat_delete(struct group_entry *entry)
 {
-    struct group_consumer *consumer = entry->consumer;
-    CHECK(consumer->members.count == 0);
-    membership_consumer_record_none(consumer);
-    if (consumer->is_broken) {
+    CHECK((entry->consumer ? &entry->consumer->members : &entry->streams->members)->count == 0);
+    if (entry->consumer)
+        membership_consumer_record_none(entry->consumer);
+    else
+        membership_streams_record_none(entry->streams);
+    if (group_entry_is_broken(entry)) {
         group_turn_void(entry, ERR_NO_MEMORY);
         return ERR_NO_MEMORY;
     }
-    group_entry_consumer_free(entry);
+    group_entry_clear(entry);
     return ERR_OK;
 }
 
@@ -137,7 +139,7 @@ void group_beat_downgrade(struct group_entry *entry)
     log_info(core_logger(groups->core), "broker",
              "group converted to the classic protocol group=%.*s",
              (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data);
-    group_entry_consumer_free(entry);
+    group_entry_clear(entry);
     membership_rebalance_prepare(&entry->group);
 }
 
@@ -146,12 +148,14 @@ static enum err upgrade(struct group_entry *entry)
 {
     struct groups *groups = entry->partition->groups;
     struct group *classic = &entry->group;
+    if (entry->share || entry->streams)
+        return ERR_NOT_FOUND;
     if (!group_entry_consumer_new(entry))
         return ERR_NO_MEMORY;
     bool is_empty = classic->members.count == 0;
     if (!is_empty && (!groups->can_upgrade ||
                       !membership_consumer_convert_is_possible(entry->consumer, classic))) {
-        group_entry_consumer_free(entry);
+        group_entry_clear(entry);
         return ERR_NOT_FOUND;
     }
     struct group_append *write = group_turn_write(entry);
@@ -190,6 +194,62 @@ bool group_beat_join(struct group_entry *entry, struct group_join *join)
     return true;
 }
 
+/* --- heartbeats of all three kinds --- */
+
+static enum err job_apply(struct group_entry *entry, const struct group_beat_job *job)
+{
+    if (!group_turn_is_ready(entry))
+        return ERR_LOADING;
+    if (group_entry_kind(entry) == job->kind)
+        return job->apply(entry, job->call);
+    enum err err = job->joins ? job->begin(entry) : ERR_NOT_FOUND;
+    if (err == ERR_NOT_FOUND)
+        return group_coordinator_wrong_kind(job->call, job->group_id, job->kind);
+    if (err)
+        return err;
+    err = job->apply(entry, job->call);
+    if (err) /* undo the group that was created only for this member */
+        group_turn_void(entry, ERR_BUSY);
+    return err;
+}
+
+void group_beat_run(struct core *core, const struct group_beat_job *job)
+{
+    struct broker_call *call = job->call;
+    struct group_partition *partition;
+    if (group_coordinator_enter(core, call, job->group_id, job->joins, &partition) == STATELOG_WAIT)
+        return;
+    if (job->is_blocked) {
+        broker_call_finish(core, call, ERR_LOADING);
+        return;
+    }
+    struct group_entry *entry = group_coordinator_find(core, job->group_id);
+    if (!entry && !job->joins) {
+        group_coordinator_diag(call, job->title, job->group_id, "not found");
+        broker_call_finish(core, call, ERR_NOT_FOUND);
+        return;
+    }
+    if (!entry)
+        entry = group_entry_new(partition, job->group_id);
+    if (!entry) {
+        broker_call_finish(core, call, ERR_NO_MEMORY);
+        return;
+    }
+    group_turn_answer(entry, call, job_apply(entry, job));
+    group_turn_end(entry);
+    group_entry_settle(entry);
+}
+
+bool group_beat_is_oversized(struct broker_call *call, const struct slice *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (names[i].size > OFFSETS_STRING_SIZE_MAX) {
+            diag_set(&call->diag, "An id or name in the request is too long.");
+            return true;
+        }
+    return false;
+}
+
 /* --- heartbeat --- */
 
 static void id_make(struct core *core, struct group_beat *beat)
@@ -204,26 +264,14 @@ static void id_make(struct core *core, struct group_beat *beat)
     beat->member_id = slice_make(beat->member_id_text, UUID_TEXT_SIZE);
 }
 
-static enum err beat_go(struct group_entry *entry, struct group_beat *beat)
+static enum err beat_go(struct group_entry *entry, struct broker_call *call)
 {
-    bool is_begun = false;
-    if (!group_turn_is_ready(entry))
-        return ERR_LOADING;
-    if (!entry->consumer) {
-        bool may_begin = beat->member_epoch == 0 && !entry->share && !entry->streams;
-        enum err err = may_begin ? upgrade(entry) : ERR_NOT_FOUND;
-        if (err == ERR_NOT_FOUND)
-            diag_set(&beat->call.diag, "Group %.*s is not a consumer group.",
-                     (int)MIN(beat->group_id.size, (size_t)200), (const char *)beat->group_id.data);
-        if (err)
-            return err;
-        is_begun = true;
-    }
+    struct group_beat *beat = CONTAINER_OF(call, struct group_beat, call);
+    if (beat->member_id.size == 0)
+        id_make(entry->partition->groups->core, beat);
     enum err err = membership_consumer_heartbeat(entry->consumer, beat);
     if (!err && entry->consumer->is_broken)
         err = ERR_NO_MEMORY;
-    if (err && is_begun) /* what was begun for this member alone is not to be */
-        group_turn_void(entry, ERR_BUSY);
     if (!err && beat->member_epoch < 0)
         group_beat_downgrade(entry);
     return err;
@@ -232,45 +280,18 @@ static enum err beat_go(struct group_entry *entry, struct group_beat *beat)
 static void beat_serve(struct core *core, struct broker_call *call)
 {
     struct group_beat *beat = CONTAINER_OF(call, struct group_beat, call);
-    struct groups *groups = group_coordinator(core);
-    struct group_partition *partition;
-    enum err err = membership_consumer_check(&groups->consumer_env, beat);
-    if (err) {
+    const struct group_beat_job job = {.call = call,
+                                       .group_id = beat->group_id,
+                                       .kind = GROUP_KIND_CONSUMER,
+                                       .joins = beat->member_epoch == 0,
+                                       .title = "Group",
+                                       .begin = upgrade,
+                                       .apply = beat_go};
+    enum err err = membership_consumer_check(&group_coordinator(core)->consumer_env, beat);
+    if (err)
         broker_call_finish(core, call, err);
-        return;
-    }
-    if (group_coordinator_enter(core, call, beat->group_id, beat->member_epoch == 0, &partition) ==
-        STATELOG_WAIT)
-        return;
-    struct group_entry *entry = group_entry_find(groups, beat->group_id);
-    if (!entry && beat->member_epoch != 0) {
-        diag_set(&call->diag, "Group %.*s not found.", (int)MIN(beat->group_id.size, (size_t)200),
-                 (const char *)beat->group_id.data);
-        broker_call_finish(core, call, ERR_NOT_FOUND);
-        return;
-    }
-    if (beat->member_id.size == 0)
-        id_make(core, beat);
-    if (!entry)
-        entry = group_entry_new(partition, beat->group_id);
-    if (!entry) {
-        broker_call_finish(core, call, ERR_NO_MEMORY);
-        return;
-    }
-    err = beat_go(entry, beat);
-    group_turn_answer(entry, call, err);
-    group_turn_end(entry);
-    group_entry_settle(entry);
-}
-
-static bool is_oversized(const struct group_beat *beat)
-{
-    const struct slice texts[] = {beat->member_id, beat->instance_id, beat->rack_id,
-                                  beat->client_id, beat->client_host, beat->regex};
-    for (size_t i = 0; i < COUNT_OF(texts); i++)
-        if (texts[i].size > OFFSETS_STRING_SIZE_MAX)
-            return true;
-    return false;
+    else
+        group_beat_run(core, &job);
 }
 
 void group_beat(struct core *core, struct group_beat *beat)
@@ -281,10 +302,10 @@ void group_beat(struct core *core, struct group_beat *beat)
     beat->member_id_out = beat->member_id;
     beat->member_epoch_out = beat->member_epoch;
     beat->heartbeat_ms = 0;
-    if (is_oversized(beat)) {
-        diag_set(&beat->call.diag, "An id or name in the request is too long.");
+    const struct slice names[] = {beat->member_id, beat->instance_id, beat->rack_id,
+                                  beat->client_id, beat->client_host, beat->regex};
+    if (group_beat_is_oversized(&beat->call, names, COUNT_OF(names)))
         broker_call_fail(core, &beat->call, ERR_INVALID);
-        return;
-    }
-    broker_call_to_owner(core, &beat->call, beat_serve);
+    else
+        broker_call_to_owner(core, &beat->call, beat_serve);
 }

@@ -129,6 +129,8 @@ const char *group_coordinator_kind_name(enum group_kind kind);
 
 /* --- entry.c --- */
 enum group_kind group_entry_kind(const struct group_entry *entry);
+/* Whether the entry's consumer, share or streams group must be rebuilt from its records. */
+bool group_entry_is_broken(const struct group_entry *entry);
 struct group_entry *group_entry_find(struct groups *groups, struct slice id);
 /* Answers the calls that wait until the classic group's writes are durable. */
 void group_entry_left(struct group_entry *entry, enum err err);
@@ -141,10 +143,8 @@ bool group_entry_is_subscribed_once(const struct group_entry *entry, struct map 
                                     struct slice topic);
 /* Creates an empty consumer group. Returns NULL if out of memory. */
 struct group_consumer *group_entry_consumer_new(struct group_entry *entry);
-void group_entry_consumer_free(struct group_entry *entry);
 /* The same for a streams group. */
 struct group_streams *group_entry_streams_new(struct group_entry *entry);
-void group_entry_streams_free(struct group_entry *entry);
 
 /* --- slot.c --- */
 struct group_slot *group_slot_find(const struct group_entry *entry, struct slice topic,
@@ -258,6 +258,25 @@ NODISCARD enum err group_turn_record(struct consumer_env *env, void *owner, enum
                                      struct slice name, struct slice value);
 
 /* --- beat.c --- */
+/* A heartbeat for a consumer, share or streams group. */
+struct group_beat_job {
+    struct broker_call *call;
+    struct slice group_id;
+    enum group_kind kind;
+    bool joins;        /* the member epoch is 0, which may create the group */
+    bool is_blocked;   /* the call gets ERR_LOADING for now */
+    const char *title; /* begins the error message if the group does not exist */
+    /* Makes the entry a group of this kind. ERR_NOT_FOUND: it cannot become one. */
+    enum err (*begin)(struct group_entry *entry);
+    /* Passes the call to the entry's state machine. */
+    enum err (*apply)(struct group_entry *entry, struct broker_call *call);
+};
+/* Finds or creates the group, applies the heartbeat, and answers when its records are durable. If
+ * the call is parked while the partition loads, its serve function runs again. */
+void group_beat_run(struct core *core, const struct group_beat_job *job);
+/* Whether any of a heartbeat's ids and names is too long for a record; then sets the call's error
+ * message. */
+bool group_beat_is_oversized(struct broker_call *call, const struct slice *names, size_t count);
 /* Shared by coordinator.c and entry.c, for consumer groups. */
 void group_beat_init(struct groups *groups);
 /* Converts the group to a classic group, if allowed, after the last member with the consumer
@@ -265,7 +284,7 @@ void group_beat_init(struct groups *groups);
 void group_beat_downgrade(struct group_entry *entry);
 /* Handles a JoinGroup for a consumer group. Returns true if the call was served here. */
 bool group_beat_join(struct group_entry *entry, struct group_join *join);
-/* Deletes the group and its records. */
+/* Deletes a consumer or streams group, which has no members, and its records. */
 NODISCARD enum err group_beat_delete(struct group_entry *entry);
 
 /* --- share.c --- */
@@ -275,8 +294,6 @@ enum err group_share_begin(struct consumer_env *env, void *owner, const struct g
 
 /* --- streams.c --- */
 struct group_streams_config group_streams_config(struct core *core, struct slice group_id);
-/* Deletes the group, which has no members, and its records. */
-NODISCARD enum err group_streams_delete(struct group_entry *entry);
 
 /* --- internal_topics.c --- */
 /* Creates the internal topics that the group's topology lacks. The heartbeat response reports

@@ -78,9 +78,7 @@ void group_entry_free(struct group_entry *entry)
     struct groups *groups = entry->partition->groups;
     core_timer_cancel(groups->core, &entry->timer);
     group_turn_stop(entry, ERR_CLOSED);
-    group_entry_consumer_free(entry);
-    group_entry_share_free(entry);
-    group_entry_streams_free(entry);
+    group_entry_clear(entry);
     membership_classic_kill(&entry->group, ERR_CLOSED);
     group_entry_left(entry, ERR_CLOSED);
     group_fact_free_all(entry);
@@ -109,52 +107,22 @@ struct group_consumer *group_entry_consumer_new(struct group_entry *entry)
 {
     struct groups *groups = entry->partition->groups;
     CHECK(!entry->consumer);
-    if (!budget_charge(groups->env.budget, sizeof(struct group_consumer)))
-        return NULL;
-    struct group_consumer *consumer = malloc(sizeof(*consumer));
-    if (!consumer) {
-        budget_release(groups->env.budget, sizeof(*consumer));
-        return NULL;
-    }
-    membership_consumer_init(consumer, &groups->consumer_env, entry->group.id, entry);
+    struct group_consumer *consumer = membership_parts_take(groups->env.budget, sizeof(*consumer));
+    if (consumer)
+        membership_consumer_init(consumer, &groups->consumer_env, entry->group.id, entry);
     entry->consumer = consumer;
     return consumer;
-}
-
-void group_entry_consumer_free(struct group_entry *entry)
-{
-    if (!entry->consumer)
-        return;
-    membership_consumer_deinit(entry->consumer);
-    free(entry->consumer);
-    budget_release(entry->partition->groups->env.budget, sizeof(*entry->consumer));
-    entry->consumer = NULL;
 }
 
 struct group_share *group_entry_share_new(struct group_entry *entry)
 {
     struct groups *groups = entry->partition->groups;
     CHECK(!entry->share && !entry->consumer);
-    if (!budget_charge(groups->env.budget, sizeof(struct group_share)))
-        return NULL;
-    struct group_share *share = malloc(sizeof(*share));
-    if (!share) {
-        budget_release(groups->env.budget, sizeof(*share));
-        return NULL;
-    }
-    membership_share_init(share, &groups->consumer_env, entry->group.id, entry);
+    struct group_share *share = membership_parts_take(groups->env.budget, sizeof(*share));
+    if (share)
+        membership_share_init(share, &groups->consumer_env, entry->group.id, entry);
     entry->share = share;
     return share;
-}
-
-void group_entry_share_free(struct group_entry *entry)
-{
-    if (!entry->share)
-        return;
-    membership_share_deinit(entry->share);
-    free(entry->share);
-    budget_release(entry->partition->groups->env.budget, sizeof(*entry->share));
-    entry->share = NULL;
 }
 
 struct group_streams *group_entry_streams_new(struct group_entry *entry)
@@ -169,14 +137,28 @@ struct group_streams *group_entry_streams_new(struct group_entry *entry)
     return streams;
 }
 
-void group_entry_streams_free(struct group_entry *entry)
+void group_entry_clear(struct group_entry *entry)
 {
-    if (!entry->streams)
-        return;
-    membership_streams_deinit(entry->streams);
-    membership_parts_give(entry->partition->groups->env.budget, entry->streams,
-                          sizeof(*entry->streams));
+    struct budget *budget = entry->partition->groups->env.budget;
+    if (entry->consumer)
+        membership_consumer_deinit(entry->consumer);
+    if (entry->share)
+        membership_share_deinit(entry->share);
+    if (entry->streams)
+        membership_streams_deinit(entry->streams);
+    membership_parts_give(budget, entry->consumer, sizeof(*entry->consumer));
+    membership_parts_give(budget, entry->share, sizeof(*entry->share));
+    membership_parts_give(budget, entry->streams, sizeof(*entry->streams));
+    entry->consumer = NULL;
+    entry->share = NULL;
     entry->streams = NULL;
+}
+
+bool group_entry_is_broken(const struct group_entry *entry)
+{
+    return (entry->consumer && entry->consumer->is_broken) ||
+           (entry->share && entry->share->is_broken) ||
+           (entry->streams && entry->streams->is_broken);
 }
 
 bool group_entry_is_blank(const struct group_entry *entry)
@@ -295,9 +277,7 @@ static void entry_check(struct group_entry *entry)
         group_write_drop(write);
     else
         group_write_send(write, NULL, NULL);
-    if (is_over && entry->consumer && group_beat_delete(entry) == ERR_OK)
-        group_turn_end(entry);
-    if (is_over && entry->streams && group_streams_delete(entry) == ERR_OK)
+    if (is_over && (entry->consumer || entry->streams) && group_beat_delete(entry) == ERR_OK)
         group_turn_end(entry);
 }
 

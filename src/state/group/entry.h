@@ -91,7 +91,8 @@ void group_entry_count_overhead(struct group_entry *entry);
 void group_entry_settle(struct group_entry *entry);
 /* Creates an empty share group. Returns NULL if out of memory. */
 struct group_share *group_entry_share_new(struct group_entry *entry);
-void group_entry_share_free(struct group_entry *entry);
+/* Frees the consumer, share or streams group, if the entry has one. */
+void group_entry_clear(struct group_entry *entry);
 /* Whether the entry has no state of a classic group. */
 bool group_entry_is_blank(const struct group_entry *entry);
 

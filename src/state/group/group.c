@@ -139,7 +139,7 @@ static void join_serve(struct core *core, struct broker_call *call)
         return;
     }
     bool is_busy = entry->streams && entry->streams->members.count > 0;
-    if (entry->share || is_busy || (entry->streams && group_streams_delete(entry))) {
+    if (entry->share || is_busy || (entry->streams && group_beat_delete(entry))) {
         join_fail(core, join, entry->share || is_busy ? ERR_PROTOCOL : ERR_NO_MEMORY);
         return;
     }

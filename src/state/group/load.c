@@ -138,12 +138,15 @@ static enum err classic_restore(struct group_entry *entry)
     return err;
 }
 
-static void fact_log(const struct group_entry *entry, const struct group_fact *fact, enum err err)
+static void member_forget(struct group_entry *entry, struct slice id)
 {
-    log_error(core_logger(entry->partition->groups->core), "broker",
-              "cannot read a group's record: %s group=%.*s kind=%d", err_text(err),
-              (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data,
-              (int)group_fact_kind(fact));
+    void *member;
+    if (entry->consumer && (member = membership_consumer_member_find(entry->consumer, id)) != NULL)
+        membership_consumer_member_free(entry->consumer, member);
+    if (entry->share && (member = membership_share_member_find(entry->share, id)) != NULL)
+        membership_share_member_free(entry->share, member);
+    if (entry->streams && (member = membership_streams_member_find(entry->streams, id)) != NULL)
+        membership_streams_member_free(entry->streams, member);
 }
 
 /* A record that cannot be read costs its member, which has to join again. */
@@ -151,15 +154,22 @@ static enum err fact_restore(struct group_entry *entry, const struct group_fact 
 {
     if (!fact->value.data)
         return ERR_OK;
+    enum consumer_fact kind = group_fact_kind(fact);
     struct slice name = group_fact_name(fact);
-    enum err err = membership_consumer_record_restore(entry->consumer, group_fact_kind(fact), name,
-                                                      fact->value);
+    enum err err;
+    if (entry->consumer)
+        err = membership_consumer_record_restore(entry->consumer, kind, name, fact->value);
+    else if (entry->share)
+        err = membership_share_record_restore(entry->share, kind, name, fact->value);
+    else
+        err = membership_streams_record_restore(entry->streams, kind, name, fact->value);
     if (!err || err == ERR_NO_MEMORY)
         return err;
-    fact_log(entry, fact, err);
-    struct consumer_member *member = membership_consumer_member_find(entry->consumer, name);
-    if (member)
-        membership_consumer_member_free(entry->consumer, member);
+    log_error(core_logger(entry->partition->groups->core), "broker",
+              "cannot read a group's record: %s group=%.*s kind=%d", err_text(err),
+              (int)MIN(entry->group.id.size, (size_t)200), (const char *)entry->group.id.data,
+              (int)kind);
+    member_forget(entry, name);
     return ERR_OK;
 }
 
@@ -172,24 +182,8 @@ static enum err consumer_restore(struct group_entry *entry)
     if (!err)
         membership_consumer_record_restored(entry->consumer);
     else
-        group_entry_consumer_free(entry);
+        group_entry_clear(entry);
     return err;
-}
-
-static enum err share_fact_restore(struct group_entry *entry, const struct group_fact *fact)
-{
-    if (!fact->value.data)
-        return ERR_OK;
-    struct slice name = group_fact_name(fact);
-    enum err err =
-        membership_share_record_restore(entry->share, group_fact_kind(fact), name, fact->value);
-    if (!err || err == ERR_NO_MEMORY)
-        return err;
-    fact_log(entry, fact, err);
-    struct group_share_member *member = membership_share_member_find(entry->share, name);
-    if (member)
-        membership_share_member_free(entry->share, member);
-    return ERR_OK;
 }
 
 static enum err share_restore(struct group_entry *entry)
@@ -198,27 +192,13 @@ static enum err share_restore(struct group_entry *entry)
     enum err err = group_entry_share_new(entry) ? ERR_OK : ERR_NO_MEMORY;
     list_for_each (node, &entry->fact_list)
         if (!err)
-            err = share_fact_restore(entry, LIST_ENTRY(node, struct group_fact, node));
+            err = fact_restore(entry, LIST_ENTRY(node, struct group_fact, node));
     group_settings_get(entry->partition->groups->core, entry->group.id, &settings);
     if (!err)
         membership_share_record_restored(entry->share, settings.share_session_timeout_ms);
     else
-        group_entry_share_free(entry);
+        group_entry_clear(entry);
     return err;
-}
-
-static enum err streams_fact_restore(struct group_entry *entry, const struct group_fact *fact)
-{
-    struct slice name = group_fact_name(fact);
-    enum err err =
-        membership_streams_record_restore(entry->streams, group_fact_kind(fact), name, fact->value);
-    if (!err || err == ERR_NO_MEMORY)
-        return err;
-    fact_log(entry, fact, err);
-    struct group_streams_member *member = membership_streams_member_find(entry->streams, name);
-    if (member)
-        membership_streams_member_free(entry->streams, member);
-    return ERR_OK;
 }
 
 /* The topology gives tasks their names, members give them processes: these records come first. */
@@ -233,13 +213,13 @@ static enum err streams_restore(struct group_entry *entry)
     for (size_t i = 0; i < COUNT_OF(order) && !err; i++)
         list_for_each (node, &entry->fact_list) {
             const struct group_fact *fact = LIST_ENTRY(node, struct group_fact, node);
-            if (!err && fact->value.data && group_fact_kind(fact) == order[i])
-                err = streams_fact_restore(entry, fact);
+            if (!err && group_fact_kind(fact) == order[i])
+                err = fact_restore(entry, fact);
         }
     if (!err)
         membership_streams_record_restored(entry->streams, &terms);
     else
-        group_entry_streams_free(entry);
+        group_entry_clear(entry);
     return err;
 }
 
@@ -310,9 +290,7 @@ static void entry_lose(struct group_entry *entry)
     core_timer_cancel(entry->partition->groups->core, &entry->timer);
     group_turn_stop(entry, ERR_MOVED);
     group_entry_left(entry, ERR_MOVED);
-    group_entry_consumer_free(entry);
-    group_entry_share_free(entry);
-    group_entry_streams_free(entry);
+    group_entry_clear(entry);
     membership_classic_reset(&entry->group, ERR_MOVED);
 }
 

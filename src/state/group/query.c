@@ -55,7 +55,7 @@ static void delete_modern(struct core *core, struct broker_call *call, struct gr
     if (!err)
         err = write ? delete_offsets(write, entry) : ERR_NO_MEMORY;
     if (!err)
-        err = entry->consumer ? group_beat_delete(entry) : group_streams_delete(entry);
+        err = group_beat_delete(entry);
     group_turn_answer(entry, call, err);
     if (err && err != ERR_NOT_EMPTY)
         group_turn_void(entry, err);

@@ -10,20 +10,17 @@
 
 /* --- heartbeats --- */
 
-static enum err beat_go(struct core *core, struct group_entry *entry, struct share_beat *beat)
+static enum err group_begin(struct group_entry *entry)
 {
-    if (!group_turn_is_ready(entry))
-        return ERR_LOADING;
-    bool is_begun = false;
-    if (!entry->share && beat->member_epoch == 0 && group_entry_is_blank(entry)) {
-        if (!group_entry_share_new(entry))
-            return ERR_NO_MEMORY;
-        is_begun = true;
-    }
-    if (!entry->share) {
-        group_coordinator_diag(&beat->call, "Group", beat->group_id, "is not a share group");
+    if (!group_entry_is_blank(entry))
         return ERR_NOT_FOUND;
-    }
+    return group_entry_share_new(entry) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err beat_go(struct group_entry *entry, struct broker_call *call)
+{
+    struct share_beat *beat = CONTAINER_OF(call, struct share_beat, call);
+    struct core *core = entry->partition->groups->core;
     struct group_settings settings;
     group_settings_get(core, beat->group_id, &settings);
     const struct group_share_terms terms = {.session_ms = settings.share_session_timeout_ms,
@@ -32,50 +29,27 @@ static enum err beat_go(struct core *core, struct group_entry *entry, struct sha
                                             .size_max =
                                                 broker_settings_now(core)->group_share_max_size};
     enum err err = membership_share_beat(entry->share, beat, &terms);
-    if (!err && entry->share->is_broken)
-        err = ERR_NO_MEMORY;
-    if (err && is_begun) /* what was begun for this member alone is not to be */
-        group_turn_void(entry, ERR_BUSY);
-    return err;
+    return !err && entry->share->is_broken ? ERR_NO_MEMORY : err;
 }
 
 static void beat_serve(struct core *core, struct broker_call *call)
 {
     struct share_beat *beat = CONTAINER_OF(call, struct share_beat, call);
-    struct group_partition *partition;
     bool joins = beat->member_epoch == 0;
-    if (group_coordinator_enter(core, call, beat->group_id, joins, &partition) == STATELOG_WAIT)
-        return;
-    if (joins && group_coordinator_above(core)->is_erasing(core, beat->group_id)) {
-        broker_call_finish(core, call, ERR_LOADING);
-        return;
-    }
-    struct group_entry *entry = group_coordinator_find(core, beat->group_id);
-    if (!entry && !joins) {
-        group_coordinator_diag(call, beat->member_epoch > 0 ? "Share group" : "Group",
-                               beat->group_id, "not found");
-        broker_call_finish(core, call, ERR_NOT_FOUND);
-        return;
-    }
-    if (!entry)
-        entry = group_entry_new(partition, beat->group_id);
-    if (!entry) {
-        broker_call_finish(core, call, ERR_NO_MEMORY);
-        return;
-    }
-    enum err err = beat_go(core, entry, beat);
-    group_turn_answer(entry, call, err);
-    group_turn_end(entry);
-    group_entry_settle(entry);
+    const struct group_beat_job job = {
+        .call = call,
+        .group_id = beat->group_id,
+        .kind = GROUP_KIND_SHARE,
+        .joins = joins,
+        .is_blocked = joins && group_coordinator_above(core)->is_erasing(core, beat->group_id),
+        .title = beat->member_epoch > 0 ? "Share group" : "Group",
+        .begin = group_begin,
+        .apply = beat_go};
+    group_beat_run(core, &job);
 }
 
 static const char *beat_fault(const struct share_beat *beat)
 {
-    const struct slice names[] = {beat->member_id, beat->rack_id, beat->client_id,
-                                  beat->client_host};
-    for (size_t i = 0; i < COUNT_OF(names); i++)
-        if (names[i].size > GROUP_ID_SIZE_MAX)
-            return "An id or name in the request is too long.";
     if (!membership_share_is_member_id(beat->member_id))
         return "Invalid member id in the request.";
     if (beat->group_id.size == 0)
@@ -91,12 +65,16 @@ static const char *beat_fault(const struct share_beat *beat)
 
 void group_share_beat(struct core *core, struct share_beat *beat)
 {
-    const char *fault = beat_fault(beat);
-    if (!fault) {
-        broker_call_to_owner(core, &beat->call, beat_serve);
-        return;
+    const struct slice names[] = {beat->member_id, beat->rack_id, beat->client_id,
+                                  beat->client_host};
+    if (!group_beat_is_oversized(&beat->call, names, COUNT_OF(names))) {
+        const char *fault = beat_fault(beat);
+        if (!fault) {
+            broker_call_to_owner(core, &beat->call, beat_serve);
+            return;
+        }
+        diag_set(&beat->call.diag, "%s", fault);
     }
-    diag_set(&beat->call.diag, "%s", fault);
     broker_call_fail(core, &beat->call, ERR_INVALID);
 }
 

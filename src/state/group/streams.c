@@ -24,18 +24,6 @@ struct group_streams_config group_streams_config(struct core *core, struct slice
         .size_max = broker->group_streams_max_size};
 }
 
-enum err group_streams_delete(struct group_entry *entry)
-{
-    CHECK(entry->streams->members.count == 0);
-    membership_streams_record_none(entry->streams);
-    if (entry->streams->is_broken) {
-        group_turn_void(entry, ERR_NO_MEMORY);
-        return ERR_NO_MEMORY;
-    }
-    group_entry_streams_free(entry);
-    return ERR_OK;
-}
-
 /* --- heartbeats --- */
 
 /* Converts a group without members to a streams group; its offsets are kept. */
@@ -56,26 +44,14 @@ static enum err group_begin(struct group_entry *entry)
     return group_entry_streams_new(entry) ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err heartbeat_apply(struct core *core, struct group_entry *entry,
-                                struct streams_heartbeat *beat)
+static enum err heartbeat_apply(struct group_entry *entry, struct broker_call *call)
 {
-    bool is_begun = false;
-    if (!group_turn_is_ready(entry))
-        return ERR_LOADING;
-    if (!entry->streams) {
-        enum err err = beat->member_epoch == 0 ? group_begin(entry) : ERR_NOT_FOUND;
-        if (err == ERR_NOT_FOUND)
-            group_coordinator_diag(&beat->call, "Group", beat->group_id, "is not a streams group");
-        if (err)
-            return err;
-        is_begun = true;
-    }
+    struct streams_heartbeat *beat = CONTAINER_OF(call, struct streams_heartbeat, call);
+    struct core *core = entry->partition->groups->core;
     const struct group_streams_config config = group_streams_config(core, beat->group_id);
     enum err err = membership_streams_heartbeat(entry->streams, beat, &config);
     if (!err && entry->streams->is_broken)
         err = ERR_NO_MEMORY;
-    if (err && is_begun) /* undo the group that was created only for this member */
-        group_turn_void(entry, ERR_BUSY);
     if (!err && beat->member_epoch >= 0)
         group_internal_topics_create(entry, beat);
     return err;
@@ -84,26 +60,14 @@ static enum err heartbeat_apply(struct core *core, struct group_entry *entry,
 static void heartbeat_serve(struct core *core, struct broker_call *call)
 {
     struct streams_heartbeat *beat = CONTAINER_OF(call, struct streams_heartbeat, call);
-    struct group_partition *partition;
-    bool joins = beat->member_epoch == 0;
-    if (group_coordinator_enter(core, call, beat->group_id, joins, &partition) == STATELOG_WAIT)
-        return;
-    struct group_entry *entry = group_coordinator_find(core, beat->group_id);
-    if (!entry && !joins) {
-        group_coordinator_diag(call, "Streams group", beat->group_id, "not found");
-        broker_call_finish(core, call, ERR_NOT_FOUND);
-        return;
-    }
-    if (!entry)
-        entry = group_entry_new(partition, beat->group_id);
-    if (!entry) {
-        broker_call_finish(core, call, ERR_NO_MEMORY);
-        return;
-    }
-    enum err err = heartbeat_apply(core, entry, beat);
-    group_turn_answer(entry, call, err);
-    group_turn_end(entry);
-    group_entry_settle(entry);
+    const struct group_beat_job job = {.call = call,
+                                       .group_id = beat->group_id,
+                                       .kind = GROUP_KIND_STREAMS,
+                                       .joins = beat->member_epoch == 0,
+                                       .title = "Streams group",
+                                       .begin = group_begin,
+                                       .apply = heartbeat_apply};
+    group_beat_run(core, &job);
 }
 
 /* --- request validation --- */
@@ -141,11 +105,8 @@ static enum err heartbeat_validate(struct streams_heartbeat *beat)
 {
     const struct slice names[] = {beat->member_id,   beat->rack_id,    beat->client_id,
                                   beat->client_host, beat->process_id, beat->endpoint.host};
-    for (size_t i = 0; i < COUNT_OF(names); i++)
-        if (names[i].size > GROUP_ID_SIZE_MAX) {
-            diag_set(&beat->call.diag, "An id or name in the request is too long.");
-            return ERR_INVALID;
-        }
+    if (group_beat_is_oversized(&beat->call, names, COUNT_OF(names)))
+        return ERR_INVALID;
     enum err err = membership_streams_check(beat);
     for (size_t s = 0; beat->topology && s < beat->topology->count && !err; s++)
         if (subtopology_is_bad(beat, &beat->topology->items[s]))

@@ -71,9 +71,7 @@ void group_turn_void(struct group_entry *entry, enum err err)
         group_write_drop(turn->next);
     turn->next = NULL;
     turn->is_void = true;
-    group_entry_consumer_free(entry);
-    group_entry_share_free(entry);
-    group_entry_streams_free(entry);
+    group_entry_clear(entry);
     membership_classic_reset(&entry->group, ERR_REBALANCE);
     answers_finish(entry, &turn->answers, err);
     if (!turn->is_sent)
@@ -93,10 +91,7 @@ bool group_turn_is_ready(struct group_entry *entry)
 void group_turn_end(struct group_entry *entry)
 {
     struct group_turn *turn = &entry->turn;
-    bool is_broken = (entry->consumer && entry->consumer->is_broken) ||
-                     (entry->share && entry->share->is_broken) ||
-                     (entry->streams && entry->streams->is_broken);
-    if (is_broken) {
+    if (group_entry_is_broken(entry)) {
         group_turn_void(entry, ERR_NO_MEMORY);
         return;
     }

@@ -544,7 +544,7 @@ static void delete_then(struct share_change *change)
     }
     membership_share_record_none(entry->share);
     if (!entry->share->is_broken)
-        group_entry_share_free(entry);
+        group_entry_clear(entry);
     change_answer(change, entry, ERR_OK);
 }
 
