@@ -91,6 +91,26 @@ static void test_tokens(void **state)
     arena_deinit(&arena);
 }
 
+/* Keys are decoded and case-sensitive, the first duplicate wins, and nesting is limited. */
+static void test_json_rules(void **state)
+{
+    struct security_jwt jwt;
+    struct arena arena;
+    arena_init(&arena, 0);
+    assert_null(read_user(&arena, "{\"\\u0061lg\":\"ed25519\",\"alg\":\"none\"}", "", &jwt));
+    assert_non_null(read_user(&arena, "{\"alg\":null,\"alg\":\"ed25519\"}", "", &jwt));
+    assert_non_null(read_user(&arena, "{\"ALG\":\"ed25519\"}", "", &jwt));
+    for (int count = 62; count <= 63; count++) { /* arrays inside the two enclosing objects */
+        struct text members = {0};
+        text_add_text(&members, ",\"x\":");
+        for (int i = 0; i < 2 * count; i++)
+            text_add_text(&members, i < count ? "[" : "]");
+        assert_int_equal(read_user(&arena, HEADER, members.data, &jwt) == NULL, count == 62);
+        text_deinit(&members);
+    }
+    arena_deinit(&arena);
+}
+
 /* Version 1 signs only the claims and keeps some of them outside "nats". */
 static void test_old_tokens(void **state)
 {
@@ -228,7 +248,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tokens),         cmocka_unit_test(test_old_tokens),
         cmocka_unit_test(test_callouts),       cmocka_unit_test(test_templates),
-        cmocka_unit_test(test_where_and_when),
+        cmocka_unit_test(test_where_and_when), cmocka_unit_test(test_json_rules),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
