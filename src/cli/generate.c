@@ -1,9 +1,10 @@
 // Writes the panels of dashboard.def for Grafana, and the rules of alerts.def for Prometheus.
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/generate.h"
-#include "lib/json/json.h"
 
 #include <stdio.h>
+
+#include "lib/json/json.h"
 
 #define QUERIES_MAX 4
 #define COLUMNS     24

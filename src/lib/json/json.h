@@ -7,8 +7,8 @@
 
 /* Maximum nesting of the input. */
 #define JSON_DEPTH_MAX 64
-/* Maximum nesting of the output. Schemas with inlined references nest deeper than any input. */
-#define JSON_WRITER_DEPTH_MAX 1024
+/* Maximum nesting of the output. Any input fits, together with the values that enclose it. */
+#define JSON_WRITER_DEPTH_MAX 128
 
 enum json_kind {
     JSON_OBJECT, /* as a token: followed by alternating keys and values, then JSON_END */
