@@ -1,4 +1,4 @@
-// Growing text, JSON strings, UTF-8 and strict numbers.
+// Growing text, UTF-8 and strict numbers.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/text.h"
 
@@ -87,59 +87,6 @@ void text_add_format(struct text *text, const char *format, ...)
         text->size += (size_t)size;
     else if (text->data)
         text->data[text->size] = 0; /* the first attempt may have written behind the end */
-}
-
-static void add_json_escape(struct text *text, uint8_t c)
-{
-    static const char shorts[] = "\"\\\b\f\n\r\t";
-    static const char letters[] = "\"\\bfnrt";
-    const char *found = memchr(shorts, c, sizeof(shorts) - 1);
-    if (found)
-        text_add(text, slice_make((char[]){'\\', letters[found - shorts]}, 2));
-    else
-        text_add_format(text, "\\u%04x", c);
-}
-
-/* Where the next byte is that may need more care; eight at once, since most texts are plain. */
-static size_t skip_plain(struct slice bytes, size_t position)
-{
-    const uint64_t ones = UINT64_C(0x0101010101010101), tops = ones * 0x80;
-    for (; bytes.size - position >= sizeof(uint64_t); position += sizeof(uint64_t)) {
-        uint64_t word;
-        memcpy(&word, bytes.data + position, sizeof(word));
-        uint64_t quotes = word ^ ones * '"', strokes = word ^ ones * '\\';
-        uint64_t found = word | (word - ones * 0x20) | (quotes - ones) | (strokes - ones);
-        if (found & tops)
-            break;
-    }
-    return position;
-}
-
-void text_add_json(struct text *text, struct slice bytes)
-{
-    /* all or nothing, as every addition */
-    size_t size_before = text->size;
-    text_add_text(text, "\"");
-    size_t plain = 0;
-    for (size_t position = 0; (position = skip_plain(bytes, position)) < bytes.size;) {
-        size_t start = position;
-        int32_t point = text_utf8_next(bytes, &position);
-        if (point >= 0x20 && point != '"' && point != '\\')
-            continue;
-        text_add(text, slice_make(bytes.data + plain, start - plain));
-        plain = position;
-        if (point < 0)
-            text_add_text(text, "\xef\xbf\xbd");
-        else
-            add_json_escape(text, (uint8_t)point);
-    }
-    if (bytes.size > plain)
-        text_add(text, slice_make(bytes.data + plain, bytes.size - plain));
-    text_add_text(text, "\"");
-    if (text->failed && text->data) {
-        text->size = size_before;
-        text->data[size_before] = 0;
-    }
 }
 
 struct slice text_slice(const struct text *text)

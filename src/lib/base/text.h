@@ -20,8 +20,6 @@ void text_clear(struct text *text);
 void text_add(struct text *text, struct slice bytes);
 void text_add_text(struct text *text, const char *more);
 void text_add_format(struct text *text, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Adds "..." with quotes and JSON escapes. Invalid UTF-8 becomes U+FFFD. */
-void text_add_json(struct text *text, struct slice bytes);
 struct slice text_slice(const struct text *text);
 
 /* Whole input, decimal, optional '-'; false on anything else or overflow. */

@@ -1,4 +1,4 @@
-// Fuzz target of text: numbers, UTF-8, JSON strings, identifiers.
+// Fuzz target of text: numbers, UTF-8, identifiers.
 // SPDX-License-Identifier: Apache-2.0
 #include <math.h>
 
@@ -33,14 +33,10 @@ static void check_numbers(struct slice input)
 
 static void check_utf8(struct slice input)
 {
-    struct text text;
-    text_init(&text);
-    text_add_json(&text, input);
-    CHECK(!text.failed && text.size >= 2);
-    CHECK(text_is_utf8(text_slice(&text)));
-    for (size_t i = 0; i < text.size; i++)
-        CHECK((uint8_t)text.data[i] >= 0x20);
-    text_deinit(&text);
+    bool is_valid = true;
+    for (size_t position = 0; position < input.size;)
+        is_valid &= text_utf8_next(input, &position) >= 0;
+    CHECK(is_valid == text_is_utf8(input));
     (void)hash_java_string(input);
 }
 

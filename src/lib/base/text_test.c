@@ -1,4 +1,4 @@
-// Tests of growing text, JSON strings, UTF-8 and the parsing of numbers.
+// Tests of growing text, UTF-8 and the parsing of numbers.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/text.h"
 
@@ -45,7 +45,7 @@ static void test_failure_sticks_until_cleared(void **state)
     assert_true(text.failed);
     text_add_text(&text, "d");
     text_add_format(&text, "%d", 1);
-    text_add_json(&text, SLICE_LITERAL("e"));
+    text_add(&text, SLICE_LITERAL("e"));
     assert_true(slice_equal_text(text_slice(&text), "abc"));
     assert_string_equal(text.data, "abc");
     text_clear(&text);
@@ -53,32 +53,6 @@ static void test_failure_sticks_until_cleared(void **state)
     assert_false(text.failed);
     assert_string_equal(text.data, "d");
     text_deinit(&text);
-}
-
-static void check_json(struct slice in, const char *out)
-{
-    struct text text;
-    text_init(&text);
-    text_add_json(&text, in);
-    assert_false(text.failed);
-    assert_string_equal(text.data, out);
-    text_deinit(&text);
-}
-
-static void test_json(void **state)
-{
-    check_json(SLICE_NULL, "\"\"");
-    check_json(SLICE_LITERAL("plain"), "\"plain\"");
-    check_json(SLICE_LITERAL("\"\\/"), "\"\\\"\\\\/\"");
-    check_json(SLICE_LITERAL("\b\f\n\r\t"), "\"\\b\\f\\n\\r\\t\"");
-    check_json(SLICE_LITERAL("a\0\x1fz"), "\"a\\u0000\\u001fz\"");
-    check_json(SLICE_LITERAL("\xe2\x82\xac\x7f"), "\"\xe2\x82\xac\x7f\"");
-    /* eight bytes are looked at together */
-    check_json(SLICE_LITERAL("12345678\"2345678\\1234567\n"),
-               "\"12345678\\\"2345678\\\\1234567\\n\"");
-    check_json(SLICE_LITERAL(" !#[]~\x7f \x1f!!!!!!!\xc3\xa4"),
-               "\" !#[]~\x7f \\u001f!!!!!!!\xc3\xa4\"");
-    check_json(SLICE_LITERAL("a\xff\xe2\x82q"), "\"a\xef\xbf\xbd\xef\xbf\xbdq\"");
 }
 
 static void check_i64(const char *text, bool valid, int64_t expected)
@@ -240,7 +214,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_growing),
         cmocka_unit_test(test_failure_sticks_until_cleared),
-        cmocka_unit_test(test_json),
         cmocka_unit_test(test_integers),
         cmocka_unit_test(test_integers_written),
         cmocka_unit_test(test_doubles),

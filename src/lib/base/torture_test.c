@@ -114,7 +114,7 @@ static bool use_text(void)
     for (int i = 0; i < 100 && !text.failed; i++) {
         size_t size = text.size;
         if (i % 3 == 0)
-            text_add_json(&text, SLICE_LITERAL("some\nlonger\twords\x01 in\xff here"));
+            text_add(&text, SLICE_LITERAL("some\nlonger\twords\x01 in\xff here"));
         else if (i % 3 == 1)
             text_add_format(&text, "%d and more of it, %s", i, "to cross the end of the room");
         else

@@ -42,6 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (enum json_style style = JSON_PLAIN; style <= JSON_PRETTY; style++) {
         text_clear(&text);
         json_quote(&text, input, style);
+        CHECK(style == JSON_JAVA || text_is_utf8(text_slice(&text)));
         CHECK(json_parse(text_slice(&text), JSON_TREE_VERBATIM, &arena, &again) == ERR_OK);
         CHECK(!text_is_utf8(input) || slice_equal(again->text, input));
         if (err)

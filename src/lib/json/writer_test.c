@@ -100,6 +100,32 @@ static void test_escapes(void **state)
     }
 }
 
+static void check_quote(struct slice in, const char *out)
+{
+    struct text text;
+    text_init(&text);
+    json_quote(&text, in, JSON_PLAIN);
+    assert_false(text.failed);
+    assert_string_equal(text.data, out);
+    text_deinit(&text);
+}
+
+static void test_quote(void **state)
+{
+    check_quote(SLICE_NULL, "\"\"");
+    check_quote(SLICE_LITERAL("plain"), "\"plain\"");
+    check_quote(SLICE_LITERAL("\"\\/"), "\"\\\"\\\\/\"");
+    check_quote(SLICE_LITERAL("\b\f\n\r\t"), "\"\\b\\f\\n\\r\\t\"");
+    check_quote(SLICE_LITERAL("a\0\x1fz"), "\"a\\u0000\\u001fz\"");
+    check_quote(SLICE_LITERAL("\xe2\x82\xac\x7f"), "\"\xe2\x82\xac\x7f\"");
+    /* The writer examines eight bytes at a time. */
+    check_quote(SLICE_LITERAL("12345678\"2345678\\1234567\n"),
+                "\"12345678\\\"2345678\\\\1234567\\n\"");
+    check_quote(SLICE_LITERAL(" !#[]~\x7f \x1f!!!!!!!\xc3\xa4"),
+                "\" !#[]~\x7f \\u001f!!!!!!!\xc3\xa4\"");
+    check_quote(SLICE_LITERAL("a\xff\xe2\x82q"), "\"a\xef\xbf\xbd\xef\xbf\xbdq\"");
+}
+
 static void test_pretty(void **state)
 {
     struct text text = {0};
@@ -156,7 +182,7 @@ int main(void)
         cmocka_unit_test(test_values),      cmocka_unit_test(test_omitted),
         cmocka_unit_test(test_shared_text), cmocka_unit_test(test_escapes),
         cmocka_unit_test(test_pretty),      cmocka_unit_test(test_long_base64),
-        cmocka_unit_test(test_depth),
+        cmocka_unit_test(test_depth),       cmocka_unit_test(test_quote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
