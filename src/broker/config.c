@@ -382,7 +382,7 @@ enum err broker_config_change(struct config_layer *layer,
         return ERR_INVALID;
     }
     if (layer->dynamic_only && !rule->dynamic) {
-        diag_set(diag, "%s cannot be changed while the server runs", rule->name);
+        diag_set(diag, "%s cannot be changed while the server is running", rule->name);
         layer->is_fixed = true;
         return ERR_INVALID;
     }

@@ -160,7 +160,7 @@ class TwoViews(case.ServerCase):
     def test_both_see_the_settings(self):
         self.make("AGES", ["ages"], max_age=HOUR_MS * 10**6)
         self.assertEqual(self.settings("AGES")["retention.ms"], str(HOUR_MS))
-        self.assertIn("is 7200000", self.set("AGES", f"retention.ms={2 * HOUR_MS}"))
+        self.assertIn("set to 7200000", self.set("AGES", f"retention.ms={2 * HOUR_MS}"))
         config = self.nats_client.must("STREAM.INFO.AGES")["config"]
         self.assertEqual(config["max_age"], 2 * HOUR_MS * 10**6)
         self.assertEqual(self.settings("AGES")["nats.subjects"], "ages")

@@ -236,7 +236,7 @@ static enum err check(struct change *change, const struct broker_setting_change 
     if (!*out_listener)
         return reject(change, one->name, "does not name a TLS listener");
     if (!setting)
-        return reject(change, one->name, "cannot be changed while the server runs");
+        return reject(change, one->name, "cannot be changed while the server is running");
     if (one->op != BROKER_SETTING_SET && one->op != BROKER_SETTING_DELETE)
         return reject(change, one->name, "is not a list");
     if (one->value.size > VALUE_SIZE_MAX)
