@@ -356,9 +356,9 @@ static enum err streams_check(struct group_offset_commit *commit,
 
 static enum err member_check(struct group_offset_commit *commit, struct group_entry *entry)
 {
-    const struct group_consumer *consumer = entry->consumer;
-    if (!group_turn_is_ready(entry))
+    if (!group_turn_is_ready(entry)) /* may rebuild entry->consumer */
         return ERR_LOADING;
+    const struct group_consumer *consumer = entry->consumer;
     if (entry->streams)
         return streams_check(commit, entry->streams);
     if (!consumer)
