@@ -206,7 +206,7 @@ class ProgramTest(case.ServerCase):
             code, words = leatd.run(["--data", file.name, "--listen",
                                      f"127.0.0.1:{leatd.free_port()}", *leatd.QUIET])
         self.assertNotEqual(code, 0)
-        self.assertIn(f"{file.name}: a folder is expected", words)
+        self.assertIn(f"{file.name}: it is a file, not a directory", words)
 
     def check(self, text):
         with tempfile.TemporaryDirectory() as folder:
