@@ -14,6 +14,7 @@ struct running_query {
     struct admin_call *call;
     struct query_call *query; /* NULL before the start and after the end */
     const char *content_type;
+    bool is_csv;
     bool has_begun;  /* the response head has been sent */
     bool is_waiting; /* paused until the client reads */
 };
@@ -75,7 +76,7 @@ static void on_query_done(void *arg, const struct query_end *end)
     struct running_query *running_query = arg;
     if (end->err && !running_query->has_begun) {
         admin_call_refuse_at(running_query->call, status_of(end->err), end->message, end->offset);
-    } else if (end->err && running_query->content_type[0] != 'a') {
+    } else if (end->err && running_query->is_csv) {
         admin_end_failed(running_query->call, end->message); /* CSV cannot represent an error */
     } else if (end->err && !end->has_begun) {
         end_with_error_line(running_query->call, end->message);
@@ -197,9 +198,9 @@ static void start(const struct admin_sql *sql, struct parsed *parsed, struct adm
         return;
     }
     running_query->call = call;
-    running_query->content_type = parsed->request.format == QUERY_FORMAT_CSV
-                                      ? "text/csv; charset=utf-8"
-                                      : "application/x-ndjson";
+    running_query->is_csv = parsed->request.format == QUERY_FORMAT_CSV;
+    running_query->content_type =
+        running_query->is_csv ? "text/csv; charset=utf-8" : "application/x-ndjson";
     admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
 }
 
