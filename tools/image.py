@@ -21,7 +21,7 @@ from image_oci import Layout
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 USER = 65532
 DATA = "var/lib/leat"
-# Packages in the image besides the libraries: a shell with its tools, common licence texts, CA
+# Packages in the image besides the libraries: a shell with its tools, common licences, CA
 # certificates, time zones, and the terminal descriptions and UTF-8 locale that libedit needs.
 EXTRA_PACKAGES = ["busybox-static", "base-files", "ca-certificates", "tzdata", "ncurses-base",
                   "libc-bin"]

@@ -36,6 +36,7 @@ C_TOKEN = re.compile(
     r"""(?P<comment>/\*.*?\*/|//.*?$)|(?P<string>"(?:\\.|[^"\\\n])*")|'(?:\\.|[^'\\\n])*'"""
     r"|(?P<name>[A-Za-z_]\w*)", re.DOTALL | re.MULTILINE)
 PYTHON_PROSE = re.compile(r'^ *""".*?"""|(?:^| )# .*?$', re.DOTALL | re.MULTILINE)
+CODE = re.compile(r"`[^`]*`|\w+(?:\(\)|->)")
 C_LIKE = {".c", ".h", ".def", ".ts", ".tsx", ".js", ".mjs"}
 
 
@@ -53,6 +54,7 @@ def prose_of(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
         return
     for match in found:
         content = match[0].replace("\n *", " ").lstrip('/*"# ')
+        content = CODE.sub("x", content)
         may_continue_sentence = match[0].startswith(("//", "# ")) and content[:1].islower()
         yield match.start(), " " * may_continue_sentence + " ".join(content.split())
 

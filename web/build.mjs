@@ -30,10 +30,10 @@ function page(script, style) {
 
 /** Returns a comment with the licences of the bundled packages, which must accompany their code. */
 function notices() {
-  const texts = ['preact', '@preact/signals', '@preact/signals-core', '@noble/hashes'].map(
+  const licences = ['preact', '@preact/signals', '@preact/signals-core', '@noble/hashes'].map(
     (name) => `${name}\n\n${readFileSync(join('node_modules', name, 'LICENSE'), 'utf8')}`,
   )
-  return `/*!\n${texts.join('\n')}*/`
+  return `/*!\n${licences.join('\n')}*/`
 }
 
 async function build() {

@@ -26,10 +26,10 @@ struct server {
     struct server_tls_reload secure;
     struct server_staples staples;
     struct server_keystores keystores;
-    const void *secured[SERVER_TLS_RELOAD_MAX]; /* by its doors: Kafka's listener, a room, or the
-                                                     place of the listener for WebSocket */
-    struct cluster *cluster;                    /* NULL: this node is in none */
-    struct cluster_replicas *replicas;          /* also of a cluster that it has left */
+    /* The owner of each TLS context in secure: a Kafka listener, a room, or &websocket_listener. */
+    const void *secured[SERVER_TLS_RELOAD_MAX];
+    struct cluster *cluster;           /* NULL on a standalone server */
+    struct cluster_replicas *replicas; /* also set after the node has left its cluster */
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */
@@ -38,17 +38,17 @@ struct server {
     struct monitor_system *system;
     struct core_watch signals;
     struct server_topics topics;
-    unsigned waits; /* for what has to be there before clients are let in */
+    unsigned waits; /* startup steps that must finish before clients are accepted */
     struct server_backup backup;
     struct server_reload_state loading;
-    struct diag failure; /* why it ends although nobody asked it to; empty: it does not */
-    bool is_waiting;     /* clients are not let in yet */
-    bool has_files;      /* pid and ports are written */
+    struct diag failure; /* the error that stops the server; empty if there is none */
+    bool is_waiting;     /* clients are not accepted yet */
+    bool has_files;      /* the pid and ports files exist */
     bool watching;
     bool draining;
-    bool sending_away;               /* draining, or before that as a lame duck */
-    bool is_lame;                    /* until the end */
-    _Atomic uint64_t short_until_ns; /* that memory is short has been told */
-    uint64_t interrupted_ns; /* by SIGINT or SIGTERM: the next one does not wait for the drain */
+    bool sending_away;               /* draining, or in lame duck mode */
+    bool is_lame;                    /* lame duck mode has begun */
+    _Atomic uint64_t short_until_ns; /* no further warning about memory before this time */
+    uint64_t interrupted_ns; /* time of SIGINT or SIGTERM; a second signal skips the drain */
     bool drained;
 };

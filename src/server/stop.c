@@ -10,8 +10,8 @@
 #include "state/audit/audit.h"
 
 #define SERVER_DRAIN_MS 10000 /* for connections to finish what is in flight */
-/* A terminal and the program that started the server may both pass one Ctrl-C on. */
-#define SAME_WISH_NS (UINT64_C(500) * 1000000)
+/* A terminal and the program that started the server may both forward the same Ctrl-C. */
+#define SAME_SIGNAL_NS (UINT64_C(500) * 1000000)
 
 static void store_is_drained(void *arg)
 {
@@ -61,7 +61,7 @@ void server_stop_listeners(struct server *server)
     server_backup_stop_listening(&server->backup);
 }
 
-/* No broker and no client of the cluster is sent here any more. */
+/* Runs when the cluster no longer directs brokers or clients to this node. */
 static void clients_leave(void *arg)
 {
     struct server *server = arg;
@@ -87,8 +87,9 @@ static void nats_is_gone(void *arg)
     server_stop(arg);
 }
 
-/* Clients are told to go elsewhere and leave little by little; then the server stops. */
-static void server_go_lame(struct server *server)
+/* Enters lame duck mode: NATS clients are notified and disconnected gradually, and then the
+ * server stops. */
+static void enter_lame_duck(struct server *server)
 {
     if (!server->nats_listener || server->draining)
         return;
@@ -99,8 +100,8 @@ static void server_go_lame(struct server *server)
     nats_lame_duck(server->nats, nats_is_gone, server);
 }
 
-/* A lame duck ends the server by itself. Supervisors ask for one and send SIGTERM right after it:
- * only SIGINT cuts it short, as in nats-server. */
+/* Lame duck mode stops the server by itself. Supervisors request it and send SIGTERM right
+ * afterwards, so only SIGINT ends it early, as in nats-server. */
 static void server_interrupt(struct server *server, int number)
 {
     if (number == SIGTERM && server->is_lame) {
@@ -109,7 +110,7 @@ static void server_interrupt(struct server *server, int number)
         return;
     }
     uint64_t now_ns = core_now_ns(reactor_core(server->reactor, 0));
-    if (server->interrupted_ns && now_ns - server->interrupted_ns < SAME_WISH_NS)
+    if (server->interrupted_ns && now_ns - server->interrupted_ns < SAME_SIGNAL_NS)
         return;
     if (server->interrupted_ns) {
         log_warn(server->options.logger, "server", "stopped by a second signal");
@@ -129,7 +130,7 @@ void server_stop_on_signal(struct core *core, struct core_watch *watch, uint32_t
         if (number == SIGHUP)
             server_reload_begin(&server->loading, NULL);
         else if (number == SIGUSR2)
-            server_go_lame(server);
+            enter_lame_duck(server);
         else if (number == SIGUSR1)
             server->options.reopen(server->options.arg);
         else

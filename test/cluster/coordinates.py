@@ -114,7 +114,7 @@ class GroupsTest(WithCoordinator):
         found = client.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
         self.assertEqual(found["coordinators"][0]["node_id"], 7)
 
-        # A group member that waits in a rebalance is told that the coordinator has moved.
+        # A group member that waits in a rebalance is notified that the coordinator has moved.
         answers = []
         waiting = threading.Thread(target=lambda: answers.append(self.client().ask(
             "JoinGroup", 3, group_id="h", session_timeout_ms=10000, rebalance_timeout_ms=10000,

@@ -158,7 +158,7 @@ class SharesTest(WithCoordinator):
         self.assertEqual(alter()["responses"][0]["partitions"][0]["error_code"], 0)
         self.assertEqual(described(), [(2, 2)])
 
-        # The earlier share session has the old state, and is told that it has ended.
+        # The earlier share session has the old state, and is notified that it has ended.
         self.assertEqual(reader.fetch(epoch=-1)["code"], 0)
         reader = self.join("jobs", topic)
         self.assertEqual(reader.take(), [(2, 3, 1)])

@@ -112,7 +112,7 @@ class RightsTest(case.ServerCase):
     @classmethod
     def setUpClass(cls):
         cls.port, cls.nats_port, cls.http_port = (leatd.free_port() for _ in range(3))
-        cls.config = f"""cores: 1  # deliveries have come when the client hears of a later PING
+        cls.config = f"""cores: 1  # deliveries then precede the response to a later PING
         listen: "127.0.0.1:{cls.nats_port}"
         http: "127.0.0.1:{cls.http_port}"
         jetstream: enabled

@@ -1,4 +1,4 @@
-"""Delegation tokens: who may create, describe, renew and expire them, and token logins."""
+"""Delegation tokens: rights to create, describe, renew and expire them, and token logins."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import json

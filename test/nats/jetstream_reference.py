@@ -382,7 +382,7 @@ class Consumer:
     def purged(self, seqs):
         """A purge also moves the consumer's positions, by rules that clients cannot rely on."""
         self.note_removal(seqs)
-        if self.pending.keys() & set(seqs):  # nats-server drops only those that match the filter
+        if self.pending.keys() & set(seqs):  # nats-server drops only messages matching the filter
             self.stream.is_unlike_original |= self.has_other_filter
         for seq in seqs:
             self.forget(seq)

@@ -1,7 +1,7 @@
 // Compact delta records of an index's changes since its last image, for replay at startup.
 // SPDX-License-Identifier: Apache-2.0
 //
-// All numbers are little-endian. A delta has 12 bytes: what u32, a u32, b u32. If `what` is below
+// All numbers are little-endian. A delta has 12 bytes: u32 `what`, a and b. If `what` is below
 // 2^31, the delta adds the next message, with the subject of the message `what` sequences earlier;
 // a is its size and b (i32) the milliseconds since the newest message. Otherwise:
 //   2^31      add a message: a is its size, b its subject size; seq u64, time i64, subject follow

@@ -1,4 +1,4 @@
-// What the server provides to the monitor: reloads and counters of the schema registry.
+// The types through which the server gives the monitor reloads and the schema registry's counters.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -5,10 +5,10 @@
 //
 // The group epoch grows with every change of members, subscriptions or topics. The target
 // assignment is computed for an epoch, at most once in interval_ms, which combines changes. Each
-// member is reconciled with its target independently: it first
-// revokes partitions (UNREVOKED), then gets the new epoch and all free partitions, and waits for
-// those that other members still own (UNRELEASED). A partition has at most one owner: the member to
-// which it is assigned, or which has not finished revoking it (owners).
+// member is reconciled with its target independently: it first revokes partitions (UNREVOKED), then
+// gets the new epoch and all free partitions, and waits for the partitions that other members still
+// own (UNRELEASED). A partition has at most one owner: the member to which it is assigned, or which
+// has not finished revoking it (owners).
 //
 // Every change produces records (env->record) in the same call. The driver sends no answer before
 // the records are durable. If they cannot be written, it rebuilds the group from its durable

@@ -42,8 +42,8 @@ struct assign {
     struct assignee *assignees; /* sorted by process, then by join order */
     struct process *processes;  /* capacity: one per member */
     struct assign_task *tasks;  /* sorted by partition, to spread each subtopology */
-    uint32_t *before;           /* by task: previous active owner, or NOBODY */
-    uint32_t *rows;             /* by row and task: new owner, or NOBODY */
+    uint32_t *before;           /* by task: previous active owner, or NO_MEMBER */
+    uint32_t *rows;             /* by row and task: new owner, or NO_MEMBER */
     size_t assignee_count;
     size_t process_count;
     size_t turn; /* next process in the round-robin */
@@ -96,7 +96,8 @@ static void tasks_init(struct assign *a)
         a->rows[t] = NO_MEMBER;
 }
 
-/* Returns the number of a task of the previous target, or NOBODY if the task no longer exists. */
+/* Returns the number of a task of the previous target, or NO_MEMBER if the task no longer exists.
+ */
 static uint32_t task_number(const struct assign *a, const struct group_part *task)
 {
     size_t s = membership_streams_task_subtopology(task);
@@ -155,7 +156,7 @@ static bool has_room(const struct assign *a, const struct assignee *assignee)
     return assignee->active == base && above < process->quota % process->count;
 }
 
-/* Returns the least loaded member of the process, or NOBODY if its quota is full. */
+/* Returns the least loaded member of the process, or NO_MEMBER if its quota is full. */
 static uint32_t process_pick(const struct assign *a, uint32_t process)
 {
     const struct process *of = &a->processes[process];
