@@ -515,16 +515,25 @@ def check_documents(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
     path = pathlib.Path("ARCHITECTURE.md")
     if not (tree.root / path).exists():
         return
-    names = {function.name for function in functions}
-    for number, line in enumerate(tree.text(path).splitlines(), 1):
-        for name in re.findall(r"`(\w+)\(\)`", line):
-            if name not in names:
-                yield Finding(path, number, "document", f"there is no function {name}()")
+    places: dict[str, set[str]] = {}
+    for function in functions:
+        if not tree.is_test(function.path):
+            places.setdefault(function.name, set()).add(str(function.path))
+    text = tree.text(path)
+    for match in re.finditer(r"`(\w+)\(\)`(?:\s+in\s+`([\w/]+\.c)`)?", text):
+        name, file = match.groups()
+        found = places.get(name, set())
+        number = text.count("\n", 0, match.start()) + 1
+        if not found or (file and f"src/{file}" not in found):
+            yield Finding(path, number, "document", f"{file or 'src'} has no function {name}()")
+        elif not file and len(found) > 1:
+            yield Finding(path, number, "document", f"{name}() is ambiguous: add 'in `FILE`'")
+    for number, line in enumerate(text.splitlines(), 1):
         for name in re.findall(r"`((?:[a-z]+/)+\w+\.(?:c|h|def))`", line):
             if not (tree.root / "src" / name).exists():
                 yield Finding(path, number, "document", f"there is no file src/{name}")
     for room in tree.rooms:
-        if f"(src/{room}/README.md)" not in tree.text(path):
+        if f"(src/{room}/README.md)" not in text:
             yield Finding(path, 1, "document", f"there is no link to the room {room}")
 
 

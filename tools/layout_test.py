@@ -77,6 +77,10 @@ class Rules(unittest.TestCase):
         self.fires("document", {"ARCHITECTURE.md": links + "1. `store_log_go()` goes.\n"})
         self.fires("document", {"ARCHITECTURE.md": links + "See `store/log.c`.\n"})
         self.silent({"ARCHITECTURE.md": links + "`slice_size()` in `base/slice.c`, `fdatasync`.\n"})
+        twice = {f"src/store/{name}.c": body("", "static int done(void)") for name in "xy"}
+        self.fires("document", twice | {"ARCHITECTURE.md": links + "`done()`\n"})
+        self.fires("document", twice | {"ARCHITECTURE.md": links + "`done()` in `base/slice.c`\n"})
+        self.silent(twice | {"ARCHITECTURE.md": links + "`done()` in\n`store/x.c`\n"})
 
     def test_wording(self):
         for path, text in {
