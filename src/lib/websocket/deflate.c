@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <zlib.h>
 
-#define LEVEL        1
-#define MEMORY_LEVEL 5 /* each message clears an 8 KiB table; a level more doubles it */
+#define LEVEL 1
+/* Each message clears an 8 KiB hash table; each higher memory level doubles its size. */
+#define MEMORY_LEVEL 5
 #define TAIL_SIZE    4 /* 00 00 ff ff, which the receiver appends */
 /* Enough for incompressible input, following deflateBound(). */
 #define OUT_SIZE (WEBSOCKET_DEFLATE_PIECE_MAX + WEBSOCKET_DEFLATE_PIECE_MAX / 7 + 64)

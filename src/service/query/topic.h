@@ -39,7 +39,7 @@ struct query_reader_cache *query_topic_cache(struct query_topic *topic, uint32_t
 /* Returns the name of a built-in column, or NULL if index is past the last one. */
 const char *query_topic_column(size_t index);
 bool query_topic_is_column(struct slice name);
-/* These cover all columns of a topic, including its fields. */
+/* Unlike the two functions above, these cover both the built-in columns and the JSON fields. */
 size_t query_topic_column_count(const struct query_topic *topic);
 const char *query_topic_name_of(const struct query_topic *topic, size_t column);
 const char *query_topic_type_of(const struct query_topic *topic, size_t column);
