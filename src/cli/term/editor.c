@@ -252,7 +252,6 @@ void cli_editor_open(struct cli_editor *editor, const char *name)
 void cli_editor_close(struct cli_editor *editor)
 {
     if (editor->libedit) {
-        history_save(editor);
         el_end(editor->libedit);
         history_end(editor->history);
     }
@@ -286,5 +285,6 @@ bool cli_editor_read(struct cli_editor *editor, const char *prompt, struct text 
         cli_out_of_memory();
     if (line->size > 0)
         history_add(editor, line->data);
+    history_save(editor); /* Ctrl-C during the query ends the program */
     return true;
 }
