@@ -33,7 +33,7 @@ static enum err append_check_records(struct core *core, struct broker_append *ap
     append->faults = verdict.faults;
     if (err == ERR_CORRUPT)
         diag_set(&append->call.diag,
-                 "the batch does not contain the %d records given in its header",
+                 "the batch does not contain the number of records given in its header (%d)",
                  header->record_count);
     if (err)
         return err == ERR_CORRUPT ? ERR_RECORD_INVALID : err;

@@ -142,8 +142,11 @@ static enum err config_text(const struct config_rule *rule, struct slice text, v
 {
     const char *word = config_has_word(rule->words, text) ? broker_config_word(text) : NULL;
     if (!word) {
-        diag_set(diag, "%s: '%.*s' is not one of %s", rule->name, (int)MIN(text.size, 64),
-                 (const char *)text.data, rule->words);
+        size_t size = strlen(rule->words);
+        bool allows_empty = rule->words[size - 1] == '|';
+        diag_set(diag, "%s: '%.*s' is not one of %.*s%s", rule->name, (int)MIN(text.size, 64),
+                 (const char *)text.data, (int)(size - allows_empty), rule->words,
+                 allows_empty ? ", or empty" : "");
         return ERR_INVALID;
     }
     *(const char **)field = word;
@@ -377,8 +380,8 @@ enum err broker_config_change(struct config_layer *layer,
     if (!rule && change->op == BROKER_SETTING_DELETE)
         return ERR_OK; /* it is not set, as Kafka sees it */
     if (!rule) {
-        diag_set(diag, "%.*s: this setting is not implemented", (int)MIN(change->name.size, 249),
-                 (const char *)change->name.data);
+        diag_set(diag, "%.*s: this setting is unknown or not implemented",
+                 (int)MIN(change->name.size, 249), (const char *)change->name.data);
         return ERR_INVALID;
     }
     if (layer->dynamic_only && !rule->dynamic) {

@@ -96,18 +96,21 @@ static enum err check_count(struct check *check, const struct broker_plan_topic 
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_INVALID);
     }
     if (count < before) {
-        diag_set(check->diag, "the topic has %d partitions and cannot be reduced to %d", before,
-                 count);
+        diag_set(check->diag, "the topic has %d partition%s and cannot be reduced to %d", before,
+                 before == 1 ? "" : "s", count);
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_INVALID);
     }
     check->partition_count += (size_t)(count - before);
     if (count > settings->topic_partitions_max && count > before) {
-        diag_set(check->diag, "%d partitions: leat.topic.partitions.max is %d", count,
-                 settings->topic_partitions_max);
+        diag_set(check->diag,
+                 "the partition count %d exceeds the limit of %d for a topic "
+                 "(leat.topic.partitions.max)",
+                 count, settings->topic_partitions_max);
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_LIMIT);
     }
     if (check->partition_count > (size_t)settings->partitions_max && count > before) {
-        diag_set(check->diag, "%zu partitions in total: leat.partitions.max is %d",
+        diag_set(check->diag,
+                 "the total partition count %zu exceeds the limit of %d (leat.partitions.max)",
                  check->partition_count, settings->partitions_max);
         return fault_at(check, BROKER_PLAN_PARTITIONS, 0, ERR_LIMIT);
     }

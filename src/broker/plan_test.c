@@ -77,7 +77,7 @@ static void what_is_wrong_is_found_without_data(void **state)
          "leat.topic.partitions.max",
          {0, BROKER_PLAN_PARTITIONS, 0}},
         {{TOPIC("a", 50, ORDERS), TOPIC("b", 41, BILLS)},
-         "91 partitions",
+         "partition count 91",
          {1, BROKER_PLAN_PARTITIONS, 0}},
         {{TOPIC("a", 3, ORDERS), TOPIC("b", 3, ORDERS_ONE)},
          "'orders.1' overlaps with 'orders.>'",

@@ -282,8 +282,9 @@ static enum err grow_check(struct core *core, const struct broker_topic *topic,
         return ERR_INVALID;
     }
     if (grow->partition_count < 0 || (uint32_t)grow->partition_count <= topic->partition_count) {
-        diag_set(diag, "the topic already has %u partitions; the new count (%d) must be higher",
-                 topic->partition_count, grow->partition_count);
+        diag_set(diag, "the topic already has %u partition%s; the new count (%d) must be higher",
+                 topic->partition_count, topic->partition_count == 1 ? "" : "s",
+                 grow->partition_count);
         return ERR_INVALID;
     }
     return broker_topic_count_check(core, grow->partition_count, (int32_t)topic->partition_count,

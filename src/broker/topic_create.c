@@ -65,13 +65,16 @@ enum err broker_topic_count_check(struct core *core, int32_t count, int32_t befo
     const struct broker_settings *settings = broker_settings_now(core);
     size_t total = broker_owner_of(core)->partition_count + (size_t)(count - before);
     if (count > settings->topic_partitions_max) {
-        diag_set(diag, "%d partitions: leat.topic.partitions.max is %d", count,
-                 settings->topic_partitions_max);
+        diag_set(diag,
+                 "the partition count %d exceeds the limit of %d for a topic "
+                 "(leat.topic.partitions.max)",
+                 count, settings->topic_partitions_max);
         return ERR_LIMIT;
     }
     if (total > (size_t)settings->partitions_max) {
-        diag_set(diag, "%zu partitions in total: leat.partitions.max is %d", total,
-                 settings->partitions_max);
+        diag_set(diag,
+                 "the total partition count %zu exceeds the limit of %d (leat.partitions.max)",
+                 total, settings->partitions_max);
         return ERR_LIMIT;
     }
     return ERR_OK;

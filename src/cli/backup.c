@@ -241,8 +241,9 @@ enum cli_exit cli_backup_run(struct cli *cli)
             result = space_check(cli, &source, &target);
         is_begun = !result;
         if (is_begun) {
-            cli_note(cli, "Copying %s in %zu files from %s to %s.", format_size(cli, source.bytes),
-                     source.file_count, source.data, target.path);
+            cli_note(cli, "Copying %s in %zu file%s from %s to %s.", format_size(cli, source.bytes),
+                     source.file_count, source.file_count == 1 ? "" : "s", source.data,
+                     target.path);
             result = copy_all(cli, &source, &target);
         }
         if (!result)

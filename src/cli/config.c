@@ -63,7 +63,12 @@ static enum cli_exit fetch(struct cli *cli, const struct cli_config_query *query
         return cli_fail(cli, CLI_FAILED, NULL, "the server's response contains no settings");
     *out = response.results[0];
     if (out->error_code)
-        return cli_error_say(cli, query->name.size ? cli_string(cli, query->name) : "settings",
+        return cli_error_say(cli,
+                             query->name.size == 0
+                                 ? "settings"
+                                 : cli_words(cli, "%s%s",
+                                             query->kind == CLI_CONFIG_BROKER ? "broker " : "",
+                                             cli_string(cli, query->name)),
                              out->error_code, out->error_message);
     if (out->configs_count > 1)
         qsort(out->configs, out->configs_count, sizeof(*out->configs), compare_configs);
@@ -269,8 +274,10 @@ static enum cli_exit send_change(struct cli *cli, const struct change *change)
         return result;
     const char *name = change->name.size ? cli_string(cli, change->name) : "all brokers";
     if (response.responses_count > 0 && response.responses[0].error_code) {
-        result = cli_error_say(cli, name, response.responses[0].error_code,
-                               response.responses[0].error_message);
+        bool is_broker = change->kind == CLI_CONFIG_BROKER && change->name.size > 0;
+        result =
+            cli_error_say(cli, is_broker ? cli_words(cli, "broker %s", name) : name,
+                          response.responses[0].error_code, response.responses[0].error_message);
         if (response.responses[0].error_code == INVALID_CONFIG)
             hint_at_name(cli, change);
         return result;

@@ -292,7 +292,13 @@ static void take_error(struct consuming *c, const rd_kafka_message_t *message)
         complain(c->client, err, words, c);
         return;
     }
-    c->result = cli_fail(c->cli, cli_client_exit(err), NULL, "cannot continue reading: %s", words);
+    const char *fix =
+        err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
+            ? "an administrator can grant access: leat acl allow USER read TOPIC"
+        : err == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED
+            ? "an administrator can grant access: leat acl allow USER read group:GROUP"
+            : NULL;
+    c->result = cli_fail(c->cli, cli_client_exit(err), fix, "cannot continue reading: %s", words);
     c->stop = true;
 }
 

@@ -58,14 +58,18 @@ enum cli_exit cli_consumer_why(struct cli *cli)
     if (!read_reply(cli, json, &reply))
         return cli_fail(cli, CLI_FAILED, NULL, "the server's response is invalid");
     if (!reply.why.data)
-        return cli_fail(cli, CLI_NOT_FOUND, "nats consumer ls lists the existing consumers",
+        return cli_fail(cli, CLI_NOT_FOUND,
+                        slice_equal_text(reply.problem, "stream not found")
+                            ? "nats stream ls lists the existing streams"
+                            : "nats consumer ls lists the existing consumers",
                         "%s > %s: %s", stream, consumer, cli_string(cli, reply.problem));
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE) {
         struct cli_doc *lines = cli_doc_list(cli);
-        const char *rest = reply.pending > 0
-                               ? cli_words(cli, "; %" PRId64 " %s not delivered yet", reply.pending,
-                                           reply.pending == 1 ? "is" : "are")
-                               : "";
+        const char *rest =
+            reply.pending > 0
+                ? cli_words(cli, "; %" PRId64 " %s not been delivered yet", reply.pending,
+                            reply.pending == 1 ? "message has" : "messages have")
+                : "";
         cli_doc_push_text(cli, lines,
                           slice_text(cli_words(cli, "%s > %s: %s%s", stream, consumer,
                                                cli_string(cli, reply.why), rest)));

@@ -71,8 +71,10 @@ static void check_certificate(struct checkup *c, const struct cli_ask *ask,
            left_ms <= 0
                ? cli_words(c->cli, "the certificate of %s:%s has expired", address->host,
                            address->port)
-               : cli_words(c->cli, "the certificate of %s:%s expires in less than %" PRId64 " days",
-                           address->host, address->port, left_ms / DAY_MS + 1),
+               : cli_words(c->cli,
+                           "the certificate of %s:%s expires in less than %" PRId64 " day%s",
+                           address->host, address->port, left_ms / DAY_MS + 1,
+                           left_ms < DAY_MS ? "" : "s"),
            "renew it; leatd reloads the files without a restart");
 }
 
@@ -199,7 +201,8 @@ static void check_damage(struct checkup *c,
     }
     if (count > NAMED_MAX)
         report(c, CLI_ADVICE_PROBLEM,
-               cli_words(cli, "%zu more partitions have damaged records", count - NAMED_MAX),
+               cli_words(cli, "%zu more %s damaged records", count - NAMED_MAX,
+                         count - NAMED_MAX == 1 ? "partition has" : "partitions have"),
                "leat_partition_damaged on /metrics lists all of them");
 }
 
@@ -258,17 +261,21 @@ static void check_partitions(struct checkup *c)
     }
     if (first)
         report(c, CLI_ADVICE_PROBLEM,
-               cli_words(cli, "%zu of %zu partitions have no leader, such as %s partition %d",
-                         offline, count, cli_string(cli, first->topic), first->partition),
+               cli_words(cli, "%zu of %zu partition%s %s no leader, such as %s partition %d",
+                         offline, count, count == 1 ? "" : "s", offline == 1 ? "has" : "have",
+                         cli_string(cli, first->topic), first->partition),
                "check the log of the server that hosts them: a failed write takes a partition "
                "offline until a restart recovers it");
     else
         report(c, CLI_ADVICE_OK,
-               cli_words(cli, "all %zu partitions of %zu topics have a leader", count,
-                         topics.topics_count),
+               cli_words(cli, "every partition has a leader (%zu partition%s, %zu topic%s)", count,
+                         count == 1 ? "" : "s", topics.topics_count,
+                         topics.topics_count == 1 ? "" : "s"),
                NULL);
     if (thin > 0)
-        report(c, CLI_ADVICE_WARNING, cli_words(cli, "%zu partitions are under-replicated", thin),
+        report(c, CLI_ADVICE_WARNING,
+               cli_words(cli, "%zu %s under-replicated", thin,
+                         thin == 1 ? "partition is" : "partitions are"),
                "a broker is down or lagging; leat topic describe TOPIC shows which");
     const struct cli_place *newest = NULL;
     if (count > 0 && !cli_topics_offsets(cli, places, count, false))

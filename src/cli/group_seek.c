@@ -179,11 +179,12 @@ enum cli_exit cli_group_seek(struct cli *cli)
     if (result)
         return result;
     if (facts.why.member_count > 0)
-        return cli_fail(cli, CLI_FAILED,
-                        "stop them first, or they will overwrite the new offsets; leat group "
-                        "describe shows their hosts",
-                        "group %s has %zu running member%s", cli->arguments[0],
-                        facts.why.member_count, facts.why.member_count == 1 ? "" : "s");
+        return cli_fail(
+            cli, CLI_FAILED,
+            "stop the group's consumers first, or they will overwrite the new offsets; leat group "
+            "describe shows their hosts",
+            "group %s has %zu running member%s", cli->arguments[0], facts.why.member_count,
+            facts.why.member_count == 1 ? "" : "s");
     size_t name_count = take_topics(cli, &facts, &names);
     if (name_count > 0)
         result = cli_topics_require(cli, names, name_count, &topics);

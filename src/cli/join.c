@@ -56,17 +56,22 @@ static enum cli_exit node_request(struct joining *joining, const char *path, str
     if (result || status == 200)
         return result;
     struct slice message = cli_http_json_member(cli, *out, "message");
+    /* A server without the endpoint responds to a POST with 405. */
+    bool is_standalone = status == 404 || status == 405;
     const char *words =
         message.data    ? cli_string(cli, message)
-        : status == 404 ? "it is not a broker of a cluster (leat.cluster.member=broker)"
+        : is_standalone ? "it is not a broker of a cluster (leat.cluster.member=broker)"
+        : status == 401 && joining->http.authorization ? "it rejected the user name or password"
         : status == 401 ? "it requires a login (-X sasl.username=NAME -X sasl.password=PASSWORD)"
                         : cli_words(cli, "it responded with HTTP status %d", status);
     if (why) {
         *why = words;
         return CLI_FAILED;
     }
+    /* Without a message from the server, its address replaces the subject "it". */
     return cli_fail(cli, status == 401 || status == 403 ? CLI_DENIED : CLI_FAILED, NULL,
-                    "the server at %s:%s: %s", joining->http.host, joining->http.port, words);
+                    "the server at %s:%s%s%s", joining->http.host, joining->http.port,
+                    message.data ? ": " : "", message.data ? words : words + strlen("it"));
 }
 
 /* Requests one step for a topic. Topic names need no escaping in a URL. */

@@ -109,6 +109,13 @@ static void complain(rd_kafka_t *client, int err, const char *words, void *opaqu
     cli_client_complain(&p->unreachable, err, words);
 }
 
+/* librdkafka logs a fatal error at every log level, but the command reports that error itself. */
+static void print_log(const rd_kafka_t *client, int level, const char *facility, const char *line)
+{
+    if (strcmp(facility, "FATAL") != 0)
+        rd_kafka_log_print(client, level, facility, line);
+}
+
 /* --- setting up --- */
 
 static enum cli_exit take_header(struct producing *p, const char *text)
@@ -209,6 +216,7 @@ static enum cli_exit make_client(struct producing *p)
         return result;
     rd_kafka_conf_set_dr_msg_cb(conf, delivered);
     rd_kafka_conf_set_error_cb(conf, complain);
+    rd_kafka_conf_set_log_cb(conf, print_log);
     rd_kafka_conf_set_opaque(conf, p);
     return cli_client_new(cli, RD_KAFKA_PRODUCER, conf, &p->client);
 }
@@ -219,9 +227,9 @@ static enum cli_exit check_txn(struct producing *p, rd_kafka_error_t *error, con
 {
     if (!error)
         return CLI_OK;
-    enum cli_exit result = cli_fail(p->cli, cli_client_exit(rd_kafka_error_code(error)),
-                                    "consumers of committed records see none of the records",
-                                    "%s: %s", what, rd_kafka_error_string(error));
+    enum cli_exit result =
+        cli_fail(p->cli, cli_client_exit(rd_kafka_error_code(error)), "no records were committed",
+                 "%s: %s", what, rd_kafka_error_string(error));
     rd_kafka_error_destroy(error);
     return result;
 }
@@ -273,7 +281,7 @@ static void show_progress(struct producing *p, bool is_last)
     if (is_last)
         fputs("\r\033[K", stderr);
     else if (p->progress_ms > 0)
-        fprintf(stderr, "\r%" PRId64 " records written ", p->done);
+        fprintf(stderr, "\r%" PRId64 " record%s written ", p->done, p->done == 1 ? "" : "s");
     p->progress_ms = now_ms;
 }
 
@@ -394,7 +402,17 @@ static enum cli_exit say_result(struct producing *p)
     struct cli *cli = p->cli;
     if (p->failed > 0) {
         const char *fix = NULL;
-        if (p->missing_partition >= 0) {
+        char fatal_text[256];
+        rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(p->client, fatal_text, sizeof(fatal_text));
+        /* A user who may write to no topic is already denied a producer id, which is fatal. */
+        if (fatal == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED ||
+            p->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
+            p->trouble = cli_words(cli, "you are not authorized to write to %s", cli->arguments[0]);
+            fix = cli_words(cli, "an administrator can grant access: leat acl allow USER write %s",
+                            cli->arguments[0]);
+        } else if (fatal) {
+            p->trouble = cli_words(cli, "%s", fatal_text);
+        } else if (p->missing_partition >= 0) {
             p->trouble =
                 cli_words(cli, "%s has no partition %d", cli->arguments[0], p->missing_partition);
             fix = cli_words(cli,
@@ -414,8 +432,11 @@ static enum cli_exit say_result(struct producing *p)
         else if (p->err == RD_KAFKA_RESP_ERR__TIMED_OUT)
             fix = "leat doctor checks for causes such as a full disk; --timeout 1m waits longer";
         enum cli_exit result = p->done > 0 ? CLI_PARTIAL : p->result;
-        return cli_fail(cli, result, fix, "%" PRId64 " of %" PRId64 " records were not written: %s",
-                        p->failed, p->failed + p->done, p->trouble);
+        if (p->failed + p->done == 1)
+            return cli_fail(cli, result, fix, "the record was not written: %s", p->trouble);
+        return cli_fail(cli, result, fix, "%" PRId64 " of %" PRId64 " records %s not written: %s",
+                        p->failed, p->failed + p->done, p->failed == 1 ? "was" : "were",
+                        p->trouble);
     }
     if (cli->error_is_terminal)
         cli_note(cli, "%" PRId64 " record%s written to %s.", p->done, p->done == 1 ? "" : "s",
@@ -441,7 +462,9 @@ enum cli_exit cli_produce_run(struct cli *cli)
         finish(&p);
         show_progress(&p, true);
         enum cli_exit said = p.failed > 0 || !result ? say_result(&p) : CLI_OK;
-        if (result && p.failed == 0 && !txn)
+        if (result && p.failed == 0 && !txn && p.done == 0)
+            cli_note(cli, "No records were written.");
+        else if (result && p.failed == 0 && !txn)
             cli_note(cli, "%" PRId64 " record%s before that %s written.", p.done,
                      p.done == 1 ? "" : "s", p.done == 1 ? "was" : "were");
         result = result ? result : said;

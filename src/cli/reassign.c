@@ -183,7 +183,9 @@ static void plan(struct moves *moves)
         entry->state = entry->to == NO_BROKER ? "stays" : "moves";
         if (entry->to == NO_BROKER) {
             entry->why = has_it ? "the target broker already has a replica"
-                                : "every other broker already has a replica";
+                         : moves->cli->cluster->node_count == 1
+                             ? "there is no other broker"
+                             : "every other broker already has a replica";
             moves->refused++;
             continue;
         }

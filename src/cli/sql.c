@@ -17,7 +17,8 @@
 const char cli_sql_details[] =
     "Each topic is a table with the columns _topic, _partition, _offset, _timestamp, _key,\n"
     "_value, _headers, _subject and _size, plus the fields of JSON values. Server state is in\n"
-    "sys.topics, sys.partitions, sys.settings, sys.groups, sys.lag and sys.connections.\n"
+    "sys.topics, sys.partitions, sys.settings, sys.groups, sys.lag, sys.connections,\n"
+    "sys.users, sys.acls, sys.metrics, sys.history and sys.errors.\n"
     "Without a QUERY, the command prompts for queries on a terminal, or reads one from stdin.\n\n"
     "Text output truncates long values; --format wide does not. Credentials and certificates\n"
     "are given as for other commands (-X sasl.username=..., -X ssl.ca.location=...).\n\n"
@@ -72,8 +73,11 @@ static enum cli_exit explain(struct session *session, struct slice query, struct
     struct slice message = cli_http_json_member(cli, body, "message");
     struct slice place = cli_http_json_member(cli, body, "offset");
     int status = session->http.status;
+    if (status == 401 && session->http.authorization)
+        return cli_fail(cli, CLI_DENIED, NULL, "the server rejected the user name or password");
     if (status == 401)
-        return cli_fail(cli, CLI_DENIED, "-X sasl.username=NAME -X sasl.password=PASSWORD",
+        return cli_fail(cli, CLI_DENIED,
+                        "log in with -X sasl.username=NAME -X sasl.password=PASSWORD",
                         "the server requires a login");
     if (!message.data)
         return cli_fail(cli, CLI_FAILED, NULL, "the server responded with HTTP status %d%s", status,
@@ -125,10 +129,11 @@ static void take_line(struct session *session, struct slice line)
         struct slice note = cli_http_json_member(session->cli, line, "note");
         if (note.data)
             cli_note(session->cli, "%s", cli_string(session->cli, note));
+        struct slice rows = cli_http_json_member(session->cli, line, "rows");
         if (session->is_interactive)
             cli_note(
-                session->cli, "rows: %s, milliseconds: %s",
-                cli_string(session->cli, cli_http_json_member(session->cli, line, "rows")),
+                session->cli, "%s row%s in %s ms", cli_string(session->cli, rows),
+                slice_equal_text(rows, "1") ? "" : "s",
                 cli_string(session->cli, cli_http_json_member(session->cli, line, "milliseconds")));
     } else if (!session->is_table) {
         if (line.size <= sizeof(columns) || memcmp(line.data, columns, sizeof(columns) - 1) != 0)

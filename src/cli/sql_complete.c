@@ -84,6 +84,7 @@ void cli_sql_complete_open(struct cli_sql_complete *words, const struct cli_http
         "count(*)",   "sum(",     "avg(",         "sys.topics",     "sys.groups", "sys.lag",
         "_key",       "_value",   "sys.settings", "_offset",        "_partition", "_size",
         "_timestamp", "_headers", "_subject",     "sys.partitions", "_topic",     "sys.connections",
+        "sys.users",  "sys.acls", "sys.metrics",  "sys.history",    "sys.errors",
     };
     *words = (struct cli_sql_complete){.http = http, .editor = editor};
     for (size_t i = 0; i < COUNT_OF(known); i++)

@@ -31,8 +31,9 @@ static enum cli_exit describe(struct cli *cli, struct kafka_describe_delegation_
     struct kafka_describe_delegation_token_request request;
     kafka_describe_delegation_token_request_init(&request);
     enum cli_exit result = send_request(cli, KAFKA_API_DESCRIBE_DELEGATION_TOKEN, &request, out);
-    return !result && out->error_code ? cli_error_say(cli, "tokens", out->error_code, SLICE_NULL)
-                                      : result;
+    return !result && out->error_code
+               ? cli_error_say(cli, "cannot list the tokens", out->error_code, SLICE_NULL)
+               : result;
 }
 
 enum cli_exit cli_token_list(struct cli *cli)
@@ -70,7 +71,7 @@ enum cli_exit cli_token_create(struct cli *cli)
     enum cli_exit result =
         send_request(cli, KAFKA_API_CREATE_DELEGATION_TOKEN, &request, &response);
     if (!result && response.error_code)
-        result = cli_error_say(cli, "the token", response.error_code, SLICE_NULL);
+        result = cli_error_say(cli, "cannot create a token", response.error_code, SLICE_NULL);
     if (result)
         return result;
     struct cli_doc *doc = cli_doc_record(cli);

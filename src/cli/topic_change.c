@@ -235,8 +235,8 @@ static enum cli_exit send_grow(struct cli *cli, struct slice name, int32_t count
     if (response.results_count > 0 && response.results[0].error_code)
         return cli_error_say(cli, cli_string(cli, name), response.results[0].error_code,
                              response.results[0].error_message);
-    cli_note(cli, "Topic %s %s %d partitions.", cli_string(cli, name),
-             request.validate_only ? "would have" : "now has", count);
+    cli_note(cli, "Topic %s %s %d partition%s.", cli_string(cli, name),
+             request.validate_only ? "would have" : "now has", count, count == 1 ? "" : "s");
     return CLI_OK;
 }
 

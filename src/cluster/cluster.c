@@ -282,9 +282,9 @@ static void on_change(void *arg)
     size_t count = image ? cluster_image_here(image) : 0;
     if (count > 0 && !cluster->is_assigned && !cluster->leaders)
         log_warn(logger_of(cluster), "cluster",
-                 "%zu partitions have a replica on broker %d, which copies them and fences itself: "
+                 "%zu %s a replica on broker %d, which copies them and fences itself: "
                  "with leat.cluster.member=live it does not lead, and is never in sync",
-                 count, cluster->options.node_id);
+                 count, count == 1 ? "partition has" : "partitions have", cluster->options.node_id);
     if (image && cluster->is_unconfirmed) {
         cluster->is_unconfirmed = false;
         identity_take(cluster, slice_text(cluster->options.cluster_id));

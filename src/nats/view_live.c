@@ -191,8 +191,8 @@ static void refused_log(struct nats_live *live)
 {
     if (live->refused > 0)
         log_error(live->home->nats->options.logger, "nats",
-                  "cannot watch %zu partitions for subscribers: %s", live->refused,
-                  err_text(ERR_NO_MEMORY));
+                  "cannot watch %zu partition%s for subscribers: %s", live->refused,
+                  live->refused == 1 ? "" : "s", err_text(ERR_NO_MEMORY));
     live->refused = 0;
 }
 

@@ -67,7 +67,7 @@ static void who_cannot_be_served_for_lack_of_memory_hears_so(void **state)
     peer_send(p, "SUB kafka.> 1\r\n");
     peer_expect(p, "-ERR 'Insufficient Memory for Subscription to \"kafka.>\"'");
     assert_true(peer_is_closed(p));
-    assert_non_null(strstr(p->logged.data, "cannot watch 1 partitions for subscribers"));
+    assert_non_null(strstr(p->logged.data, "cannot watch 1 partition for subscribers"));
     budget_release(&p->budget, taken);
     until_readers(p, 0);
     peer_redial(p);

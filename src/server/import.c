@@ -368,7 +368,8 @@ static bool run(struct importer *self)
     if (err != ERR_OK)
         return fail(self, self->data, err);
     if (self->refused_count > SHOWN_MAX)
-        print_line(self, "and %zu more settings", self->refused_count - SHOWN_MAX);
+        print_line(self, "and %zu more setting%s", self->refused_count - SHOWN_MAX,
+                   self->refused_count - SHOWN_MAX == 1 ? "" : "s");
     server_import_access_omissions(self->options, &self->source);
     list_for_each (node, &self->source.topics) {
         const struct import_topic *topic = LIST_ENTRY(node, struct import_topic, node);
@@ -376,9 +377,11 @@ static bool run(struct importer *self)
         for (const struct import_partition *each = topic->partitions; each; each = each->next)
             partitions++;
     }
-    print_line(self,
-               "imported %zu topics with %zu partitions into %s. Start the server: leatd --data %s",
-               topics, partitions, self->data, self->data);
+    print_line(
+        self,
+        "imported %zu topic%s with %zu partition%s into %s. Start the server: leatd --data %s",
+        topics, topics == 1 ? "" : "s", partitions, partitions == 1 ? "" : "s", self->data,
+        self->data);
     if (!self->is_damaged && !is_complete(self, DAMAGE_LINE))
         return true;
     print_line(

@@ -191,13 +191,15 @@ static enum err inspect(struct store *store, struct diag *diag)
 static enum err catalogue_refuse(const struct store *store, struct diag *diag)
 {
     const struct data_dir_contents *folder = &store->folder;
-    diag_set(diag,
-             "%s has lost its catalogue, which lists the topics: catalogue/ is %s, but there are "
-             "%zu logs and %zu journal files. Nothing was changed. Restore catalogue/ from the "
-             "same backup as logs/ and journal/, then start again. If it is lost for good, start "
-             "once with --recover catalogue: the records stay, in topics named recovered-ID",
-             store->dir, folder->catalogue_count > 0 ? "empty" : "missing or has no files",
-             folder->log_count, folder->piece_count);
+    diag_set(
+        diag,
+        "%s has lost its catalogue, which lists the topics: catalogue/ is %s, but the directory "
+        "has %zu log%s and %zu journal file%s. Nothing was changed. Restore catalogue/ from the "
+        "same backup as logs/ and journal/, then start again. If it is lost for good, start "
+        "once with --recover catalogue: the records stay, in topics named recovered-ID",
+        store->dir, folder->catalogue_count > 0 ? "empty" : "missing or has no files",
+        folder->log_count, folder->log_count == 1 ? "" : "s", folder->piece_count,
+        folder->piece_count == 1 ? "" : "s");
     return ERR_CORRUPT;
 }
 
@@ -340,7 +342,8 @@ static void item_mkdir(void *arg, struct slice key, struct slice value)
 static enum err logs_refuse(const struct store *store, size_t count, struct diag *diag)
 {
     diag_set(diag,
-             "%s/logs has none of the %zu logs with records: is a volume not mounted? Nothing was "
+             "%s/logs has none of the logs with records (%zu expected): is a volume not mounted? "
+             "Nothing was "
              "changed. Mount it, or restore logs/, then start again. If they are lost for good, "
              "start once with --recover logs: the topics stay, without those records",
              store->dir, count);

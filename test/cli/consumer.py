@@ -31,12 +31,12 @@ class WhyTest(command.CommandCase):
             "name": "mail", "ack_policy": "explicit", "max_ack_pending": 1}})
         for _ in range(3):
             client.request("orders", "x")
-        self.assertRegex(self.ask(), "^ORDERS > mail: no pull request is waiting; 3 are not "
-                         "delivered yet\nNext: start a client")
+        self.assertRegex(self.ask(), "^ORDERS > mail: no pull request is waiting; 3 messages "
+                         "have not been delivered yet\nNext: start a client")
         client.pull("ORDERS", "mail", 1)
         client.ask("$JS.API.CONSUMER.MSG.NEXT.ORDERS.mail", '{"expires":60000000000}')
         client.flush()
-        self.assertIn("1 messages are unacknowledged, max_ack_pending is 1", self.ask())
+        self.assertIn("1 message is unacknowledged, max_ack_pending is 1", self.ask())
 
     def test_login(self):
         self.assertIn("NATS_URL", self.ask("", code=command.DENIED))

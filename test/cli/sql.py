@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 import unittest
 
+from lib import case
 from lib import command
 from lib import sql
 
@@ -213,6 +214,17 @@ class PromptTest(SqlCommandCase):
         prompt.leave()
         self.assertEqual(self.history.read_text().splitlines(), [*lines[-999:], lines[-2]])
 
+    def test_history_survives_interrupted_query(self):
+        self.leat("produce", "live", "first")
+        query = "SELECT _value FROM live EMIT CHANGES"
+        prompt = Prompt(self)
+        prompt.enter("SELECT 10 + 1 AS a\r", "1 row in ")
+        prompt.expect("CHANGES", f"{query}\r".encode())
+        self.assertTrue(case.eventually(lambda: query in self.history.read_text(), 30))
+        os.kill(prompt.child, signal.SIGINT)
+        os.waitpid(prompt.child, 0)
+        self.assertEqual(self.history.read_text().splitlines(), ["SELECT 10 + 1 AS a", query])
+
     def test_completion(self):
         self.leat("produce", "sizes", '{"größe": 40, "grün": 1}')
         prompt = Prompt(self)
@@ -240,6 +252,12 @@ class LoginTest(SqlCommandCase):
 
     kafka = "anonymous: true"
     settings = 'authorization { users: [{ user: "ann", password: "secret" }] }'
+
+    def test_login_errors(self):
+        arguments = ("sql", "SELECT 1", "--http", f"127.0.0.1:{self.http_port}")
+        wrong = self.leat_both(*arguments, "-X", "sasl.username=ann", "-X", "sasl.password=no",
+                               code=command.DENIED)
+        self.assertIn("rejected the user name or password", wrong.err)
 
     def test_logins(self):
         self.ask("SELECT 1", "-X", "sasl.username=ann", "-X", "sasl.password=no",

@@ -235,7 +235,8 @@ class MissingTest(unittest.TestCase):
                 server = self.filled(False)
                 shutil.copytree(server.data / "logs", server.folder / "saved")
                 damage("logs")(server.data)
-                self.refused(server, "has none of the 2 logs", "not mounted", "--recover logs")
+                self.refused(server, "has none of the logs with records (2 expected)",
+                             "not mounted", "--recover logs")
                 shutil.rmtree(server.data / "logs", ignore_errors=True)
                 shutil.copytree(server.folder / "saved", server.data / "logs")
                 server.start()

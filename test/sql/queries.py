@@ -81,7 +81,8 @@ class QueriesTest(sql.SqlCase):
                       fault("SELECT id FROM orders LIMIT 10", 200, rows=9))
         size = self.rows("SELECT size FROM sys.topics WHERE name = 'orders'")[0]["size"]
         query = "SELECT sum(id) AS sum FROM orders"
-        self.assertIn(f"limit of 50 bytes; the topic orders has {size}.", fault(query, bytes=50))
+        self.assertIn(f"limit of 50 bytes; the topic orders has {size} bytes.",
+                      fault(query, bytes=50))
         self.assertEqual(self.sql(query, limits={"rows": 1, "bytes": size}).rows, [{"sum": 4950}])
         for wrong in ({"rows": 0}, {"bytes": "5"}, {"time": 1}, {"rows": 1.5}):
             self.assertIn("limits must be an object", fault("SELECT 1", **wrong))

@@ -23,8 +23,15 @@ static enum cli_exit learn(struct cli *cli, struct cli_cluster *cluster)
                                 .response = &response,
                                 .arena = &cli->arena};
     struct diag diag = {""};
-    if (cli_ask_call(cluster->bootstrap, &call, &diag))
-        return cli_fail(cli, CLI_UNREACHABLE, NULL, "%s: %s", cluster->bootstrap_name, diag.text);
+    enum err err = cli_ask_call(cluster->bootstrap, &call, &diag);
+    /* A SASL listener closes the connection at the first request other than ApiVersions. */
+    const char *fix =
+        err == ERR_CLOSED && !cluster->sasl
+            ? "the listener may require a login: set -X security.protocol=sasl_plaintext (or "
+              "sasl_ssl), sasl.mechanism, sasl.username and sasl.password"
+            : NULL;
+    if (err)
+        return cli_fail(cli, CLI_UNREACHABLE, fix, "%s: %s", cluster->bootstrap_name, diag.text);
     cluster->id = response.cluster_id;
     cluster->controller = response.controller_id;
     cluster->node_count = response.brokers_count;

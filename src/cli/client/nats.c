@@ -161,7 +161,9 @@ static enum cli_exit await_reply(struct session *session, struct slice *out)
         if (strncmp(session->line, "-ERR ", 5) == 0)
             return cli_fail(
                 session->cli, CLI_DENIED,
-                "give credentials with --nats nats://USER:PASSWORD@HOST:PORT, or in NATS_URL",
+                strstr(session->line, "Permissions Violation")
+                    ? "the user needs permission for this subject"
+                    : "give credentials with --nats nats://USER:PASSWORD@HOST:PORT, or in NATS_URL",
                 "the NATS server reported an error: %s", session->line + 5);
         if (strcmp(session->line, "PING") == 0 &&
             cli_conn_send(&session->conn, SLICE_LITERAL("PONG\r\n"), session->deadline_ms))

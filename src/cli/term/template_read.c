@@ -389,7 +389,7 @@ enum err cli_template_read(const struct cli_template *format, struct cli_templat
     if (err == ERR_TRUNCATED)
         diag_set(diag, "the input ends in the middle of a record");
     else if (err == ERR_INVALID)
-        diag_set(diag, "a record does not match the format");
+        diag_set(diag, "the input does not match the format");
     else if (err == ERR_TOO_LARGE)
         diag_set(diag, "a record is too long");
     else if (err)

@@ -247,11 +247,13 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
     }
     if (leaving > 0)
         log_warn(core_logger(log_dirs->options.core), "cluster",
-                 "%s: handing %zu partitions over to other brokers",
-                 log_dirs->is_full ? "the disk is full" : "replicas are damaged", leaving);
+                 "%s: handing %zu partition%s over to other brokers",
+                 log_dirs->is_full ? "the disk is full" : "replicas are damaged", leaving,
+                 leaving == 1 ? "" : "s");
     if (coming > 0)
         log_info(core_logger(log_dirs->options.core), "cluster",
-                 "the replicas of %zu partitions may rejoin the in-sync replicas", coming);
+                 "the replicas of %zu partition%s may rejoin the in-sync replicas", coming,
+                 coming == 1 ? "" : "s");
     kafka_assign_replicas_to_dirs_request_init(request);
     request->broker_id = log_dirs->options.node_id;
     request->broker_epoch = cluster_lifecycle_epoch(log_dirs->options.lifecycle);

@@ -42,7 +42,7 @@ void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now
         break;
     case JETSTREAM_HOLD_PAUSED:
         text_add_text(out, "the consumer is paused until ");
-        jetstream_json_time(JSON_WRITER(out, JSON_GO), NULL, consumer->pause_until_ns);
+        jetstream_json_time_add(out, consumer->pause_until_ns / 1000000000 * 1000000000);
         break;
     case JETSTREAM_HOLD_SUBSCRIBER:
         text_add_format(out, "the deliver subject %.*s has no subscriber",
@@ -53,9 +53,9 @@ void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now
         text_add_text(out, "no pull request is waiting");
         break;
     case JETSTREAM_HOLD_FIT:
-        text_add_format(out,
-                        "%zu pull requests are waiting, but the priority policy allows none now",
-                        consumer->request_count);
+        text_add_format(out, "%zu pull %s waiting, but the priority policy allows none now",
+                        consumer->request_count,
+                        consumer->request_count == 1 ? "request is" : "requests are");
         break;
     case JETSTREAM_HOLD_FLOW:
         text_add_format(out,
@@ -64,8 +64,9 @@ void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now
                         push->window_used, push->window);
         break;
     case JETSTREAM_HOLD_UNACKED:
-        text_add_format(out, "%zu messages are unacknowledged, max_ack_pending is %" PRId64,
-                        consumer->unacked.count, config->max_ack_pending);
+        text_add_format(
+            out, "%zu %s unacknowledged, max_ack_pending is %" PRId64, consumer->unacked.count,
+            consumer->unacked.count == 1 ? "message is" : "messages are", config->max_ack_pending);
         break;
     case JETSTREAM_HOLD_MESSAGE:
         text_add_text(out, "all messages have been delivered");

@@ -290,7 +290,7 @@ static void reasons_are_given(void **state)
     fixture_run(&f);
     assert_string_equal(why(&f), "all messages have been delivered");
     jetstream_consumer_pause(f.consumer, f.now_ns + SECOND);
-    assert_string_equal(why(&f), "the consumer is paused until \"2027-01-15T08:00:01Z\"");
+    assert_string_equal(why(&f), "the consumer is paused until 2027-01-15T08:00:01Z");
     fixture_start(&f, &(struct jetstream_consumer_config){.deliver_subject = slice_text("d")});
     fixture_run(&f);
     assert_string_equal(why(&f), "the deliver subject d has no subscriber");

@@ -249,7 +249,7 @@ static enum err parse_include(struct parser *parser)
     parser->include_depth--;
     if (err != ERR_INVALID && err != ERR_OK) {
         struct diag why = *parser->diag;
-        conf_complain(parser->diag, &place, "cannot include: %s", why.text);
+        conf_complain(parser->diag, &place, "cannot include %s", why.text);
     }
     return err;
 }

@@ -242,7 +242,7 @@ static void test_includes(void **state)
     assert_complains(fixture, "include self.conf", "conf/self.conf:1:9: 'conf/leat.conf' includes");
     assert_int_equal(parse(fixture, "\ninclude none.conf"), ERR_NOT_FOUND);
     assert_string_equal(fixture->diag.text,
-                        "conf/leat.conf:2:9: cannot include: conf/none.conf: not found");
+                        "conf/leat.conf:2:9: cannot include conf/none.conf: not found");
 }
 
 static void test_includes_are_bounded(void **state)

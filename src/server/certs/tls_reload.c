@@ -18,7 +18,7 @@ static void check_one(const struct server_tls *tls, struct os *os, struct text *
     if (!tls)
         return;
     if (server_tls_open(tls, os, &loaded, &diag) != ERR_OK)
-        text_add_format(out, "%s\n", diag.text);
+        text_add_format(out, "leatd: %s\n", diag.text);
     security_tls_unref(loaded);
 }
 
@@ -48,8 +48,8 @@ static void warn_of_expiry(const struct server_tls_reload *secure, size_t listen
         log_warn(logger_of(secure), "server",
                  "the certificate of %s has expired: clients refuse it", name);
     else if (left_ms < SOON_MS)
-        log_warn(logger_of(secure), "server", "the certificate of %s expires in %lld days", name,
-                 (long long)(left_ms / DAY_MS));
+        log_warn(logger_of(secure), "server", "the certificate of %s expires in %lld day%s", name,
+                 (long long)(left_ms / DAY_MS), left_ms / DAY_MS == 1 ? "" : "s");
 }
 
 /* --- startup ---------------------------------------------------------------------------------- */

@@ -46,7 +46,8 @@ static enum err split(struct slice text, struct slice *out_host, uint16_t *out_p
     struct slice port_text = colon ? slice_make(colon + 1, text.size - host_size - 1) : text;
     uint64_t port;
     if (!text_parse_u64(port_text, &port) || port > UINT16_MAX)
-        return complain(diag, text, "a port from 0 to 65535 must follow the last ':'");
+        return complain(diag, text,
+                        "an address has the form HOST:PORT, with a port from 0 to 65535");
     struct slice host = slice_make(text.data, host_size);
     bool is_bracketed = host.size > 1 && host.data[0] == '[' && host.data[host.size - 1] == ']';
     if (is_bracketed)

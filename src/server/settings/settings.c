@@ -192,7 +192,8 @@ static enum err check_doors(struct server_settings *settings, struct diag *diag)
             diag,
             "NATS clients must authenticate (authorization, tls), but Kafka clients need not and "
             "would reach the same data: configure SASL for Kafka's listeners (docs/security.md), "
-            "allow it with kafka { anonymous: true }, or disable them with kafka { listen: none }. "
+            "allow anonymous clients with kafka { anonymous: true }, or close the Kafka port with "
+            "kafka { listen: none }. "
             "To run a file of nats-server without Kafka, start 'leatd nats-server -c FILE'");
         return ERR_INVALID;
     }

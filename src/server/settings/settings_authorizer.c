@@ -23,7 +23,13 @@ enum err server_settings_authorizer_apply(struct server_settings *settings,
         input->allows_without = pair;
     } else if (conf_key_equal(pair->key, "authorizer.class.name")) {
         input->is_on = is_text(value) && slice_equal_text(value->text, AUTHORIZER);
-        return input->is_on ? ERR_OK : ERR_NOT_FOUND; /* kafka_unsupported.def rejects it */
+        if (input->is_on)
+            return ERR_OK;
+        if (value->type == CONF_STRING && value->text.size == 0)
+            return ERR_NOT_FOUND; /* kafka_unsupported.def reports it as ignored */
+        return conf_complain(diag, &pair->place,
+                             "authorizer.class.name supports only " AUTHORIZER
+                             "; without the setting, every client may do everything");
     } else {
         return ERR_NOT_FOUND;
     }

@@ -167,11 +167,10 @@ static enum err apply_number(struct walk *walk, const struct setting *setting,
     if (factor > 1 && number != -1 && __builtin_mul_overflow(number, factor, &number))
         number = INT64_MIN;
     if (setting->min == setting->max && number != setting->min)
-        return conf_complain(
-            walk->diag, &value->place,
-            "%s can only be %lld: a single node keeps one replica: set it to %lld to accept that, "
-            "or join a cluster with leat.cluster.member=broker",
-            name, (long long)setting->min, (long long)setting->min);
+        return conf_complain(walk->diag, &value->place,
+                             "%s can only be %lld: a single node keeps one replica. Set it to "
+                             "%lld, or join a cluster with leat.cluster.member=broker",
+                             name, (long long)setting->min, (long long)setting->min);
     if (number < setting->min || number > setting->max)
         return conf_complain(
             walk->diag, &value->place, "%s must be between %lld and %lld", name,

@@ -571,7 +571,8 @@ enum err server_settings_nats_tls_finish(struct server_settings *settings, struc
         return ERR_INVALID;
     }
     if (tls && (!tls->keys[0].certificates_file || !tls->keys[0].key_file)) {
-        diag_set(diag, "TLS needs a certificate and its key: --tlscert and --tlskey");
+        diag_set(diag, "TLS needs both cert_file and key_file (the options --tlscert and --tlskey "
+                       "of 'leatd nats-server')");
         return ERR_INVALID;
     }
     if (tls && tls->pin_count > 0 && tls->clients == SECURITY_TLS_CLIENTS_ANY) {

@@ -352,8 +352,8 @@ static enum err read_kerberos(const struct walk *walk)
         return conf_complain(
             walk->diag, &walk->listener->place,
             "the listener %.80s has no Kerberos key for GSSAPI, which is Kafka's default: set "
-            "sasl.jaas.config=" KERBEROS_EXAMPLE
-            " or sasl.enabled.mechanisms to one or more of " MECHANISMS,
+            "sasl.enabled.mechanisms to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or "
+            "configure Kerberos with sasl.jaas.config=" KERBEROS_EXAMPLE,
             walk->listener->name);
     enum err err = parse_jaas(walk, pair, &jaas);
     if (err)

@@ -276,7 +276,7 @@ static void test_what_is_not_there_is_refused_by_name(void **state)
 {
     struct fixture *fixture = *state;
     assert_refused(fixture, "kafka {\n\tauthorizer.class.name: a.b\n}",
-                   "leat.conf:2:2: Kafka's setting 'authorizer.class.name' is not implemented: ");
+                   "leat.conf:2:2: authorizer.class.name supports only org.apache.kafka.");
     assert_refused(fixture, "kafka { nonsense: 1 }", "1:9: unknown field 'nonsense' in kafka");
     assert_refused(fixture, "mqtt {}", "1:1: nats-server's setting 'mqtt' is not");
     assert_refused(fixture, "\nnonsense: 1", "leat.conf:2:1: unknown field 'nonsense'");

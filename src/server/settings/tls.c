@@ -144,7 +144,8 @@ enum err server_tls_open_from(const struct server_tls *tls, const struct conf_so
     enum err err = open_with(&reader, tls, out);
     arena_deinit(&arena);
     if (err)
-        diag_set(diag, "TLS of %s: %s", tls->name, why.text[0] ? why.text : err_text(err));
+        diag_set(diag, "cannot load the TLS configuration '%s': %s", tls->name,
+                 why.text[0] ? why.text : err_text(err));
     return err;
 }
 

@@ -84,7 +84,7 @@ static int find_fault(const struct admin_call *call, const char **out_words)
                                       : "this endpoint does not allow that method\n";
     if (!(methods & call->method))
         return 405;
-    *out_words = "cross-origin requests may not make changes\n";
+    *out_words = "cross-origin requests are not allowed for this endpoint\n";
     if (call->method != ADMIN_GET && !admin_origin_is_same(&call->request))
         return 403;
     *out_words = BODY_TOO_LARGE;

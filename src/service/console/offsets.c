@@ -150,7 +150,7 @@ static void start(struct core *core, struct commit *commit)
         admin_refuse(commit->call, 404, "The topic does not exist.");
     else
         console_fail(commit->call, err,
-                     "Each line of the body must contain a partition and an offset.");
+                     "Each line of the body must contain an existing partition and an offset.");
     commit_free(commit);
 }
 

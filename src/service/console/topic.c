@@ -119,8 +119,8 @@ void console_topic_create(void *arg, struct slice query, struct admin_call *call
     if (!is_number || broker_topic_name_validate(change->name) != BROKER_TOPIC_NAME_OK ||
         change->stored.size > BROKER_TOPIC_NAME_SIZE_MAX) {
         admin_refuse(call, 400,
-                     is_number ? "A topic name may contain only letters, digits, dots, - and _, at "
-                                 "most 249, and must not be reserved."
+                     is_number ? "A topic name has at most 249 letters, digits, '.', '-' or '_', "
+                                 "and must not be reserved."
                                : "A topic needs at least one partition.");
         change_free(change);
         return;

@@ -94,14 +94,14 @@ static bool count_bytes(struct query_reader *reader, size_t size)
     uint64_t stored = query_source_size(source);
     char has[BROKER_TOPIC_NAME_SIZE_MAX + 64] = "";
     if (stored > 0)
-        (void)snprintf(has, sizeof(has), "; the topic %.*s has %" PRIu64, (int)source->name_size,
-                       (const char *)source->name, stored);
+        (void)snprintf(has, sizeof(has), "; the topic %.*s has %" PRIu64 " bytes",
+                       (int)source->name_size, (const char *)source->name, stored);
     meter->err = ERR_LIMIT;
     diag_set(&meter->diag,
              "The query reads more than its limit of %" PRIu64
-             " bytes%s. Add conditions on _offset or _timestamp, or raise limits.bytes (leat sql "
+             " byte%s%s. Add conditions on _offset or _timestamp, or raise limits.bytes (leat sql "
              "--max-bytes).",
-             meter->bytes_max, has);
+             meter->bytes_max, meter->bytes_max == 1 ? "" : "s", has);
     return false;
 }
 

@@ -148,8 +148,8 @@ static bool is_empty(struct deciding *d)
     }
     text_add_text(&d->what, ".");
     text_add_format(&d->fix,
-                    "start a %sconsumer with group.id=%.*s; if one is running, it cannot reach the "
-                    "server: leat doctor",
+                    "start a %sconsumer with group.id=%.*s; if one is running, check its "
+                    "connection with leat doctor",
                     d->facts->share ? "share " : "", group_size(d), group_name(d));
     return found(d, GROUP_WHY_NO_MEMBERS, true, NULL);
 }
@@ -222,9 +222,11 @@ static bool is_out_of_range(struct deciding *d)
         if (below)
             text_add_format(&d->what,
                             " is below the log start offset %" PRId64 ": retention deleted %" PRId64
-                            " records before they were read. A consumer resets its position "
+                            " %s read. A consumer resets its position "
                             "according to auto.offset.reset, or fails if that is set to none.",
-                            p->start, p->start - p->committed);
+                            p->start, p->start - p->committed,
+                            p->start - p->committed == 1 ? "record before it was"
+                                                         : "records before they were");
         else
             text_add_format(&d->what,
                             " is beyond the log end offset %" PRId64
