@@ -240,6 +240,22 @@ class PromptTest(SqlCommandCase):
         self.assertIn(b'"ab\\x1b]0;x\\x07"', listed)
         prompt.leave("\x03\x04")
 
+    def test_unbound_keys_insert_nothing(self):
+        prompt = Prompt(self)
+        keys = "".join(f"\x1b[{number}~" for number in (2, 5, 6, 15, 24, 200, 201))
+        prompt.enter(f"SELECT 10{keys}\x1bx\x1b9 + AS a\x1b[1;5D\x1b[1;5D1 \r", "11\r\n")
+        prompt.leave()
+        self.assertEqual(self.history.read_text(), "SELECT 10 + 1 AS a\n")
+
+    def test_a_line_is_never_run_in_part(self):
+        """After Up and Down, some versions of libedit restore only the start of a long line."""
+        prompt = Prompt(self)
+        prompt.enter("SELECT 10 + 1 AS a\r", "11\r\n")
+        query = f"SELECT 20{' ' * 1100} + 1 AS a"
+        prompt.enter(f"{query}\x1b[A\x1b[B\rSELECT 30 + 1 AS a\r", "31\r\n")
+        prompt.leave()
+        self.assertIn(self.history.read_text().splitlines()[1:-1], ([], [query]))
+
     def test_line_limit(self):
         prompt = Prompt(self)
         prompt.enter("SELECT '" + "😀" * 16384 + "'\r", "the line is longer than 65536 bytes")

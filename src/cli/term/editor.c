@@ -208,6 +208,13 @@ static unsigned char complete(EditLine *libedit, wint_t key)
     return is_stuck ? CC_REDISPLAY : CC_REFRESH;
 }
 
+static void ignore_key(EditLine *libedit, const char *prefix, int number, const char *suffix)
+{
+    char key[16];
+    (void)snprintf(key, sizeof(key), "%s%d%s", prefix, number, suffix);
+    (void)el_set(libedit, EL_BIND, key, "ed-ignore", NULL);
+}
+
 static void bind_keys(EditLine *libedit)
 {
     static const char *const keys[][2] = {
@@ -216,12 +223,24 @@ static void bind_keys(EditLine *libedit)
         {"^R", "em-inc-search-prev"}, {"\\e[3~", "ed-delete-next-char"},
         {"\\e[1~", "ed-move-to-beg"}, {"\\e[7~", "ed-move-to-beg"},
         {"\\e[4~", "ed-move-to-end"}, {"\\e[8~", "ed-move-to-end"},
+        {"\\e[1;5D", "ed-prev-word"}, {"\\e[1;5C", "em-next-word"},
     };
     (void)el_set(libedit, EL_EDITOR, "emacs");
     /* el_set() would leak copies of the two strings. */
     (void)el_wset(libedit, EL_ADDFN, L"complete", L"Complete a name", complete);
     for (size_t i = 0; i < COUNT_OF(keys); i++)
         (void)el_set(libedit, EL_BIND, keys[i][0], keys[i][1], NULL);
+    /* libedit would insert the end of an unbound sequence: Insert, PageUp, PageDown, the function
+     * keys and the brackets of a paste. */
+    for (int number = 2; number <= 24; number++)
+        if (number == 2 || number == 5 || number == 6 || number >= 11)
+            ignore_key(libedit, "\\e[", number, "~");
+    ignore_key(libedit, "\\e[", 200, "~");
+    ignore_key(libedit, "\\e[", 201, "~");
+    /* Alt-x would open libedit's own prompt, and a large repeat count would block the editor. */
+    (void)el_set(libedit, EL_BIND, "\\ex", "ed-ignore", NULL);
+    for (int digit = 0; digit <= 9; digit++)
+        ignore_key(libedit, "\\e", digit, "");
     /* While a line is edited, Ctrl-C is a key and not a signal. */
     (void)el_set(libedit, EL_SETTY, "-d", "-isig", "-ixon", NULL);
 }
@@ -274,6 +293,12 @@ bool cli_editor_read(struct cli_editor *editor, const char *prompt, struct text 
         return false;
     }
     struct slice text = slice_text(typed);
+    /* libedit saves only 1,024 characters of a line while the user browses the history, and
+     * restores the rest as NULs. The beginning alone could be a valid query with another result. */
+    if (text.size < (size_t)size) {
+        (void)fputs("leat: a part of the line was lost in the editor; enter it again\n", stderr);
+        text.size = 0;
+    }
     if (text.size > 0 && typed[text.size - 1] == '\n')
         text.size--;
     if (text.size > CLI_EDITOR_LINE_SIZE_MAX) {
