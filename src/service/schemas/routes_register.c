@@ -215,8 +215,7 @@ static bool place_read(struct schemas_call *call, const struct schemas_candidate
     (void)!json_to_int(json_get(candidate->body, "id"), &id);
     (void)!json_to_int(json_get(candidate->body, "version"), &version);
     if (id >= 0 && mode != SCHEMAS_MODE_IMPORT) {
-        schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED,
-                          "Subject % is not in import mode, so an id cannot be specified",
+        schemas_call_fail(call, SCHEMAS_CODE_NOT_PERMITTED, "Subject % is not in import mode",
                           candidate->subject);
         return false;
     }

@@ -146,7 +146,7 @@ static void describe_serve(struct core *core, struct broker_call *call)
         return;
     struct group_entry *entry =
         partition ? group_entry_find(partition->groups, out->group_id) : NULL;
-    if (!entry && !is_classic)
+    if (!entry)
         group_coordinator_diag(call, "Group", out->group_id, "not found");
     if (!entry || is_classic)
         broker_call_finish(core, call, entry ? describe_entry(out, entry) : ERR_NOT_FOUND);
