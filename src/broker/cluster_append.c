@@ -228,12 +228,15 @@ static void batch_result(struct broker_sender *sender, enum err err, int64_t bas
     bool is_refused = is_permanent(err) || err == ERR_OFFLINE || err == ERR_LIMIT ||
                       err == ERR_DISK_FULL || err == ERR_NO_MEMORY;
     bool is_in_doubt = sender->may_be_written && (err == ERR_SEQUENCE || is_permanent(err));
+    if (is_in_doubt) {
+        batch_abandon(sender);
+        sender_run(sender);
+        return;
+    }
     if (err == ERR_OK) {
         sender->sequence =
             (int32_t)(((uint32_t)sender->sequence + sender->record_count) & (uint32_t)INT32_MAX);
         batch_end(sender, ERR_OK, base_offset, "");
-    } else if (is_in_doubt) {
-        batch_abandon(sender);
     } else if (err == ERR_SEQUENCE && !is_overdue(sender)) {
         sender->producer_id = -1; /* the leader has lost this producer's state: get a new id */
         batch_return(sender);
