@@ -98,11 +98,13 @@ enum err cluster_identity_write(struct os *os, const char *data_dir,
         snprintf(bytes, sizeof(bytes), "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
                  identity->cluster_id, identity->node_id, directory_id);
     enum err err = file_write(os, fresh, slice_make(bytes, (size_t)size));
-    int error = err ? 0 : os->ops->rename(os, fresh, path);
-    int fd = err || error < 0 ? -1 : os->ops->open(os, data_dir, OS_OPEN_READ | OS_OPEN_DIRECTORY);
-    if (fd >= 0) {
-        error = os->ops->fsync(os, fd);
-        (void)os->ops->close(os, fd);
-    }
-    return error < 0 ? err_from_errno(-error) : err;
+    if (err)
+        return err;
+    int error = os->ops->rename(os, fresh, path);
+    int fd = error < 0 ? error : os->ops->open(os, data_dir, OS_OPEN_READ | OS_OPEN_DIRECTORY);
+    if (fd < 0)
+        return err_from_errno(-fd);
+    error = os->ops->fsync(os, fd);
+    (void)os->ops->close(os, fd);
+    return error < 0 ? err_from_errno(-error) : ERR_OK;
 }
