@@ -233,7 +233,7 @@ static void on_page(void *arg, int status, struct slice page)
 static void add_escaped(struct text *out, struct slice value)
 {
     for (size_t i = 0; i < value.size; i++)
-        if (isalnum(value.data[i]) || strchr("-._~", value.data[i]))
+        if (isalnum(value.data[i]) || (value.data[i] && strchr("-._~", value.data[i])))
             text_add(out, slice_make(value.data + i, 1));
         else
             text_add_format(out, "%%%02X", value.data[i]);
