@@ -338,9 +338,11 @@ static void client_opened(struct conn *conn, void *arg)
         conn_abort(conn, CONN_CLOSED_MEMORY);
         return;
     }
-    if (websocket->handshake_count == WEBSOCKET_HANDSHAKES_MAX)
-        conn_abort(LIST_ENTRY(websocket->handshakes.next, struct client, node)->conn,
-                   CONN_CLOSED_SLOW);
+    if (websocket->handshake_count == WEBSOCKET_HANDSHAKES_MAX) {
+        struct client *oldest = LIST_ENTRY(websocket->handshakes.next, struct client, node);
+        handshake_end(oldest); /* The abort takes effect only in a later task. */
+        conn_abort(oldest->conn, CONN_CLOSED_SLOW);
+    }
     client->websocket = websocket;
     client->conn = conn;
     core_timer_init(&client->timer, handshake_timeout);
