@@ -8,7 +8,7 @@
 
 #define PRODUCE_MIN        13 /* the first version with topic ids */
 #define ALL_IN_SYNC        (-1)
-#define IN_SYNC_MS         10000 /* timeout for in-sync replicas */
+#define IN_SYNC_MS         10000 /* how long the leader waits for its in-sync replicas */
 #define REQUEST_TIMEOUT_MS 15000
 #define REQUEST_SIZE       ((size_t)16 << 20) /* batch bytes per request; a soft limit */
 

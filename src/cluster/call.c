@@ -208,7 +208,8 @@ static void relayed(struct cluster_client_request *pending, const void *response
     cluster_call_finish(call, err);
 }
 
-/* No error code to check: a controller rejects unsupported requests through ApiVersions. */
+/* The request needs no code callback: the controller's ApiVersions response already shows whether
+ * it supports the request. */
 static void relay_serve(struct cluster_call *call)
 {
     call->pending = (struct cluster_client_request){

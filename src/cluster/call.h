@@ -26,7 +26,7 @@ struct cluster_call {
     struct slice client_id;
     struct slice user; /* the principal; has_token means it used a delegation token */
     bool has_token;
-    struct slice address; /* 4 or 16 bytes */
+    struct slice address; /* the client's IP address; 4 or 16 bytes */
     /* out */
     /* ERR_LOADING: the metadata is not loaded yet. ERR_TIMEOUT: no controller responded.
      * ERR_CANCELLED: the node is leaving the cluster. */

@@ -110,8 +110,8 @@ static void identity_take(struct cluster *cluster, struct slice id)
     identity_store(cluster);
 }
 
-/* Controllers send metadata only to a node that gives the right cluster id. The id is stored only
- * after that, so a mistyped id does not persist. */
+/* Tries the configured cluster id. Controllers send metadata only to a node that gives the right
+ * id, and the id is stored only after metadata has arrived, so a mistyped id does not persist. */
 static void identity_try(struct cluster *cluster)
 {
     struct slice id = slice_text(cluster->options.cluster_id);

@@ -11,7 +11,8 @@ struct cluster_image;
 struct cluster_leaders_ops;
 struct cluster_replicas;
 
-/* The settings for creating one of Kafka's internal topics, if this node needs it first. */
+/* The settings with which this node creates one of Kafka's internal topics if it does not exist
+ * yet. */
 struct cluster_internal_topic {
     int32_t partitions;
     int16_t replicas;
@@ -23,8 +24,10 @@ struct cluster_options {
     struct reactor *reactor;
     const char *data_dir;
     int32_t node_id;
-    const char *cluster_id; /* required cluster id; NULL: the data directory's, or any */
-    const char *rack;       /* may be NULL */
+    /* the id that the cluster must have. If NULL, the id stored in the data directory is used, or
+     * else the id that the controllers report. */
+    const char *cluster_id;
+    const char *rack;                          /* may be NULL */
     const struct cluster_address *controllers; /* bootstrap addresses, at least one */
     size_t controller_count;
     const struct cluster_endpoint *endpoints;
@@ -35,7 +38,8 @@ struct cluster_options {
     struct cluster_replicas
         *replicas;       /* see cluster/replication/replicas.h; outlives the cluster */
     const char *between; /* name of the inter-broker listener */
-    /* Takes one reference to each, even on failure. NULL means plaintext. */
+    /* The cluster takes over one reference to each TLS object, even if cluster_open() fails. NULL
+     * means plaintext. */
     struct security_tls *take_controller_tls;
     struct security_tls *take_between_tls;
     const struct cluster_login *controller_login; /* NULL: no SASL */

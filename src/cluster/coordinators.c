@@ -6,7 +6,7 @@
 #include "cluster/state.h"
 #include "lib/wire/kafka_add_partitions_to_txn.h"
 
-#define VERIFY_MIN 5 /* lets a leader add partitions to a transaction */
+#define VERIFY_MIN 5 /* the first version that lets a leader add partitions to a transaction */
 
 static struct cluster_txn_verify *verify_of(struct list *node)
 {
@@ -55,7 +55,8 @@ static void verifies_take(const void *message, struct list *in_flight)
         verify_response(&response->results_by_transaction[i], in_flight);
 }
 
-/* A transaction may appear only once per request; its other partitions wait for the next one. */
+/* Whether the request already contains the transaction. A transaction may appear only once per
+ * request, so its other partitions wait for the next request. */
 static bool is_named(const struct kafka_add_partitions_to_txn_request *request,
                      const struct cluster_txn_verify *verify)
 {

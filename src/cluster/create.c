@@ -86,7 +86,8 @@ static void creation_end(struct creation *creation,
         diag_set(error, "cannot create topic %.*s: error %d: %.*s", (int)name.size,
                  (const char *)name.data, code, (int)MIN(error_text.size, 300),
                  (const char *)error_text.data);
-    if (error->text[0] && strcmp(error->text, error_before.text) != 0) /* clients keep retrying */
+    /* clients keep retrying, so a repeated error is logged only once */
+    if (error->text[0] && strcmp(error->text, error_before.text) != 0)
         log_warn(core_logger(creation->cluster->core), "cluster", "%s", error->text);
     struct cluster_create_request *wanted = creation->wanted;
     if (wanted) {

@@ -5,13 +5,14 @@
 #include "cluster/call.h"
 #include "cluster/cluster.h"
 
-/* Does not wait for the topic, since clients retry. Does nothing if its creation is pending. */
+/* Starts creating a topic that a client has named, unless its creation is already pending. The call
+ * does not wait for the topic, since clients retry. */
 void cluster_create_for_client(struct cluster_call *call, struct slice name);
 /* A topic that a local coordinator creates on behalf of a client. */
 struct cluster_create_request {
     void (*done)(struct cluster_create_request *wanted); /* called once, possibly synchronously */
     struct slice user;
-    struct slice address; /* 16 bytes */
+    struct slice address; /* the user's IP address; 16 bytes */
     struct slice name;
     int32_t partition_count;
     int16_t replication_factor; /* -1 for the cluster's default */
@@ -23,7 +24,7 @@ struct cluster_create_request {
 };
 /* Core 0 only. */
 void cluster_create_topic(struct cluster *cluster, struct cluster_create_request *wanted);
-/* name is __consumer_offsets, __transaction_state or __share_group_state. */
+/* Starts creating __consumer_offsets, __transaction_state or __share_group_state. */
 void cluster_create_internal(struct cluster *cluster, struct slice name,
                              const struct cluster_internal_topic *wanted);
 /* Frees the pending creations when the cluster closes. */

@@ -195,7 +195,8 @@ static void find_coordinator(struct cluster_describe *answer)
 
 /* --- features --------------------------------------------------------------------------------- */
 
-/* Feature level 0 can be reported only from version 4 on; older versions start at 1. */
+/* Reports the supported and finalized features. ApiVersions can report a minimum level of 0 only
+ * from version 4 on, so older versions get a minimum of 1. */
 static void api_versions(struct cluster_describe *answer)
 {
     static const struct kafka_api_versions_response_supported_feature features[] = {
@@ -240,7 +241,7 @@ static void resource_add(struct resources *resources, enum cluster_resource type
     size_t count = out->config_resources_count;
     if (count > 0 && out->config_resources[count - 1].resource_type == (int8_t)type &&
         slice_equal(out->config_resources[count - 1].resource_name, name))
-        return; /* another setting of the same resource */
+        return; /* the previous setting has already added this resource */
     if (count < resources->capacity)
         out->config_resources[out->config_resources_count++] =
             (struct kafka_list_config_resources_response_resource){

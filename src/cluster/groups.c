@@ -106,7 +106,8 @@ consumer_group_describe_topics(struct cluster_coordinator_query *query,
     }
 }
 
-/* A share group has no lag in a partition until it has a start offset there. */
+/* Adds no topics, because a share group has no lag in a partition until it has a start offset
+ * there. */
 static void share_group_describe_topics(struct cluster_coordinator_query *query, const void *from)
 {
 }

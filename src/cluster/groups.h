@@ -30,7 +30,8 @@ struct cluster_group {
     size_t place_count;
 };
 
-/* Groups are batched, so each coordinator receives only a few requests. */
+/* A request for the groups of all other coordinators. Groups are queried in batches, so each
+ * coordinator receives only a few requests. */
 struct cluster_groups {
     void (*done)(struct cluster_groups *groups); /* called once, possibly synchronously */
     struct arena arena;                          /* owned by the caller; holds the results */

@@ -160,8 +160,9 @@ static enum err partition_take(struct cluster_read *read,
     return err;
 }
 
-/* Reads without records complete first, so they lead the next request: only the first partition of
- * a response may have an oversized batch. */
+/* Completes the reads that got no records first, so that they are resubmitted first and are at the
+ * front of the next request. Only the first partition of a response may exceed the size limit, so a
+ * large batch would otherwise never be returned. */
 static void fetch_take(const void *message, struct list *in_flight)
 {
     const struct kafka_fetch_response *response = message;
@@ -230,8 +231,8 @@ static void fetch_fill(void *message, struct arena *arena, struct list *waiting,
     }
 }
 
-/* Sends one read per request: it gets the whole size limit, and others may want the same
- * partition. */
+/* Sends one read per request, so that the read can use the whole size limit, and because other
+ * reads may be for the same partition. */
 static void prompt_fill(void *message, struct arena *arena, struct list *waiting,
                         struct list *in_flight)
 {

@@ -23,7 +23,8 @@ struct cluster_read {
     int32_t partition;
     int64_t offset;
     uint32_t size_max; /* at least one batch is returned, whatever its size */
-    bool is_prompt;    /* neither waits for records nor queues after reads that do */
+    /* if set, the read neither waits for records nor queues behind reads that wait */
+    bool is_prompt;
     enum cluster_read_lookup lookup;
     int64_t time_ms;
     bool is_committed; /* for offset lookups: use read_committed */

@@ -8,7 +8,7 @@
 struct cluster_removal {
     void (*done)(struct cluster_removal *removal); /* called once, possibly synchronously */
     struct slice user;                             /* the requesting user */
-    struct slice address;                          /* 16 bytes */
+    struct slice address;                          /* the user's IP address; 16 bytes */
     struct uuid topic;
     /* Result: NOT_FOUND, ACCESS, UNSUPPORTED (topic deletion is disabled), INVALID (see the error
      * message), or TIMEOUT (no controller responded; the topic may have been deleted). */

@@ -153,8 +153,8 @@ static enum err err_of(int16_t code)
 
 /* --- fill and take, generated for each API ---------------------------------------------------- */
 
-/* A request covers one group; other groups wait for the next request, as do operations that a done
- * callback submits. */
+/* Defines the fill and take callbacks of one API. A request covers one group. Operations of other
+ * groups wait for the next request, as do operations that a done callback submits. */
 #define SHARES(verb, api)                                                                          \
     static void verb##_fill(void *message, struct arena *arena, struct list *waiting,              \
                             struct list *in_flight)                                                \

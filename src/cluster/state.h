@@ -28,12 +28,12 @@ struct cluster {
     struct cluster_quorum quorum;
     struct cluster_observer *observer; /* every component is NULL after leaving */
     struct cluster_lifecycle *lifecycle;
-    struct cluster_client *client;   /* used for brokers only if this node can lead */
+    struct cluster_client *client; /* sends requests to other brokers only if this node can lead */
     struct cluster_channel *channel; /* for discovering the cluster id; then NULL */
     struct cluster_fetcher *fetcher;
     struct cluster_repairs *repairs;
     struct cluster_strays *strays;
-    struct cluster_leaders *leaders; /* NULL if this node cannot lead, like log_dirs */
+    struct cluster_leaders *leaders; /* this and log_dirs are NULL if this node cannot lead */
     struct cluster_log_dirs *log_dirs;
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* cluster_image_topic_changes() at that update */

@@ -1,4 +1,4 @@
-// Looks up broker addresses, leaders and coordinators in the metadata image.
+// Looks up broker addresses and broker epochs in the metadata image.
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/control/brokers.h"
 

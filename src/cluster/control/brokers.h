@@ -1,4 +1,4 @@
-// Looks up other brokers: their inter-broker addresses, partition leaders and coordinators.
+// Looks up the inter-broker addresses of other brokers, and detects their restarts.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

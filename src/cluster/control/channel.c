@@ -12,10 +12,11 @@
 #include "lib/wire/kafka_sasl_authenticate.h"
 #include "lib/wire/kafka_sasl_handshake.h"
 
-#define NS_PER_MS         UINT64_C(1000000)
-#define DIAL_MS           5000 /* short, so that a restarted node is reached soon */
-#define LENGTH_SIZE       4
-#define RESPONSE_SIZE_MAX ((size_t)128 << 20) /* Kafka sends 1 MiB, or one larger batch */
+#define NS_PER_MS   UINT64_C(1000000)
+#define DIAL_MS     5000 /* short, so that a restarted node is reached soon */
+#define LENGTH_SIZE 4
+/* Kafka sends up to 1 MiB, or one batch if that is larger */
+#define RESPONSE_SIZE_MAX ((size_t)128 << 20)
 #define HANDSHAKE_API     1
 #define AUTHENTICATE_API  2
 #define VERSIONS_API      3 /* ApiVersions version; supported since Kafka 2.4 */
@@ -297,7 +298,8 @@ static void on_connection(void *arg, struct conn *conn, const char *why)
     versions_request(channel);
 }
 
-/* Connects, or sends on the open connection. A task, so that failures are never synchronous. */
+/* Connects, or sends on the open connection. This runs as a task, so that a failure is never
+ * reported inside cluster_channel_send(). */
 static void task_run(struct core *core, struct core_task *task)
 {
     struct cluster_channel *channel = CONTAINER_OF(task, struct cluster_channel, task);

@@ -17,8 +17,8 @@ struct cluster_client_request {
     const void *message; /* unchanged until done is called */
     const struct kafka_codec *response;
     int16_t version_min; /* the oldest version that can express the request */
-    /* For the controller, optional: returns the response's top-level error code. NOT_CONTROLLER
-     * causes a retry. */
+    /* Optional, for requests to the controller: returns the response's top-level error code. If
+     * that is NOT_CONTROLLER, the request is retried. */
     int16_t (*code)(const void *response);
     /* Called once. response is valid during the call; if it is NULL, why is the error message. */
     void (*done)(struct cluster_client_request *request, const void *response, const char *why);
@@ -37,8 +37,8 @@ struct cluster_batch_ops {
      * Callers that resubmit then join that request instead of waiting for its response. 0: no
      * delay. */
     unsigned gather_ms;
-    /* Builds the request, moving its operations from waiting to in_flight. Moving none signals out
-     * of memory. */
+    /* Builds the request, and moves the operations that it includes from waiting to in_flight. If
+     * it moves none, the client assumes that memory ran out. */
     void (*fill)(void *request, struct arena *arena, struct list *waiting, struct list *in_flight);
     /* Completes and unlinks the operations that the response covers. */
     void (*take)(const void *response, struct list *in_flight);

@@ -10,10 +10,11 @@
 struct cluster_lease {
     uint64_t session_ns;
     uint64_t renewed_ns; /* send time of the last heartbeat that confirmed this node as live */
-    uint64_t resumed_ns; /* time of the last such response after a gap of a full session */
+    uint64_t resumed_ns; /* when the lease was last renewed after it had expired */
 };
 
 /* Renews the lease: the response to the heartbeat sent at sent_ns showed this node as live. */
 void cluster_lease_renew(struct cluster_lease *lease, uint64_t sent_ns, uint64_t now_ns);
-/* Whether the lease is valid. The local metadata includes all changes made before fresh_ns. */
+/* Whether the lease is valid. fresh_ns is the time up to which the local metadata includes all
+ * changes. */
 bool cluster_lease_holds(const struct cluster_lease *lease, uint64_t fresh_ns, uint64_t now_ns);

@@ -63,7 +63,8 @@ void cluster_lifecycle_fence(struct cluster_lifecycle *lifecycle, bool must_fenc
 void cluster_lifecycle_leave(struct cluster_lifecycle *lifecycle, void (*done)(void *arg),
                              void *arg);
 
-/* Whether the image contains this process's registration, and is therefore newer than its start. */
+/* Whether the image contains this process's registration, which shows that the image is newer than
+ * the start of this process. */
 bool cluster_lifecycle_is_in_image(const struct cluster_lifecycle *lifecycle,
                                    const struct cluster_image *image);
 enum cluster_state cluster_lifecycle_state(const struct cluster_lifecycle *lifecycle);

@@ -407,10 +407,12 @@ static enum err snapshot_end(struct cluster_observer *observer)
     held_drop(observer);
     cluster_image_loader_deinit(&observer->loader);
     observer->loader = snapshot->loader;
-    list_init(&observer->loader.waiting); /* it is empty at the end of a snapshot */
+    /* a list head cannot be copied; the list is empty after a snapshot */
+    list_init(&observer->loader.waiting);
     snapshot->loader.image = NULL;
     snapshot_drop(observer);
-    /* A snapshot can be hours old: the first image also needs the log that follows it. */
+    /* A snapshot can be hours old, so has_image is not set here: the first image is published only
+     * after the log that follows the snapshot has been read. */
     observer->options.on_change(observer->options.arg);
     return ERR_OK;
 }

@@ -94,7 +94,8 @@ void cluster_image_here_note(struct cluster_image *image, const struct uuid *top
         (struct cluster_image_change){topic ? *topic : (struct uuid){{0}}, partition};
 }
 
-/* Whether the ring buffer still holds the change when its counter is `next`. */
+/* Whether the ring buffer still holds this change; next is the number that the next change will
+ * get. */
 static bool is_kept(uint64_t change, uint64_t next)
 {
     uint64_t first = next & ~(uint64_t)UINT32_MAX; /* this image's first change */

@@ -33,8 +33,8 @@ void cluster_record_encode(const struct cluster_record *record, struct wire_writ
 /* Returns the type's name, such as "PARTITION", or NULL if it is unknown. */
 const char *cluster_record_name(uint32_t type);
 
-/* The catalogue stores ACLs and SCRAM users as records of version 0 without tagged fields. These
- * two functions are for such records, whose type must have no arrays. */
+/* The catalogue stores ACLs and SCRAM users as records of version 0 without tagged fields. The next
+ * two functions encode and decode such records. The record's type must have no arrays. */
 void cluster_record_store(const struct cluster_record *record, struct text *out);
 /* Returns false unless value is exactly what cluster_record_store() writes for a record of this
  * type. Slices point into value. */

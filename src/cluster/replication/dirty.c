@@ -33,7 +33,8 @@ static void topic_add(struct cluster_dirty *dirty, const struct cluster_image *i
         if (!list_empty(&entry->here))
             cluster_dirty_add(dirty, &(struct store_log_key){
                                          *topic, (uint32_t)cluster_image_partition_index(entry)});
-    /* Several settings of one large topic must not cost more than a scan of all partitions. */
+    /* Each changed setting adds the topic's partitions again. Once the set is that large, a scan of
+     * all partitions is cheaper. */
     dirty->is_all |= dirty->count > 2 * cluster_image_here(image);
 }
 

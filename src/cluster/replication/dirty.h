@@ -1,4 +1,4 @@
-// The set of this node's partitions that the next update must process. It skips all others.
+// The set of this node's partitions that have changed; the next update processes only those.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -386,7 +386,8 @@ static void session_free(struct cluster_fetch_session *session)
     free(session);
 }
 
-/* Finds or creates the fetcher for a leader; it is kept for good. Returns NULL if out of memory. */
+/* Finds or creates the fetch session for a leader, which then exists until the fetcher is freed.
+ * Returns NULL if out of memory. */
 static struct cluster_fetch_session *session_get(struct cluster_fetcher *fetcher, int32_t leader)
 {
     struct cluster_fetch_session *session = fetcher->first;

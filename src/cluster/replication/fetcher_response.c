@@ -47,7 +47,8 @@ static void step_begin(struct cluster_fetch_session *session, struct cluster_rep
     replica->fetch_session = session;
 }
 
-/* Wakes the fetcher for the replica's new leader, which was waiting for this I/O to finish. */
+/* Wakes the fetch session for the replica's new leader, which was waiting for this I/O to
+ * finish. */
 static void other_wake(struct cluster_fetch_session *session, int32_t leader)
 {
     for (struct cluster_fetch_session *each = session->all->first; each; each = each->next)
@@ -55,7 +56,8 @@ static void other_wake(struct cluster_fetch_session *session, int32_t leader)
             cluster_fetcher_schedule(each, 0);
 }
 
-/* The fetcher may have been freed in the meantime. */
+/* Ends an append or a truncation. The replica's fetch session may have been freed in the
+ * meantime. */
 static void step_end(struct cluster_replica *replica, enum err err)
 {
     struct cluster_fetch_session *session = replica->fetch_session;

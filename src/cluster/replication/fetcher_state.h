@@ -1,4 +1,4 @@
-// State of the fetcher for one leader, shared by fetcher.c and fetcher_response.c.
+// State of the fetch session with one leader, shared by fetcher.c and fetcher_response.c.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -21,7 +21,7 @@ struct fetch_partition {
     struct list due_node;                      /* linked if the next Fetch must check it */
     struct kafka_fetch_request_partition sent; /* the state in the leader's fetch session */
     enum fetch_purpose purpose;                /* the purpose of `sent` */
-    int64_t end;                               /* the replica's log end offset at that time */
+    int64_t end; /* the replica's log end offset when `sent` was filled */
     struct {
         int64_t base;  /* base offset of the batch; the empty replica restarts there */
         int64_t start; /* the leader's log start offset; it rejects a Fetch below it */
@@ -68,15 +68,15 @@ struct cluster_fetcher {
 void cluster_fetcher_schedule(struct cluster_fetch_session *session, uint64_t wait_ms);
 /* Whether the next Fetch can begin. */
 bool cluster_fetcher_is_free(const struct cluster_fetch_session *session);
-/* Whether this fetcher is responsible for the replica, which may be NULL. */
+/* Whether this session is responsible for fetching the replica, which may be NULL. */
 bool cluster_fetcher_owns(const struct cluster_fetch_session *session,
                           const struct cluster_replica *replica);
-/* Marks the partition for the next Fetch. Returns NULL if the fetcher does not have it. */
+/* Marks the partition for the next Fetch. Returns NULL if it is not in session->parts. */
 struct fetch_partition *cluster_fetcher_part_due(struct cluster_fetch_session *session,
                                                  const struct store_log_key *key);
 /* Ends the session; the next Fetch lists all partitions and opens a new one. */
 void cluster_fetcher_session_end(struct cluster_fetch_session *session);
 
-/* --- fetcher_response.c: response callbacks, with the fetcher as arg --- */
+/* --- fetcher_response.c: response callbacks; arg is the struct cluster_fetch_session --- */
 void cluster_fetcher_fetched(void *arg, const void *message, const char *why);
 void cluster_fetcher_listed(void *arg, const void *message, const char *why);

@@ -92,7 +92,8 @@ enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
 
 /* --- follower progress ------------------------------------------------------------------------ */
 
-/* An idle follower is not expected to fetch: it was caught up until the log grew. */
+/* Records the new log end offset. An idle follower is not expected to fetch, so it counts as caught
+ * up until the moment at which the log grows. */
 static void end_take(struct cluster_isr *isr, struct cluster_moment at)
 {
     for (size_t i = 0; i < isr->follower_count && at.end > isr->end; i++)

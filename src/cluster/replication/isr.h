@@ -59,7 +59,8 @@ void cluster_isr_fetched(struct cluster_isr *isr, struct cluster_follower_state 
 bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at);
 /* Whether the ISR is smaller than min.insync.replicas. */
 bool cluster_isr_lacks_replicas(const struct cluster_isr *isr);
-/* Whether another replica may have records between these offsets. Only a Fetch rules that out. */
+/* Whether another replica may have records between these offsets. A follower is assumed to have
+ * them unless its last Fetch shows that it does not. */
 bool cluster_isr_is_elsewhere(const struct cluster_isr *isr, int64_t first, int64_t next);
 /* Returns true if the ISR should change. It then marks the proposed ISR in the followers' states
  * and records the change as pending. */

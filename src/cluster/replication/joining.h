@@ -14,7 +14,8 @@ struct cluster_joining_topic {
     struct list node;
     struct uuid from;  /* id of the local topic */
     struct uuid topic; /* id of the cluster topic; zero until it exists */
-    bool is_empty;     /* no client can have written to the cluster topic */
+    /* no client can have written to the cluster topic; it has at most copied records */
+    bool is_empty;
     bool has_moved;    /* the cluster topic is authoritative; delete the local one */
     uint64_t until_ns; /* deadline for the cluster topic to appear */
     struct slice name; /* points into name_bytes */

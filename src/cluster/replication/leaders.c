@@ -418,7 +418,7 @@ void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluste
                        !cluster_joining_hold(cluster_replicas_joining(leaders->options.replicas),
                                              &replica->key.topic, image);
         if (replica->isr && !replica->holder)
-            continue; /* the log must be returned first, which triggers another update */
+            continue; /* wait for cluster_replicas_return(), which triggers another update */
         replica->is_awaited |= is_here && replica->in_flight > 0;
         if (is_here && (replica->isr || replica->in_flight == 0))
             is_fine &= leader_update(leaders, replica, image);

@@ -57,15 +57,16 @@ int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct sl
 
 /* --- For the log's owner, on core 0, between begin and end --- */
 
-/* Records a Fetch from a follower that has these offsets; has.first is -1 if it sent no log start
- * offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list it as a replica), ERR_MOVED
- * (its broker epoch is stale). */
+/* Records a Fetch from a follower whose log holds the offsets in `has`; has.first is -1 if the
+ * follower sent no log start offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list
+ * the follower as a replica), ERR_MOVED (its broker epoch is stale). */
 NODISCARD enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id,
                                            int64_t broker_epoch, struct cluster_span has);
 /* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
 int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica);
-/* Whether a consumer or a replica may skip damaged records. It must not while another replica may
- * have them; this node then hands the partition over as soon as it can. */
+/* Whether a consumer or a follower may skip damaged records. Skipping is not allowed while another
+ * replica may have the records; this node then gives up the partition's leadership as soon as it
+ * can. */
 bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_span damage,
                               bool is_replica);
 /* Whether this node is certainly still the leader. If another node leads, records written here

@@ -1,10 +1,10 @@
 // Keeps the high watermark and the known damage of each replica in the catalogue.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Key: "replica/marks/", topic id (16 bytes), partition u32. Value, big-endian:
-//    0 version u8 = 1     6 high watermark i64
-//    1 is_truncated u8         14 damage first i64
-//    2 epoch i32         22 damage next i64
+// Key: "replica/marks/", topic id (16 bytes), partition u32. Value, big-endian, by byte offset:
+//    0 version u8 = 1      6 high watermark i64
+//    1 is_truncated u8    14 damage first i64
+//    2 epoch i32          22 damage next i64
 // epoch is the leader epoch of the record below the high watermark. The log may be truncated and
 // rewritten before the entry is replaced; the mark is therefore trusted only within that epoch.
 #include "cluster/replication/marks.h"

@@ -16,9 +16,10 @@
 #include "cluster/replication/fetcher.h"
 #include "cluster/replication/log_dirs.h"
 
-#define NS_PER_MS          UINT64_C(1000000)
-#define CHECK_MS           250
-#define LEAVE_MS           10000 /* producers wait for an in-sync replica while it probes */
+#define NS_PER_MS UINT64_C(1000000)
+#define CHECK_MS  250
+/* time limit for leaving the ISR, since producers wait for a probing replica that is in sync */
+#define LEAVE_MS           10000
 #define REST_MS            10000 /* doubles with each failure */
 #define REST_DOUBLINGS_MAX 8u
 #define HOPELESS_FAILURES  2
@@ -214,7 +215,8 @@ static void check_done(struct store_read *read)
     work_end(replica);
 }
 
-/* Damage that only an earlier run has seen is read once: the file may have been restored. */
+/* Reads the first damaged offset again if only an earlier run has seen the damage, since the file
+ * may have been restored. */
 static void check_begin(struct cluster_replica *replica)
 {
     struct check *check = calloc(1, sizeof(*check));

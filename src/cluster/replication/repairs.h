@@ -28,7 +28,7 @@ struct cluster_repair {
     unsigned failures;    /* consecutive probes that the leader could not serve */
     bool is_needed;       /* this node leads, and a reader waits for the damaged records */
     bool is_out; /* The replica must not be elected: log_dirs.c reports its directory as LOST. */
-    bool is_returning; /* log_dirs.c has requested to undo that */
+    bool is_returning; /* log_dirs.c has asked the controllers to move the replica out of LOST */
 };
 
 struct cluster_repairs_options {
@@ -37,7 +37,7 @@ struct cluster_repairs_options {
     struct cluster_fetcher *fetcher;
     const struct cluster_observer *observer;
     int32_t node_id;
-    bool may_lead; /* this node has a cluster_log_dirs */
+    bool may_lead; /* this node can lead, and therefore reports its log directory (log_dirs.c) */
 };
 
 /* Returns NULL if out of memory. */

@@ -311,7 +311,8 @@ static void log_begun(void *arg, enum err err)
     replica_free(replica);
 }
 
-/* This node may have had a replica of the partition before, with records still in the journal. */
+/* Creates the replica. Unless the partition is new, this node may have had an earlier replica whose
+ * records are still in the journal, so store_log_begin() first marks the start of the new log. */
 static void replica_begin(struct cluster_replica *replica, int32_t partition_epoch)
 {
     if (partition_epoch <= 0)

@@ -19,7 +19,7 @@ struct cluster_replica {
     struct store_log_key key;
     uint8_t bytes[20];        /* the encoded key, for the map */
     struct store_log *log;    /* NULL until the replica is in the catalogue */
-    struct store_log *coming; /* holds the log until then */
+    struct store_log *coming; /* holds the log until the replica is in the catalogue */
     bool is_left_over;        /* the log was deleted, but its catalogue entry remains */
     int32_t leader;           /* -1 if there is none */
     int32_t leader_epoch;
@@ -32,7 +32,7 @@ struct cluster_replica {
     struct cluster_repair repair;
     /* cluster/replication/fetcher.c */
     unsigned in_flight;                          /* pending appends and truncations */
-    struct cluster_fetch_session *fetch_session; /* the fetcher that waits for them, or NULL */
+    struct cluster_fetch_session *fetch_session; /* the session that waits for that I/O, or NULL */
     int32_t ahead_epoch;   /* leader epoch in which it may fetch ahead, or -1 */
     bool is_out_of_range;  /* the fetch offset is outside the leader's log */
     int16_t refusal;       /* Kafka error code in the leader's last response */
@@ -42,7 +42,8 @@ struct cluster_replica {
     uint64_t caught_up_ns; /* when the replica was last caught up; 0 if never */
     enum err err;          /* result of the last attempt */
     /* cluster/replication/leaders.c */
-    struct cluster_isr *isr; /* NULL if not the leader and the log has been returned */
+    /* NULL unless this node leads, or has led and cluster_replicas_return() is still to come */
+    struct cluster_isr *isr;
     struct cluster_leaders *leaders;
     void *holder;       /* the object that serves the partition, or NULL */
     bool is_in_request; /* included in the current AlterPartition request */
@@ -63,9 +64,9 @@ typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *ima
 void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
                                 void *arg);
 /* Creates and removes replicas to match the image, which must be complete. Replicas that the image
- * omits are removed only with may_end, which means that it is newer than any image of an earlier
- * run. dirty holds the partitions whose metadata has changed; the call adds the partitions whose
- * replicas have changed. */
+ * omits are removed only if may_end is set, which means that the image is newer than any image of
+ * an earlier run. dirty holds the partitions whose metadata has changed; the call adds the
+ * partitions whose replicas have changed. */
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
                              bool may_end, struct cluster_dirty *dirty);
 /* Returns the stored broker epoch, under which all acknowledged records are on disk, or -1. */
@@ -89,7 +90,8 @@ struct cluster_replica *cluster_replicas_next_of(const struct cluster_replicas *
 void cluster_replicas_rest(struct cluster_replica *replica);
 /* Schedules another on_change call soon; the following update processes all replicas. */
 void cluster_replicas_recheck(struct cluster_replicas *replicas);
-/* Returns the log of a partition that this node has led; the caller must not use it afterwards. */
+/* Gives back the log of a partition that this node has led; the caller must not use it
+ * afterwards. */
 void cluster_replicas_return(struct cluster_replica *replica);
 /* Like cluster_replicas_return(), after the reactor has stopped. */
 void cluster_replicas_drop(struct cluster_replica *replica);

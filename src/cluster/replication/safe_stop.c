@@ -22,7 +22,7 @@ static void partition_check(const struct cluster_image *image, int32_t node_id, 
     out->without_leader += others == 0;
     out->without_replicas += others > 0;
     if (out->why.text[0] && (others > 0 || out->without_leader > 1))
-        return; /* report the first partition of the more severe kind */
+        return; /* why already names the first partition of the more severe kind */
     if (others == 0)
         diag_set(&out->why, "no other broker has all records of %.*s-%d%s", (int)name.size,
                  (const char *)name.data, partition->partition_id,

@@ -53,7 +53,8 @@ static void start_take(struct join_copy *copy)
         end(copy, ERR_OK);
 }
 
-/* Builds an empty batch at the log's last offset, whose record was lost or compacted. */
+/* Builds an empty batch at the source's last offset, whose record was lost or compacted, so that
+ * both logs end at the same offset. */
 static enum err gap_batch_build(struct join_copy *copy)
 {
     struct batch_header header = {
@@ -173,7 +174,7 @@ static void begin_at(struct join_copy *copy, int64_t offset)
 static void append_all(struct join_copy *copy)
 {
     enum err err = ERR_OK;
-    copy->in_flight++; /* held by this function */
+    copy->in_flight++; /* keeps the step from ending before this function does */
     copy->err = ERR_OK;
     while (!err && copy->size - copy->at >= BATCH_HEADER_SIZE) {
         uint8_t *bytes = copy->buf->data + copy->at;
@@ -227,7 +228,7 @@ static enum err read_take(struct join_copy *copy)
     struct broker_read *read = &copy->read;
     enum err err = read->call.err;
     if (err == ERR_OUT_OF_RANGE && copy->next < read->log_start) {
-        copy->next = copy->start = read->log_start; /* retention has deleted them */
+        copy->next = copy->start = read->log_start; /* retention has deleted the next records */
         return ERR_AGAIN;
     }
     bool is_damaged = err == ERR_CORRUPT && read->store.offset_next > copy->next;

@@ -6,8 +6,8 @@
 #include "cluster/replication/replicas.h"
 #include "service/join/ids.h"
 
-/* Runs on core 0. The caller sets the leading members and owns the memory until done. Offsets and
- * timestamps are preserved. */
+/* The state of one copy, which runs on core 0 and preserves offsets and timestamps. The caller sets
+ * the members from core to done, and owns the memory until done is called. */
 struct join_copy {
     struct core *core;
     struct broker_partition *from;
@@ -39,7 +39,8 @@ struct join_copy {
 
 /* Resets the replica and copies all visible records. */
 void join_copy_start(struct join_copy *copy);
-/* Call once the partition is sealed. Copies the rest, so that both logs end at the same offset. */
+/* Call once broker_topic_seal() has stopped the writers. Copies the remaining records, so that both
+ * logs end at the same offset. */
 void join_copy_finish(struct join_copy *copy);
 /* Frees the copy's resources after the reactor has stopped. */
 void join_copy_drop(struct join_copy *copy);

@@ -11,7 +11,8 @@ struct broker;
 struct join_options {
     struct reactor *reactor;
     struct broker *broker;
-    struct cluster *cluster; /* must lead partitions here; it and broker outlive the join */
+    /* must be able to lead partitions; the cluster and the broker outlive the join */
+    struct cluster *cluster;
 };
 
 /* Call before the reactor runs and clients connect. */

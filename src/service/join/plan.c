@@ -60,7 +60,7 @@ static void offsets_read(struct join_offsets *offsets, enum err err)
     const struct join_offset *offset;
     size_t position = 0;
     struct json_writer *w = &plan->writer;
-    json_end(w); /* topics */
+    json_end(w); /* closes the array of topics */
     json_array(w, "offsets");
     while ((offset = map_next(&offsets->found, &position))) {
         if (offset->group.size > 0 && offset->group.data[0] == BROKER_ACCOUNT_MARK)

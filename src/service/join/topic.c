@@ -55,7 +55,8 @@ static void topic_end(struct join_topic *topic, enum err err)
     broker_release(join->core);
 }
 
-/* The commit point: before it, a restart uses the local topic; after it, the cluster topic. */
+/* The move is now durable in the catalogue. This is the commit point: before it, a restart uses the
+ * local topic; after it, the cluster topic. */
 static void moved(void *arg, enum err err)
 {
     struct join_topic *topic = arg;

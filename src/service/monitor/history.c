@@ -89,7 +89,8 @@ static void entry_drop(struct monitor_history *history, struct entry *entry)
     free(entry);
 }
 
-/* Records that an entry was lost, so new entries can no longer assume a past of zeros. */
+/* Records that an entry was lost. A new entry may be the lost one, so its earlier values are then
+ * unknown instead of 0. */
 static void note_loss(struct monitor_history *history)
 {
     history->has_lost = true;
@@ -267,8 +268,8 @@ static struct total *total_add(struct monitor_history *history, struct slice nam
 }
 
 /* Returns the topic's records per second since the previous sample. All records of a newly created
- * topic count. Cluster topics are an exception at first: they appear when the metadata arrives, but
- * are older. */
+ * topic count as written in that time. This does not apply to the first cluster topics, which
+ * appear when the metadata arrives but were created earlier. */
 static double write_rate(struct monitor_history *history, const struct query_rows *rows, size_t row,
                          double seconds)
 {
@@ -534,7 +535,8 @@ enum err monitor_history_open(const struct monitor_history_options *options,
     history->stepped_ns = history->counted_ns = core_now_ns(core);
     map_init(&history->entries, core_random(core));
     map_init(&history->totals, core_random(core));
-    /* The records of existing topics were written before the start. */
+    /* The records of existing topics were written before the start, so these topics must not count
+     * as newly created. */
     for (const struct broker_topic *topic =
              broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
          topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))

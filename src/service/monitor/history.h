@@ -7,8 +7,8 @@
 #include "store/store.h"
 
 enum monitor_history_limit {
-    /* Limit on topics plus groups, and separately on group partitions. The most recently active are
-     * kept; each takes 2 kB. */
+    /* Limit on the number of topics and groups together, and separately on the number of group
+     * partitions. The most recently active entries are kept; each takes 2 kB. */
     MONITOR_HISTORY_ENTRIES_MAX = 1000,
 };
 

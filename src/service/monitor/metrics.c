@@ -15,7 +15,7 @@
 struct metrics {
     struct core_work work;
     struct server_process process;
-    struct text pushed; /* client telemetry; sorted into the next field */
+    struct text pushed; /* client telemetry as received; the worker thread sorts it into `sorted` */
     struct text sorted;
     struct os *os;
     struct monitor_pages *pages;
@@ -179,7 +179,8 @@ static void add_leat(const struct metrics *metrics, struct text *out)
 
 /* --- Kafka's names ---------------------------------------------------------------------------- */
 
-/* Returns the cores' idle ratio (1: fully idle), reported in place of that of Kafka's threads. */
+/* Returns the fraction of time that the cores are idle. It is reported in place of the idle ratio
+ * of Kafka's threads. */
 static double idle_of(struct monitor_pages *pages)
 {
     struct nats_report_process process;

@@ -11,7 +11,7 @@ enum monitor_series_limit {
     MONITOR_SERIES_COARSE = 288,
 };
 
-/* A zeroed series has always been 0. Unknown values are NAN. */
+/* A zeroed struct is a series whose past values are all 0. Unknown values are NAN. */
 struct monitor_series {
     float fine[MONITOR_SERIES_FINE];     /* ring, indexed by step */
     float coarse[MONITOR_SERIES_COARSE]; /* ring of means over fine steps */

@@ -1,4 +1,4 @@
-// The types through which the server gives the monitor reloads and the schema registry's counters.
+// Types that the server shares with the monitor: reload waiters and schema registry counters.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

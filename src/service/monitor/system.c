@@ -44,7 +44,7 @@ enum kind {
     KIND_STATSZ,  /* {"server":...,"statsz":a part of /varz} */
     KIND_IDZ,
     KIND_DETAIL, /* data is the page's single account entry */
-    KIND_STATZ,  /* data; no reply if the account has no clients */
+    KIND_STATZ,  /* like KIND_DATA, but no reply if the account has no clients */
     KIND_CONNS,  /* no page: the account's connections event */
     KIND_NONE,   /* no page: the feature does not exist, so data is empty */
     KIND_KICK,   /* no page: disconnects a client */

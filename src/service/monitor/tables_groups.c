@@ -47,7 +47,7 @@ struct walk {
     struct cluster_groups remote; /* groups of other coordinators, listed after local ones */
     size_t remote_group;
     bool is_remote_begun; /* remote_begin() is running */
-    bool is_remote_over;  /* its group is finished */
+    bool is_remote_over;  /* the current remote group is finished */
     struct slice name;    /* the current group */
     struct slice type;    /* as shown in the table */
     struct slice state;
@@ -295,7 +295,8 @@ static void place_next(struct walk *walk)
         group_end(walk);
 }
 
-/* A partition of a subscribed topic has lag before the group's first commit in it, too. */
+/* Adds a topic to which the group subscribes. Its partitions have lag even before the group's first
+ * commit in them. */
 static void subscribe(struct walk *walk, const struct broker_topic *topic)
 {
     if (!topic || map_get(&walk->topics, topic->name))
@@ -311,7 +312,8 @@ static void subscribe(struct walk *walk, const struct broker_topic *topic)
         query_rows_fail(walk->rows);
 }
 
-/* Clients choose the names in the metadata of members, so the account is checked. */
+/* Adds a topic that a member's metadata names. Clients choose these names, so the topic must belong
+ * to the group's account. */
 static void subscribe_named(void *arg, struct slice name, int32_t partition)
 {
     struct walk *walk = arg;
@@ -487,8 +489,8 @@ static void on_remote_groups(struct cluster_groups *groups)
     group_next(walk);
 }
 
-/* Requests the other nodes' groups once, after the local ones are done. Skipped for the history,
- * where each node records the lag of its own groups only. */
+/* Requests the other nodes' groups once, after the local groups are done. The LAGGING view skips
+ * this, because each node's history records the lag of its own groups only. */
 static bool remote_request(struct walk *walk)
 {
     if (walk->remote.done || walk->view == LAGGING)

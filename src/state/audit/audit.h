@@ -29,5 +29,5 @@ void audit_write(struct core *core, enum audit_kind kind, const struct text *eve
 void audit_begin(struct json_writer *w, const char *event, const char *api, struct slice user);
 /* Closes the event, passes it to audit_write() and frees the text, which is then empty. */
 void audit_end(struct core *core, enum audit_kind kind, struct json_writer *w);
-/* Writes the pending counts. Call on core 0, before the broker drains. */
+/* Writes the counts of repeated and omitted denials. Call on core 0, before the broker drains. */
 void audit_finish(struct core *core);

@@ -31,7 +31,7 @@
 /* A rewrite of a partition (rewrite.c). */
 struct group_rewrite {
     bool is_active;
-    bool is_again;       /* busy entries remain: another pass follows */
+    bool is_again;       /* some entries were busy, so another pass follows */
     int64_t offset;      /* log end at the start: live records below it are rewritten */
     uint64_t bytes;      /* log size at the start */
     unsigned writes_old; /* writes that began before the rewrite and are in flight */
@@ -52,7 +52,7 @@ struct group_partition {
     uint64_t log_bytes;   /* size of all batches in the log */
     uint64_t live_bytes;  /* estimated size of all live records */
     unsigned writes;      /* in flight */
-    struct list promises; /* of group_promise.node: durable, in log order */
+    struct list promises; /* of group_promise.node: the durable pending offsets, in log order */
     unsigned round;       /* number of rewrites started */
     struct group_rewrite rewrite;
 };
@@ -68,7 +68,7 @@ struct group_slot {
     struct list node; /* in entry.slots */
     struct slice key; /* partition (4 bytes), then the topic's name; its bytes follow */
     struct group_value *value;
-    int64_t log_offset;   /* of the record with value */
+    int64_t log_offset;   /* offset of the log record that holds value */
     unsigned pending;     /* writes in flight, plus pending transactional offsets */
     struct list promises; /* of group_promise.slot_node, including those in flight */
     size_t size;
@@ -85,7 +85,7 @@ struct group_promise {
     int64_t log_offset; /* of its record; -1: not written */
 };
 
-/* The durable state of one consumer group record (fact.c). */
+/* The durable state of one record of a consumer, share or streams group (fact.c). */
 struct group_fact {
     struct list node;   /* in entry.fact_list */
     struct slice key;   /* its bytes follow */
@@ -108,7 +108,7 @@ struct groups {
     struct map creations;      /* topic name -> struct group_topic_creation */
     uint64_t rewrite_size_min; /* GROUP_REWRITE_SIZE_MIN */
     unsigned rewrite_again_ms; /* GROUP_REWRITE_AGAIN_MS */
-    unsigned long rewrites;    /* completed */
+    unsigned long rewrites;    /* number of completed rewrites */
     /* write.c: free list */
     struct list writes;
     size_t write_count;
@@ -137,8 +137,8 @@ void group_entry_left(struct group_entry *entry, enum err err);
 void group_entry_free(struct group_entry *entry);
 /* Whether a member subscribes to the topic; unreadable subscriptions do not count. */
 bool group_entry_is_subscribed(const struct group_entry *entry, struct slice topic);
-/* Like group_entry_is_subscribed(), but caches the results in topics. That map starts empty, and
- * its keys point to the topic arguments. */
+/* Like group_entry_is_subscribed(), but caches the results in the map `topics`. The map starts
+ * empty, and its keys point to the slices that were passed as topic. */
 bool group_entry_is_subscribed_once(const struct group_entry *entry, struct map *topics,
                                     struct slice topic);
 /* Creates an empty consumer group. Returns NULL if out of memory. */
@@ -169,21 +169,21 @@ void group_slot_free(struct group_entry *entry, struct group_slot *slot);
 struct group_append;
 /* Starts a write, or returns NULL if out of memory. The entry is kept until the write completes. */
 struct group_append *group_write_new(struct group_entry *entry);
-/* For offset commits only: shares a batch with other writes of the partition until the journal
- * takes it. Send it, or drop it while empty, before any other write of the partition; not for
- * transactions. */
+/* Like group_write_new(), for offset commits outside transactions. The write shares a batch with
+ * other writes of the partition until the journal takes the batch. Send the write, or drop it while
+ * it is empty, before starting any other write of the partition. */
 struct group_append *group_write_gather(struct group_entry *entry);
 /* Drops gathered writes that were not sent, without calling done. */
 void group_write_stop(struct groups *groups);
 /* All records added from now on belong to the commit's transaction. */
 void group_write_transactional(struct group_append *write,
                                const struct group_offset_commit *commit);
-/* Adds an offset; value NULL: its tombstone. */
+/* Adds an offset, or its tombstone if value is NULL. */
 NODISCARD enum err group_write_offset(struct group_append *write, struct slice topic,
                                       int32_t partition, const struct offsets_value *value);
 NODISCARD enum err group_write_group(struct group_append *write, bool proposed);
 NODISCARD enum err group_write_tombstone(struct group_append *write);
-/* Whether the write has a record of the classic group, of which it can hold one. */
+/* Whether the write already has a record of the classic group. A write can hold only one. */
 bool group_write_has_group(const struct group_append *write);
 /* Adds a consumer group record; value null: a tombstone. */
 NODISCARD enum err group_write_fact(struct group_append *write, enum consumer_fact kind,
@@ -191,15 +191,15 @@ NODISCARD enum err group_write_fact(struct group_append *write, enum consumer_fa
 /* Adds the group's durable metadata again, for a rewrite. */
 NODISCARD enum err group_write_kept(struct group_append *write);
 size_t group_write_size(const struct group_append *write);
-/* done (may be NULL) runs once, never inside the call, after the offsets are in effect. Frees the
- * write. */
+/* Sends the write and frees it. done, which may be NULL, is called once after the offsets are in
+ * effect, and never synchronously. */
 void group_write_send(struct group_append *take_write, void (*done)(void *arg, enum err err),
                       void *arg);
 void group_write_drop(struct group_append *take_write);
 bool group_write_is_empty(const struct group_append *write);
 /* Frees the free list. */
 void group_write_deinit(struct groups *groups);
-/* group_env.write */
+/* Implements group_env.write. */
 NODISCARD enum err group_write_machine(struct group_env *env, struct group *group,
                                        const struct group_write *write);
 
@@ -220,11 +220,11 @@ void group_promise_settle(struct group_partition *partition, int64_t producer_id
 bool group_promise_is_before(const struct group_partition *partition, int64_t offset);
 
 /* --- load.c --- */
-/* statelog_ops.record and .loaded. */
+/* These two functions implement statelog_ops.record and statelog_ops.loaded. */
 enum err group_load_record(struct statelog_partition *log, const struct batch_header *header,
                            const struct record *record);
 void group_load_end(struct statelog_partition *log, enum err err);
-/* statelog_ops.lost */
+/* Implements statelog_ops.lost. */
 void group_load_lost(struct statelog_partition *log);
 /* Frees the state of a partition that another node now leads, once no write is in flight. */
 void group_load_leave(struct group_partition *partition);
@@ -248,12 +248,12 @@ struct slice group_fact_name(const struct group_fact *fact);
 
 /* --- turn.c --- */
 void group_turn_init(struct group_entry *entry);
-/* The batch being filled; NULL: out of memory. */
+/* Returns the batch that is being filled, or NULL if out of memory. */
 struct group_append *group_turn_write(struct group_entry *entry);
 bool group_turn_is_idle(const struct group_entry *entry);
 /* Stops all further writes and fails the waiting calls with err. */
 void group_turn_stop(struct group_entry *entry, enum err err);
-/* consumer_env.record */
+/* Implements consumer_env.record. */
 NODISCARD enum err group_turn_record(struct consumer_env *env, void *owner, enum consumer_fact fact,
                                      struct slice name, struct slice value);
 
@@ -274,10 +274,11 @@ struct group_beat_job {
 /* Finds or creates the group, applies the heartbeat, and answers when its records are durable. If
  * the call is parked while the partition loads, its serve function runs again. */
 void group_beat_run(struct core *core, const struct group_beat_job *job);
-/* Whether any of a heartbeat's ids and names is too long for a record; then sets the call's error
- * message. */
+/* Returns true, and sets the call's error message, if one of a heartbeat's ids or names is too long
+ * for a record. */
 bool group_beat_is_oversized(struct broker_call *call, const struct slice *names, size_t count);
-/* Shared by coordinator.c and entry.c, for consumer groups. */
+/* Initializes the state that consumer, share and streams groups have in common, such as
+ * consumer_env. */
 void group_beat_init(struct groups *groups);
 /* Converts the group to a classic group, if allowed, after the last member with the consumer
  * protocol has left. */
@@ -288,7 +289,7 @@ bool group_beat_join(struct group_entry *entry, struct group_join *join);
 NODISCARD enum err group_beat_delete(struct group_entry *entry);
 
 /* --- share.c --- */
-/* consumer_env.share_begin */
+/* Implements consumer_env.share_begin. */
 enum err group_share_begin(struct consumer_env *env, void *owner, const struct group_part *parts,
                            size_t count);
 

@@ -14,23 +14,24 @@ struct group_partition;
 
 /* Callbacks into the rooms above; each room sets its own when it opens. */
 struct group_above {
-    /* Transactions: whether the open transaction includes this partition of GROUP_TOPIC. An append
-     * in this turn precedes the transaction's marker. ERR_TXN_ABORTABLE: not included; also the
-     * errors of AddPartitionsToTxn. */
+    /* Set by the transaction room. Checks that the open transaction includes this partition of
+     * GROUP_TOPIC. If it does, an append in this turn precedes the transaction's marker. Returns
+     * ERR_TXN_ABORTABLE if it does not, or one of the errors of AddPartitionsToTxn. */
     enum err (*check)(struct core *core, const struct group_offset_commit *commit,
                       int32_t partition);
     /* Share groups: whether the group's state is being deleted; meanwhile no member can join. */
     bool (*is_erasing)(struct core *core, struct slice group_id);
-    /* Deletes an existing share group after its state, and answers the call. */
+    /* Deletes the share state of an existing share group, then the group itself, and answers the
+     * call. */
     void (*erase)(struct core *core, struct group_delete *call);
-    /* Share groups in a cluster: initialises the share state of these partitions, then calls
-     * group_share_begun(). After ERR_NO_MEMORY that call does not follow. */
+    /* For share groups in a cluster: initialises the share state of these partitions, then calls
+     * group_share_begun(). If it returns ERR_NO_MEMORY, group_share_begun() is not called. */
     enum err (*begin)(struct core *core, struct slice group_id, int32_t epoch,
                       const struct group_part *parts, size_t count);
 };
 struct group_above *group_coordinator_above(struct core *core);
 
-/* State that is ahead of the log (turn.c). */
+/* Tracks the changes of a group that are applied in memory but not durable yet (turn.c). */
 struct group_turn {
     struct group_append *next; /* batch being filled, or NULL */
     struct list answers;       /* of broker_call.node: answered when next is durable */
@@ -40,13 +41,13 @@ struct group_turn {
 };
 
 struct group_entry {
-    struct group group;              /* empty while consumer is set */
+    struct group group;              /* the classic group; empty while consumer is set */
     struct group_consumer *consumer; /* of a consumer group (KIP-848), or NULL */
     struct group_share *share;       /* of a share group, or NULL */
     struct group_streams *streams;   /* of a streams group, or NULL */
     struct map facts;                /* key -> struct group_fact */
     struct list fact_list;
-    struct list *fact_cursor; /* of the rewrite; NULL: at the start */
+    struct list *fact_cursor; /* the rewrite's position in fact_list; NULL: at the start */
     struct group_turn turn;
     struct group_partition *partition;
     struct list node;
@@ -61,13 +62,13 @@ struct group_entry {
     struct list leaving;   /* of broker_call.node: answered when group_writes is 0 */
     bool stored;           /* the group's metadata is in the log */
     struct slice kept;     /* the newest durable metadata, as in the log; separately allocated */
-    int64_t kept_offset;   /* of the record with kept, or of its tombstone */
-    struct list *cursor;   /* of the rewrite, in slots; NULL: at the start */
+    int64_t kept_offset;   /* log offset of the record that holds kept, or of its tombstone */
+    struct list *cursor;   /* the rewrite's position in slots; NULL: at the start */
     size_t size;
 };
 
 /* --- coordinator.c --- */
-/* statelog_enter() for the group's partition. */
+/* Calls statelog_enter() for the group's partition. */
 enum statelog_entry_result group_coordinator_enter(struct core *core, struct broker_call *call,
                                                    struct slice group_id, bool create,
                                                    struct group_partition **out_partition);
@@ -81,9 +82,10 @@ enum err group_coordinator_wrong_kind(struct broker_call *call, struct slice gro
                                       enum group_kind kind);
 
 /* --- entry.c --- */
-/* NULL: out of memory or budget. */
+/* Creates the entry of a group. Returns NULL if memory or the budget is exhausted. */
 struct group_entry *group_entry_new(struct group_partition *partition, struct slice id);
-/* The same for a stored group, which is also accepted while the budget is full. */
+/* Like group_entry_new(), for a group that is loaded from the log; succeeds even if the budget is
+ * full. */
 struct group_entry *group_entry_restore(struct group_partition *partition, struct slice id);
 /* Updates the overhead that the budget counts for the tables of the entry. */
 void group_entry_count_overhead(struct group_entry *entry);
@@ -103,7 +105,8 @@ void group_turn_answer(struct group_entry *entry, struct broker_call *call, enum
 void group_turn_end(struct group_entry *entry);
 /* Discards all state that is not durable; waiting calls end with err. */
 void group_turn_void(struct group_entry *entry, enum err err);
-/* Returns false if the state is not in memory now; the calls are served again later. */
+/* Rebuilds discarded state if possible. Returns false if the group's state is still invalid; the
+ * calls are then served again later. */
 bool group_turn_is_ready(struct group_entry *entry);
 
 /* --- promise.c --- */

@@ -76,7 +76,7 @@ struct group_forget {
     struct broker_call call; /* err: NOT_FOUND, NOT_EMPTY (members whose protocol type is not
                                 "consumer"), GROUP_ID */
     struct slice group_id;
-    struct group_offset *offsets; /* topic and partition are read */
+    struct group_offset *offsets; /* only topic and partition are inputs */
     size_t offset_count;
 };
 void group_forget(struct core *core, struct group_forget *call);

@@ -1,4 +1,4 @@
-// What administrators ask of groups: delete, forget offsets.
+// Serves the administrative calls that delete a group or some of its offsets.
 // SPDX-License-Identifier: Apache-2.0
 #include "state/group/coordinator.h"
 
@@ -45,7 +45,8 @@ static enum err delete_write(struct group_append *write, const struct group_entr
     return err ? err : group_write_tombstone(write);
 }
 
-/* Of a consumer or streams group: everything goes in one batch with the records that run ahead. */
+/* Deletes a consumer or streams group. All tombstones go into one batch, together with the group's
+ * records that are not sent yet. */
 static void delete_modern(struct core *core, struct broker_call *call, struct group_entry *entry)
 {
     size_t members =

@@ -8,7 +8,8 @@
 #define GROUP_SETTINGS_MAX           10000
 #define GROUP_SETTINGS_NAME_SIZE_MAX 32767
 
-/* A group's effective settings: its own within the broker's limits, else the broker's. */
+/* A group's effective settings. Each is the group's own value, kept within the broker's limits, or
+ * else the broker's value. */
 struct group_settings {
 #define GROUP_LIMITED(field, name, same, least, most, min, doc) int32_t field;
 #define GROUP_SAME(field, name, same, min, max, doc)            int32_t field;
@@ -19,9 +20,9 @@ struct group_settings {
 #undef GROUP_OWN
 };
 
-/* Any core may call it. A change takes effect with the first call after its response. In a cluster
- * the settings belong to the cluster and only core 0 has them; other cores get the broker's
- * defaults. */
+/* Returns the group's effective settings; any core may call it. A change is visible to every call
+ * after the change has been acknowledged. In a cluster the settings belong to the cluster and only
+ * core 0 has them; other cores get the broker's defaults. */
 void group_settings_get(struct core *core, struct slice group_id, struct group_settings *out);
 /* Whether the share group reads with isolation level read_committed. */
 bool group_settings_is_read_committed(const struct group_settings *settings);

@@ -10,7 +10,7 @@
 struct group_rule {
     struct table_entry entry;
     config_set set;
-    struct group_settings values; /* valid where set has the bit */
+    struct group_settings values; /* a value is valid only if its bit in `set` is set */
 };
 
 /* --- settings.c --- */
@@ -19,7 +19,8 @@ struct config_rules group_settings_rules(void);
 const struct group_rule *group_settings_find(struct core *core, struct slice name);
 /* The broker's values, or the defaults of settings that the broker lacks. */
 void group_settings_base(const struct broker_settings *settings, struct group_settings *out);
-/* ERR_INVALID with a message: outside the broker's limits, or conflicting values. */
+/* Validates the rule. Returns ERR_INVALID with a message if a value is outside the broker's limits,
+ * or if values conflict. */
 NODISCARD enum err group_settings_judge(const struct broker_settings *settings,
                                         const struct group_rule *rule, struct diag *diag);
 extern const struct broker_table_kind group_settings_table;

@@ -1,8 +1,8 @@
 // Members of share groups: heartbeats. KIP-932.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A share group lies beside the others in __consumer_offsets: state/membership/share.h is its state
-// machine, answers wait for its records as turn.c says.
+// A share group is stored in __consumer_offsets like any other group. state/membership/share.h is
+// its state machine, and responses wait until its records are durable (turn.c).
 #include "state/group/share.h"
 #include "broker/cluster.h"
 #include "state/group/coordinator.h"
@@ -78,9 +78,9 @@ void group_share_beat(struct core *core, struct share_beat *beat)
     broker_call_fail(core, &beat->call, ERR_INVALID);
 }
 
-/* --- the state of partitions, where another broker may keep it --- */
+/* --- share state of partitions, which another broker may coordinate --- */
 
-/* consumer_env.share_begin: owner is the entry. */
+/* Implements consumer_env.share_begin; owner is the struct group_entry. */
 enum err group_share_begin(struct consumer_env *env, void *owner, const struct group_part *parts,
                            size_t count)
 {

@@ -7,7 +7,7 @@
 
 #include "state/membership/parts.h"
 
-/* Sorted by id. */
+/* A topic to assign. The array of topics is sorted by id. */
 struct assignor_topic {
     struct uuid id;
     uint32_t partition_count;
@@ -20,8 +20,8 @@ struct assignor_subscription {
 };
 
 struct assignor_member {
-    struct slice sort;     /* instance id, else member id: the order of "range" */
-    uint32_t subscription; /* index */
+    struct slice sort;     /* sort key for "range": the instance id, or else the member id */
+    uint32_t subscription; /* index in assignor.subscriptions */
     const struct group_parts
         *before;  /* the previous assignment; "uniform" keeps as much of it as balance allows */
     size_t count; /* private */
@@ -42,7 +42,8 @@ struct assignor {
     int32_t *owners;        /* out: member index for each partition, -1: unassigned */
 };
 
-/* ERR_NO_MEMORY. Call membership_assignor_free() afterwards, also after an error. */
+/* Computes the assignment; may return ERR_NO_MEMORY. Call membership_assignor_free() afterwards,
+ * also after an error. */
 NODISCARD enum err membership_assignor_run(struct assignor *assignor);
 /* Each member's assignment: fills parts[member_count], charged to budget. */
 NODISCARD enum err membership_assignor_parts(const struct assignor *assignor, struct budget *budget,

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Empty -> PreparingRebalance -> CompletingRebalance -> Stable -> PreparingRebalance ...; the final
-// state is Dead. Changed deadlines do not touch a timer: the group keeps the earliest possible
-// deadline and checks again then.
+// state is Dead. Extending a deadline does not reset a timer: the group keeps only a lower bound of
+// its deadlines, and checks them all again at that time.
 #pragma once
 
 #include "lib/base/budget.h"
@@ -11,7 +11,7 @@
 #include "state/membership/calls.h"
 
 #define GROUP_NEVER_MS INT64_MAX
-/* Limit on the parked join of a new member: by then its client has retried. */
+/* Limit on the time that a new member's join is parked; by then its client has retried. */
 #define GROUP_NEW_MEMBER_TIMEOUT_MS 300000
 /* Limit on protocols offered by one member. */
 #define GROUP_PROTOCOLS_MAX 256
@@ -34,7 +34,7 @@ enum group_write_kind {
     GROUP_WRITE_REPLACED    /* a static member has a new id */
 };
 
-/* Returned with the result of a write. */
+/* Describes a write. It is passed back to membership_classic_written() with the result. */
 struct group_write {
     enum group_write_kind kind;
     int32_t generation;
@@ -109,8 +109,9 @@ struct group {
     size_t joining; /* members with a parked join */
     struct map pending;
     struct list pending_order;
-    struct map votes;  /* by protocol: members may offer many */
-    bool member_added; /* during the initial delay */
+    /* struct group_vote by protocol name; a map, since members may offer many protocols */
+    struct map votes;
+    bool member_added; /* a member has joined during the initial delay */
     bool join_initial;
     int64_t delay_ms;
     int64_t remaining_ms;
@@ -122,12 +123,12 @@ struct group {
 };
 
 /* --- classic.c --- */
-/* ERR_NO_MEMORY. id is copied. */
+/* Initializes an empty group and copies id. May return ERR_NO_MEMORY. */
 NODISCARD enum err membership_classic_init(struct group *group, struct group_env *env,
                                            struct slice id);
 /* Kill the group first (membership_classic_kill): no call may be parked. */
 void membership_classic_deinit(struct group *group);
-/* Answered through env->answer, at once or later. */
+/* These two calls are answered through env->answer, immediately or later. */
 void membership_classic_join(struct group *group, struct group_join *join);
 void membership_classic_sync(struct group *group, struct group_sync *sync);
 NODISCARD enum err membership_classic_heartbeat(struct group *group,
@@ -146,7 +147,7 @@ void membership_classic_kill(struct group *group, enum err err);
 void membership_classic_unpend(struct group *group);
 /* Ends all parked calls with err and returns the group to its initial state. */
 void membership_classic_reset(struct group *group, enum err err);
-/* Ends this parked call with ERR_CLOSED; false: not parked here. */
+/* Ends this parked call with ERR_CLOSED. Returns false if it is not parked in this group. */
 bool membership_classic_cancel(struct group *group, const struct broker_call *call);
 /* A member loaded from the log, with one protocol; restore members before any other call. */
 struct group_restored {
@@ -170,15 +171,15 @@ const char *membership_classic_state_name(enum group_state state);
 void membership_rebalance_move(struct group *group, enum group_state to);
 bool membership_rebalance_is_allowed(enum group_state from, enum group_state to);
 void membership_rebalance_prepare(struct group *group);
-/* Starts a rebalance if the state allows one; else completes the current one if all members have
- * joined. */
+/* Starts a rebalance if the state allows it. Otherwise completes the current rebalance if all
+ * members have joined. */
 void membership_rebalance_demand(struct group *group);
 /* A member has left: completes the current rebalance if all others have joined. */
 void membership_rebalance_check(struct group *group);
 bool membership_rebalance_all_joined(const struct group *group);
 void membership_rebalance_complete(struct group *group);
-/* Of the protocols that all members offer, returns the one that most prefer; null if out of
- * memory. */
+/* Returns the protocol that the most members prefer among those offered by all members, or null if
+ * out of memory. */
 struct slice membership_rebalance_vote(struct group *group);
 /* Lowers the group's next deadline to deadline_ms. */
 void membership_rebalance_due(struct group *group, int64_t deadline_ms);
@@ -198,11 +199,12 @@ NODISCARD enum err membership_member_rename(struct group *group, struct group_me
                                             struct slice id);
 bool membership_member_matches(const struct group_member *member, const struct group_join *join);
 struct slice membership_member_metadata(const struct group_member *member, struct slice protocol);
-/* NULL: no member offers it. */
+/* Returns the vote counts of a protocol, or NULL if no member offers it. */
 struct group_vote *membership_member_vote(const struct group *group, struct slice protocol);
 /* Whether the join has the group's protocol type and a protocol that all members offer. */
 bool membership_member_fits(const struct group *group, const struct group_join *join);
-/* MEMBER_UNKNOWN or FENCED. */
+/* Checks a member id and instance id. Returns ERR_MEMBER_UNKNOWN or ERR_FENCED if they are not
+ * current. */
 enum err membership_member_check(const struct group *group, struct slice id,
                                  struct slice instance_id);
 /* Extends the session to timeout_ms from now. */
@@ -219,10 +221,12 @@ void membership_member_answer_sync(struct group *group, const struct group_membe
                                    struct group_sync *sync, enum err err);
 NODISCARD enum err membership_member_pend(struct group *group, struct slice id, int32_t timeout_ms);
 void membership_member_unpend(struct group *group, struct slice id);
-/* Replaces a separately allocated slice by a copy; null stays null. ERR_NO_MEMORY: unchanged. */
+/* Replaces a separately allocated slice by a copy of bytes; null stays null. After ERR_NO_MEMORY,
+ * *owned is unchanged. */
 NODISCARD enum err membership_member_own(struct group *group, struct slice *owned,
                                          struct slice bytes);
 void membership_member_disown(struct group *group, struct slice *owned);
-/* Memory for an answer, freed after done has returned; NULL: out of memory. */
+/* Allocates memory for an answer, which is freed after done has returned. Returns NULL if out of
+ * memory. */
 void *membership_member_result_new(struct budget *budget, size_t size);
 void membership_member_result_free(void *result);

@@ -34,8 +34,8 @@
 /* After more topic changes than this since the last match, expressions are matched with all topics
  * again. */
 #define CONSUMER_CHANGES_MAX 128
-/* Limit on the steps of matching one expression with all topics: a base, plus a number per byte of
- * their names. */
+/* Limit on the steps for matching one expression against all topics: CONSUMER_REGEX_STEPS_MAX, plus
+ * CONSUMER_REGEX_BYTE_STEPS_MAX for each byte of the topics' names. */
 #define CONSUMER_REGEX_STEPS_MAX      10000000
 #define CONSUMER_WORD_SIZE_MAX        256 /* limit on the name that topic_word() returns */
 #define CONSUMER_REGEX_BYTE_STEPS_MAX 32
@@ -61,12 +61,13 @@ struct consumer_env {
     uint64_t (*random)(struct consumer_env *env);
     /* Changes whenever a topic is created, grown or deleted. */
     uint64_t (*topics_generation)(struct consumer_env *env);
-    /* The topic changed in that generation, valid for this call; null: no longer known. */
+    /* Returns the name of the topic that changed in that generation, valid for this call, or null
+     * if it is no longer known. */
     struct slice (*topic_change)(struct consumer_env *env, uint64_t generation);
     bool (*topic_named)(struct consumer_env *env, struct slice name, struct consumer_topic *out);
     bool (*topic_with_id)(struct consumer_env *env, const struct uuid *id,
                           struct consumer_topic *out);
-    /* The next topic in name order; a null name: the first. */
+    /* Finds the next topic in name order, or the first topic if name is null. */
     bool (*topic_after)(struct consumer_env *env, struct slice name, struct consumer_topic *out);
     /* Returns the name against which the group's expressions are matched, possibly stored in
      * memory, or null if the group cannot see the topic. If this callback is NULL, every topic is
@@ -107,9 +108,9 @@ struct consumer_member {
     struct group_parts target;
     bool has_target; /* present in the log, even if empty */
     int64_t session_deadline_ms;
-    int64_t rebalance_deadline_ms; /* for revoking partitions */
-    int64_t join_deadline_ms;      /* classic: to rejoin */
-    int64_t sync_deadline_ms;      /* classic: to fetch its assignment */
+    int64_t rebalance_deadline_ms; /* deadline for revoking partitions */
+    int64_t join_deadline_ms;      /* a classic member's deadline for rejoining */
+    int64_t sync_deadline_ms;      /* a classic member's deadline for fetching its assignment */
 };
 
 struct consumer_regex {
@@ -118,10 +119,11 @@ struct consumer_regex {
     struct group_names topics;
     uint64_t version;    /* unique among all topic sets of the group, past ones included */
     uint64_t walk;       /* as in struct topic_list */
-    uint64_t generation; /* of the topics at the last match */
+    uint64_t generation; /* topics generation at the last match */
     bool is_matched;
-    bool is_refused; /* too expensive for the number of topics; topics is from the last successful
-                        match */
+    /* matching has become too expensive for the number of topics; `topics` holds the result of the
+     * last successful match */
+    bool is_refused;
 };
 
 struct group_consumer {
@@ -154,13 +156,15 @@ void membership_consumer_deinit(struct group_consumer *group);
 /* Checks the fields against each other; ERR_INVALID or ERR_ASSIGNOR with a message. */
 NODISCARD enum err membership_consumer_check(const struct consumer_env *env,
                                              struct group_beat *beat);
-/* MEMBER_UNKNOWN, EPOCH_FENCED, FENCED (instance), INSTANCE_HELD, GROUP_FULL, REGEX, NO_MEMORY. */
+/* Applies a heartbeat. Errors: MEMBER_UNKNOWN, EPOCH_FENCED, FENCED (the instance id),
+ * INSTANCE_HELD, GROUP_FULL, REGEX, NO_MEMORY. */
 NODISCARD enum err membership_consumer_heartbeat(struct group_consumer *group,
                                                  struct group_beat *beat);
 /* Call at or after deadline_ms. */
 void membership_consumer_expire(struct group_consumer *group);
-/* Whether the member may commit offsets. MEMBER_UNKNOWN, EPOCH_STALE, GENERATION (classic).
- * *out_each: the epoch is older than the member's, check each partition (KIP-1251). */
+/* Checks whether the member may commit offsets. Errors: MEMBER_UNKNOWN, EPOCH_STALE, and GENERATION
+ * for a classic member. Sets *out_each if the epoch is older than the member's; the caller must
+ * then check each partition (KIP-1251). */
 NODISCARD enum err membership_consumer_commit_check(const struct group_consumer *group,
                                                     struct slice member_id, int32_t epoch,
                                                     bool *out_each);
@@ -178,8 +182,9 @@ void membership_consumer_fence(struct group_consumer *group, struct consumer_mem
 /* Like membership_consumer_fence() without a new epoch, to remove several members. */
 void membership_consumer_drop(struct group_consumer *group, struct consumer_member *member);
 void membership_consumer_bump(struct group_consumer *group);
-/* Call after a change of the member, its subscription (is_bumped) or topics: updates epoch, target
- * and the member's assignment. owned NULL: not reported. */
+/* Updates the group epoch, the target and the member's assignment. Call after a change of the
+ * member, of its subscription (is_bumped) or of the topics. owned is NULL if the member has not
+ * reported its partitions. */
 NODISCARD enum err membership_consumer_advance(struct group_consumer *group,
                                                struct consumer_member *member, bool is_bumped,
                                                const struct group_parts *owned);
@@ -197,13 +202,14 @@ struct consumer_member *membership_consumer_member_find(const struct group_consu
 /* Adds a member with epoch 0 and no partitions. NULL: out of memory. */
 struct consumer_member *membership_consumer_member_new(struct group_consumer *group,
                                                        struct slice id, struct slice instance_id);
-/* Writes no records. */
+/* Frees the member without writing records. */
 void membership_consumer_member_free(struct group_consumer *group, struct consumer_member *member);
 /* Gives the member a new id and epoch 0. */
 NODISCARD enum err membership_consumer_member_rename(struct group_consumer *group,
                                                      struct consumer_member *member,
                                                      struct slice id);
-/* Sets the member's partitions; NULL: unchanged. CHECKs that no other member owns them. */
+/* Sets the member's assigned and revoking partitions; NULL leaves a set unchanged. Asserts that no
+ * other member owns them. */
 NODISCARD enum err membership_consumer_member_hold(struct group_consumer *group,
                                                    struct consumer_member *member,
                                                    const struct group_parts *assigned,
@@ -236,14 +242,15 @@ void membership_consumer_target_tidy(struct group_consumer *group);
 NODISCARD enum err membership_consumer_target_hash(struct group_consumer *group, uint64_t *out);
 /* Computes the target for the group's epoch. */
 NODISCARD enum err membership_consumer_target_make(struct group_consumer *group);
-/* Milliseconds until the target for the group's epoch may be computed; 0: it exists or may be
- * computed now. */
+/* Returns the milliseconds until the target for the group's epoch may be computed, or 0 if that
+ * target exists or may be computed now. */
 int32_t membership_consumer_target_wait_ms(const struct group_consumer *group);
 /* The epoch for members to reach with their next heartbeat. */
 int32_t membership_consumer_target_epoch(const struct group_consumer *group);
 
 /* --- consumer_reconcile.c: moves one member towards its target --- */
-/* *out_changed: the member's partitions, epoch or state changed. */
+/* Moves the member one step towards its target. Sets *out_changed if its partitions, epoch or state
+ * changed. */
 NODISCARD enum err membership_consumer_reconcile(struct group_consumer *group,
                                                  struct consumer_member *member,
                                                  const struct group_parts *owned,
@@ -261,17 +268,17 @@ void membership_consumer_record_current(struct group_consumer *group,
                                         const struct consumer_member *member);
 void membership_consumer_record_regex(struct group_consumer *group,
                                       const struct consumer_regex *regex);
-/* Tombstones of all the group's records. */
+/* Writes tombstones for all the group's records. */
 void membership_consumer_record_none(struct group_consumer *group);
-/* Applies one loaded record, in any order; call _restored() after the last. ERR_CORRUPT,
- * ERR_TRUNCATED, ERR_NO_MEMORY. */
+/* Applies one loaded record; the order does not matter. Call membership_consumer_record_restored()
+ * after the last. Errors: ERR_CORRUPT, ERR_TRUNCATED, ERR_NO_MEMORY. */
 NODISCARD enum err membership_consumer_record_restore(struct group_consumer *group,
                                                       enum consumer_fact fact, struct slice name,
                                                       struct slice value);
 /* Removes members without a member record; restarts sessions. */
 void membership_consumer_record_restored(struct group_consumer *group);
-/* Writes the key. name: member id or expression, else empty. Reading: ERR_UNSUPPORTED for other
- * kinds of keys. */
+/* These two functions write and read a record's key. name is the member id or the expression, and
+ * is empty for other records. Reading returns ERR_UNSUPPORTED for other kinds of keys. */
 NODISCARD enum err membership_consumer_record_key(struct codec_output *out, enum consumer_fact fact,
                                                   struct slice group_id, struct slice name);
 NODISCARD enum err membership_consumer_record_key_read(struct slice bytes,
@@ -280,7 +287,8 @@ NODISCARD enum err membership_consumer_record_key_read(struct slice bytes,
                                                        struct slice *out_name);
 
 /* --- consumer_classic.c: members that use the classic protocol --- */
-/* Same results as membership_classic_*; call->err is not set. */
+/* These functions have the same results as their membership_classic_* counterparts, but do not set
+ * call->err. */
 NODISCARD enum err membership_consumer_classic_join(struct group_consumer *group,
                                                     struct group_join *join);
 NODISCARD enum err membership_consumer_classic_sync(struct group_consumer *group,
@@ -307,13 +315,16 @@ NODISCARD enum err membership_consumer_convert_give(const struct group_consumer 
 /* --- subscription.c: subscriptions and assignments of classic consumers --- */
 struct group_subscription {
     int16_t version;
-    struct slice *topics; /* free with _free; point into the bytes read */
+    /* the names point into the bytes that were read; membership_subscription_free() frees the
+     * array */
+    struct slice *topics;
     size_t topic_count;
-    struct group_parts owned; /* of existing topics; charged for owned_room parts */
+    /* only partitions of existing topics; the budget is charged for owned_room parts */
+    struct group_parts owned;
     size_t owned_room;
     struct slice rack; /* null: none */
 };
-/* ERR_CORRUPT, ERR_NO_MEMORY. */
+/* Decodes a classic consumer's subscription. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err membership_subscription_read(struct consumer_env *env, struct slice bytes,
                                                 struct group_subscription *out);
 void membership_subscription_free(struct consumer_env *env, struct group_subscription *words);
@@ -330,7 +341,7 @@ NODISCARD enum err membership_subscription_assignment_write(struct consumer_env 
 /* Encodes a list of protocols as in a record. */
 NODISCARD enum err membership_subscription_protocols_write(const struct group_protocol *protocols,
                                                            size_t count, struct codec_output *out);
-/* The next protocol of *rest, which begins after the count; false: end. */
+/* Reads the next protocol from *rest, which begins after the count. Returns false at the end. */
 bool membership_subscription_protocol_next(struct slice *rest, struct group_protocol *out);
 /* Reads the count and advances *rest. */
 size_t membership_subscription_protocol_count(struct slice *rest);

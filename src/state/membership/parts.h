@@ -27,7 +27,8 @@ struct group_names {
     size_t size; /* of the allocation */
 };
 
-/* Memory charged to budget, which may be NULL. Returns non-NULL for size 0, too. */
+/* Allocates memory and charges it to budget, which may be NULL. Returns non-NULL for size 0,
+ * too. */
 void *membership_parts_take(struct budget *budget, size_t size);
 void membership_parts_give(struct budget *budget, void *memory, size_t size);
 
@@ -42,10 +43,11 @@ size_t membership_parts_place(const struct group_parts *parts, const struct grou
 bool membership_parts_intersect(const struct group_parts *a, const struct group_parts *b);
 /* Whether a is a subset of b. */
 bool membership_parts_within(const struct group_parts *a, const struct group_parts *b);
-/* Allocates room for count parts; *out is empty. ERR_NO_MEMORY. Free with the same room. */
+/* Allocates an empty set with capacity for `room` parts; pass the same room to
+ * membership_parts_free(). May return ERR_NO_MEMORY. */
 NODISCARD enum err membership_parts_room(struct budget *budget, size_t room,
                                          struct group_parts *out);
-/* Sorts the parts and removes duplicates; the charge stays the same. */
+/* Sorts the parts and removes duplicates. The amount charged to the budget does not change. */
 void membership_parts_sort(struct group_parts *parts);
 /* Replaces *own by a copy of from in an exact allocation. */
 NODISCARD enum err membership_parts_set(struct budget *budget, struct group_parts *own,

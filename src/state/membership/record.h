@@ -9,7 +9,7 @@
 
 struct consumer_env;
 
-/* Kinds of records, as in their keys. */
+/* The kinds of records, with the numbers that their keys begin with. */
 enum consumer_fact {
     CONSUMER_FACT_EPOCH = 3,
     CONSUMER_FACT_PARTITIONS = 4, /* written by older versions of Kafka; skipped */

@@ -28,7 +28,7 @@ struct group_share_terms {
     int32_t size_max;
 };
 
-/* Sorted. */
+/* A sorted set of topic ids. */
 struct share_topics {
     struct uuid *ids;
     size_t count;
@@ -60,7 +60,9 @@ struct group_share {
     uint64_t hash;        /* hash of the subscribed topics */
     uint64_t topics_seen; /* topics generation at the last hash; 0: never */
     uint64_t hash_of;     /* inputs of the last hash: see share_target.c */
-    uint64_t begun_of;    /* subscriptions whose partitions are all in parts; 0: unknown */
+    /* fingerprint of the subscriptions at the last initialisation of their partitions; 0:
+     * unknown */
+    uint64_t begun_of;
     struct map members;
     struct list order;
     struct topic_lists lists;
@@ -80,7 +82,7 @@ bool membership_share_is_member_id(struct slice id);
 void membership_share_init(struct group_share *group, struct consumer_env *env, struct slice id,
                            void *owner);
 void membership_share_deinit(struct group_share *group);
-/* MEMBER_UNKNOWN, EPOCH_FENCED, GROUP_FULL, LIMIT, NO_MEMORY. */
+/* Applies a heartbeat. Errors: MEMBER_UNKNOWN, EPOCH_FENCED, GROUP_FULL, LIMIT, NO_MEMORY. */
 NODISCARD enum err membership_share_beat(struct group_share *group, struct share_beat *beat,
                                          const struct group_share_terms *terms);
 /* Call at or after deadline_ms. */
@@ -132,10 +134,10 @@ void membership_share_record_epoch(struct group_share *group);
 void membership_share_record_current(struct group_share *group,
                                      const struct group_share_member *member);
 void membership_share_record_parts(struct group_share *group);
-/* Tombstones of all the group's records. */
+/* Writes tombstones for all the group's records. */
 void membership_share_record_none(struct group_share *group);
-/* Applies one loaded record, in any order; call _restored() after the last. ERR_CORRUPT,
- * ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
+/* Applies one loaded record; the order does not matter. Call membership_share_record_restored()
+ * after the last. Errors: ERR_CORRUPT, ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
 NODISCARD enum err membership_share_record_restore(struct group_share *group,
                                                    enum consumer_fact fact, struct slice name,
                                                    struct slice value);

@@ -476,7 +476,8 @@ static enum err fill_response(struct group_streams *group,
     statuses_add(group, member, beat);
     beat->member_epoch_out = member->epoch;
     beat->heartbeat_ms = group->config.heartbeat_ms;
-    if (group->epoch > group->assignment_epoch) /* return when the next target is due */
+    /* the member should send its next heartbeat when the next target is due */
+    if (group->epoch > group->assignment_epoch)
         beat->heartbeat_ms = MIN(beat->heartbeat_ms, MAX(target_wait_ms(group), 1));
     beat->endpoint_epoch_out = group->endpoint_epoch;
     beat->has_endpoints = beat->endpoint_epoch != group->endpoint_epoch;

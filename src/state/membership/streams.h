@@ -95,7 +95,8 @@ void membership_streams_init(struct group_streams *group, struct consumer_env *e
 void membership_streams_deinit(struct group_streams *group);
 /* Checks the fields against each other; ERR_INVALID or ERR_TOPOLOGY with a message. */
 NODISCARD enum err membership_streams_check(struct streams_heartbeat *beat);
-/* INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED, GROUP_FULL, each with a message; NO_MEMORY. */
+/* Applies a heartbeat. Errors: INVALID, TOPOLOGY, MEMBER_UNKNOWN, EPOCH_FENCED and GROUP_FULL, each
+ * with a message; NO_MEMORY. */
 NODISCARD enum err membership_streams_heartbeat(struct group_streams *group,
                                                 struct streams_heartbeat *beat,
                                                 const struct group_streams_config *config);
@@ -132,7 +133,7 @@ NODISCARD enum err membership_streams_member_hold(struct group_streams *group,
 bool membership_streams_member_can_own(const struct group_streams *group,
                                        const struct group_streams_member *member,
                                        const struct group_part *task);
-/* Moves the member towards its target. owned NULL: not reported. */
+/* Moves the member towards its target. owned is NULL if the member has not reported its tasks. */
 NODISCARD enum err membership_streams_member_reconcile(struct group_streams *group,
                                                        struct group_streams_member *member,
                                                        const struct group_parts *owned);
@@ -149,11 +150,11 @@ NODISCARD bool membership_streams_view_tasks(const struct group_streams *group,
 /* Lists the partitions assigned to the members at each endpoint. */
 NODISCARD bool membership_streams_view_endpoints(const struct group_streams *group,
                                                  struct streams_heartbeat *beat);
-/* ERR_NO_MEMORY. */
+/* Describes the group, its members and its topology. May return ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_view_all(const struct group_streams *group,
                                                struct group_describe *out);
-/* Whether the member may commit offsets: MEMBER_UNKNOWN, EPOCH_STALE. *out_each: the epoch is older
- * than the member's, check each partition. */
+/* Checks whether the member may commit offsets. Errors: MEMBER_UNKNOWN, EPOCH_STALE. Sets *out_each
+ * if the epoch is older than the member's; the caller must then check each partition. */
 NODISCARD enum err membership_streams_view_commit(const struct group_streams *group,
                                                   struct slice member_id, int32_t epoch,
                                                   bool *out_each);
@@ -182,8 +183,8 @@ void membership_streams_record_current(struct group_streams *group,
 /* Writes tombstones for all the group's records, in the order that Kafka brokers require. */
 void membership_streams_record_none(struct group_streams *group);
 /* Applies one loaded record. Pass the topology first, then the members, then the other records, and
- * call _restored() after the last. Records of unknown members are ignored. ERR_CORRUPT,
- * ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
+ * call membership_streams_record_restored() after the last. Records of unknown members are ignored.
+ * Errors: ERR_CORRUPT, ERR_TRUNCATED, ERR_UNSUPPORTED, ERR_NO_MEMORY. */
 NODISCARD enum err membership_streams_record_restore(struct group_streams *group,
                                                      enum consumer_fact fact, struct slice name,
                                                      struct slice value);
@@ -193,9 +194,10 @@ void membership_streams_record_restored(struct group_streams *group,
 /* Decodes the record and installs it as the group's topology. */
 NODISCARD enum err membership_streams_record_take_topology(struct group_streams *group,
                                                            struct slice record);
-/* Reads the next of the *count remaining pairs. Returns false at the end, or for corrupt data,
- * which leaves *count above 0. */
+/* Reads the next key and value from an encoded list, such as a member's tags; *count is the number
+ * of pairs left. Returns false at the end, or for corrupt data, which leaves *count above 0. */
 NODISCARD bool membership_streams_record_tag_next(struct slice *rest, size_t *count,
                                                   struct streams_pair *out);
-/* Reads the number of pairs and advances *rest. Returns 1 for corrupt data, so that _next fails. */
+/* Reads the number of pairs and advances *rest. Returns 1 for corrupt data, so that
+ * membership_streams_record_tag_next() fails. */
 size_t membership_streams_record_tag_count(struct slice *rest);

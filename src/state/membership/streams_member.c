@@ -168,7 +168,8 @@ enum err membership_streams_member_hold(struct group_streams *group,
 {
     struct budget *budget = group->env->budget;
     tasks_drop(group, member, &member->assigned, assigned, revoking);
-    /* resets the epoch if reassigned */
+    /* A task that moves from revoking back to assigned loses its owner entry here, so that it is
+     * added again with the member's current epoch. */
     tasks_drop(group, member, &member->revoking, revoking, NULL);
     enum err err = membership_parts_set(budget, &member->assigned, assigned);
     if (!err)

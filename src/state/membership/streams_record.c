@@ -16,7 +16,8 @@
 //                           3 unreleased), assigned tasks as in 21, then the tasks being revoked;
 //                           tag 0 of active tasks: the epoch of each one's assignment []i32
 //   key 23: group           value: the topology (streams_topology.c)
-// Kafka brokers load tombstones only in the order that _member_gone and _none write them.
+// Kafka brokers load tombstones only in the order in which membership_record_member_gone() and
+// membership_streams_record_none() write them.
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -192,7 +193,7 @@ size_t membership_streams_record_tag_count(struct slice *rest)
     struct form_in r = {.rest = *rest};
     size_t count = form_take_count(&r, 3);
     *rest = r.err ? SLICE_NULL : r.rest;
-    return r.err ? 1 : count; /* a count of 1 makes _next fail */
+    return r.err ? 1 : count; /* the caller then fails to read the first pair */
 }
 
 bool membership_streams_record_tag_next(struct slice *rest, size_t *count, struct streams_pair *out)
@@ -352,7 +353,9 @@ static void epochs_take(struct group_streams *group, struct form_in *again, size
 {
     struct group_parts tasks;
     if (membership_parts_room(group->env->budget, room, &tasks))
-        return; /* the member's epoch applies, so commits with older epochs are refused */
+        /* out of memory: the tasks keep the member's epoch, so commits with older epochs are
+         * refused */
+        return;
     tasks_walk(again, group, WALK_EPOCHS, &tasks);
     tasks.count = 0;
     tasks_walk(again, group, WALK_EPOCHS, &tasks);
@@ -455,6 +458,6 @@ void membership_streams_record_restored(struct group_streams *group,
         member->rebalance_deadline_ms = group->env->now_ms + MAX(member->rebalance_timeout_ms, 0);
         group->deadline_ms = MIN(group->deadline_ms, member->rebalance_deadline_ms);
     }
-    /* An error recurs with the next heartbeat, which can report it. */
+    /* An error is ignored here, because the next heartbeat gets it again and can report it. */
     (void)!membership_streams_refresh(group, NULL);
 }

@@ -144,7 +144,8 @@ static void quotas_set(struct assign *a)
 
 /* --- active tasks --- */
 
-/* Whether the member may take one more task. The members of a process differ by at most one. */
+/* Whether the member may take one more active task. The task counts of the members of a process
+ * differ by at most one. */
 static bool has_room(const struct assign *a, const struct assignee *assignee)
 {
     const struct process *process = &a->processes[assignee->process];

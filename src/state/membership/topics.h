@@ -25,8 +25,8 @@ struct topic_lists {
 void membership_topics_init(struct topic_lists *lists, struct budget *budget, uint64_t seed);
 /* All members must have dropped their lists. */
 void membership_topics_deinit(struct topic_lists *lists);
-/* Replaces *own (may be NULL) by the list with these names. *out_changed: the names differ.
- * ERR_NO_MEMORY: *own is unchanged. */
+/* Replaces *own, which may be NULL, by the list with these names, and sets *out_changed if the
+ * names differ. After ERR_NO_MEMORY, *own is unchanged. */
 NODISCARD enum err membership_topics_set(struct topic_lists *lists, struct topic_list **own,
                                          struct group_names *take_names, bool *out_changed);
 /* The same for unsorted names. */

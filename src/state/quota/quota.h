@@ -30,12 +30,13 @@ NODISCARD bool quota_part_find(struct slice name, enum quota_part *out);
 /* The subject of a rule: a user, a client id, both together, or an address. */
 struct quota_entity {
     bool has[QUOTA_PART_COUNT];
-    struct slice names[QUOTA_PART_COUNT]; /* null: the default, for names without their own rule */
+    /* null: the default rule, for names without a rule of their own */
+    struct slice names[QUOTA_PART_COUNT];
 };
 
 struct quota_rule {
     struct quota_entity entity;
-    unsigned set; /* bit of each key with a limit */
+    unsigned set; /* one bit for each quota_key that has a limit */
     double limits[QUOTA_COUNT];
 };
 
@@ -49,7 +50,8 @@ struct quota_change {
     const struct quota_op *ops;
     size_t op_count;
 };
-/* ERR_INVALID with a message: invalid entity, a key not valid for the entity, an invalid limit. */
+/* Validates a change. Returns ERR_INVALID with a message if the entity or a limit is invalid, or if
+ * a key does not apply to the entity. */
 NODISCARD enum err quota_check(const struct quota_change *change, struct diag *diag);
 
 /* Applies all changes or none; each must have passed quota_check(). Done when durable and in effect
@@ -70,7 +72,7 @@ const struct quota_rule *quota_next(struct core *core, size_t *position);
 
 /* --- Enforcement: on the connection's core; times are core_now_ns() --- */
 
-/* Whether any rule limits this key: one load if there are no rules. */
+/* Whether any rule limits this key. This costs one memory load if there are no rules. */
 bool quota_is_set(struct core *core, enum quota_key key);
 
 /* Whether any rule exists. */
@@ -79,7 +81,7 @@ bool quota_any(struct core *core);
 struct quota_local;
 /* A connection's cached rules; zeroed at first. */
 struct quota_client {
-    uint64_t generation; /* of the rules; 0: not looked up */
+    uint64_t generation; /* generation of the cached rules; 0: not looked up yet */
     char *id;
     size_t id_size;
     struct {
@@ -90,8 +92,8 @@ struct quota_client {
 /* Call before the connection closes or leaves the core. */
 void quota_client_deinit(struct core *core, struct quota_client *client);
 struct quota_who {
-    /* broker_account.ids: the prefix of the names in the account's rules, and the name of its
-     * default rule; null: $G */
+    /* The account's broker_account.ids, or null for $G. It is the prefix of the names in the
+     * account's rules, and also the name of the account's default rule. */
     struct slice account;
     struct slice user;
     struct slice id;
@@ -109,7 +111,8 @@ uint64_t quota_client_try(struct core *core, struct quota_client *client, enum q
 /* The largest amount allowed at once. */
 uint64_t quota_client_burst(struct core *core, const struct quota_client *client,
                             enum quota_key key);
-/* Draws count changes from the client's bucket; strict: refuses while the bucket is overdrawn. */
+/* Counts `count` created or deleted partitions against the client's token bucket. With strict, they
+ * are refused while the bucket is overdrawn. */
 uint64_t quota_client_change(struct core *core, struct quota_client *client, uint64_t count,
                              bool strict, bool *out_refused);
 /* Counts a connection from this address. Returns 0 if it is allowed, or else the milliseconds after

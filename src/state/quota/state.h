@@ -22,7 +22,7 @@ struct quota_core {
     struct core_timer sweep;
 };
 
-/* --- quota_table.c --- */
+/* --- table.c --- */
 extern const struct broker_table_kind quota_table;
 /* Creates an entry without limits. Returns NULL if out of memory. */
 struct quota_entry *quota_table_entry_new(struct core *core, struct slice key);
@@ -32,7 +32,8 @@ const struct quota_entry *quota_table_entry_find(const struct core *core,
 
 /* --- facts.c --- */
 #define FACT_QUOTA_VALUE_SIZE_MAX (2 + QUOTA_COUNT * 9)
-/* Returns the size in bytes. Names have at most QUOTA_NAME_SIZE_MAX bytes. */
+/* Encodes the entity as a key and returns the key's size in bytes. Names have at most
+ * QUOTA_NAME_SIZE_MAX bytes. */
 size_t quota_facts_key(const struct quota_entity *entity, uint8_t out[QUOTA_KEY_SIZE_MAX]);
 /* Names point into key. */
 NODISCARD enum err quota_facts_key_decode(struct slice key, struct quota_entity *out);

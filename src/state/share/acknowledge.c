@@ -40,8 +40,8 @@ static void ack_written(struct share_wait *wait, enum err err)
         share_fetch_go(part->call);
 }
 
-/* Whether an acknowledgement beyond start, the cursor's previous position, does more than renew a
- * lock. Locks are not persisted. */
+/* Whether any acknowledgement does more than renew a lock and reaches beyond start, the cursor's
+ * previous position. Only then is a write needed, since locks are not persisted. */
 static bool is_change(const struct share_call_part *part, int64_t start)
 {
     for (size_t i = 0; i < part->ack_count; i++)

@@ -57,14 +57,15 @@ struct cursor_limits {
 void share_cursor_init(struct cursor *cursor, struct budget *budget, int64_t start,
                        const struct cursor_limits *limits);
 void share_cursor_deinit(struct cursor *cursor);
-/* The first deliverable offset at or after from; -1: none until a lock ends. */
+/* Returns the first deliverable offset at or after from, or -1 if there is none until a lock
+ * ends. */
 int64_t share_cursor_wanted(const struct cursor *cursor, int64_t from);
 
 /* The offsets given to one reader by several calls of share_cursor_lock. Zeroed at first. */
 struct cursor_delivery {
     int64_t count;       /* offsets locked */
-    int64_t left;        /* while is_throttled: offsets that may follow */
-    int64_t batch_first; /* while is_throttled: the in-flight batch */
+    int64_t left;        /* while is_throttled: number of offsets that may still be locked */
+    int64_t batch_first; /* while is_throttled: first offset of the in-flight batch */
     bool is_throttled;
     bool is_over; /* further offsets need a new delivery */
 };
@@ -82,8 +83,9 @@ struct cursor_lock {
     void *arg;
     int64_t count; /* out */
 };
-/* Locks the free offsets of the range within the window and the delivery; offsets between end and
- * first become free. ERR_NO_MEMORY: unchanged. */
+/* Locks the free offsets of the range, as far as window_max and the delivery allow. Any offsets
+ * between the cursor's end and lock->first are added as free. After ERR_NO_MEMORY the cursor is
+ * unchanged. */
 NODISCARD enum err share_cursor_lock(struct cursor *cursor, struct cursor_lock *lock);
 /* Marks free offsets of the range DEAD. ERR_NO_MEMORY: unchanged. */
 NODISCARD enum err share_cursor_kill(struct cursor *cursor, int64_t first, int64_t next);
@@ -111,8 +113,8 @@ bool share_cursor_expire(struct cursor *cursor, int64_t now_ms);
 int64_t share_cursor_over(const struct cursor *cursor);
 /* The earliest deadline of a lock. */
 int64_t share_cursor_deadline_ms(const struct cursor *cursor);
-/* Adds a durable run, in any order; where others were added before, the one with more deliveries
- * counts. start moves only in share_cursor_restored(). ERR_CORRUPT: an invalid run; ERR_NO_MEMORY.
- */
+/* Adds a run that was loaded from the log; the order does not matter. Where runs overlap, the run
+ * with more deliveries is kept. start moves only in share_cursor_restored(). Errors: ERR_CORRUPT
+ * (an invalid run), ERR_NO_MEMORY. */
 NODISCARD enum err share_cursor_restore(struct cursor *cursor, const struct cursor_run *run);
 void share_cursor_restored(struct cursor *cursor);

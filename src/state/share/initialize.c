@@ -16,7 +16,7 @@ struct init_part {
 
 /* An initialisation in flight. A group has at most one at a time. */
 struct init {
-    struct list node; /* in shares.beginnings */
+    struct list node; /* in shares.initializations */
     struct shares *shares;
     struct slice group_id;    /* its bytes follow the two arrays */
     size_t size;              /* charged to the budget */
@@ -53,8 +53,8 @@ static void part_done(struct share_state_request *request)
     init_free(init);
 }
 
-/* Stops retrying once the group has moved; its next coordinator initialises the rest. A late
- * request would undo acknowledgements made since. */
+/* Stops the retries once another node coordinates the group; that node initialises the remaining
+ * partitions. A request that arrived late would reset the state and undo acknowledgements. */
 static bool is_wanted(const struct share_state_request *request)
 {
     return group_coordinator_find(request->shares->core, request->share.group_id) != NULL;

@@ -41,7 +41,7 @@ struct share_call_part {
     struct share_cursor *cursor;
     struct list waiting;
     size_t lock_capacity;
-    int64_t batch_first; /* of the in-flight batch locked last */
+    int64_t batch_first; /* first offset of the in-flight batch that was locked last */
     bool is_read;
 };
 
@@ -83,7 +83,8 @@ struct share_call {
     bool is_over;
     bool is_final;
 };
-/* Applies the acknowledgements; with is_fetch then fetches records, and waits for them. */
+/* Applies the acknowledgements. With is_fetch it then fetches records, waiting for them if
+ * necessary. */
 void share_serve(struct core *core, struct share_call *call);
 /* Releases the records read. */
 void share_call_release(struct share_call *call);
@@ -112,8 +113,9 @@ struct share_start {
     int64_t over; /* finished records after start */
 };
 
-/* Describes the parts (start and lag are out), or sets their start; a negative start deletes it.
- * Setting starts creates a missing group; describing one returns no starts. */
+/* A call that describes the start offset and lag of each part, or sets the start offsets; a
+ * negative start deletes the offset. If the group does not exist, setting offsets creates it, and
+ * describing it returns no offsets. */
 struct share_start_call {
     struct broker_call call; /* err: NOT_FOUND (diag), NOT_EMPTY, GROUP_ID, LOADING */
     struct slice group_id;

@@ -10,7 +10,8 @@
 #define SHARE_TOPIC        "__share_group_state"
 #define SHARE_SEGMENT_SIZE "1048576"
 
-/* Bytes found in an offset range that were too few for a waiting call. */
+/* The result of a read that found too few bytes for a waiting call: the offset range and its
+ * size. */
 struct share_probe {
     int64_t first;
     int64_t next;
@@ -27,7 +28,7 @@ struct share_cursor {
     bool is_ready;          /* start is known and durable */
     bool is_starting;       /* the start offset is being looked up */
     bool is_overtaken;      /* while is_starting: the lookup's result is obsolete */
-    bool is_erased;         /* the current state is "no state" */
+    bool is_erased;         /* the state has been deleted; the next record written is a tombstone */
     bool is_read_committed; /* reads with isolation level read_committed */
     struct broker_offset_find find;
     int32_t state_epoch;
@@ -45,9 +46,9 @@ struct share_cursor {
     struct share_call_part *reader; /* the call whose read is in flight */
     struct list waiters;            /* of share_call_part.waiting */
     struct broker_watch watch;
-    bool is_missed;           /* while reader is set: another call must retry afterwards */
-    int64_t limit;            /* no record was at or beyond it at the last read */
-    struct share_probe probe; /* valid while its end equals limit */
+    bool is_missed; /* while reader is set: another call must retry afterwards */
+    int64_t limit;  /* there was no record at or beyond this offset at the last read; -1: unknown */
+    struct share_probe probe; /* valid while probe.next equals limit */
     struct core_timer timer;  /* for lock deadlines */
     int64_t timer_ms;
 };
@@ -75,10 +76,10 @@ struct share_session {
     struct list parts; /* of session_part.node */
     struct map by_place;
     size_t part_count;
-    size_t first; /* start of the next fetch, for fairness */
+    size_t first; /* index of the partition that the next fetch reads first; rotates for fairness */
     bool is_busy;
     bool is_gone;
-    bool is_stopped; /* closed by a server stop: its locks stay as written */
+    bool is_stopped; /* closed because the server is stopping; its locks are not released */
 };
 
 struct share_group {
@@ -94,7 +95,9 @@ struct share_group {
 
 struct shares {
     struct core *core;
-    bool is_member; /* in a cluster: the share coordinator stores the cursor state, not log */
+    /* this node is in a cluster, so the share coordinator stores the cursors' state instead of
+     * `log` */
+    bool is_member;
     struct broker_topic_listener topic_listener;
     struct budget *budget;
     struct map by_id;
@@ -112,7 +115,7 @@ struct shares {
 };
 
 /* --- share_admin.c --- */
-/* group_above.is_erasing; a deletion starts only while the group has no members. */
+/* Implements group_above.is_erasing. A deletion starts only while the group has no members. */
 bool share_admin_is_erasing(struct core *core, struct slice group_id);
 
 /* --- share_record.c: Kafka's share state records --- */
@@ -132,7 +135,7 @@ struct share_record_head {
 /* --- share_coordinator.c --- */
 /* On core 0. */
 struct shares *share_coordinator_get(struct core *core);
-/* False: the call is parked and served again, or already answered. */
+/* Returns false if the call has been answered, or has been parked and will be served again. */
 bool share_coordinator_enter(struct core *core, struct broker_call *call);
 struct share_group *share_coordinator_group(struct shares *shares, struct slice id, bool create);
 /* Returns the topic as Kafka clients see it, or NULL if it does not exist. */
@@ -145,8 +148,8 @@ void share_coordinator_tidy(struct share_group *group);
 int64_t share_coordinator_now_ms(const struct shares *shares);
 
 /* --- share_cursor.c --- */
-/* Restores the durable state if memory was lacking when a write failed. ERR_NO_MEMORY: still
- * lacking. */
+/* Restores the cursor from its durable record, if memory was lacking to do so after a failed write.
+ * Returns ERR_NO_MEMORY if memory is still lacking. */
 enum err share_cursor_revive(struct share_cursor *cursor);
 /* NULL: no such cursor. */
 struct share_cursor *share_cursor_find(const struct share_group *group, const struct uuid *topic_id,
@@ -155,9 +158,11 @@ struct share_cursor *share_cursor_find(const struct share_group *group, const st
 struct share_cursor *share_cursor_get(struct share_group *group, const struct uuid *topic_id,
                                       int32_t index);
 void share_cursor_free(struct share_cursor *cursor);
-/* Discards the state and sets start (negative: never used); write it afterwards. */
+/* Discards the state and sets the start offset; a negative start makes the cursor unused again. The
+ * caller then writes the cursor. */
 void share_cursor_reset(struct share_cursor *cursor, int64_t start);
-/* Whether the cursor has no state and no user, provided that no session is busy. */
+/* Whether the cursor has no state and is not in use. The result is valid only while no session is
+ * busy. */
 bool share_cursor_is_idle(const struct share_cursor *cursor);
 /* Applies a durable record. */
 NODISCARD enum err share_cursor_load(struct share_cursor *cursor, struct slice value);
@@ -179,7 +184,7 @@ void share_cursor_written(struct share_cursor *cursor, enum err err);
 /* Discards all state and locks without writing a record. */
 void share_cursor_clear(struct share_cursor *cursor, int64_t start);
 
-/* --- share_state_request.c: used in a cluster --- */
+/* --- state_request.c: used in a cluster --- */
 /* A request to the share coordinator, which may be this node. */
 struct share_state_request {
     struct cluster_share share; /* its done is unused; err is AGAIN after 30 seconds of retries */
@@ -198,7 +203,7 @@ void share_state_request_send(struct shares *shares, struct share_state_request 
 void share_state_request_cancel(struct share_state_request *request);
 
 /* --- initialize.c: for groups that this node coordinates in a cluster --- */
-/* group_above.begin */
+/* Implements group_above.begin. */
 enum err share_initialize(struct core *core, struct slice group_id, int32_t epoch,
                           const struct group_part *parts, size_t count);
 void share_initialize_close(struct shares *shares);
@@ -261,7 +266,7 @@ void share_acknowledge_apply(struct share_call *call, struct share_group *group,
                              struct share_call_part *part);
 
 /* --- share_fetch.c --- */
-/* All acknowledgements are durable: fetches records, or ends the call. */
+/* Call when all acknowledgements of the call are durable. Fetches records, or ends the call. */
 void share_fetch_go(struct share_call *call);
 /* Retries a waiting call: records may be available. */
 void share_fetch_retry(struct share_call *call);
@@ -273,7 +278,7 @@ void share_session_end(struct share_group *group, struct share_session *session)
 void share_session_free(struct share_group *group, struct share_session *session);
 
 /* --- share_admin.c --- */
-/* group_above.erase */
+/* Implements group_above.erase. */
 void share_admin_delete(struct core *core, struct group_delete *call);
 
 /* --- share_record.c: Kafka's share state records --- */

@@ -228,7 +228,8 @@ static void call_write(struct share_state_call *op, struct state_entry *state)
 
 /* --- requests --------------------------------------------------------------------------------- */
 
-/* The state must be written after each successful request, unless *out_is_write is cleared. */
+/* Resets the state to the requested start offset. After this and the following handlers succeed,
+ * the caller writes the state, unless the handler clears *out_is_write. */
 
 static enum err initialize(struct share_state_partition *partition, struct state_entry *state,
                            const struct cluster_share *share)

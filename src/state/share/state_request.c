@@ -10,7 +10,8 @@
 
 static void request_try(struct share_state_request *request);
 
-/* The response is in the arena, and the callback may reuse or free the request. */
+/* Calls done. The arena that holds the response is first moved out of the request, because the
+ * callback may reuse or free the request. */
 static void request_finish(struct share_state_request *request)
 {
     struct arena arena = request->local.arena;

@@ -22,7 +22,7 @@ struct telemetry_rule {
     struct slice metrics; /* comma-separated prefixes; "*": all */
     struct slice
         match;    /* comma-separated key=pattern, all of which must match; empty: every client */
-    unsigned set; /* bit of each of the three settings, in this order */
+    unsigned set; /* one bit for each enum telemetry_setting that is configured */
 };
 
 /* This core's subscriptions; start with 0. Valid for this turn. */

@@ -10,9 +10,10 @@
 #define TRANSACTION_TOPIC "__transaction_state"
 /* Limit on the time a call is parked while its partition loads. */
 #define TRANSACTION_LOAD_WAIT_MS 1000
-/* Small, for early compaction: the log is read at every start. */
+/* segment.bytes of the topic. It is small so that compaction begins early, since the log is read at
+ * every start. */
 #define TRANSACTION_SEGMENT_SIZE "1048576"
-/* Delay before a retry: the first, and the limit for its doubling. */
+/* The delay before the first retry, and the limit up to which the delay doubles. */
 #define TRANSACTION_RETRY_MS     200
 #define TRANSACTION_RETRY_MS_MAX 10000
 /* Limit on one transaction's markers in flight. */
@@ -66,23 +67,23 @@ struct transaction_ids {
 /* --- coordinator.c --- */
 /* On core 0. */
 struct transaction_ids *transaction_coordinator(struct core *core);
-/* statelog_enter() for the id's partition. */
+/* Calls statelog_enter() for the id's partition. */
 enum statelog_entry_result
 transaction_coordinator_enter(struct core *core, struct broker_call *call, struct slice id,
                               bool create, struct transaction_partition **out_partition);
 int64_t transaction_coordinator_now_ms(const struct transaction_ids *transactions);
 
 /* --- transaction.c --- */
-/* group_above.check */
+/* Implements group_above.check. */
 enum err transaction_check(struct core *core, const struct group_offset_commit *commit,
                            int32_t partition);
 
 /* --- load.c --- */
-/* statelog_ops.record and .loaded. */
+/* These two functions implement statelog_ops.record and statelog_ops.loaded. */
 enum err transaction_load_record(struct statelog_partition *log, const struct batch_header *header,
                                  const struct record *record);
 void transaction_load_end(struct statelog_partition *log, enum err err);
-/* statelog_ops.lost */
+/* Implements statelog_ops.lost. */
 void transaction_load_lost(struct statelog_partition *log);
 
 /* --- entry.c --- */
@@ -95,27 +96,31 @@ void transaction_entry_free(struct transaction_entry *entry);
 /* Call when another node has become the id's coordinator. Fails the waiting calls and frees the
  * entry, now or later. */
 void transaction_entry_lose(struct transaction_entry *entry);
-/* Parks a call that cannot be served now; an add may join adds that are not sent yet. */
+/* Parks the call and returns true if the entry is busy. A call that adds partitions (is_add) is not
+ * parked while it can still join the write in entry->gathering. */
 bool transaction_entry_park(struct transaction_entry *entry, struct transaction_call *call,
                             bool is_add);
 /* Parks the call before all others. */
 void transaction_entry_park_first(struct transaction_entry *entry, struct transaction_call *call);
-/* The call's decision is durable: parks it until readers see the result, see
+/* Parks an EndTxn call whose decision is durable until readers can see the result, for at most
  * TRANSACTION_VISIBLE_MS. */
 void transaction_entry_end_park(struct transaction_entry *entry, struct transaction_call *call);
 void transaction_entry_end_answer(struct transaction_entry *entry);
 /* Schedules a retry after a failure. */
 void transaction_entry_retry(struct transaction_entry *entry);
-/* The same for a transition without a call of its own; waiting calls get the error. */
+/* Schedules a retry of a failed transition that has no call of its own, and fails the parked calls
+ * with err. */
 void transaction_entry_fail(struct transaction_entry *entry, enum err err);
 /* Call after every change of an entry: writes markers, serves parked calls, sets the timer, or
  * frees the entry if unused. */
 void transaction_entry_settle(struct transaction_entry *entry);
 
 /* --- write.c --- */
-/* Writes next, applies it and answers call (may be NULL). */
+/* Writes the entry's transaction.next to the log, applies it, and answers call, which may be
+ * NULL. */
 void transaction_write_move(struct transaction_entry *entry, struct transaction_call *call);
-/* The same later in this turn, with one write for all calls. */
+/* Like transaction_write_move(), but the write happens later in this turn and covers all gathered
+ * calls. */
 void transaction_write_gather(struct transaction_entry *entry, struct transaction_call *call);
 /* Writes the current state again. */
 void transaction_write_again(struct transaction_entry *entry);

@@ -10,7 +10,7 @@
 #include "lib/base/map.h"
 #include "state/transaction/transaction.h"
 
-/* The highest epoch given to a producer; the one above is for fencing. */
+/* The highest epoch that a producer is given; the next epoch is reserved for fencing. */
 #define TRANSACTION_EPOCH_LAST 32766
 
 /* Kafka's numbers, as stored in the log. */
@@ -22,7 +22,8 @@ enum transaction_state {
     TRANSACTION_COMPLETE_COMMIT,
     TRANSACTION_COMPLETE_ABORT,
     TRANSACTION_DEAD,
-    TRANSACTION_PREPARE_EPOCH_FENCE, /* name only: fencing is a PrepareAbort with a higher epoch */
+    /* never entered: fencing is a PrepareAbort with a higher epoch */
+    TRANSACTION_PREPARE_EPOCH_FENCE,
     TRANSACTION_STATE_COUNT
 };
 
@@ -44,7 +45,7 @@ struct transaction_part {
     struct list node;
     struct slice key; /* partition (4 bytes), then the topic's name; its bytes follow */
     bool is_new;      /* not durable yet */
-    void *marker;     /* in flight; belongs to the owner */
+    void *marker;     /* the marker in flight; managed by the coordinator */
     size_t size;
 };
 
@@ -60,20 +61,23 @@ struct transaction {
 
 /* The next step of a call. */
 enum transaction_step {
-    TRANSACTION_STAY,    /* answer with the error or the present state */
-    TRANSACTION_MOVE,    /* write next, apply it, then answer */
-    TRANSACTION_FENCE,   /* the same, but serve the call again when the transaction is complete */
+    TRANSACTION_STAY, /* answer with the error or the present state */
+    TRANSACTION_MOVE, /* write next, apply it, then answer */
+    /* like TRANSACTION_MOVE, but serve the call again when the transaction is complete */
+    TRANSACTION_FENCE,
     TRANSACTION_WANT_ID, /* serve the call again with a new producer id */
 };
 
-/* ERR_NO_MEMORY. Copies id; now has no epoch yet. */
+/* Initializes the state, without an epoch yet, and copies id. May return ERR_NO_MEMORY. */
 NODISCARD enum err transaction_state_init(struct transaction *transaction, struct slice id,
                                           struct budget *budget, uint64_t seed);
 void transaction_state_deinit(struct transaction *transaction);
 /* Returns to the initial state. */
 void transaction_state_reset(struct transaction *transaction);
 
-/* Steps of calls. Not allowed during a transition (except adds after adds) or before completion. */
+/* These functions decide the next step of InitProducerId, AddPartitionsToTxn and EndTxn. Do not
+ * call them while the transaction is prepared but not complete, or during a transition, except that
+ * an add may follow other adds. */
 NODISCARD enum err transaction_state_claim(struct transaction *transaction,
                                            const struct transaction_init *init, int64_t now_ms,
                                            enum transaction_step *out);
@@ -85,10 +89,11 @@ NODISCARD enum err transaction_state_end(struct transaction *transaction,
                                          enum transaction_step *out);
 /* The transaction's timeout has passed: starts PrepareAbort with a higher epoch. */
 void transaction_state_expire(struct transaction *transaction, int64_t now_ms);
-/* All markers are written. Takes effect at once: after a restart the durable state leads to the
- * same. */
+/* Call when all markers are written. The transition takes effect without waiting for a write,
+ * because after a restart the durable state leads to the same result. */
 void transaction_state_complete(struct transaction *transaction, int64_t now_ms);
-/* next is durable (_apply), or could not be written (_forget). */
+/* Call transaction_state_apply() when `next` is durable, and transaction_state_forget() if it could
+ * not be written. */
 void transaction_state_apply(struct transaction *transaction);
 void transaction_state_forget(struct transaction *transaction);
 /* Fills in the producer id and epoch for the answer of EndTxn. */

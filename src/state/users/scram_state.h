@@ -10,6 +10,6 @@ extern const struct broker_table_kind users_scram_table;
 /* Encodes a user as a UserScramCredentialRecord of Kafka's metadata log. */
 void users_scram_record_encode(struct slice name, const struct security_scram_keys *keys,
                                struct text *out);
-/* name points into value. ERR_CORRUPT. */
+/* Decodes a user; *out_name points into value. May return ERR_CORRUPT. */
 NODISCARD enum err users_scram_record_decode(struct slice value, struct slice *out_name,
                                              struct security_scram_keys *out);

@@ -63,6 +63,6 @@ struct users_token_change {
     struct slice user;
     int64_t period_ms;      /* from now; for a renewal, 0 or less means the configured period */
     bool is_renewal;        /* otherwise an expiry, which is immediate if the period is negative */
-    int64_t out_expires_ms; /* equals the period after an immediate expiry */
+    int64_t out_expires_ms; /* after an immediate expiry, this is the negative period_ms */
 };
 void users_token_change(struct core *core, struct users_token_change *change);

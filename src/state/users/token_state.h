@@ -12,10 +12,12 @@ extern const struct broker_table_kind users_token_table;
 NODISCARD bool users_token_sign(struct slice secret, struct slice id,
                                 uint8_t out[USERS_TOKEN_HMAC_SIZE]);
 
-/* Encodes a token as a DelegationTokenRecord of Kafka's metadata log. Errors: those of out. */
+/* Encodes a token as a DelegationTokenRecord of Kafka's metadata log. Fails only if appending to
+ * out fails. */
 NODISCARD enum err users_token_record_encode(const struct users_token *token,
                                              struct codec_output *out);
 /* Appends a name in the encoding of a token's owner, requester and renewers. */
 void users_token_record_put_user(struct form_out *w, struct slice name);
-/* The strings point into value; the HMAC is not set. ERR_CORRUPT. */
+/* Decodes a token. The strings point into value, and the HMAC is not set. May return
+ * ERR_CORRUPT. */
 NODISCARD enum err users_token_record_decode(struct slice value, struct users_token *out);
