@@ -57,7 +57,8 @@ static struct slice series_of(struct slice line)
     return slice_make(line.data, space ? (size_t)(space - line.data) : line.size);
 }
 
-/* Includes the opening brace, so that the result is not a prefix of another name. */
+/* Returns the metric name with its opening brace, so that the result is not a prefix of another
+ * name. */
 static struct slice name_of(struct slice line)
 {
     const uint8_t *brace = memchr(line.data, '{', line.size);

@@ -96,7 +96,8 @@ static size_t read_arguments(struct slice list, struct slice out[ARGUMENTS_MAX])
 static const char *set_arguments(struct slice source, const struct slice *arguments, size_t count,
                                  struct subject_transform_part *out)
 {
-    /* Either a count followed by wildcard indexes, or a wildcard index followed by a count. */
+    /* The arguments are either a count followed by wildcard indexes, or a wildcard index followed
+     * by a count. */
     bool is_count_first = out->kind == KIND_PARTITION || out->kind == KIND_RANDOM;
     bool is_literal = !subject_has_wildcard(source);
     int64_t number;

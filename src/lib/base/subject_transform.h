@@ -19,6 +19,7 @@ struct subject_transform {
  * why the target is invalid. */
 NODISCARD const char *subject_transform_make(struct arena *arena, struct slice source,
                                              struct slice target, struct subject_transform *out);
-/* Appends the transformed subject, which must match the source. random feeds {{random(n)}}. */
+/* Appends the result of transforming `subject`, which must match transform->source. `random` is the
+ * random number for {{random(n)}}. */
 void subject_transform_apply(const struct subject_transform *transform, struct slice subject,
                              uint64_t random, struct text *out);

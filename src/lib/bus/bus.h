@@ -49,7 +49,7 @@ struct bus_service {
     /* Delivers a message, which is valid during the call; reference payload.buf to keep it. Must
      * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct bus_service *service, struct bus_message *message);
-    bool handles_trace; /* the service handles bus_message.trace */
+    bool handles_trace; /* true: the service handles bus_message.trace itself */
     void *sub;          /* owned by the bus; NULL if not subscribed */
     struct list node;
 };
@@ -62,8 +62,9 @@ struct bus_outbound_message {
     struct slice reply;   /* null if there is no reply subject */
     struct slice header;  /* whole header block including the empty line; empty if none */
     struct slice payload;
-    bool is_last;    /* the final reply to its request */
-    bool is_request; /* may target the JetStream API: the sender has authorized the client */
+    bool is_last; /* the final reply to its request */
+    /* may go to the JetStream API, because the sending service has authorized its client */
+    bool is_request;
 };
 
 /* Writes a run of messages directly into the output buffer of a client on this core. The sender
@@ -72,8 +73,8 @@ struct bus_direct_writer {
     void *sub;          /* owned by the bus */
     struct slice sid;   /* subscription id for the MSG lines */
     bool takes_headers; /* the client accepts messages with headers */
-    /* If nonzero, the writer also serves subjects that consist of the same first start_size bytes
-     * and any one final token. */
+    /* If nonzero, the writer can also be used for every subject that has the same first start_size
+     * bytes, followed by one final token. */
     size_t start_size;
     uint8_t *at;       /* write position of the next message; NULL if closed */
     uint8_t *end;      /* end of the reserved space */
@@ -127,9 +128,9 @@ struct bus_ops {
     /* Returns false if there is no subscriber. Call flush after the last message of a series. */
     bool (*publish)(struct bus *bus, const struct bus_outbound_message *outbound);
     void (*flush)(struct bus *bus);
-    /* Finds a closed direct writer for the only client that receives the subject. It is valid until
-     * the next publish or the end of the turn. Returns false if the caller must use publish
-     * instead. */
+    /* If exactly one client receives the subject, fills in a direct writer for that client. The
+     * writer is not yet open, and is valid until the next publish or the end of the turn. Returns
+     * false if the caller must use publish instead. */
     bool (*writer_find)(struct bus *bus, uint32_t account, struct slice to,
                         struct bus_direct_writer *out);
     /* Reserves at least size bytes. Only one writer may be open at a time, and no other operation
@@ -151,8 +152,8 @@ struct bus_ops {
     /* Returns whether the literal subject has a subscriber on any core, including through exports
      * and imports. */
     bool (*has_interest)(struct bus *bus, uint32_t account, struct slice subject);
-    /* The same, but ignores wildcard subscriptions: a client's subscription to all its inboxes does
-     * not show that it still uses a particular one. */
+    /* Like has_interest, but ignores wildcard subscriptions: a client's subscription to all its
+     * inboxes does not show that it still uses a particular inbox. */
     bool (*has_literal_interest)(struct bus *bus, uint32_t account, struct slice subject);
     /* Checks for interest among the members of the queue group only or, with a null queue, only
      * among subscribers outside queue groups. */

@@ -28,7 +28,8 @@ NODISCARD enum err conf_properties_set(struct conf_properties *properties, struc
 struct slice conf_properties_get(const struct conf_properties *properties, const char *key);
 /* Returns all pairs as a map value, for code that reads nats-server.conf trees. */
 struct conf_value conf_properties_map(const struct conf_properties *properties, const char *file);
-/* Returns true if text is in Properties syntax rather than that of nats-server.conf. It must have
- * no '{', and either its name ends in .properties, or the callback classifies a key followed by '='
- * as Kafka's (> 0) and no key as nats-server's (< 0). */
+/* Returns true if text is in Properties syntax rather than that of nats-server.conf. The text must
+ * have no '{' except in "${". In addition, either its name ends in .properties, or it assigns a
+ * Kafka key with '=' and has no key of nats-server. classify returns a value > 0 for a key of
+ * Kafka, and < 0 for a key of nats-server. */
 bool conf_properties_is(const struct conf_text *text, int (*classify)(struct slice key));

@@ -1,4 +1,4 @@
-// Splits HTTP heads into lines and fields. It does no I/O, so that leat can link it alone.
+// Splits HTTP heads into lines and fields, without I/O, so that the leat CLI can link this alone.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/http/head.h"
 

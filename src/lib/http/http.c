@@ -52,7 +52,7 @@ void http_cancel(struct http_request *request)
     free(request);
 }
 
-/* why is NULL on success. */
+/* Reports the result to the caller and frees the request. why is NULL on success. */
 static void finish(struct http_request *request, const char *why)
 {
     struct http_result result = {
@@ -174,7 +174,8 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
 }
 
 static const struct conn_ops ops = {.on_input = on_input, .on_close = on_close};
-static const struct conn_limits limits = {0}; /* the timer of the request bounds everything */
+/* none: the request's timer limits the whole exchange */
+static const struct conn_limits limits = {0};
 
 /* --- request ---------------------------------------------------------------------------------- */
 

@@ -21,7 +21,8 @@ static void take(struct slice *input, size_t size)
         *input = slice_make(input->data + size, input->size - size);
 }
 
-/* Another parser could take a bare CR or LF for the end of the line. */
+/* Control characters are rejected because another parser could treat a bare CR or LF as the end of
+ * the line. */
 static bool has_controls(struct slice line)
 {
     for (size_t i = 0; i < line.size; i++)

@@ -9,9 +9,10 @@
 /* Core ids must be below this limit. */
 #define INTEREST_CORES_MAX 1024
 
-/* One per core, called by that core only. A publish is matched on the publisher's core: the result
- * has the local subscriptions and the cores that announced interest. Each of these cores gets one
- * message and matches it with its own subscriptions. */
+/* The subscriptions of one core; only that core may use them. A publish is matched on the
+ * publisher's core, and the result lists the local subscriptions and the other cores that announced
+ * interest. Each of those cores receives the message once and matches it against its own
+ * subscriptions. */
 struct interest;
 struct interest_node;
 
@@ -20,9 +21,11 @@ struct interest_link {
     struct interest_node *parent;
     struct interest_link *chain; /* next in its bucket */
     uint32_t hash;
-    uint8_t kind;  /* enum interest_kind */
-    uint8_t form;  /* enum interest_form */
-    uint16_t mark; /* local leaf: offset of its label in the subject; remote leaf: the core */
+    uint8_t kind; /* enum interest_kind */
+    uint8_t form; /* enum interest_form */
+    /* For a local leaf, the offset of its label in the subject. For a far leaf, the announcing
+     * core. See state.h. */
+    uint16_t mark;
 };
 
 /* Limit on a queue group's name; the parsers of subscriptions allow less. */
@@ -33,7 +36,7 @@ struct interest_link {
 struct interest_sub {
     const uint8_t *text; /* the subject, followed by the queue name */
     uint32_t subject_size;
-    uint16_t queue_size_low; /* with queue_size_high; 0: no queue */
+    uint16_t queue_size_low; /* low 16 bits of the queue name's size; a size of 0 means no queue */
     uint8_t queue_size_high;
     uint8_t place; /* enum interest_place; changing it leaves the fields above unchanged */
     union {
@@ -89,7 +92,7 @@ struct interest_weight {
     uint32_t count;
 };
 
-/* One queue group of a match, with its members of all matching filters. Exactly one member on one
+/* One queue group of a match, with its members from all matching filters. Exactly one member on one
  * core gets the message: see interest_pick(). */
 struct interest_group {
     struct slice name;
@@ -100,9 +103,12 @@ struct interest_group {
     uint64_t remote_members;         /* sum of their counts */
 };
 
-/* Owned by the interest; valid until the next call into it or, if held, interest_release(). */
+/* The receivers of a subject. The match belongs to its struct interest, and is valid until the next
+ * call on that struct or, after interest_hold(), until interest_release(). */
 struct interest_match {
-    struct interest_sub **plain; /* on this core; NULL: removed while the match was held */
+    /* local subscriptions outside queue groups; an entry is NULL if it was removed while the match
+     * was held */
+    struct interest_sub **plain;
     struct interest_group *groups;
     uint32_t *cores; /* other cores with at least one plain subscription */
     void *tap;       /* the result of options.tap; NULL: none */
@@ -129,13 +135,15 @@ struct interest_options {
     struct budget *budget;   /* charged for nodes; may be NULL */
     uint32_t cache_entries;  /* limit on cached matches; 0: the default */
     size_t cache_size_bytes; /* limit on memory of cached matches; 0: the default */
-    /* This core's interest changed: pass the count to interest_remote_set() on every other core.
-     * The count is 0 or 1 for plain subscriptions, the number of members for queue groups. Called
-     * inside _add and _remove; must not call back. NULL: not announced. */
+    /* Called when this core's interest in a filter changes. The callback must pass the count to
+     * interest_remote_set() on every other core. The count is 0 or 1 for plain subscriptions, and
+     * the number of members for a queue group. It runs inside interest_add() and interest_remove(),
+     * and must not use this struct interest. If it is NULL, nothing is announced. */
     void (*announce)(void *arg, struct slice subject, struct slice queue, uint32_t count);
-    /* Returns another receiver of messages on the subject. Called for a new match, whose cached
-     * copy keeps the result until interest_tap_changed(). Must not call back. NULL: no other
-     * receivers. */
+    /* Returns a receiver of the subject's messages that is not a subscription, such as a bound
+     * topic. It is called for each new match, and a cached match keeps the result until
+     * interest_tap_changed(). It must not use this struct interest. If it is NULL, there are no
+     * such receivers. */
     void *(*tap)(void *arg, struct slice subject);
     void *arg;
 };
@@ -151,8 +159,8 @@ NODISCARD enum err interest_add(struct interest *interest, struct interest_sub *
 /* Never fails; no effect on a subscription that is not added. */
 void interest_remove(struct interest *interest, struct interest_sub *sub);
 
-/* Replaces old by sub, which is not added and has the same subject and queue; old is then not
- * added. Announces nothing. */
+/* Puts sub in the place of old. sub must have the same subject and queue, and must not have been
+ * added; old counts as removed afterwards. Announces nothing. */
 void interest_replace(struct interest *interest, struct interest_sub *old,
                       struct interest_sub *sub);
 
@@ -173,8 +181,8 @@ void interest_tap_changed(struct interest *interest);
 /* Returns whether a subscription on any core may match a subject that matches the filter. False
  * positives are possible if a "*" in the filter stands for several tokens. */
 bool interest_wants(const struct interest *interest, struct slice filter);
-/* Keeps a match valid across _add, _remove and other matches; subscriptions removed meanwhile
- * become NULL in it. Each hold needs one release. */
+/* Keeps a match valid across interest_add(), interest_remove() and other matches. Subscriptions
+ * that are removed meanwhile become NULL in the match. Each hold needs one release. */
 void interest_hold(struct interest *interest, const struct interest_match *match);
 void interest_release(struct interest *interest, const struct interest_match *match);
 
@@ -194,9 +202,10 @@ uint32_t interest_pick_local(const struct interest_group *group, uint64_t random
 /* Looks up a queue group on the core chosen to serve it. Returns NULL if there is none. */
 const struct interest_group *interest_group(const struct interest_match *match, struct slice name);
 
-/* Sets the number of subscriptions (0: none) of core with exactly this filter and queue (null:
- * plain). Absolute, so repeated announcements are harmless. ERR_INVALID: as in _add, or an empty
- * queue name. Lowering a count needs no memory. */
+/* Records how many subscriptions another core has with exactly this filter and queue (null for
+ * plain subscriptions). The count replaces the previous one, so repeated announcements are
+ * harmless; 0 removes the entry. Returns ERR_INVALID for an invalid filter or an empty queue name.
+ * Lowering a count needs no memory. */
 NODISCARD enum err interest_remote_set(struct interest *interest, uint32_t core,
                                        struct slice subject, struct slice queue, uint32_t count);
 /* Returns the count that the core announced, or 0. */

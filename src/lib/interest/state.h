@@ -28,8 +28,8 @@ enum interest_kind {
     INTEREST_QUEUE, /* a queue group of its parent; the token is the address of its name */
 };
 
-/* A queue group's name, shared by its nodes; slot and serial belong to the last match that visited
- * it. */
+/* A queue group's name, shared by all nodes of that group. serial identifies the last match that
+ * visited the group, and slot is the group's index in that match. */
 struct interest_name {
     uint32_t refs;
     uint32_t slot;
@@ -51,8 +51,8 @@ struct interest_other {
 
 enum interest_form {
     INTEREST_NODE,
-    INTEREST_OWN, /* a leaf: the link in a subscription */
-    INTEREST_FAR, /* a leaf: struct interest_far */
+    INTEREST_OWN, /* a leaf that is embedded in a local subscription */
+    INTEREST_FAR, /* a leaf for another core's announcement: struct interest_far */
 };
 
 /* The place of a subscription in the trie. */
@@ -62,8 +62,8 @@ enum interest_place {
     INTEREST_LISTED, /* in its node's subs */
 };
 
-/* Longer filters are not stored as leaves: mark has 16 bits, and a far label is copied for each
- * token that it gains or loses. */
+/* Longer filters are not stored as leaves, because interest_link.mark has only 16 bits, and because
+ * the label of a far leaf is copied whenever it gains or loses a token. */
 #define INTEREST_LEAF_SIZE_MAX 1024
 
 /* One token below its parent. Children are found by hash. Freed when it has no entries left. */
@@ -93,12 +93,12 @@ struct interest_queue {
     struct interest_node node; /* must be last: its token follows */
 };
 
-/* A match and its memory. */
+/* A match, followed by the memory of its arrays. */
 struct interest_box {
     struct interest_match match; /* must be first */
     struct list held;            /* on interest.held while holds > 0 */
     uint32_t holds;
-    bool orphan; /* only its holders refer to it */
+    bool orphan; /* dropped while held; the last release frees it */
     size_t capacity;
     _Alignas(16) uint8_t memory[];
 };
@@ -124,7 +124,7 @@ struct interest_slot {
 struct interest_cache {
     struct interest_slot *slots;
     struct interest_slot *last; /* the last entry found: often requested again */
-    uint32_t *door;             /* doorkeeper: two marks per set */
+    uint32_t *door;             /* doorkeeper: hashes of recent misses, two per set */
     uint64_t *firsts;
     uint64_t *seconds;
     uint64_t all;
@@ -187,8 +187,9 @@ struct interest {
     size_t depth; /* number of leading subject tokens that the last walk examined */
     struct list held;
     uint64_t serial;
-    uint64_t cores_seen[INTEREST_CORES_MAX / 64]; /* a bit for each item of cores */
-    /* of struct interest_token; the vectors below are named likewise */
+    /* one bit per core that is already in the cores vector */
+    uint64_t cores_seen[INTEREST_CORES_MAX / 64];
+    /* Scratch arrays for building a match. tokens holds struct interest_token. */
     struct interest_vector tokens;
     struct interest_vector steps;
     struct interest_vector plain;
@@ -219,7 +220,7 @@ static inline struct slice interest_leaf_label(const struct interest_link *leaf)
     return slice_make(sub->text + leaf->mark, sub->subject_size - leaf->mark);
 }
 
-/* The end of a filter's path through the nodes. */
+/* The point at which a filter's path leaves the existing nodes. */
 struct interest_spot {
     struct interest_node *node;
     struct interest_link *leaf; /* a conflicting leaf, or NULL */
@@ -259,7 +260,8 @@ void interest_trie_descend(const struct interest *interest, struct slice filter,
  * the new spot. Returns false if out of memory; the trie is then unchanged, except that a far leaf
  * may stay split. */
 NODISCARD bool interest_trie_part(struct interest *interest, struct interest_spot *spot);
-/* Creates the missing nodes below the spot. Returns NULL if out of memory, unchanged as above. */
+/* Creates the missing nodes below the spot. Returns NULL if out of memory; the trie is then in the
+ * same state as after a failure of interest_trie_part(). */
 struct interest_node *interest_trie_reach(struct interest *interest,
                                           const struct interest_spot *spot);
 /* Finds or creates the queue group below a filter's node. */
@@ -283,7 +285,8 @@ bool interest_leaf_fits(const struct interest_spot *spot, struct slice filter);
 /* Links the subscription as a leaf below parent; its label is the subject's last size bytes. */
 void interest_leaf_put(struct interest *interest, struct interest_sub *sub,
                        struct interest_node *parent, uint32_t size, uint32_t hash);
-/* The same for an announcement of another core, at the spot. */
+/* Like interest_leaf_put(), but creates a far leaf at the spot for an announcement of another
+ * core. */
 NODISCARD enum err interest_leaf_put_far(struct interest *interest,
                                          const struct interest_spot *spot, uint32_t core);
 /* The leaf must be unlinked. */
@@ -311,8 +314,8 @@ uint64_t interest_cache_hash(const struct interest *interest, struct slice subje
 /* Returns the subject's valid entry, or NULL. */
 struct interest_box *interest_cache_get(struct interest *interest, uint64_t hash,
                                         struct slice subject);
-/* The generation of an entry's subjects. The three summands only grow, so an equal sum means that
- * none has changed. */
+/* Returns the current generation of a slot's subject. The three counters only grow, so an unchanged
+ * sum means that none of them has changed. */
 static inline uint64_t interest_cache_generation(const struct interest_cache *cache,
                                                  const struct interest_slot *slot)
 {
@@ -330,16 +333,16 @@ static inline struct interest_box *interest_cache_again(const struct interest *i
     return is_it ? slot->box : NULL;
 }
 
-/* Returns a slot for a match of size bytes whose box has room, or NULL if the match is not to be
- * cached or memory is short. The slot is valid only after _fill. */
+/* Returns a cache slot whose box has room for a match of size bytes. Returns NULL if the match is
+ * not to be cached or memory is short. Lookups find the slot only after interest_cache_fill(). */
 struct interest_slot *interest_cache_admit(struct interest *interest, uint64_t hash,
                                            struct slice subject, size_t size);
-/* The slot's box now contains the subject's match. */
+/* Marks the slot as valid. Call it after writing the subject's match into the slot's box. */
 void interest_cache_fill(struct interest *interest, struct interest_slot *slot, uint64_t hash,
                          struct slice subject);
 /* Call when the interest in this filter has changed. */
 void interest_cache_change(struct interest *interest, struct slice filter);
-/* Returns a box with room for size bytes: box if it is large enough and not held; else box is
- * dropped. */
+/* Returns a box with room for size bytes. The given box is reused if it is large enough and not
+ * held; otherwise it is dropped and a new one is allocated. */
 struct interest_box *interest_cache_box(struct interest_box *box, size_t size);
 void interest_cache_drop_box(struct interest_box *box);

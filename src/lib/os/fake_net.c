@@ -38,12 +38,13 @@ struct os_fake_socket {
     bool is_listening;
     bool is_dialing;
     bool is_shut;
-    bool is_orphaned;              /* sent data to a host that no longer knows the stream */
-    int error;                     /* errno of connect */
-    uint64_t ready_ns;             /* when connect succeeds or fails */
-    struct os_fake_socket *peer;   /* NULL if closed or not connected */
-    struct os_fake_socket *waiter; /* accept queue: its head in a listener, else the next entry */
-    struct packet *first;          /* packets in flight to this socket */
+    bool is_orphaned;            /* sent data to a host that no longer knows the stream */
+    int error;                   /* errno of connect */
+    uint64_t ready_ns;           /* when connect succeeds or fails */
+    struct os_fake_socket *peer; /* NULL if closed or not connected */
+    /* in a listener, the head of the accept queue; in a queued socket, the next entry */
+    struct os_fake_socket *waiter;
+    struct packet *first; /* packets in flight to this socket */
     struct packet *last;
     size_t queued;
 };

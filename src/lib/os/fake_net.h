@@ -28,6 +28,6 @@ void os_fake_net_delay_set(struct os_fake_net *net, uint64_t min_ns, uint64_t ma
 void os_fake_net_cut(struct os_fake_net *net, unsigned from, unsigned to, bool is_cut);
 /* Resets the streams between the two hosts; both ends see the reset. */
 void os_fake_net_reset(struct os_fake_net *net, unsigned one, unsigned other);
-/* A powered-off host sends nothing, even when its descriptors are closed. Its peers wait until it
- * is back, when it no longer knows their streams. */
+/* A powered-off host sends nothing, even when its descriptors are closed. Its peers notice nothing
+ * until it is powered on again, and then find that it no longer knows their streams. */
 void os_fake_net_power(struct os_fake *fake, bool is_on);

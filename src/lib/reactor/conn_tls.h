@@ -6,14 +6,15 @@
 
 #include "lib/reactor/conn_state.h"
 
-#define CONN_TLS_HEAD_SIZE      5u             /* record header */
-#define CONN_TLS_DATA_MAX       16384u         /* plaintext per record, in either direction */
-#define CONN_TLS_DIRECT_MIN     4096u          /* shorter ranges are copied to share a record */
-#define CONN_TLS_RECORD_MAX     (16384u + 512) /* including header, tag and padding */
-#define CONN_TLS_SEALED_MAX     (4 * CONN_TLS_RECORD_MAX) /* encrypted ahead of sending */
-#define CONN_TLS_IDLE_SIZE      ((size_t)16 << 10)        /* OpenSSL's idle memory, measured */
-#define CONN_TLS_HANDSHAKE_SIZE ((size_t)64 << 10)        /* its memory during a handshake */
-#define CONN_TLS_HANDSHAKES_MAX 1024u                     /* concurrent, per core */
+#define CONN_TLS_HEAD_SIZE  5u             /* record header */
+#define CONN_TLS_DATA_MAX   16384u         /* plaintext per record, in either direction */
+#define CONN_TLS_DIRECT_MIN 4096u          /* shorter ranges are copied to share a record */
+#define CONN_TLS_RECORD_MAX (16384u + 512) /* including header, tag and padding */
+/* limit on ciphertext that waits to be sent */
+#define CONN_TLS_SEALED_MAX     (4 * CONN_TLS_RECORD_MAX)
+#define CONN_TLS_IDLE_SIZE      ((size_t)16 << 10) /* OpenSSL's idle memory, measured */
+#define CONN_TLS_HANDSHAKE_SIZE ((size_t)64 << 10) /* OpenSSL's memory during a handshake */
+#define CONN_TLS_HANDSHAKES_MAX 1024u              /* concurrent, per core */
 
 struct conn_tls {
     struct conn *conn;
@@ -28,7 +29,7 @@ struct conn_tls {
     uint64_t deadline_ns; /* for the handshake */
     size_t plain_size;    /* output bytes queued before TLS started */
     void *verification;   /* the peer verification in progress, or NULL */
-    struct diag *why;     /* outgoing: receives the handshake error; NULL if incoming */
+    struct diag *why; /* receives the handshake error of an outgoing connection; NULL if incoming */
 
     struct buf *in; /* received ciphertext, or NULL */
     uint32_t in_start;
@@ -49,9 +50,11 @@ ssize_t conn_tls_recv(struct conn *conn, uint8_t *data, size_t size);
 bool conn_tls_has_input(const struct conn *conn);
 /* Call after reading. Shrinks the buffer of a partial record and starts its deadline. */
 void conn_tls_after_read(struct conn *conn);
-/* Treats the input that the handler left unconsumed at conn_secure as the first TLS record. */
+/* Moves the input that the handler had not consumed when it called conn_secure() into the TLS
+ * buffer, as the start of the handshake. */
 void conn_tls_take_input(struct conn *conn);
-/* Encrypts and sends queued output. Returns the bytes sent or a negative errno. */
+/* Encrypts and sends queued output. Returns the bytes sent or a negative errno. *out_asked is the
+ * number of bytes that were offered to the socket. */
 ssize_t conn_tls_send(struct conn *conn, size_t *out_asked);
 /* Queues a close_notify alert. Returns false if there is none to send. */
 bool conn_tls_shutdown(struct conn *conn);

@@ -18,7 +18,8 @@ struct name {
     char host[DNS_CACHE_HOST_SIZE_MAX + 1];
 };
 
-/* Works on copies, because a callback may look up other names and thereby free this entry. */
+/* Calls the waiting callbacks with a copy of the result, because a callback may look up another
+ * name and thereby free this entry. */
 static void notify(struct name *name)
 {
     struct list waiting, *node;

@@ -13,9 +13,9 @@ struct conn_chunk;
 
 /* Called on the connection's core. */
 struct conn_layer_ops {
-    /* Like recv(), for the room above: writes up to size bytes to data. Returns -EAGAIN if nothing
-     * is available, or -EBADMSG on a protocol violation. Sets *out_more if more may be available
-     * immediately. */
+    /* Like recv(): writes up to size bytes of unframed input to data, for the room that serves the
+     * connection. Returns -EAGAIN if nothing is available, or -EBADMSG on a protocol violation.
+     * Sets *out_more if more may be available immediately. */
     ssize_t (*receive)(struct conn_layer *layer, struct conn *conn, uint8_t *data, size_t size,
                        bool *out_more);
     /* Returns whether receive() has a result even without new data from the peer. */
@@ -24,7 +24,8 @@ struct conn_layer_ops {
      * pack() send the output instead, in a transformed form. */
     size_t (*head)(struct conn_layer *layer, size_t size, uint8_t out[CONN_LAYER_HEAD_MAX]);
     void (*pack)(struct conn_layer *layer, struct conn *conn, const struct iovec *parts, int count);
-    /* Called on close. The connection closes after the bytes passed to conn_layer_write() here. */
+    /* Called when the connection begins to close. Bytes that it passes to conn_layer_write() are
+     * the last ones sent. */
     void (*close_frame)(struct conn_layer *layer, struct conn *conn, enum conn_close_reason reason);
     /* Called after on_close. */
     void (*free)(struct conn_layer *layer);

@@ -41,8 +41,8 @@ int32_t form_take_i32(struct form_in *r);
 int64_t form_take_i64(struct form_in *r);
 uint32_t form_take_varint(struct form_in *r);
 struct slice form_take_text(struct form_in *r, bool nullable);
-/* Reads an array's count. item_size_min: minimum encoded size of an item; a count that exceeds the
- * remaining bytes is an error. */
+/* Reads the count of an array whose items take at least item_size_min bytes each. It is an error if
+ * that many items cannot fit in the remaining bytes. */
 size_t form_take_count(struct form_in *r, size_t item_size_min);
 /* Reads a section of tags. Returns the given tag's bytes if present with that size, else NULL. */
 const uint8_t *form_take_tags(struct form_in *r, uint32_t tag, size_t size);

@@ -1,12 +1,12 @@
 // Compiles ACLs into hash tables and evaluates requests against them.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A pattern is a resource type with a name or prefix. It stores the rules for all users and for one
-// specific user inline; the rules of further users are grants. Rules are stored as masks of
-// operations, including implied operations; only rules for specific addresses are scanned. A query
-// costs one lookup for the user, one for the whole name, and one for each distinct prefix length of
-// the resource type. With many rules, memory access dominates, so a pattern fits in one cache line
-// together with its name, unless that is long.
+// A pattern is a resource type with a name or prefix. It stores inline the rules that apply to all
+// users, and those of one specific user; the rules of each further user are in a struct grant.
+// Rules are stored as masks of operations, including implied operations; only rules for specific
+// addresses are scanned. A query costs one lookup for the user, one for the whole name, and one for
+// each distinct prefix length of the resource type. With many rules, memory access dominates, so a
+// pattern fits in one cache line together with its name, unless the name is long.
 #include "lib/security/acl.h"
 
 #include <stdlib.h>
@@ -70,8 +70,9 @@ struct table {
 
 /* A filter on the first bytes of a name that rules out most prefixes without a table lookup. */
 struct starts {
-    /* Lengths of the prefixes that have this byte at this position or end before it. Bit n is
-     * length n; the last bit covers all longer prefixes. */
+    /* lengths[position][byte] is the set of lengths of the prefixes that have this byte at this
+     * position, or that end before the position. Bit n stands for length n; the last bit covers all
+     * longer prefixes. */
     uint64_t lengths[START_SIZE][256];
 };
 
@@ -288,7 +289,7 @@ static void masks_add(struct security_acl_set *set, struct masks *masks,
     *(acl->permission == SECURITY_ACL_DENY ? deny : allow) |= mask_of(acl);
 }
 
-/* Keeps the bitmap small enough for the L1 cache. */
+/* Allocates prefix_bits, with few enough bits per rule that it usually fits in the L1 cache. */
 static bool prefix_bits_init(struct security_acl_set *set, size_t count)
 {
     size_t size = 64;
@@ -559,7 +560,8 @@ static inline void pattern_read(const struct security_acl_set *set, uint32_t ind
         masks_read(set, own, result);
 }
 
-/* Applies every prefix pattern that matches the name. *hash can then continue to the full name. */
+/* Applies every prefix pattern that matches the name. The caller can reuse the state in *hash to
+ * hash the full name. */
 static inline void prefixes_read(const struct security_acl_set *set, struct hash *hash,
                                  struct result *result)
 {

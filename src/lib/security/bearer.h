@@ -13,7 +13,8 @@ enum security_bearer_limit {
 
 struct security_bearer_key;
 
-/* The requirements for a token. Strings and arrays are in the arena passed to _load. */
+/* The requirements for a token. Strings and arrays are in the arena passed to
+ * security_bearer_load(). */
 struct security_bearer {
     struct security_bearer_key *keys;
     size_t key_count;
@@ -30,7 +31,8 @@ NODISCARD enum err security_bearer_load(struct security_bearer *bearer, struct s
                                         struct arena *arena, struct diag *diag);
 void security_bearer_deinit(struct security_bearer *bearer);
 
-/* security_bearer_check returns this address if a newer key set might have the token's key. */
+/* The reason that security_bearer_check() returns if a newer key set might have the token's key.
+ * Callers recognize it by comparing pointers. */
 extern const char security_bearer_lacks_key[];
 
 struct security_bearer_claims {

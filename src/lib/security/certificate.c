@@ -115,8 +115,8 @@ void security_certificate_subject(const struct x509_st *certificate, struct text
     add_name(X509_get_subject_name(certificate), word_of, out);
 }
 
-/* All values of one attribute form one part. For CN and SERIALNUMBER only the last value is used.
- * Each domain component is a separate part. */
+/* Appends all values of one attribute as one part of the name. For CN and SERIALNUMBER only the
+ * last value is used. Each domain component is a separate part. */
 static void add_attribute(const X509_NAME *name, int nid, size_t begin, struct text *out)
 {
     bool is_single = nid == NID_commonName || nid == NID_serialNumber;
@@ -313,7 +313,7 @@ static struct slice take_type(struct slice *attribute)
     return trim(slice_make(start, size));
 }
 
-/* "cn = alice" is "CN=alice", but not "CN=Alice". */
+/* Ignores spacing and the case of the type: "cn = alice" equals "CN=alice", but not "CN=Alice". */
 static bool is_same_attribute(struct slice a, struct slice b)
 {
     struct slice type = take_type(&a), other = take_type(&b);

@@ -27,14 +27,14 @@ int64_t security_certificate_end_ms(const struct x509_st *certificate);
 enum security_certificate_form {
     SECURITY_CERTIFICATE_NAMED,    /* with SERIALNUMBER and POSTALCODE instead of their OIDs */
     SECURITY_CERTIFICATE_SHORT_DC, /* the short form, then the domain components */
-    SECURITY_CERTIFICATE_SHORT,    /* Go's: common attributes only, in a fixed order */
+    SECURITY_CERTIFICATE_SHORT,    /* as Go prints it: common attributes only, in a fixed order */
 };
 /* Appends that form of the client's subject to out; nothing if there is no certificate. */
 void security_certificate_form(const struct ssl_st *ssl, enum security_certificate_form form,
                                struct text *out);
-/* Returns a host name by which the client can verify this server's certificate when the certificate
- * does not cover `address`. Returns a null slice if it does, or if no suitable name is known. The
- * result is valid as long as the session. */
+/* If this server's certificate does not cover `address`, returns a host name that it does cover, so
+ * that the client can verify it. Returns a null slice if the certificate covers the address, or if
+ * no suitable name is known. The result is valid as long as the session. */
 struct slice security_certificate_host(const struct ssl_st *ssl, const char *address);
 /* Whether two distinguished names have the same parts in the same order, regardless of escaping
  * and spacing. Returns false if either is not a distinguished name. */

@@ -19,7 +19,7 @@ enum security_jwt_type {
     SECURITY_JWT_RESPONSE, /* the response of an auth callout */
 };
 
-/* Strings are allocated in the arena passed to _decode. */
+/* A decoded JWT. Strings are allocated in the arena passed to security_jwt_decode(). */
 struct security_jwt {
     struct slice issuer;
     struct slice subject; /* the key of the operator, account or user */
@@ -58,7 +58,8 @@ NODISCARD const char *security_jwt_permissions(const struct json_node *claims,
                                                struct arena *arena,
                                                const struct security_permissions **out);
 
-/* Whether one of the networks in src contains the address; true without networks. */
+/* Returns whether one of the networks in the `src` claim contains the address, or true if the claim
+ * lists no networks. */
 bool security_jwt_allows_source(const struct json_node *claims, const char *address);
 /* Returns whether the `times` member allows a login now. out_until_ms is the end of the permitted
  * window, or 0 if there is none. */

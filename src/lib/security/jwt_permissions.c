@@ -32,7 +32,7 @@ static bool is_usable(struct slice value)
     return value.size > 0;
 }
 
-/* "subject" or "subject queue". */
+/* Adds a rule of the form "subject" or "subject queue". */
 static const char *add_rule(struct expansion *to, struct slice text)
 {
     const uint8_t *space = text.size > 0 ? memchr(text.data, ' ', text.size) : NULL;

@@ -83,7 +83,8 @@ static bool next_rule(struct slice *list, struct slice *out)
 
 /* --- patterns --------------------------------------------------------------------------------- */
 
-/* Returns whether the pattern depends on preceding text. If so, it can match only at the start. */
+/* Returns whether the pattern depends on the text before the match, through ^, \A, \b or \B. A
+ * substitution with such a pattern is applied only once. */
 static bool looks_back(struct slice pattern)
 {
     bool is_in_class = false;

@@ -100,7 +100,8 @@ bool security_nkey_verify(const uint8_t key[SECURITY_NKEY_BYTES], struct slice m
     return is_right;
 }
 
-/* Uses libsodium, because the first OpenSSL key costs 2 MiB in a server that needs no other. */
+/* Uses libsodium, because creating the first OpenSSL key costs 2 MiB of memory, even in a server
+ * that otherwise needs no key. */
 bool security_nkey_public(const uint8_t secret[SECURITY_NKEY_BYTES],
                           uint8_t out[SECURITY_NKEY_BYTES])
 {

@@ -73,9 +73,9 @@ const struct security_principal *security_principal_ref(const struct security_pr
 /* Any core. NULL is allowed. */
 void security_principal_unref(const struct security_principal *principal);
 
-/* Returns whether name is a valid user name: not empty, too long, "*" or ANONYMOUS, and free of
- * control characters. Logins whose name comes from a token or certificate check this before
- * _new. */
+/* Returns whether name is a valid user name. It must not be empty, too long, "*" or ANONYMOUS, and
+ * must have no control characters. Logins whose name comes from a token or certificate check this
+ * before security_principal_new(). */
 bool security_principal_name_is_valid(struct slice name);
 /* Returns whether both are the same user in the same account, regardless of the login method. */
 bool security_principal_is_same(const struct security_principal *a,

@@ -189,7 +189,8 @@ static enum security_sasl_next scram_credential(struct security_sasl *sasl,
 
 /* --- OAUTHBEARER ------------------------------------------------------------------------------ */
 
-/* As RFC 7628 requires, the client receives this error, replies with one byte, and then fails. */
+/* As RFC 7628 requires, the client receives this error and replies with one byte; only then does
+ * the login fail. */
 #define INVALID_TOKEN "{\"status\":\"invalid_token\"}"
 
 static enum security_sasl_next bearer_take(struct security_sasl *sasl, struct slice message)

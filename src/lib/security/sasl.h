@@ -38,7 +38,8 @@ enum security_sasl_next {
     SECURITY_SASL_WORK, /* call security_sasl_work() on a worker thread; it takes milliseconds */
     /* send the response; pass the client's next message to security_sasl_step() */
     SECURITY_SASL_RESPOND,
-    SECURITY_SASL_DONE, /* send the response; the client is authenticated as `name` by `login` */
+    /* send the response; the client is authenticated, and `name` and `login` are set */
+    SECURITY_SASL_DONE,
     /* the response is an error message that never reveals whether a user exists */
     SECURITY_SASL_FAILED,
 };
@@ -52,8 +53,8 @@ struct security_sasl {
     struct slice reply;
     int64_t expires_ms; /* wall-clock expiry of the credentials; 0 if they never expire */
     const char *why;    /* failure detail for the log, not for the client; may be NULL */
-    /* For OAUTHBEARER. May change before each _work, which may be called again if the token's key
-     * was missing. */
+    /* For OAUTHBEARER. If the token's key was missing, the caller may replace this key set and call
+     * security_sasl_work() again. */
     const struct security_bearer *bearer;
     /* Private state of the exchange. */
     bool has_offered;

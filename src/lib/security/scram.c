@@ -211,8 +211,9 @@ static bool split_proof(struct slice message, struct slice *out_signed, struct s
     return true;
 }
 
-/* librdkafka before 2.6.1 prepends its own nonce a second time. Kafka 3.8 accepted that too: the
- * server's part is present, and the proof covers the message as sent. */
+/* Checks only the end of the nonce, because librdkafka before 2.6.1 prepends its own nonce a second
+ * time. Kafka 3.8 accepted that too. It is safe because the server's part is present, and the proof
+ * covers the message as sent. */
 static bool is_our_nonce(const struct security_scram *scram, struct slice nonce)
 {
     return nonce.size >= scram->nonce_size &&

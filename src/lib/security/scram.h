@@ -12,8 +12,9 @@ enum security_scram_limit {
     SECURITY_SCRAM_SALT_MAX = 128,
     SECURITY_SCRAM_ITERATIONS_MIN = 4096,
     SECURITY_SCRAM_ITERATIONS_MAX = 16384,
-    SECURITY_SCRAM_MESSAGE_MAX = 2048, /* limit on client messages and the server's first */
-    SECURITY_SCRAM_NONCE_SIZE = 24,    /* the server's part */
+    /* limit on each client message and on the server's first message */
+    SECURITY_SCRAM_MESSAGE_MAX = 2048,
+    SECURITY_SCRAM_NONCE_SIZE = 24, /* the server's part of the nonce */
 };
 
 /* The stored form of a password, which is not enough to log in. */
@@ -31,7 +32,8 @@ size_t security_scram_key_size(enum security_scram_hash hash);
 /* Derives both keys using the hash, salt and iterations already set. Takes milliseconds, so run it
  * on a worker thread. Returns false if OpenSSL is out of memory. */
 NODISCARD bool security_scram_derive(struct security_scram_keys *keys, struct slice password);
-/* The same from the salted password that AlterUserScramCredentials sends. This one is fast. */
+/* Like security_scram_derive(), but starts from the salted password that AlterUserScramCredentials
+ * sends, and is therefore fast. */
 NODISCARD bool security_scram_derive_salted(struct security_scram_keys *keys, struct slice salted);
 /* Verifies a password against keys. Takes milliseconds, so run it on a worker thread. */
 bool security_scram_check(const struct security_scram_keys *keys, struct slice password);
@@ -41,11 +43,13 @@ bool security_scram_check(const struct security_scram_keys *keys, struct slice p
 NODISCARD bool security_scram_salt(struct security_scram_keys *keys, struct slice secret,
                                    struct slice name);
 
-/* One exchange: call _first, _offer and _final in this order. */
+/* One exchange: call security_scram_first(), security_scram_offer() and security_scram_final() in
+ * this order. */
 struct security_scram {
-    size_t first_size; /* bytes of text: the client's first message without its header */
-    size_t size;       /* the same plus a comma and the server's first message */
-    size_t nonce_at;   /* offset of the combined nonce in text */
+    /* size of the first part of `text`: the client's first message without its header */
+    size_t first_size;
+    size_t size;     /* size of `text`: that part, a comma and the server's first message */
+    size_t nonce_at; /* offset of the combined nonce in text */
     size_t nonce_size;
     size_t name_size;
     bool is_token; /* the name is a delegation token's id */

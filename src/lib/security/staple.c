@@ -41,7 +41,8 @@ static X509 *issuer_of(SSL_CTX *context, X509 *certificate)
     return found;
 }
 
-/* The caller frees out->issuer. Returns false if the issuer is unknown. */
+/* Finds the server's own certificate and its issuer. The caller frees out->issuer. Returns false if
+ * the issuer is unknown. */
 static bool own(SSL_CTX *context, struct security_ocsp *out)
 {
     out->certificate = SSL_CTX_get0_certificate(context);

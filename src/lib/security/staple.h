@@ -15,6 +15,6 @@ NODISCARD enum err security_staple_url(struct security_tls *tls, struct slice re
 NODISCARD enum err security_staple_read(struct security_tls *tls, struct slice der,
                                         struct security_ocsp_status *out, struct diag *diag);
 
-/* For tls.c. Staples the response for clients that request it; it must live as long as the context.
- * Returns false if it is not for the context's certificate. */
+/* Used by tls.c. Staples the response `der` for clients that request it; *der must live as long as
+ * the context. Returns false if the response is not for the context's certificate. */
 bool security_staple_use(struct ssl_ctx_st *context, const struct slice *der);

@@ -66,9 +66,9 @@ static bool has_issuer(const struct tls_keys *trusted, X509 *certificate)
     return false;
 }
 
-/* Java and Go trust every certificate of a store; OpenSSL needs a flag to trust non-root
- * certificates. It is set only where needed, because a chain that ends early hides its upper part
- * from OCSP. */
+/* Java and Go trust every certificate of a store, but OpenSSL trusts non-root certificates only
+ * with X509_V_FLAG_PARTIAL_CHAIN. The flag is set only where needed, because it ends the verified
+ * chain early, and the certificates above that point then get no OCSP check. */
 static enum err add_anchors(SSL_CTX *context, const struct tls_keys *trusted)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
@@ -291,7 +291,8 @@ static enum err contexts_make(struct security_tls *tls, const struct security_tl
     return ERR_OK;
 }
 
-/* Ignores a response that belongs to the previous certificate. */
+/* Staples the OCSP response, unless it belongs to another certificate, such as the one before a
+ * reload. */
 static enum err take_staple(struct security_tls *tls, struct slice staple)
 {
     uint8_t *copy = staple.size > 0 ? malloc(staple.size) : NULL;

@@ -41,8 +41,8 @@ struct security_tls_key {
 };
 
 struct security_tls_options {
-    /* For client connections. keys then holds at most one client certificate, and trusted holds the
-     * CAs for servers (null: the system trust store). */
+    /* Set for connections that this server opens. keys then holds at most one client certificate,
+     * and trusted holds the CAs for servers (null: the system trust store). */
     bool is_outgoing;
     bool skips_host_check;               /* outgoing: do not verify the server's host name */
     const struct security_tls_key *keys; /* the first is the default without SNI */
@@ -92,8 +92,9 @@ struct security_tls_info {
 };
 /* Describes a connection whose handshake is complete. */
 void security_tls_describe(const struct ssl_st *ssl, struct security_tls_info *out);
-/* Validates that the new server certificate keeps the names of the old one, so that clients can
- * still verify them. Returns ERR_INVALID with a message in diag. */
+/* Validates that the new server certificate keeps the names of the old one, except for the changes
+ * in `allowed`, so that clients can still verify the server. Returns ERR_INVALID with a message in
+ * diag. */
 NODISCARD enum err security_tls_check_replacement(const struct security_tls *before,
                                                   const struct security_tls *after,
                                                   const struct security_tls_changes *allowed,

@@ -69,7 +69,8 @@ static bool inflate_some(struct websocket_reader *reader, struct slice in, uint8
     return result == Z_OK || result == Z_BUF_ERROR;
 }
 
-/* Unmasks and inflates a compressed payload in steps. The inflater may leave part of a step. */
+/* Unmasks and inflates a compressed payload in steps. If the output is full, the inflater consumes
+ * only part of a step, and the rest is unmasked again by the next call. */
 static bool take_deflated(struct websocket_reader *reader, struct slice in, uint8_t *out,
                           size_t out_size, struct websocket_taken *taken)
 {

@@ -32,7 +32,7 @@ struct websocket_reader {
     bool is_deflated;   /* the message is compressed */
     bool has_more;      /* the inflater has more output */
     bool is_over;       /* the stream was closed or had a protocol error */
-    uint8_t tail_at;    /* bytes consumed of the tail that compressed messages omit */
+    uint8_t tail_at;    /* bytes of the omitted 00 00 ff ff that the inflater has been given */
     uint8_t control[WIRE_WEBSOCKET_CONTROL_MAX];
     unsigned status; /* close status; 0 if the frame had none */
     const char *why;

@@ -106,7 +106,8 @@ static void read_field(struct slice name, struct slice value, struct head *head)
         head->has_compression |= offers_compression(value);
 }
 
-/* nginx forwards upgrades as HTTP/1.0 unless it is configured otherwise. */
+/* Parses the request line. HTTP/1.0 is accepted because nginx uses it to forward upgrades unless it
+ * is configured otherwise. */
 static bool read_line(const struct slice parts[3], struct head *head)
 {
     struct slice version = http_head_trim(parts[2]);
@@ -139,7 +140,7 @@ static bool same_place(const struct http_url *a, const struct http_url *b)
            strncasecmp((const char *)a->host.data, (const char *)b->host.data, a->host.size) == 0;
 }
 
-/* Only browsers send an Origin header. */
+/* A request without an Origin header is accepted, because only browsers send that header. */
 static const char *validate_origin(const struct head *head, const struct websocket_rules *rules)
 {
     struct http_url from;

@@ -5,7 +5,8 @@
 #include "lib/base/text.h"
 #include "lib/http/url.h"
 
-#define WEBSOCKET_REQUEST_SIZE_MAX 65536u /* allows for all cookies of the site */
+/* The limit is large because browsers send all cookies of the site. */
+#define WEBSOCKET_REQUEST_SIZE_MAX 65536u
 
 enum websocket_cookie {
     WEBSOCKET_COOKIE_JWT,

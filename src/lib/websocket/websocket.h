@@ -1,4 +1,4 @@
-// WebSocket listeners: a room gets the byte stream inside the frames as an ordinary connection.
+// WebSocket listeners, which present the bytes inside the frames as an ordinary connection.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -39,7 +39,8 @@ struct websocket_client_info {
 NODISCARD enum err websocket_open(const struct websocket_options *options, struct websocket **out);
 /* Call after the reactor has stopped. NULL is allowed. */
 void websocket_close(struct websocket *websocket);
-/* Core 0. Overwrites ops and arg of the options; the caller supplies the limits. */
+/* Opens a listener; call it on core 0. Overwrites options->ops and options->arg; the caller sets
+ * the limits. */
 NODISCARD enum err websocket_listen(struct websocket *websocket, struct listener_options *options,
                                     struct listener **out, struct diag *diag);
 /* Core 0. Sets the TLS context for new connections and takes a reference. */

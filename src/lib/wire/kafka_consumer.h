@@ -4,7 +4,8 @@
 
 #include "lib/base/slice.h"
 
-/* Called for each partition of an assignment, and for each topic of a subscription with -1. */
+/* Called for each partition of an assignment. For a subscription, it is called for each topic, with
+ * partition -1. */
 typedef void (*wire_kafka_consumer_fn)(void *arg, struct slice topic, int32_t partition);
 
 /* Return false if the bytes are malformed; fn has then been called for the entries before the

@@ -47,11 +47,13 @@ struct wire_nats_published {
     int64_t time_ms;      /* current time */
 };
 
-/* Reads the header lines above; others become headers of the record, and Leat-Offset is ignored. A
- * block that could not be reproduced exactly is stored as one header Leat-Block. *out points into
- * the published bytes and the arena. The record's time is time_ms unless Leat-Timestamp is given.
- * ERR_INVALID with a message: malformed headers, an unknown Leat- header, or one for a feature that
- * topics lack (Nats-Msg-Id, Nats-Expected-..., Nats-Rollup, Nats-TTL ...). ERR_NO_MEMORY. */
+/* Converts a published message into a record. The Leat- headers described at the top of this file
+ * are interpreted, except that Leat-Offset is ignored; other headers become headers of the record.
+ * A header block that could not be reproduced exactly is stored as one header, Leat-Block. *out
+ * points into the published bytes and the arena. The record's time is time_ms unless Leat-Timestamp
+ * is given. Returns ERR_NO_MEMORY, or ERR_INVALID with a message for malformed headers, an unknown
+ * Leat- header, or a header of a feature that topics lack (Nats-Msg-Id, Nats-Expected-...,
+ * Nats-Rollup, Nats-TTL ...). */
 NODISCARD enum err wire_nats_record_read(const struct wire_nats_published *published,
                                          struct arena *arena, struct build_record *out,
                                          struct diag *diag);

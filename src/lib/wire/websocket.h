@@ -41,8 +41,8 @@ static inline bool wire_websocket_is_control(enum wire_websocket_opcode opcode)
     return (opcode & 8) != 0;
 }
 
-/* Masks or unmasks `size` bytes from in to out, which may overlap in if it begins at or before it.
- * `at` is the offset of these bytes in the frame's payload. */
+/* Masks or unmasks `size` bytes from `in` to `out`. The two may overlap if `out` begins at or
+ * before `in`. `at` is the offset of these bytes in the frame's payload. */
 void wire_websocket_mask(const uint8_t mask[4], uint64_t at, const uint8_t *in, uint8_t *out,
                          size_t size);
 /* Whether a peer may send that status in a close frame. */

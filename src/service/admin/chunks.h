@@ -18,5 +18,6 @@ struct admin_chunks {
  * exceeds body_size_max or its framing is far larger than that, and ERR_INVALID for bad framing. */
 NODISCARD enum err admin_chunks_scan(struct admin_chunks *chunks, struct slice input,
                                      size_t body_size_max);
-/* Call after ERR_OK. Concatenates the chunks into memory (body_size bytes) and zeroes chunks. */
+/* Call after admin_chunks_scan() returned ERR_OK. Concatenates the chunks into memory, which needs
+ * body_size bytes, and resets *chunks to zero. */
 struct slice admin_chunks_take(struct admin_chunks *chunks, struct slice input, uint8_t *memory);

@@ -11,7 +11,7 @@ struct console_asset {
     const char *tag; /* ETag, including its quotes */
     const uint8_t *data;
     const uint8_t *end;
-    bool is_gzipped; /* gzipped; the path then changes with the content */
+    bool is_gzipped; /* if set, the path also changes whenever the content does */
 };
 
 /* Terminated by an entry whose path is NULL. Empty if the build had no npm. */

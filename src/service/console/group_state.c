@@ -340,8 +340,8 @@ static void open_transaction_find(struct console_group_state *info)
     broker_producers_describe(info->core, partition, &info->producers);
 }
 
-/* A batch that spans two chunks counts as a record: reporting lag by mistake is better than hiding
- * it. */
+/* Returns whether the read contains a record that a consumer would receive. A batch that spans two
+ * chunks counts as such a record, because reporting lag by mistake is better than hiding it. */
 static bool has_record(const struct broker_read *read)
 {
     struct batch_header header;

@@ -13,10 +13,10 @@
 /* Core 0 only. The caller sets the first four fields and waits for done after each call. */
 struct console_group_state {
     struct core *core;
-    struct broker_caller caller; /* only topics that it may describe are included */
+    struct broker_caller caller; /* the result includes only topics that the caller may describe */
     struct slice group;
     void (*done)(struct console_group_state *info);
-    /* out */
+    /* The results. */
     struct group_why_facts why;
     bool failed; /* out of memory */
     /* private */

@@ -1,8 +1,9 @@
 // Publishes a message as a NATS client does: /api/v1/publish/nats?subject=S, payload as body.
 // SPDX-License-Identifier: Apache-2.0
 //
-// With wait=1 the response carries the first reply. For a subject that is bound to a topic, the
-// page produces a record instead, and the topic delivers it to the subject's subscribers.
+// With wait=1 the response carries the first reply. A subject that is bound to a topic other than a
+// stream is rejected. The console's web page then produces a record instead, and the topic delivers
+// it to the subject's subscribers.
 #include <stdlib.h>
 
 #include "broker/binding.h"

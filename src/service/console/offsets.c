@@ -11,7 +11,7 @@ struct commit {
     struct group_offset_commit commit;
     struct admin_call *call;
     uint8_t *memory[2]; /* decoded group and topic names */
-    struct slice topic; /* stored name, like the group id in commit */
+    struct slice topic; /* the name under which the topic is stored, as is commit.group_id */
     struct arena arena;
     struct group_offset *offsets;
     struct core *core;

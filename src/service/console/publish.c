@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // With delete=1 the value is null, which deletes the key from a compacted topic or a bucket.
-// partition=N chooses the partition. hex_headers replaces headers where they are binary: each is
-// NAME:VALUE in hexadecimal, or NAME alone for a null value, and ends with a comma.
+// partition=N chooses the partition. Binary headers are passed in hex_headers instead of headers:
+// each is NAME:VALUE in hexadecimal, or NAME alone for a null value, and ends with a comma.
 #include <ctype.h>
 #include <stdlib.h>
 

@@ -13,7 +13,7 @@ struct console_request {
     /* May be called synchronously. Errors: ERR_NOT_FOUND (no responders), ERR_TIMEOUT,
      * ERR_NO_MEMORY. */
     void (*done)(struct console_request *request, enum err err);
-    /* out */
+    /* The results. */
     struct text reply; /* the payload; the done callback must deinit it */
     uint64_t time_ns;
     /* private */

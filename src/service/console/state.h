@@ -8,7 +8,7 @@
 #include "service/console/console.h"
 
 enum console_limit {
-    CONSOLE_BODY_SIZE_MAX = 64 << 20, /* topics have their own limits */
+    CONSOLE_BODY_SIZE_MAX = 64 << 20, /* each topic also enforces its own limit */
     CONSOLE_API_PAGES = 11,           /* API endpoints, as opposed to static files */
 };
 

@@ -109,8 +109,8 @@ static bool chunk_send(struct query_call *call)
     return true;
 }
 
-/* Returns false if the query has to wait for its client. It may then be rescheduled at any
- * moment. */
+/* Sends the pending output. Returns false if the query has to wait for its client; core 0 may then
+ * requeue the query at any moment. */
 static bool chunk_flush(struct query_call *call)
 {
     int out = QUERY_CALL_OUT;

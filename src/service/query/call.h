@@ -18,7 +18,7 @@ enum query_call_phase {
 enum query_call_chunk {
     QUERY_CALL_FREE,    /* core 0 has no chunk */
     QUERY_CALL_OUT,     /* core 0 has a chunk; the client has not called query_continue() */
-    QUERY_CALL_AWAITED, /* the same, and the query is suspended until it does */
+    QUERY_CALL_AWAITED, /* like QUERY_CALL_OUT, and the query is suspended until that call */
 };
 
 struct query_call {

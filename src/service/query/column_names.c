@@ -49,8 +49,9 @@ static bool may_add(const struct query_topic *topic, struct slice name)
            !query_fields_find(&topic->fields, name);
 }
 
-/* A name that no record has is probably a typo, and remains an error. That is certain only if the
- * whole topic was searched and the query does not wait for new records. */
+/* A name that no record has is probably a typo, so it remains an error. If a topic could not be
+ * searched completely, or the query waits for new records, the field is added anyway, with a
+ * note. */
 enum err query_column_names_add(struct query_engine *engine, struct slice name)
 {
     enum err err = ERR_NOT_FOUND;

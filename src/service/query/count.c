@@ -11,7 +11,7 @@
 #include "lib/base/text.h"
 
 struct count_loop {
-    /* names of the opcodes executed per row; consecutive aggregates count as one */
+    /* names of the opcodes executed per row; consecutive aggregate steps are listed once */
     struct text row;
     struct query_count *wanted;
     int begin; /* address of the loop body; 0 if not seen yet */
@@ -91,7 +91,8 @@ static void step_take(struct count_loop *loop, sqlite3_stmt *program)
     }
 }
 
-/* With GROUP BY, each further row of a group finds the group's state and changes only the count. */
+/* Returns true if the loop body has one of the two known forms. In the second form, for GROUP BY,
+ * each further row of a group only finds the group's state and changes the count. */
 static bool is_counting(const struct count_loop *loop)
 {
     static const char *const rows[] = {

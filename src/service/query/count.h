@@ -1,4 +1,4 @@
-// Fast path for queries that only count or ask for times: a row represents many records.
+// Fast path for queries with only count(), min() or max() of time: a row stands for many records.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -55,8 +55,8 @@ void query_cursor_deinit(struct query_cursor *cursor)
 
 /* --- partitions ------------------------------------------------------------------------------- */
 
-/* Skips older records with the time index. Out-of-order records after that offset may still be
- * older. */
+/* Uses the time index to advance range->low past records that are too old. Timestamps can be out of
+ * order, so some records after that offset may still be too old. */
 static enum err find_time(const struct query_cursor *cursor, int32_t partition,
                           struct query_range *range)
 {
@@ -161,7 +161,8 @@ static enum err part_count(struct query_cursor *cursor, struct query_cursor_part
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
-/* Returns the next non-empty partition as one row, or as two rows if its timestamps are needed. */
+/* Returns the next non-empty partition as one row that carries its record count. If timestamps are
+ * needed, that row has the oldest one, and a second row has the newest. */
 static enum err next_counted(struct query_cursor *cursor)
 {
     struct query_cursor_part *part = &cursor->parts[0];
@@ -287,8 +288,8 @@ static enum err wanted_fill(struct query_cursor *cursor)
     return ERR_OK;
 }
 
-/* Whether the value is a string that does not look like a number. The comparison may have numeric
- * affinity, and then '7' equals 7 and '007'. */
+/* Returns whether the value is a string that does not look like a number. Only such a string can be
+ * compared byte by byte: under numeric affinity, '7' also equals 7 and '007'. */
 static bool is_plain_text(sqlite3_value *value)
 {
     sqlite3_value *copy =
@@ -594,7 +595,8 @@ static void result_subject(struct query_cursor *cursor, sqlite3_context *context
     result_bytes(context, subject); /* an account's topics have subjects only if they are streams */
 }
 
-/* An unsigned 64-bit number above SQLite's integers is an id or a hash: TEXT keeps its digits. */
+/* A number that fits in 64 unsigned bits but not in SQLite's signed integers is usually an id or a
+ * hash, so it is returned as TEXT to keep all its digits. */
 static void result_number(sqlite3_context *context, struct slice value)
 {
     int64_t integer;

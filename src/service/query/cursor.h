@@ -21,8 +21,9 @@ struct query_cursor {
     struct text equal; /* required value of the field plan.equal_column */
     bool has_equal;
     bool is_end;
-    int64_t time_ms;   /* timestamp of the current row when it represents many records */
-    int64_t newest_ms; /* timestamp of the partition's second row; INT64_MIN if there is none */
+    int64_t time_ms; /* timestamp of the current row when it represents many records */
+    /* newest timestamp of a counted partition, for a second row; INT64_MIN if none is due */
+    int64_t newest_ms;
     struct query_cursor_part *parts; /* one per partition when merging, otherwise one */
     uint32_t part_count;
     uint32_t partition; /* next partition to open */

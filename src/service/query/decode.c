@@ -116,7 +116,8 @@ static bool part_decode(struct query_decode *decode, const struct record *record
     if (!schemas_decode_id_take(has_header ? &input.indexes : &input.payload, &id))
         return false;
     const struct schemas_reader *reader = reader_of(decode, &id, is_key);
-    /* A 64-bit integer, a common key, often begins like the id of an unrelated schema. */
+    /* A 64-bit integer is a common key, and its first five bytes often look like a magic byte and
+     * the id of an unrelated schema. */
     bool is_doubtful = is_key && !has_header && bytes.size == sizeof(int64_t);
     if (!reader || (is_doubtful && !schemas_reader_is_of_topic(reader)))
         return false;

@@ -16,7 +16,7 @@
 #include "service/query/topic.h"
 
 #define PROGRESS_STEPS 200 /* SQLite VM instructions between checks for cancellation */
-#define PROGRESS_CALLS 10  /* cancellation checks per check of the limits */
+#define PROGRESS_CALLS 10  /* the limits are checked at every nth check for cancellation */
 #define NAME_SIZE_MAX  256
 #define SORT_SHARE     4   /* a sort may use this fraction (1/n) of the memory for queries */
 #define SORT_PAGES_MIN 250 /* SQLite buffers at least this many pages before it spills to files */
@@ -92,7 +92,8 @@ static int configure(struct query_engine *engine)
     sqlite3_set_authorizer(db, authorize, engine);
     sqlite3_progress_handler(db, PROGRESS_STEPS, progress, engine);
     int result = sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
-    /* Treat "paid" as a column, never as a string, so that a mistyped name is an error. */
+    /* Treat a word in double quotes as a column name, never as a string, so that a mistyped name is
+     * an error. */
     if (!result)
         result = sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     if (!result)
@@ -105,8 +106,8 @@ static int configure(struct query_engine *engine)
         result = sqlite3_create_module(db, "leat_system", &query_system_module, engine);
     if (!result)
         result = execute(engine, "ATTACH ':memory:' AS sys; PRAGMA temp_store = FILE;"
-                                 /* these tables create themselves on first use, which a query may
-                                  * not do */
+                                 /* use these tables once now: their first use creates them, which
+                                  * the authorizer would deny to a query */
                                  "SELECT 1 FROM json_each('[]'), json_tree('[]')");
     return result ? result : set_sort_size(engine);
 }

@@ -110,7 +110,8 @@ enum err query_fields_discover(struct query_fields *fields, struct slice value)
 /* --- types ------------------------------------------------------------------------------------ */
 
 /* SQLite does not convert values in a column whose declared type contains BLOB, unless it also
- * contains INT or TEXT. The second word records the type seen in the sample. */
+ * contains INT or TEXT. The second word of each declared type below therefore records the type seen
+ * in the sample without using INT or TEXT. */
 enum shown { SHOWN_MIXED, SHOWN_INTEGER, SHOWN_REAL, SHOWN_TEXT };
 static const struct {
     const char *declared;
@@ -169,8 +170,8 @@ static void extract_unescaped(struct query_wanted *wanted, struct slice members,
     }
 }
 
-/* Stores the member and returns true if it is a field not yet found. Sets *has_similar if it might
- * match one in a different case. */
+/* If the member is a wanted field that has not been found yet, stores its value and returns true.
+ * Sets *has_similar if its name might match a wanted field in a different case. */
 static bool extract_member(struct query_wanted *wanted, const struct query_json_member *member,
                            bool *has_similar)
 {

@@ -39,9 +39,9 @@ NODISCARD enum err query_fields_discover(struct query_fields *fields, struct sli
 struct query_field *query_fields_find(const struct query_fields *fields, struct slice name);
 /* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
 struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
-/* Returns the type to declare to SQLite. The type causes no conversions, so each value keeps the
- * type it has in its record. The exception is a comparison with _key, where a number equals the
- * string of its digits. */
+/* Returns the column type to declare to SQLite. The type causes no conversions, so each value keeps
+ * the type it has in its record. The exception is a field that is compared with _key: there, a
+ * number equals the string of its digits. */
 const char *query_fields_type(const struct query_field *field);
 /* Returns the type to report to clients. For a field, it describes the sample: "INTEGER", "REAL",
  * "TEXT", or "" for mixed types. */

@@ -13,7 +13,7 @@
 #define REPEATS_MAX  (UINT64_C(1) << 28) /* repeated characters in a printf call; a few seconds */
 #define JSON_SUBTYPE 'J'                 /* SQLite's subtype of JSON values */
 
-#ifndef SQLITE_RESULT_SUBTYPE /* required since SQLite 3.45 */
+#ifndef SQLITE_RESULT_SUBTYPE /* SQLite requires this flag since 3.45; older versions lack it */
 #define SQLITE_RESULT_SUBTYPE 0
 #endif
 
@@ -135,7 +135,8 @@ static const struct costly costly[] = {
     {"format", -1, .match = NULL},
 };
 
-/* A replaced function is reachable only through another connection, which is opened on demand. */
+/* The state of a replaced function. SQLite's original can be called only through a second
+ * connection, which is opened on demand. */
 struct bounded {
     const struct costly *function;
     struct query_meter *meter;

@@ -19,7 +19,7 @@ static inline const uint8_t *query_json_scan_skip_blanks(const uint8_t *at, cons
     return at;
 }
 
-/* Marks the zero bytes of a word; only the lowest mark is reliable. */
+/* Sets the high bit in each zero byte of a word. Only the lowest set bit is reliable. */
 static inline uint64_t query_json_scan_zeros(uint64_t word)
 {
     return (word - JSON_SCAN_BYTES(1)) & ~word & JSON_SCAN_BYTES(0x80);

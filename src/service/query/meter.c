@@ -47,7 +47,8 @@ void query_meter_settle(struct query_memory *memory)
     (void)follow_sqlite(memory, true);
 }
 
-/* Does not call SQLite, whose allocator may hold its lock. */
+/* Returns false if the query was cancelled or is past its deadline. It must not call SQLite,
+ * because it may run while SQLite's allocator holds its lock. */
 static bool is_wanted(struct query_meter *meter, uint64_t now_ns)
 {
     if (atomic_load_explicit(&meter->is_cancelled, memory_order_relaxed))

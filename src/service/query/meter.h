@@ -30,9 +30,10 @@ struct query_meter {
 
 /* Returns false if the query must stop; err and diag then have the reason. */
 NODISCARD bool query_meter_check(struct query_meter *meter);
-/* SQLite checks for an interrupt only in loops, but a long sequence of calls on large values
- * allocates memory or reads temporary files. These operations fail for a query that is cancelled or
- * past its deadline. */
+/* SQLite checks for an interrupt only in loops, so it would not stop a long sequence of function
+ * calls on large values. Such a sequence allocates memory or reads temporary files, however, and
+ * the functions below make these operations fail for a query that is cancelled or past its
+ * deadline. */
 /* Call before sqlite3_initialize. */
 void query_meter_watch_allocations(void);
 /* Sets the query that the calling thread is running, or NULL. */

@@ -122,7 +122,8 @@ static void take_conditions(struct chooser *chooser)
         /* NOCASE matches more records than the scan would return. */
         if (!sign || strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
             continue;
-        /* SQLite would check each value of IN again without the affinity of its subquery. */
+        /* IN is pushed down only for the numeric built-in columns. For the others, SQLite would
+         * recheck each value without the affinity of the subquery that produced it. */
         bool is_number = letter_of(constraint->iColumn) && constraint->iColumn != QUERY_COLUMN_KEY;
         if (!is_number && sqlite3_vtab_in(info, i, -1))
             continue;
@@ -169,7 +170,7 @@ static void take_order(struct chooser *chooser)
         }
         if (term->desc)
             info->idxNum |= QUERY_PLAN_BACKWARD;
-        break; /* the terms so far are unique, so later ones do not matter */
+        break; /* the terms so far identify a record, so later ones do not matter */
     }
     info->orderByConsumed = info->nOrderBy > 0;
 }

@@ -50,7 +50,7 @@ struct query_plan {
     struct query_range partitions; /* the range [low, high) */
     sqlite3_value *key;            /* required key; NULL matches any */
     bool is_key_exact;             /* the key is a constant string, which SQLite does not recheck */
-    int equal_column;              /* column that must have the value equal; -1 if none */
+    int equal_column;              /* the column that must equal the value in `equal`; -1 if none */
     sqlite3_value *equal;
     bool is_narrow;     /* other conditions also restrict the scan */
     bool is_empty;      /* no record can match */

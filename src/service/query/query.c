@@ -26,7 +26,7 @@ struct query {
     struct worker workers[QUERY_THREADS_MAX];
     struct query_memory memory;
     struct query_sort sort;
-    bool has_sqlite; /* SQLite is initialized by the first query, so an unused service is free */
+    bool has_sqlite; /* the first query initializes SQLite, so an unused service costs nothing */
     struct list calls;
     size_t count;
     bool is_refusing;

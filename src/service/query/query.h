@@ -11,7 +11,7 @@ struct query_call; /* a running query */
 enum query_limit {
     QUERY_WORK_SECONDS_MAX = 300, /* time limit of a query, excluding waits for its client */
     QUERY_COUNT_MAX = 64,         /* concurrent queries */
-    QUERY_THREADS_MAX = 3,        /* one thread, plus more while it is busy */
+    QUERY_THREADS_MAX = 3,        /* another thread starts only when all running ones are busy */
     QUERY_MEMORY_SHARE = 8,       /* all queries together may use 1/n of the memory budget */
 };
 
@@ -31,10 +31,10 @@ struct query_table {
     void *arg;
 };
 const struct broker_caller *query_rows_caller(const struct query_rows *rows);
-/* Returns true if the server is polling the table for its own use; expensive values may then be
- * omitted. */
+/* Returns true if query_snapshot() is reading the table for the server's own use; expensive values
+ * may then be omitted. */
 bool query_rows_is_snapshot(const struct query_rows *rows);
-/* copies text; null adds NULL */
+/* Adds a copy of the text, or NULL for a null slice. */
 void query_rows_add_text(struct query_rows *rows, struct slice text);
 /* Adds the stored name of a topic or group, in the form that the caller sees. */
 void query_rows_add_name(struct query_rows *rows, struct slice name);
@@ -59,7 +59,7 @@ size_t query_snapshot_count(const struct query_rows *rows);
 /* Columns are numbered from 0 and must have the requested type. NULL is returned as a null
  * slice. */
 struct slice query_snapshot_text(const struct query_rows *rows, size_t row, size_t column);
-/* -1 for NULL */
+/* Returns -1 for NULL. */
 int64_t query_snapshot_integer(const struct query_rows *rows, size_t row, size_t column);
 
 /* --- The query service --- */
@@ -102,7 +102,8 @@ struct query_end {
     enum err err;        /* INVALID, ACCESS, TIMEOUT, LIMIT, CANCELLED, CLOSED, NO_MEMORY, ... */
     const char *message; /* user-facing message; valid if err is set */
     size_t offset;       /* position of the error in the query text; SIZE_MAX if unknown */
-    /* output preceded the error, and JSON output ends with it; false if cancelled */
+    /* Output was delivered before the error; JSON output then ends with an error line. False if the
+     * query was cancelled. */
     bool has_begun;
 };
 

@@ -44,7 +44,8 @@ static void fetch_run(struct core *core, struct query_core_call *core_call)
     broker_routed_read(core, &fetch->look, fetch->source->spans[fetch->partition].high);
 }
 
-/* No reply is needed: messages from the query thread reach core 0 before the query's end does. */
+/* Frees the fetches on core 0. No reply is needed, because this message arrives there before the
+ * message that ends the query. */
 static void fetches_free(struct core *core, struct core_message *message)
 {
     struct query_core_call *core_call = CONTAINER_OF(message, struct query_core_call, message);
@@ -204,7 +205,8 @@ static int64_t backward_from(const struct query_reader *reader)
     return MAX(reader->options.range.low, reader->options.range.high - reader->step);
 }
 
-/* Fetches the preceding records. The read must reach up to the records that were already read. */
+/* Fetches the records before those already read. The fetch is repeated until it reaches up to them,
+ * so that no gap remains. */
 static enum err fetch_backward(struct query_reader *reader)
 {
     struct query_range *range = &reader->options.range;
@@ -310,7 +312,8 @@ static void cache_give(struct query_reader *reader)
     if (!reader->options.is_backward || !cache || !reader->rest.data ||
         reader->rest.data != reader->unpacked.data || reader->unpacked.capacity > CACHE_SIZE_MAX)
         return;
-    /* With a time limit, the reader may have skipped batches that are too old. */
+    /* With a lower bound on _timestamp, the reader may have skipped later batches that are too old,
+     * so reader->end is not reliable. */
     int64_t end = reader->options.range.time_min_ms == INT64_MIN ? reader->end : 0;
     query_reader_cache_deinit(cache);
     *cache = (struct query_reader_cache){.unpacked = reader->unpacked,

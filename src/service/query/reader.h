@@ -28,7 +28,8 @@ struct query_reader_cache {
     uint32_t *positions; /* NULL if the cache is empty */
     size_t position_capacity;
     struct batch_header header;
-    int64_t end; /* the batch has all visible records from its first offset up to this offset */
+    /* from the batch's first offset up to this offset, no other batch has visible records */
+    int64_t end;
 };
 void query_reader_cache_deinit(struct query_reader_cache *cache);
 

@@ -93,7 +93,9 @@ static void add_condition(sqlite3_str *sql, const struct query_topic *topic,
     const char *type = query_topic_type_of(topic, (size_t)constraint->iColumn);
     int number = 3 + (*value_count)++;
     info->aConstraintUsage[i].argvIndex = *value_count;
-    /* An expression's affinity can change how it compares with a string; a parameter has none. */
+    /* The affinity of an expression can change how it compares with a string, but a bound parameter
+     * has no affinity. For a value that is not constant, the second form therefore keeps such rows
+     * for SQLite to recheck. */
     if (sqlite3_vtab_rhs_value(info, i, &value) == SQLITE_OK || type[0] == 'I' || type[0] == 'N')
         sqlite3_str_appendf(sql, " AND \"%w\" %s ?%d", name, sign, number);
     else
@@ -181,7 +183,8 @@ static int64_t oldest_of(const struct query_recent *recent)
     return oldest;
 }
 
-/* Finds the peak of each partition in which a slice from oldest would start far before the end. */
+/* Finds the peak of each partition in which a slice with the lower bound `oldest` would start far
+ * before the end of the log. */
 static void peaks_find(struct query_recent *recent, int64_t oldest)
 {
     const struct query_source *source = &recent->topic->source;

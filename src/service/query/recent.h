@@ -4,7 +4,7 @@
 
 #include "service/query/topic.h"
 
-/* Slices of up to this many records are read backwards, because their newest batch is cached. */
+/* A time slice of up to this many records is read backwards, because its newest batch is cached. */
 #define QUERY_RECENT_BACKWARD_MAX 20000
 
 /* Records are returned in time slices, newest slice first. SQLite sorts each slice separately. */
@@ -12,12 +12,13 @@ struct query_recent {
     struct query_topic *topic;
     sqlite3_stmt *rows; /* statement that returns the rows of a slice */
     int *positions;     /* position of each topic column in rows */
-    int64_t *peaks;     /* one per partition; see recent.c */
-    int64_t newest_ms;  /* upper time bound of the next slice */
-    int64_t window;     /* target number of records per partition in the next slice */
-    uint64_t read;      /* records read for the current slice */
-    bool has_peaks;     /* peaks is filled in */
-    bool is_last;       /* the current slice contains all remaining records */
+    /* per partition, the offset after the record with the greatest timestamp, or 0 */
+    int64_t *peaks;
+    int64_t newest_ms; /* upper time bound of the next slice */
+    int64_t window;    /* target number of records per partition in the next slice */
+    uint64_t read;     /* records read for the current slice */
+    bool has_peaks;    /* peaks is filled in */
+    bool is_last;      /* the current slice contains all remaining records */
 };
 
 /* Plans a newest-first scan and fills in info if the query has that order and a limit. Returns

@@ -13,7 +13,7 @@ struct source_open {
     struct query_source *source;
     struct slice name;
     enum query_source_status status;
-    /* subject that the caller lacks; empty if an ACL denied access */
+    /* the subject that the caller may not subscribe to; empty if an ACL denied access */
     uint8_t missing[BROKER_AUTHORIZER_SUBJECT_SIZE];
     size_t missing_size;
     bool is_advancing;

@@ -210,7 +210,8 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     return result;
 }
 
-/* If xCreate equalled xConnect, the module would also be an eponymous table. */
+/* This wrapper exists because SQLite exposes a module as a table of the same name if xCreate equals
+ * xConnect. */
 static int table_create(sqlite3 *db, void *arg, int count, const char *const *words,
                         sqlite3_vtab **out, char **message)
 {

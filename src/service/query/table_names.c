@@ -162,7 +162,7 @@ void query_table_names_visit(char *sql, query_table_names_fn visit, void *arg)
 
 struct slice query_table_names_column(char *sql, const char *message)
 {
-    /* added by newer SQLite versions */
+    /* Newer SQLite versions quote the name and append this advice. */
     const char *advice = strstr(message, "\" - should this be");
     if (advice && advice > message && message[0] == '"')
         return slice_make(message + 1, (size_t)(advice - message - 1));

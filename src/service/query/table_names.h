@@ -4,9 +4,10 @@
 
 #include "lib/base/slice.h"
 
-/* Renames the tables in sql whose names differ from name only in case: the first byte of each
- * becomes QUERY_TABLE_NAMES_FIRST + n, which no topic name contains. *count is the number of names
- * renamed so far. */
+/* SQLite ignores case in table names, so this renames the tables in sql whose names differ from
+ * `name` only in case. The first byte of each becomes QUERY_TABLE_NAMES_FIRST + n, which no topic
+ * name contains, and the original byte is saved in firsts[n]. *count is the number of names renamed
+ * so far. */
 enum query_table_names { QUERY_TABLE_NAMES_FIRST = 0x80, QUERY_TABLE_NAMES_MAX = 64 };
 void query_table_names_disambiguate(char *sql, const char *name, char *firsts, size_t *count);
 

@@ -76,7 +76,8 @@ static bool needs_all(struct query_call *call)
         while (!is_found && sqlite3_step(program) == SQLITE_ROW) {
             const char *plan = (const char *)sqlite3_column_text(program, 5);
             is_found = plan &&
-                       strstr(plan, " SELECT "); /* a plan of service/query/recent.h, which sorts */
+                       /* only the plans of recent.h contain SELECT, and they sort */
+                       strstr(plan, " SELECT ");
             for (size_t i = 0; i < COUNT_OF(steps); i++)
                 is_found |= strcmp((const char *)sqlite3_column_text(program, 1), steps[i]) == 0;
         }

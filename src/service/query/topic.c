@@ -72,7 +72,8 @@ struct query_reader_cache *query_topic_cache(struct query_topic *topic, uint32_t
 
 /* The newest records of a partition. */
 struct sample {
-    /* separate, so that a read error is reported only if the query reads that record */
+    /* Separate from the query's meter, so that a read error is reported only if the query itself
+     * reads that record. */
     struct query_meter meter;
     struct query_reader reader;
 };
@@ -286,7 +287,8 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     return result;
 }
 
-/* If xCreate equalled xConnect, the module would also be an eponymous table. */
+/* This wrapper exists because SQLite exposes a module as a table of the same name if xCreate equals
+ * xConnect. */
 static int table_create(sqlite3 *db, void *arg, int count, const char *const *words,
                         sqlite3_vtab **out, char **message)
 {

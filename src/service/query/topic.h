@@ -18,11 +18,11 @@ struct query_topic {
     struct query_source source;
     struct query_decode decode;
     struct query_fields fields;
-    char *table;                    /* table name in the database */
-    struct query_lookup *lookups;   /* see service/query/lookup.h */
-    int64_t record_count;           /* estimate */
-    bool is_recent;                 /* service/query/recent.h is reading it, so any order will do */
-    bool is_changed;                /* fields were added since the table was created */
+    char *table;                  /* table name in the database */
+    struct query_lookup *lookups; /* see service/query/lookup.h */
+    int64_t record_count;         /* estimate */
+    bool is_recent;  /* a newest-first scan (recent.h) is reading the topic, so any order will do */
+    bool is_changed; /* fields were added since the table was created */
     enum query_topic_search search; /* the result for the last missing field */
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };

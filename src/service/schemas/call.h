@@ -50,7 +50,8 @@ void schemas_call_fail(struct schemas_call *call, enum schemas_code code, const 
                        struct slice name);
 /* Returns the decoded value of a query parameter, or a null slice if it is absent. */
 struct slice schemas_call_query(struct schemas_call *call, const char *name);
-/* The same for a repeated parameter. *query is the rest of the query string and is advanced. */
+/* Like schemas_call_query(), for a repeated parameter. *query is the rest of the query string and
+ * is advanced. */
 struct slice schemas_call_query_next(struct schemas_call *call, struct slice *query,
                                      const char *name);
 /* Decodes percent escapes. */
@@ -84,7 +85,8 @@ struct schemas_entry { /* the contents of a version's record */
     struct schemas_content content;
 };
 void schemas_call_write_version(struct schemas_call *call, const struct schemas_entry *entry);
-/* Queues tombstones for both the key that was read and the standard key. */
+/* Queues the tombstone of a version under its standard key. If another registry wrote the version
+ * with a differently formatted key, also queues a tombstone under that key. */
 void schemas_call_tombstone_version(struct schemas_call *call, struct slice subject,
                                     const struct schemas_version *version);
 
@@ -118,7 +120,8 @@ void schemas_routes_contexts(struct schemas_call *call);
 void schemas_routes_context_delete(struct schemas_call *call);
 /* Writes the members guid, schemaType, references, metadata, ruleSet and schema. */
 void schemas_routes_schema_write(struct schemas_call *call, const struct schemas_schema *schema);
-/* The same, together with the subject, version, id, timestamp and deleted flag. */
+/* Writes an object with those members, and with the subject, version, id, timestamp and deleted
+ * flag. */
 void schemas_routes_version_write(struct schemas_call *call, const struct schemas_subject *subject,
                                   const struct schemas_version *version);
 

@@ -66,7 +66,7 @@ struct matching {
 
 static bool augment(struct matching *matching, size_t part);
 
-/* Frees a reader part by matching its current writer part to another one, if possible. */
+/* Tries to free a reader part by matching its current writer part with another reader part. */
 static bool give_way(struct matching *matching, size_t place)
 {
     struct schemas_diffs *diffs = matching->rules->diffs;
@@ -138,8 +138,8 @@ static bool combinations_fit(struct schemas_jsonschema_rules *rules, const NODE 
     return is_fit;
 }
 
-/* Exactly one node is a combination. With needs_all, every part must be compatible, not just
- * one. */
+/* Compares two nodes of which exactly one is a combination. For a writer's anyOf or oneOf, and for
+ * a reader's allOf, every part must be compatible; otherwise one compatible part is enough. */
 static bool parts_fit(struct schemas_jsonschema_rules *rules, const NODE *writer,
                       const NODE *reader)
 {

@@ -134,7 +134,8 @@ static bool others_fit(RULES *rules, const struct others *names, const NODE *wri
     return schemas_jsonschema_rules_fit_at(rules, names->step, writer, reader);
 }
 
-/* If the comparison failed, records this incompatibility in addition to its own. */
+/* Returns is_fit. If it is false, also records `kind`, after the incompatibilities that the
+ * comparison itself recorded. */
 static bool covered(RULES *rules, bool is_fit, enum schemas_diff_kind kind, const char *step)
 {
     return is_fit || schemas_jsonschema_rules_report(rules, kind, step);

@@ -19,8 +19,9 @@ struct schemas_source {
     struct slice text;
     const struct schemas_import *imports; /* in dependency order */
     size_t import_count;
-    uint64_t seed;   /* seed for hash maps */
-    bool folds_maps; /* drop all map entry types of a Protobuf descriptor, even if indexes change */
+    uint64_t seed; /* seed for hash maps */
+    /* write every map of a Protobuf descriptor as map<K, V>, even if message indexes change */
+    bool folds_maps;
 };
 
 enum schemas_form {

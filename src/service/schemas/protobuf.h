@@ -130,8 +130,9 @@ struct schemas_protobuf {
     struct schemas_protobuf_option *options;
     struct schemas_protobuf_block root; /* the top-level messages, enums and extends */
     struct schemas_protobuf_service *services;
-    struct schemas_names names;            /* blocks of the schema and its imports, by full name */
-    struct schemas_protobuf_block **known; /* by row of protobuf_known.def; NULL where unused */
+    struct schemas_names names; /* blocks of the schema and its imports, by full name */
+    /* the parsed types of protobuf_known.def, by row; NULL where unused */
+    struct schemas_protobuf_block **known;
 };
 
 /* Parses the text of a .proto file, or a base64 FileDescriptorProto. On ERR_INVALID, `diag` has the
@@ -166,8 +167,9 @@ void schemas_protobuf_write(const struct schemas_protobuf *file, enum schemas_fo
                             struct arena *arena, struct text *out);
 
 /* --- protobuf_descriptor.c: FileDescriptorProto, which the Python client sends --- */
-/* Records identify a nested message by its index among the nested types, including map entries. A
- * message that has both therefore keeps its entry types, unless folds_maps is set. */
+/* Parses a descriptor, and turns its map entry types back into map<K, V> fields. Records identify a
+ * nested message by its index among the nested types, which include the entry types. A message with
+ * both maps and other nested messages therefore keeps its entry types, unless folds_maps is set. */
 NODISCARD enum err schemas_protobuf_descriptor_read(struct slice bytes, bool folds_maps,
                                                     struct arena *arena,
                                                     struct schemas_protobuf *out);

@@ -388,7 +388,7 @@ static bool time_write(struct reader *reader, const struct schemas_protobuf_bloc
     return true;
 }
 
-/* "-1.500s", with 0, 3, 6 or 9 decimal places. */
+/* Writes a Duration as a string such as "-1.500s", with 0, 3, 6 or 9 decimal places. */
 static bool duration_write(struct reader *reader, const struct schemas_protobuf_block *block,
                            const struct entries *entries)
 {
@@ -572,7 +572,8 @@ struct path {
     size_t count;
 };
 
-/* The count comes first; a count of zero means the file's first message. */
+/* Consumes the message indexes. Their count comes first; a count of zero means the file's first
+ * message. */
 static bool path_take(struct slice *bytes, struct path *out)
 {
     int64_t count = 0;
@@ -588,8 +589,8 @@ static bool path_take(struct slice *bytes, struct path *out)
     return true;
 }
 
-/* With counts_maps, each map<K, V> has an entry type before the nested messages, as in a
- * descriptor. */
+/* Follows the indexes to a message. With counts_maps, each map<K, V> field takes up one index
+ * before the nested messages, as its entry type does in a descriptor. */
 static const struct schemas_protobuf_block *block_find(const struct schemas_protobuf *file,
                                                        const struct path *path, bool counts_maps)
 {
@@ -624,8 +625,10 @@ static bool block_fits(struct reader *reader, const struct schemas_protobuf_bloc
     return count == entries.count;
 }
 
-/* Java's serializer indexes the nested messages of the registered text. Other serializers index
- * their descriptor, which differs only if the text has map<K, V>; then the payload decides. */
+/* Java's serializer counts nested messages as they appear in the registered text. Other serializers
+ * count them in their descriptor, which also has an entry type for each map<K, V>. If the two ways
+ * lead to different messages, the one that fits the payload is chosen, with Java's as the
+ * default. */
 static const struct schemas_protobuf_block *
 block_choose(struct reader *reader, const struct path *path, struct slice payload)
 {

@@ -314,7 +314,7 @@ static void oneofs_read(struct reader *reader, struct slice in,
         while (piece_next(reader, &piece.bytes, &inner))
             if (inner.number == 1)
                 oneof->name = name_copy(reader, inner.bytes);
-        block->oneof_count++; /* each proto3 optional field has its own */
+        block->oneof_count++; /* includes one synthetic oneof per proto3 optional field */
         reader->is_invalid |=
             !oneof->name.data || block->oneof_count > 10 * (size_t)SCHEMAS_PROTOBUF_ONEOFS_MAX;
         APPEND(end, oneof);

@@ -190,7 +190,8 @@ static enum err known_parse(struct resolver *resolver, size_t row)
     block->parent = NULL;
     block->full = slice_text(KNOWN[row].name);
     block->is_proto3 = strcmp(KNOWN[file_row].body, "proto3") == 0;
-    resolver->known[row] = block; /* set first, as its fields may refer to it */
+    /* set before resolving the fields, which may refer to this type */
+    resolver->known[row] = block;
     err = block->is_enum ? ERR_OK : fields_resolve(resolver, block);
     /* An Any may hold any other well-known type. */
     bool is_any = slice_equal_text(block->full, "google.protobuf.Any");

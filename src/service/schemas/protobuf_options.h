@@ -32,6 +32,7 @@ const struct schemas_protobuf_known *schemas_protobuf_options_number(enum schema
                                                                      uint64_t number);
 const struct schemas_protobuf_known *schemas_protobuf_options_name(enum schemas_protobuf_of of,
                                                                    struct slice name);
-/* Convert between the number and the name of an enum option's value; an unknown name gives 0. */
+/* These functions convert between the number and the name of an enum option's value. An unknown
+ * name gives 0, and an unknown number gives the option's first name. */
 const char *schemas_protobuf_options_value(const char *option, uint64_t number);
 uint64_t schemas_protobuf_options_word(const char *option, struct slice word);

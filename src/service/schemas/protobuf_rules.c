@@ -285,7 +285,7 @@ static void messages_compare(struct comparison *comparison,
         const struct schemas_name *name = &written.list[i];
         const struct schemas_protobuf_block *found = schemas_names_find(&read, name->name);
         if (schemas_protobuf_is_entry(name->value) && (!found || schemas_protobuf_is_entry(found)))
-            continue; /* it is compared as part of its map */
+            continue; /* an entry type is compared as part of its map field */
         if (!found) {
             report_name(comparison, SCHEMAS_DIFF_MESSAGE_REMOVED, name->name);
             continue;

@@ -10,8 +10,8 @@ struct schemas_reader;
 struct schemas_reader_find {
     struct schemas_job job; /* private; its request stays empty */
     struct schemas_decode_id id;
-    /* Ids are per context, so the context with the subject TOPIC-key or TOPIC-value is preferred.
-     * Must stay valid until done() is called. */
+    /* The topic of the record. Each context has its own ids, so the context with the subject
+     * TOPIC-key or TOPIC-value is preferred. The slice must stay valid until done() is called. */
     struct slice topic;
     bool is_key;
     /* Called once, on core 0. The callee owns the reader, which is NULL if there is no such

@@ -208,7 +208,8 @@ void schemas_routes_mode(struct schemas_call *call)
     mode_write(call, schemas_state_mode(call->state, name));
 }
 
-/* Returns true if the subject (any subject for "") has versions. */
+/* Returns true if the subject (any subject for "") has versions. Soft-deleted versions count only
+ * if is_deleted is set. */
 static bool has_versions(struct schemas_call *call, struct slice name, bool is_deleted)
 {
     const struct schemas_subject *subject;

@@ -17,7 +17,7 @@
 struct schemas {
     struct core *core;
     struct arena arena;
-    struct slice name; /* stored names of the topic and of Confluent's group */
+    struct slice name; /* stored name of the topic; confluent_group is a stored name too */
     struct slice confluent_group;
     struct schemas_state state; /* owned by the worker thread while it runs, else by core 0 */
     size_t charged;             /* bytes charged to the budget for the state */
@@ -27,7 +27,7 @@ struct schemas {
     struct schemas_response response;
     const struct broker_topic *topic; /* a reference; NULL until the topic exists */
     int64_t offset;                   /* offset of the next record to read */
-    int64_t offset_before;            /* its value before the batches in flight */
+    int64_t offset_before; /* value of offset before the batches that are being applied */
     struct broker_read read;
     struct core_work work;
     struct slice batches;  /* owned; the worker thread applies them */
@@ -228,7 +228,8 @@ static void topic_create(struct schemas *schemas)
     broker_topic_create(schemas->core, &schemas->create);
 }
 
-/* Two writers would assign the same id twice. */
+/* Refuses to write while a Confluent registry is running, because two writers would assign the same
+ * id twice. */
 static void confluent_described(struct broker_call *call)
 {
     struct schemas *schemas = CONTAINER_OF(call, struct schemas, confluent.call);

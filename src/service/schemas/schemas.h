@@ -26,7 +26,7 @@ void schemas_stop(struct schemas *schemas);
 
 struct schemas_job {
     struct schemas_request request; /* must stay valid until done() is called */
-    /* Called once. It runs inside schemas_serve() only after schemas_stop(). */
+    /* Called once. Before schemas_stop(), it is never called from within schemas_serve(). */
     void (*done)(struct schemas_job *job, int status, struct slice body);
     /* If set, runs on a worker thread instead of the request's route. */
     void (*run)(struct schemas_job *job, struct schemas_state *state);

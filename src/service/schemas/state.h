@@ -61,7 +61,7 @@ struct schemas_config {
     bool allows_properties;
     bool has_normalize;
     bool normalize;
-    struct slice json; /* owned; the record's members as an object, without the subject */
+    struct slice json; /* owned; the value of the CONFIG record, as a JSON object */
 };
 
 struct schemas_subject {
@@ -92,8 +92,8 @@ void schemas_state_deinit(struct schemas_state *state);
 NODISCARD enum err schemas_state_apply(struct schemas_state *state, struct slice key,
                                        struct slice value, int64_t timestamp_ms);
 
-/* Notes that the next `count` records are unreadable. Each may have registered a schema in any
- * subject, so that many ids and versions are skipped. */
+/* Notes that the next `count` records are unreadable. Each of them may have registered a schema in
+ * any subject, so `count` ids and version numbers are skipped everywhere. */
 void schemas_state_lose(struct schemas_state *state, int64_t count);
 /* Returns the highest version that the subject has or may have had, or 0. NULL is a new subject. */
 int32_t schemas_state_version_max(const struct schemas_state *state,
