@@ -5,7 +5,8 @@
 #include "jetstream/stream/state.h"
 
 /* A request handler. rest is the part of the subject after the API name. The handler must finish
- * the request with _send, _refuse or _drop, immediately or later. */
+ * the request, immediately or later, with jetstream_api_send(), jetstream_api_refuse() or
+ * jetstream_api_drop(). */
 typedef void (*jetstream_api_fn)(struct jetstream_request *request, struct slice rest);
 
 /* The bus_service.receive callback for $JS.API.>. */

@@ -177,8 +177,9 @@ static void create_consumer(struct jetstream_request *request, struct jetstream_
     send_created(request, dispatcher);
 }
 
-/* Startup removes the messages that the stored consumers no longer need. The removals caused by the
- * current consumers must therefore be durable before the consumers change. */
+/* Returns true once the stream's removals are durable; otherwise the request is requeued or
+ * rejected. Startup derives removals only from the stored consumers, so the removals caused by the
+ * current consumers must be durable before the consumers change. */
 static bool settle(struct jetstream_stream *stream, struct jetstream_request *request)
 {
     return stream->config->retention == JETSTREAM_RETENTION_LIMITS ||

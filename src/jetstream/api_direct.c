@@ -20,8 +20,9 @@ struct jetstream_direct {
     const struct jetstream_stream *stream; /* not a reference; only compared */
     int64_t created_ns;                    /* detects a recreated stream at the same address */
     struct jetstream_request_get params;
-    struct jetstream_filter *filter; /* for a batch; freed before a wait: the stream may close */
-    uint64_t *lasts;                 /* sequences for multi_last, ascending */
+    /* for a batch; freed before waiting for a read, because the stream may close meanwhile */
+    struct jetstream_filter *filter;
+    uint64_t *lasts; /* sequences for multi_last, ascending */
     size_t last_count;
     size_t at;
     uint64_t seq;    /* next message to send; 0 at the end */

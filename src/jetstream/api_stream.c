@@ -431,7 +431,8 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
     struct jetstream_api_error api_error;
-    /* Startup repeats only the removals that follow from the newest configuration. */
+    /* Startup repeats only the removals that follow from the newest configuration, so those made
+     * under the old one must be durable before it is replaced. */
     if (stream && (!jetstream_stream_enter(stream, request) ||
                    !jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_UPDATE)))
         return;

@@ -353,7 +353,7 @@ static enum err take_file(struct jetstream_backup *backup, struct jetstream_back
     }
     if (backup->path.size > 0)
         file.name = slice_make(backup->path.data, backup->path.size);
-    backup->path.size = 0; /* file.name stays valid */
+    backup->path.size = 0; /* only the size is reset, so file.name stays valid */
     bool is_index = ends_with(file.name, ".idx");
     if (is_index || ends_with(file.name, ".blk")) {
         begin_block(backup, &file, is_index);

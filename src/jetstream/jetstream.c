@@ -155,10 +155,13 @@ static void state_loaded(struct jetstream *js, enum err err)
         log_error(core_logger(core), "jetstream",
                   "cannot read the stored state of consumers; starting without it error=%s",
                   err_text(err));
-        js->damage = core_random(core) | 1; /* its extent is unknown: no confirmation applies */
+        /* The extent of the damage is unknown, so a random fingerprint voids every earlier
+         * confirmation. */
+        js->damage = core_random(core) | 1;
     }
     if (js->options.has_journal_loss)
-        js->damage = core_random(core) | 1; /* a consumer's record may be among the lost ones */
+        /* The journal may have lost a consumer's record. */
+        js->damage = core_random(core) | 1;
     delete_leftovers(js);
     begin_end(js);
 }

@@ -100,7 +100,7 @@ static void add_details(struct json_writer *w, const struct jetstream_account *a
     struct sums sums = {0};
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     add_account(account, &sums);
-    /* nats-server reports an account's limits here, and -1 as 2^64 - 1. */
+    /* nats-server reports an account's limits in these fields, with -1 (no limit) as 2^64 - 1. */
     sums.reserved[JETSTREAM_STORAGE_MEMORY] = (uint64_t)account->limits.memory_size_max;
     sums.reserved[JETSTREAM_STORAGE_FILE] = (uint64_t)account->limits.storage_size_max;
     json_object(w, NULL);

@@ -363,7 +363,9 @@ static enum err take_items(struct jetstream_restore *restore)
         if (err == ERR_BUSY) {
             restore->backup.at = before.at;
             restore->backup.block_left = before.block_left;
-            restore->backup.block_skip = before.block_skip; /* only messages are read again */
+            /* Only a message causes ERR_BUSY, so only the position of a message needs to be
+             * rewound. */
+            restore->backup.block_skip = before.block_skip;
             err = flush(restore);
             return err ? err : ERR_BUSY;
         }
@@ -478,8 +480,8 @@ static void begin(struct jetstream_restore *restore)
     jetstream_api_send(request);
 }
 
-/* The stream may exist before the call that creates its topic returns; that call needs the
- * request. */
+/* The mark may be written before the call that creates the topic returns. That call still needs the
+ * request, so the restore begins only when both have finished. */
 static void mark_written(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
@@ -552,8 +554,8 @@ void jetstream_restore_handle(struct jetstream_request *request, struct slice re
         if (request->restore && request->restore->is_marked)
             begin(request->restore);
         else
-            jetstream_stream_ensure_loading(
-                stream); /* jetstream_restore_attach() leads to the response */
+            /* The response follows once loading has called jetstream_restore_attach(). */
+            jetstream_stream_ensure_loading(stream);
         return;
     }
     struct slice config = jetstream_json_member(request->body, "config");

@@ -46,7 +46,8 @@ struct jetstream_restore {
     size_t deleted_capacity;
     struct list consumers;
     unsigned calls_in_flight;
-    bool is_held;          /* a consumer or hold record protects the messages */
+    /* a stored consumer or retention scan record keeps the restored messages */
+    bool is_held;
     bool has_end;          /* the backup's end entry was read */
     bool is_over;          /* failed or completed */
     char description[128]; /* reason for the failure */

@@ -152,7 +152,8 @@ static enum err add_next(struct snapshot *snapshot)
         snapshot->has_end = true;
         return add(snapshot, &(struct jetstream_backup_item){.kind = JETSTREAM_BACKUP_END});
     }
-    list_remove(&snapshot->wait.node); /* an ack resumes the backup during a read, too */
+    /* The wait may still be registered, because an ack also resumes the backup during a read. */
+    list_remove(&snapshot->wait.node);
     enum err err = jetstream_read_get(stream, seq, true, &snapshot->wait, &found);
     if (err == ERR_AGAIN)
         return err;

@@ -82,7 +82,7 @@ void jetstream_transfer_end(struct jetstream_transfer *transfer, const char *rea
 void jetstream_transfer_audit(const struct jetstream_request *request)
 {
     struct text text;
-    if (request->client.size == 0) /* the audit had no subscriber when it arrived */
+    if (request->client.size == 0) /* the audit had no subscriber when the request arrived */
         return;
     text_init(&text);
     struct json_writer *w = JSON_WRITER(&text, JSON_GO);

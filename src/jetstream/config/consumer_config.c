@@ -9,8 +9,8 @@
 #include "lib/base/base62.h"
 
 #define GENERATED_NAME_SIZE 8
-#define WHOLE_SIZE_MAX      1024 /* larger requests are not retained verbatim */
-#define ARENA_SIZE          512  /* small, as there may be many; most configurations fit */
+#define WHOLE_SIZE_MAX      1024 /* a larger request is re-encoded to save memory */
+#define ARENA_SIZE          512  /* small, as consumers are many; most configurations fit */
 
 #define AT(member)        .offset = offsetof(struct jetstream_consumer_draft, member)
 #define MORE(member)      .more = offsetof(struct jetstream_consumer_draft, member)
@@ -97,7 +97,7 @@ static const struct jetstream_json_field fields[] = {
     FIELD("priority_policy", CHOICE, NULL, AT(config.priority), CHOICES(priority_policies),
           OMITS_ZERO),
     FIELD("priority_timeout", INT, "time.Duration", AT(config.priority_timeout_ns), OMITS_ZERO),
-    /* only in the stored form */
+    /* The last two fields occur only in the stored form; clients never see them. */
     FIELD("made_up_name", TEXT, "string", AT(generated_name), OMITS_ZERO),
     FIELD("leat_mandate", TEXT, "string", AT(config.run_as), OMITS_ZERO),
 };
@@ -181,7 +181,8 @@ static enum jetstream_error check_names(struct jetstream_consumer_draft *draft,
     return JETSTREAM_ERROR_NONE;
 }
 
-/* Copies the fields that the request holds separately into the configuration. */
+/* Copies the fields that the draft holds separately into its configuration. Returns false if out of
+ * memory. */
 static bool finish(struct jetstream_consumer_draft *draft)
 {
     struct jetstream_consumer_config *config = &draft->config;

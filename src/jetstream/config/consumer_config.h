@@ -57,8 +57,9 @@ struct jetstream_consumer_config {
     int64_t max_bytes;
     struct slice deliver_subject; /* null for a pull consumer */
     struct slice deliver_group;
-    int64_t inactive_ns;       /* 0: never expires */
-    bool has_default_inactive; /* then nats-server never treats two configurations as equal */
+    int64_t inactive_ns; /* 0: never expires */
+    /* inactive_ns is the default; as in nats-server, such a configuration equals no other */
+    bool has_default_inactive;
     int64_t replicas;
     bool mem_storage;
     bool is_direct;
@@ -69,7 +70,8 @@ struct jetstream_consumer_config {
     int64_t priority_timeout_ns;
     struct jetstream_pair *metadata;
     size_t metadata_count;
-    struct slice run_as; /* push consumers: whose rights delivery runs with; empty: unrestricted */
+    /* run-as identity that authorizes a push consumer's deliveries; empty: unrestricted */
+    struct slice run_as;
 };
 
 enum jetstream_consumer_action {
@@ -98,9 +100,11 @@ jetstream_consumer_config_read(struct slice json, const struct jetstream_consume
                                const struct jetstream_stream_config *stream,
                                enum jetstream_consumer_action *out_action,
                                struct jetstream_api_error *api_error);
-/* Like jetstream_stream_config_restore(). */
+/* Parses the output of jetstream_consumer_config_write(). Returns NULL if it is corrupt or memory
+ * runs out. */
 struct jetstream_consumer_config *jetstream_consumer_config_restore(struct slice json);
-/* The same for a backup, whose JSON may lack a server-generated name. */
+/* Like jetstream_consumer_config_restore(), for a backup. `name` is used if the JSON has none, as
+ * when the server generated the name. */
 struct jetstream_consumer_config *jetstream_consumer_config_import(struct slice json,
                                                                    struct slice name);
 void jetstream_consumer_config_free(struct jetstream_consumer_config *config);

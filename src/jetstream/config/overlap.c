@@ -19,7 +19,8 @@ struct item {
     size_t index; /* in the caller's list */
 };
 
-/* Subjects that share their first `at` bytes, after which each has another token. */
+/* The items in [low, high), whose subjects share their first `at` bytes and have another token
+ * after them. */
 struct range {
     size_t low;
     size_t high;
@@ -139,7 +140,8 @@ static bool visit(struct walk *walk, struct range range)
         return visit_named(walk, &range, query) &&
                (walk->wants_subsets || (visit_named(walk, &range, slice_text("*")) &&
                                         visit_named(walk, &range, slice_text(">"))));
-    /* Every token matches: visit the first now and push the others. */
+    /* The query's "*" matches every token: visit the first token now and push the other
+     * subjects. */
     struct slice first = token_at(walk->items[range.low].subject, range.at);
     struct range others = range;
     others.low++;
@@ -196,7 +198,7 @@ static struct item *sort(const struct slice *subjects, size_t count)
     return items;
 }
 
-/* Removes duplicates, which a walk does not allow. Returns the remaining count. */
+/* Removes duplicates, which walk_all() cannot handle. Returns the remaining count. */
 static size_t drop_equal(struct item *items, size_t count)
 {
     size_t left = 0;

@@ -214,7 +214,8 @@ bool jetstream_source_config_check(const struct jetstream_stream_draft *draft,
         return refuse(api_error, JETSTREAM_ERROR_SOURCE_WITH_MSG_SCHEDULES);
     struct keys keys;
     bool is_good = true;
-    map_init(&keys.set, 0); /* the size of a configuration bounds the cost of collisions */
+    /* No random seed is needed: a configuration is too small for hash collisions to be costly. */
+    map_init(&keys.set, 0);
     arena_init(&keys.arena, 0);
     for (size_t i = 0; i < config->source_count && is_good; i++)
         is_good = check_source(&config->sources[i], &keys, api_error);

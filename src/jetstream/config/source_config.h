@@ -38,8 +38,9 @@ void jetstream_source_config_key(const struct jetstream_source_config *origin, s
  * false and sets `api_error` on error. */
 NODISCARD bool jetstream_source_config_check(const struct jetstream_stream_draft *draft,
                                              struct jetstream_api_error *api_error);
-/* Validates them against the account's streams; a mirror inherits mirror_direct. `config` must come
- * from jetstream_stream_config_read(). Returns false and sets `api_error` on error. */
+/* Validates the mirror and sources against the account's streams, and sets a mirror's mirror_direct
+ * from its origin. `config` must come from jetstream_stream_config_read(). Returns false and sets
+ * `api_error` on error. */
 NODISCARD bool jetstream_source_config_resolve(const struct jetstream_account *account,
                                                struct jetstream_stream_config *config,
                                                struct jetstream_api_error *api_error);

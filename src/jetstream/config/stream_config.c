@@ -250,7 +250,7 @@ static bool is_too_long(const struct jetstream_stream_config *config)
     size_t subjects = 0;
     for (size_t i = 0; i < config->source_count; i++)
         origins += origin_size(&config->sources[i]);
-    /* one more subject fits in the topic's binding */
+    /* One subject is not counted, because it could be stored in the topic's binding instead. */
     for (size_t i = 1; i < config->subject_count; i++)
         subjects += config->subjects[i].size;
     return MAX(origins, subjects) > BROKER_STREAM_CONFIG_SIZE_MAX;

@@ -71,7 +71,7 @@ struct jetstream_stream_config {
     int64_t consumer_max_ack_pending;
     struct jetstream_pair *metadata; /* sorted by name; without the server's _nats. keys */
     size_t metadata_count;
-    /* whose rights mirror, sources and republish run with; empty: unrestricted */
+    /* run-as identity that authorizes the mirror, sources and republish; empty: unrestricted */
     struct slice run_as;
 };
 

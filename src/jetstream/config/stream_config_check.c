@@ -237,8 +237,8 @@ static bool check_removal(struct jetstream_stream_draft *draft,
     return true;
 }
 
-/* Subjects that the server uses require no_ack; otherwise the stream would reply to its
- * requests. */
+/* A stream on subjects that the server uses requires no_ack; otherwise it would reply to requests
+ * that are meant for the server. */
 static bool check_reserved(struct slice subject, struct jetstream_api_error *api_error)
 {
     static const char *const names[] = {"$JS.>", "$JSC.>", "$NRG.>"};

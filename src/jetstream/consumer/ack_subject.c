@@ -100,7 +100,9 @@ static struct slice write_numbers(struct jetstream_ack_subject *ack,
 {
     if (!advance(ack, delivery, time_ms))
         set_numbers(ack, delivery, time_ms);
-    ack->last.count = delivery->count; /* field by field, as the caller has just stored them */
+    /* Copied field by field: the caller has just stored them singly, so a wider load would
+     * stall. */
+    ack->last.count = delivery->count;
     ack->last.stream_seq = delivery->stream_seq;
     ack->last.consumer_seq = delivery->consumer_seq;
     ack->last.pending = delivery->pending;

@@ -30,8 +30,9 @@ struct slice jetstream_ack_subject_format(struct jetstream_ack_subject *ack, str
                                           const struct jetstream_delivery *delivery,
                                           int64_t time_ms);
 
-/* The subjects of the first deliveries that follow a message and share its timestamp, as long as
- * they differ from its subject only in the last two digits of each number. */
+/* A series of ack subjects that can be made by patching a base subject. They belong to the first
+ * deliveries that follow the base message and share its timestamp, and differ from its subject only
+ * in the last two digits of each number. */
 struct jetstream_ack_series {
     size_t count;
     size_t stream_back; /* distance in bytes from the two digits to the end of the subject */

@@ -486,8 +486,8 @@ static bool prepare(struct jetstream_consumer *consumer, int64_t now_ns)
 static void poll_idle(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     enum jetstream_hold hold = consumer->hold;
-    /* While max_ack_pending blocks delivery, one-shot requests wait until some request is due for a
-     * heartbeat or expires. Clients of nats-server rely on this. */
+    /* While max_ack_pending blocks delivery, no_wait requests keep waiting until some request is
+     * due for a heartbeat or expires. Clients of nats-server rely on this. */
     bool is_end = hold == JETSTREAM_HOLD_MESSAGE || hold == JETSTREAM_HOLD_PAUSED ||
                   hold == JETSTREAM_HOLD_FIT ||
                   (hold == JETSTREAM_HOLD_UNACKED && now_ns >= consumer->requests_ns);

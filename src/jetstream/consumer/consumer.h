@@ -23,8 +23,9 @@ typedef bool (*jetstream_consumer_interest_fn)(void *arg, struct slice reply);
 
 struct jetstream_consumer_options {
     struct jetstream_consumer_config *take_config;
-    const struct jetstream_stream_config *stream; /* must stay valid until _set_stream() */
-    struct jetstream_index *index;                /* must outlive the consumer */
+    /* must stay valid until jetstream_consumer_set_stream() replaces it */
+    const struct jetstream_stream_config *stream;
+    struct jetstream_index *index; /* must outlive the consumer */
     struct budget *budget;
     struct slice account; /* for advisories; may be null; outlives the consumer */
     jetstream_consumer_interest_fn has_interest; /* NULL: always true */

@@ -192,7 +192,8 @@ bool jetstream_consumer_event_next(struct jetstream_consumer *consumer, struct j
     struct jetstream_finished *finished = &consumer->finished;
     struct list *node = list_first(&consumer->events);
     struct jetstream_event *event = node ? LIST_ENTRY(node, struct jetstream_event, node) : NULL;
-    /* The reply to a double ack may have to wait for the removal of its message. */
+    /* Finished ranges go before the reply to a double ack, because that reply may have to wait for
+     * the removal of its message. */
     if (event && (event->kind != JETSTREAM_STEP_ACKED || finished->at == finished->count)) {
         list_remove(node);
         consumer->current_event = event;

@@ -1,8 +1,9 @@
 // Finds the last message of each subject incrementally, for deliver policy last_per_subject.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Messages may be added and removed during the search. A new message comes after all heads and is
-// delivered normally. Removals are checked once the heads are sorted.
+// The last message of a subject is called its head. Messages may be added and removed during the
+// search. A new message comes after all heads and is delivered normally. Removals are checked once
+// the heads are sorted.
 #include "jetstream/consumer/consumer_state.h"
 #include "jetstream/index/memory.h"
 #include "lib/base/subject.h"

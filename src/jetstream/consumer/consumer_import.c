@@ -132,7 +132,8 @@ static void write_position(struct json_writer *w, const char *key,
     json_end(w);
 }
 
-/* Writes a sequence as a key. The first one opens the object, so that an empty one is omitted. */
+/* Writes a sequence as a key of `object`. The first key opens the object, so an object without keys
+ * is omitted. */
 static void write_key(struct json_writer *w, const char *object, size_t index, uint64_t seq)
 {
     if (index == 0)
@@ -195,7 +196,8 @@ static int64_t get_signed(struct input *input)
     return value;
 }
 
-/* Version 1 stored the next sequences instead of the last ones. */
+/* Returns the last delivered sequence. Version 1 stored the next sequence instead, relative to the
+ * ack floor. */
 static uint64_t last_of(uint64_t next, uint64_t floor, unsigned version)
 {
     return version == 1 && floor > 1 ? next + floor - 1 : next;

@@ -75,8 +75,8 @@ static bool add(struct jetstream_consumer *consumer, const struct jetstream_requ
         memcpy(group, parsed->group.data, parsed->group.size);
     if (parsed->pin_id.size == JETSTREAM_PIN_SIZE)
         memcpy(request->pin, parsed->pin_id.data, JETSTREAM_PIN_SIZE);
-    /* The clock has millisecond resolution. Without one more step, the request could expire before
-     * a client timeout of the same length. */
+    /* The clock has millisecond resolution. Without one more millisecond, the request could expire
+     * before a client timeout of the same length. */
     int64_t start_ns = now_ns + CLOCK_STEP_NS;
     if (parsed->expires_ns > 0 &&
         __builtin_add_overflow(start_ns, parsed->expires_ns, &request->expires_ns))

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/consumer/consumer_state.h"
 
-/* Returns true if each delivery needs more than a sequence and a request. */
+/* Returns true if the consumer's configuration requires work for each delivery, which rules out
+ * delivery runs. */
 static bool is_special(const struct jetstream_consumer *consumer)
 {
     const struct jetstream_consumer_config *config = consumer->config;
@@ -51,7 +52,8 @@ void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
     if (count == 0)
         return;
     jetstream_consumer_pull_served(consumer, run, count, now_ns);
-    /* Only these effects of the earlier deliveries survive the last one. */
+    /* For all deliveries but the last, only these updates are needed;
+     * jetstream_consumer_delivered() sets the rest for the last. */
     size_t others = count - 1;
     for (size_t i = 0; i < others && consumer->config->ack != JETSTREAM_ACK_NONE; i++)
         jetstream_unacked_add(&consumer->unacked, first->stream_seq + i, first->consumer_seq + i,

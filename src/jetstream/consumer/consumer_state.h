@@ -44,7 +44,7 @@ struct jetstream_heads {
     size_t count;
     size_t capacity;
     size_t left;    /* neither delivered nor removed */
-    uint64_t until; /* all messages after this sequence are delivered; 0: no heads */
+    uint64_t until; /* later messages are delivered normally; 0: no heads */
     enum {
         JETSTREAM_HEADS_FOUND,
         JETSTREAM_HEADS_COLLECT,

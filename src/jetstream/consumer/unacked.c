@@ -77,7 +77,8 @@ struct jetstream_unacked_message *jetstream_unacked_find(const struct jetstream_
         return &messages[low];
     if (seq < messages[low].seq || seq > messages[high - 1].seq)
         return NULL;
-    /* Sequences are unique, so the message is at most this far, and exactly there if no gaps. */
+    /* Sequences are unique, so the message is at most `distance` entries after the first, and
+     * exactly there if the array has no gaps. */
     uint64_t distance = seq - messages[low].seq;
     if (distance < high - low) {
         high = low + (size_t)distance + 1;
@@ -123,7 +124,7 @@ void jetstream_unacked_remove(struct jetstream_unacked *unacked,
     }
     while (unacked->messages[unacked->first].count == 0)
         unacked->first++;
-    /* The last sequence may be added again. */
+    /* Removed entries are also dropped at the end, because the last sequence may be added again. */
     while (unacked->messages[unacked->end - 1].count == 0)
         unacked->end--;
     unacked->fifo = MIN(unacked->fifo, unacked->end);

@@ -25,9 +25,9 @@ struct jetstream_unacked {
     size_t capacity;
     size_t first; /* the messages are in [first, end) */
     size_t end;
-    size_t fifo;                 /* messages without a timer from here on are in deadline order */
-    size_t count;                /* messages */
-    size_t redelivered;          /* messages delivered more than once */
+    size_t fifo;        /* from this index on, the messages without a timer are in deadline order */
+    size_t count;       /* messages */
+    size_t redelivered; /* messages delivered more than once */
     const int64_t *waits;        /* ack wait by delivery count; 0: forever */
     size_t wait_count;           /* at least 1 */
     struct unacked_item *timers; /* a binary heap; may hold stale items */

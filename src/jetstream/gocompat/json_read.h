@@ -5,7 +5,8 @@
 #include "lib/base/arena.h"
 #include "lib/base/text.h"
 
-/* The C type of a member. JSON null leaves it unchanged, but empties a list or unsets a time. */
+/* The C type of a member; "more" is the variable at the field's offset `more`. JSON null leaves a
+ * member unchanged, but empties a list or unsets a time. */
 enum jetstream_json_kind {
     JETSTREAM_JSON_TEXT,   /* struct slice */
     JETSTREAM_JSON_BOOL,   /* bool */
@@ -62,7 +63,8 @@ enum jetstream_json_mode {
 struct jetstream_json_object {
     enum jetstream_json_mode mode; /* used for the outermost object only */
     const char *go_name;
-    const char *embedded; /* embedded Go struct with all but the last `own` members, or NULL */
+    /* name of the embedded Go struct that has all but the last `own` members, or NULL */
+    const char *embedded;
     size_t own;
     const struct jetstream_json_field *fields;
     size_t count;

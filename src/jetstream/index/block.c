@@ -6,7 +6,7 @@
 
 #include "jetstream/index/memory.h"
 
-/* A wider field must be byte-aligned. */
+/* A field with more bits than this must be byte-aligned. */
 #define ODD_BITS_MAX  56
 #define ROWS_AT_FIRST 16
 
@@ -175,7 +175,7 @@ static void copy_rows(struct jetstream_block *to, struct plan *plan,
     to->rows = to->live = count;
 }
 
-/* Must run after copy_rows(), whose writer spills into the entries. */
+/* Must run after copy_rows(), which also zeroes the first bytes of the entries. */
 static void copy_entries(struct jetstream_block *to, const struct plan *plan,
                          const struct jetstream_block *from)
 {

@@ -5,7 +5,8 @@
 // subject, or has all bits set if the message was removed. The second has one row per subject,
 // called an entry: the subject's first message and message count in this block, and the numbers of
 // the next and previous blocks that contain the subject. Entries are sorted by subject, except in
-// the open block, whose fields are wide enough for any value.
+// the open block. That is the newest block, which still receives messages and whose fields are wide
+// enough for any value.
 #pragma once
 
 #include "lib/base/budget.h"

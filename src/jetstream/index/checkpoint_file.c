@@ -64,7 +64,8 @@ static bool split(struct slice left, struct parts *out)
     return out->pieces && out->runs && out->unused && left.size == top->rest_size;
 }
 
-/* Finds the directory that lists the pieces: either the current directory or a run's target. */
+/* Finds the directory that lists the pieces: the current directory, or the earlier one that its run
+ * of kind JETSTREAM_NOTES_IMAGE refers to. */
 static bool find_image(struct jetstream_checkpoint_file *file, struct parts *parts)
 {
     file->image_dir = file->shadow.directory;
@@ -402,7 +403,7 @@ void jetstream_checkpoint_file_write(struct jetstream_checkpoint_file *file)
         jetstream_shadow_file_close(&file->shadow);
         jetstream_checkpoint_file_remove(file);
     } else if (file->is_over && file->is_last) {
-        /* the file has lasted until a clean shutdown */
+        /* The file was in use until a clean shutdown, so it counts as verified. */
         set_checked(file);
     }
 }

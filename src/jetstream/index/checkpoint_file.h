@@ -11,7 +11,8 @@
 
 #define JETSTREAM_CHECKPOINT_FILE_NAMES 5
 
-/* The kinds of notes. A run of notes is stored in order in one piece of the file. */
+/* A note is a small record that the file stores besides the index. A run is a series of notes of
+ * one kind, stored in order in one piece of the file. */
 enum jetstream_notes_kind {
     JETSTREAM_NOTES_IDS = 1, /* message ids: seq u64, time i64, size u64, id */
     JETSTREAM_NOTES_TTLS,    /* struct jetstream_ttl_note */
@@ -51,7 +52,7 @@ struct jetstream_checkpoint_file {
     size_t deltas_size;                       /* bytes of all deltas since the image */
     bool is_chained;                          /* new deltas continue those in the file */
     bool has_fresh;                           /* write the pending runs and `rest` next */
-    bool is_published;                        /* they have been written */
+    bool is_published;                        /* the pending runs and `rest` have been written */
     bool is_whole;                            /* the pending TTL notes replace all earlier ones */
     int64_t ids_from_ms;                      /* older ids have expired */
     struct text rest;
@@ -66,8 +67,8 @@ struct jetstream_checkpoint_file {
     bool is_map_refused;  /* the last mapping failed; not yet reported */
     bool must_verify;     /* the file must be verified before use */
     bool is_last;         /* the last checkpoint before shutdown */
-    struct text
-        names[JETSTREAM_CHECKPOINT_FILE_NAMES]; /* possible file names: see checkpoint_file.c */
+    /* the path with 0 to 4 dashes appended: see checkpoint_file.c */
+    struct text names[JETSTREAM_CHECKPOINT_FILE_NAMES];
     size_t name;
 };
 

@@ -22,7 +22,7 @@ void *jetstream_cow_mut(struct jetstream_cow_epoch *epoch, struct budget *budget
     if (!jetstream_cow_is_pinned(epoch, number, memory))
         return memory;
     if (!epoch->is_flushing) { /* the piece is mapped */
-        if (number == 0)       /* the kernel copies whole pages */
+        if (number == 0)       /* its first change: count the pages that the kernel copies */
             budget_overhead_round(&epoch->written, epoch->written.size + size);
         return memory;
     }

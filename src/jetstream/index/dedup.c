@@ -105,7 +105,8 @@ enum err jetstream_dedup_add(struct jetstream_dedup *dedup, struct slice id, uin
     memcpy(entry->id, id.data, id.size);
     list_push_back(&dedup->order, &entry->node);
     struct slice key = slice_make(entry->id, entry->size);
-    (void)map_remove(&dedup->by_id, key); /* an older entry owns its key and frees it on expiry */
+    /* The table's key would otherwise still point into an older entry, which is freed on expiry. */
+    (void)map_remove(&dedup->by_id, key);
     dedup->size += size;
     dedup->unsaved_size += dedup->has_checkpoints ? size : 0;
     bool is_added = map_put(&dedup->by_id, key, entry, NULL);

@@ -8,7 +8,7 @@
 #include "lib/base/map.h"
 
 struct jetstream_dedup {
-    struct map by_id;  /* struct repeat */
+    struct map by_id;  /* struct entry of dedup.c, by id */
     struct list order; /* oldest first */
     struct budget *budget;
     struct budget_overhead overhead;
@@ -17,7 +17,8 @@ struct jetstream_dedup {
     bool has_checkpoints;
     struct slice last; /* owned copy of the last message's id; empty if it had none */
     uint64_t last_seq; /* sequence of the message that set `last`; 0: nothing to undo */
-    /* For undo: the previous `last`, replaced by message before_seq, if that id had expired. */
+    /* For undo: the value of `last` that message before_seq replaced, kept only if that id had
+     * already expired from the table. */
     struct slice before;
     uint64_t before_seq;
 };

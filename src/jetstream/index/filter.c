@@ -24,7 +24,8 @@ enum {
     ROWS_WITHOUT_MASK = 32,
     /* Blocks counted per call. */
     BLOCKS_AT_ONCE = 16,
-    /* Up to this many subjects, their counts are summed instead. */
+    /* With up to this many subjects, a count sums the subjects' counts instead of scanning
+     * blocks. */
     SUBJECTS_FEW = 32768,
     /* Maximum look-ahead of a run, in messages. */
     RUN_MAX = 64,
@@ -173,7 +174,8 @@ static bool matches_any(const struct slice *patterns, size_t count, struct slice
         const uint8_t *dot = rest.size > 0 ? memchr(rest.data, '.', rest.size) : NULL;
         if (ends_with(&branch, SLICE_LITERAL(">")) ||
             (!dot && (ends_with(&branch, SLICE_LITERAL("*")) || ends_with(&branch, rest))))
-            return subject_matches(name, SLICE_LITERAL(">")); /* unless it has an empty token */
+            /* A pattern matches, unless the name has an empty token. */
+            return subject_matches(name, SLICE_LITERAL(">"));
         if (!dot)
             continue;
         struct slice piece = slice_make(rest.data, (size_t)(dot + 1 - rest.data));
@@ -363,7 +365,7 @@ static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
     return 0;
 }
 
-/* The same for a literal filter whose subject has a message at or after `seq`. */
+/* Like search(), for a literal filter whose subject has a message at or after `seq`. */
 static uint64_t follow(const struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
@@ -486,7 +488,8 @@ static bool is_in_subjects(const struct jetstream_filter *filter, uint64_t seq)
            seq <= jetstream_block_seq(first, first->low);
 }
 
-/* Without filters, scans only the shorter side of `seq`; the other may not be in memory. */
+/* Counts the matching messages from `seq` on. A reader without filters scans only the shorter side
+ * of `seq`, because the other side may not be in memory. */
 static uint64_t count_from(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;

@@ -394,7 +394,8 @@ static void unchain(struct jetstream_index *index, const struct jetstream_block 
     size_t place = place_before(index, block, entry, subject);
     struct jetstream_block *before = place == SIZE_MAX ? NULL : jetstream_index_mut(index, place);
     const struct jetstream_block *open = open_block(index);
-    /* Only the open block is marked as the new first: that is cheap and lets it pack smaller. */
+    /* If this was the chain's first block, the next block's link to it is cleared only in the open
+     * block, where that is cheap and lets the block pack smaller. */
     if (next && (before || next == open->number)) {
         struct jetstream_block *after =
             jetstream_index_mut(index, jetstream_index_numbered(index, next));
@@ -494,7 +495,7 @@ static void trim_block(struct jetstream_index *index)
 {
     const struct jetstream_block *block = index->blocks[index->block_start].block;
     for (size_t i = block->low; i < block->rows && index->filter_count > 0; i++)
-        if (jetstream_block_has(block, i)) /* filters keep counts */
+        if (jetstream_block_has(block, i)) /* filters update their counts from the log */
             jetstream_index_log_add(index, jetstream_block_seq(block, i),
                                     (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_SUBJECT,
                                                                   jetstream_block_entry(block, i)));

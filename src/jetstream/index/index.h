@@ -36,7 +36,8 @@ uint32_t jetstream_index_size_memory(size_t subject_size, size_t header_size, si
  * ERR_TOO_LARGE or ERR_NO_MEMORY, the latter also beyond UINT32_MAX messages. */
 NODISCARD enum err jetstream_index_add(struct jetstream_index *index,
                                        const struct jetstream_message *message);
-/* The same for a message that is already stored: charges the budget even beyond its limit. */
+/* Like jetstream_index_add(), for a message that is already stored: charges the budget even beyond
+ * its limit. */
 NODISCARD enum err jetstream_index_add_always(struct jetstream_index *index,
                                               const struct jetstream_message *message);
 /* Fast path for the next sequence with the subject and time of the previous message. If it returns

@@ -33,7 +33,8 @@ bool jetstream_index_add_again(struct jetstream_index *index, uint64_t seq, uint
         open->live == 0 || seq - open->first_seq > UINT32_MAX)
         return false;
     struct jetstream_chain *chain = jetstream_subjects_mut(&index->subjects, subject);
-    if (chain->count < 2 || chain->last_seq != seq - 1) /* the second message sets known_first */
+    /* A subject's second message must take the slow path, which sets known_first. */
+    if (chain->count < 2 || chain->last_seq != seq - 1)
         return false;
     if (index->has_deltas)
         jetstream_index_delta_again(index, size);

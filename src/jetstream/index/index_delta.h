@@ -21,11 +21,12 @@ NODISCARD bool jetstream_index_delta_take(struct jetstream_index *index, struct 
 /* Replays deltas. Returns ERR_CORRUPT if they do not fit the index, or ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_index_delta_apply(struct jetstream_index *index, struct slice deltas);
 
-/* Called by index.c before an add if index->has_steps. `chain` is that of the message's subject. */
+/* Called by index.c before an add if index->has_deltas. `chain` is that of the message's
+ * subject. */
 void jetstream_index_delta_add(struct jetstream_index *index,
                                const struct jetstream_message *message,
                                const struct jetstream_chain *chain);
-/* The same for jetstream_index_add_again(). */
+/* Records the delta for jetstream_index_add_again(). */
 void jetstream_index_delta_again(struct jetstream_index *index, uint32_t size);
 enum jetstream_index_delta_kind {
     JETSTREAM_INDEX_DELTA_NAMED = 1U << 31,

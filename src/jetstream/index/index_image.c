@@ -56,7 +56,8 @@ bool jetstream_index_image_is_cheap(const struct jetstream_index *index)
     return size <= index->added * WRITTEN_FOR_ADDED;
 }
 
-/* A mapped piece keeps its epoch, so it is also dirty if it has no location in the file. */
+/* Whether a piece must be written. A mapped piece keeps its old epoch number when the file is lost,
+ * so a piece is also dirty if it has no location in the file. */
 static bool is_dirty(const struct jetstream_cow_epoch *epoch, uint32_t number,
                      const struct jetstream_extent *extent)
 {
@@ -220,8 +221,8 @@ static size_t place_of(const struct jetstream_index *index, const struct jetstre
     return place != SIZE_MAX && index->blocks[place].block == block ? place : SIZE_MAX;
 }
 
-/* A piece not modified since the capture becomes clean, or moves to the next image if not
- * written. */
+/* Updates a piece that was not modified since the capture. It becomes clean if it was written, and
+ * otherwise stays dirty for the next image. */
 static void settle(struct jetstream_cow_epoch *epoch, const struct jetstream_extent *extent,
                    uint32_t *number, struct jetstream_extent *out)
 {
@@ -331,7 +332,8 @@ void jetstream_index_remap(struct jetstream_index *index, const void *mapped, si
     }
     for (size_t i = index->block_start; i < index->block_end; i++) {
         struct jetstream_index_block *at = &index->blocks[i];
-        if (at->epoch == epoch->number) /* touching other blocks may cause a disk read */
+        /* Skip other blocks, because reading the size of a mapped block may cause a disk read. */
+        if (at->epoch == epoch->number)
             at->extent.size = (uint32_t)at->block->size;
         at->block = remap(index, mapped, at->block, &at->epoch, at->extent);
     }

@@ -57,7 +57,7 @@ struct jetstream_index_image {
     struct jetstream_index_dirty *dirty;
     size_t dirty_count;
     uint32_t *unused; /* subjects without messages, kept only for filters */
-    size_t ended;     /* dirty pieces already processed by _end() */
+    size_t ended;     /* dirty pieces that jetstream_index_image_end() has processed */
 };
 
 /* Returns true if the next image would write little, relative to the messages added since the

@@ -42,9 +42,10 @@ struct jetstream_index {
     uint64_t next_seq;
     int64_t last_ms;
     uint64_t subject_count;
-    uint64_t versions;      /* counter for block versions */
-    bool is_time_ordered;   /* message timestamps never decrease */
-    uint32_t known_subject; /* a subject with several messages; known_first caches its first */
+    uint64_t versions;    /* counter for block versions */
+    bool is_time_ordered; /* message timestamps never decrease */
+    /* a subject with several messages, whose first sequence is cached in known_first */
+    uint32_t known_subject;
     uint64_t known_first;
     size_t filter_count;
     /* ring with a power-of-two capacity, which is 0 without filters */

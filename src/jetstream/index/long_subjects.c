@@ -106,7 +106,8 @@ static void drop(struct jetstream_subjects *subjects, uint32_t page)
 {
     struct jetstream_long_subjects *names = &subjects->names;
     uint32_t last = names->count - 1;
-    if (page != last) { /* a running checkpoint expects the last page in its old slot */
+    if (page != last) {
+        /* page_mut() copies the last page if a running checkpoint expects it in its old slot. */
         const struct page *moved = page_mut(subjects, last);
         for (uint32_t at = sizeof(*moved); at < moved->used;) {
             const struct name *name = name_at((struct page *)(uintptr_t)moved, at);

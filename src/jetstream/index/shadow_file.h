@@ -49,7 +49,8 @@ NODISCARD enum err jetstream_shadow_file_write(struct jetstream_shadow_file *sha
  * piece in the new directory; the space of all others is free. */
 NODISCARD enum err jetstream_shadow_file_publish(struct jetstream_shadow_file *shadow,
                                                  struct slice directory);
-/* The same, but all pieces stay in use. The previous directory's space is kept only if `stays`. */
+/* Like jetstream_shadow_file_publish(), but all pieces stay in use. The previous directory's space
+ * is kept only if `stays`. */
 NODISCARD enum err jetstream_shadow_file_add(struct jetstream_shadow_file *shadow,
                                              struct slice directory, bool stays);
 /* Returns a malloc'ed copy of the piece, or a null slice if it is corrupt. */

@@ -18,7 +18,7 @@ struct jetstream_chain {
     uint32_t count;
     uint16_t open_entry; /* its entry in the open block, if last_seq is in that block */
     uint16_t name_size;
-    uint8_t name[]; /* or a struct jetstream_long_subjects_ref */
+    uint8_t name[]; /* for a long name: a struct jetstream_long_subjects_ref */
 };
 
 struct jetstream_subjects {

@@ -26,7 +26,8 @@ struct scan {
     struct broker_read read;
     struct jetstream_record_iter iter;
     struct core_task task;
-    struct broker_binding binding; /* with the next two: the topic as the stream would see it */
+    /* binding, as_stream and place describe the topic as the stream would see it */
+    struct broker_binding binding;
     struct broker_topic as_stream;
     struct jetstream_record_context place;
     uint8_t prefix[256 + 8];

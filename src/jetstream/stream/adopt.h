@@ -17,7 +17,7 @@ struct jetstream_adopt_options {
     void *arg;
 };
 
-/* The caller of the request must be allowed to read, alter and delete the topic. Unless the
- * configuration has the metadata above, the topic is read to prove that no record would be removed.
- */
+/* Checks whether the topic may become a stream. The caller of the request must be allowed to read,
+ * alter and delete the topic. Unless the configuration has JETSTREAM_ADOPT_METADATA, the topic is
+ * read to prove that no record would be removed. */
 void jetstream_adopt_check(const struct jetstream_adopt_options *options);

@@ -99,7 +99,7 @@ static bool increment_puback(struct pubacks *pubacks, uint64_t seq)
     return true;
 }
 
-/* Written without a json_writer, because every published message has a PubAck. */
+/* Writes the PubAck without a json_writer, for speed: every published message needs one. */
 static void write_puback(struct pubacks *pubacks, const struct jetstream_batch *batch,
                          const struct jetstream_batch_entry *item)
 {
@@ -113,7 +113,7 @@ static void write_puback(struct pubacks *pubacks, const struct jetstream_batch *
     digits_add(text, item->seq);
     if (item->is_duplicate)
         text_add_text(text, ",\"duplicate\": true");
-    if (batch->is_atomic) { /* only its last message has a reply subject */
+    if (batch->is_atomic) { /* An atomic batch gets one PubAck, for its last message. */
         text_add_text(text, ",\"batch\":");
         json_quote(text, headers_of(batch, item)->batch, JSON_GO);
         text_add_text(text, ",\"count\":");

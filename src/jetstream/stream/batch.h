@@ -51,7 +51,7 @@ struct jetstream_batch {
         *parsed_headers; /* parsed headers of the items that have any */
     size_t parsed_count;
     size_t parsed_capacity;
-    struct buf *buf;    /* the buffer referenced last */
+    struct buf *buf;    /* the buffer that the newest item points into */
     bool is_atomic;     /* the items are a client's atomic batch */
     size_t stored;      /* number of items that are not duplicates */
     uint64_t first_seq; /* 0 until the log accepts the batch */

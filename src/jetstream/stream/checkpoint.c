@@ -17,15 +17,16 @@
 #include "jetstream/stream/stream.h"
 
 #define MESSAGES_MIN 10000 /* smaller streams get no checkpoint; their logs load as fast */
-#define MESSAGES_DUE 50000 /* since the last checkpoint */
+#define MESSAGES_DUE 50000 /* new messages that make a checkpoint due */
 #define DELTAS_FEW   ((size_t)3 << 20) /* bytes of deltas that startup replays quickly */
 #define DELTAS_MANY  ((size_t)8 << 20) /* above this, writing new pieces pays off */
 /* A checkpoint is due when new message ids and deltas exceed this fraction of the memory budget. */
 #define CHANGES_SHARE 32
 #define RUNS_MAX      512
-#define PAUSE_NS      UINT64_C(250000000)   /* between two checkpoints */
-#define IDLE_NS       UINT64_C(5000000000)  /* an idle stream gets one even after few changes */
-#define RETRY_NS      UINT64_C(60000000000) /* after an error */
+#define PAUSE_NS      UINT64_C(250000000) /* between two checkpoints */
+/* a stream idle for this long gets a checkpoint even after few changes */
+#define IDLE_NS  UINT64_C(5000000000)
+#define RETRY_NS UINT64_C(60000000000) /* after an error */
 
 /* --- lifecycle -------------------------------------------------------------------------------- */
 
@@ -187,7 +188,8 @@ static void written(struct jetstream_checkpoint *checkpoint, enum err err)
     jetstream_drain_release(js);
 }
 
-/* Returns the pieces that were being written to the index, a few per turn. */
+/* Ends the image after its write: hands its pieces back to the index, a few per turn, and then
+ * remaps the index. */
 static void finish_some(struct core *core, struct core_task *task)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(task, struct jetstream_checkpoint, task);
@@ -237,8 +239,8 @@ static void write_run(struct core_work *work)
 
 static void write_done(struct core *core, struct core_work *work);
 
-/* A drain waits for the worker thread's write, but not for messages to become durable. May free the
- * checkpoint. */
+/* Takes or releases the checkpoint's drain hold. A drain waits for the worker thread's write, but
+ * not for messages to become durable. May free the checkpoint. */
 static void set_held(struct jetstream_checkpoint *checkpoint, bool is_held)
 {
     bool was_held = checkpoint->is_held;
@@ -343,7 +345,8 @@ static void check_run(struct core_work *work)
     file->err = jetstream_checkpoint_file_check(file);
 }
 
-/* The pieces are already in use while they are verified, so the index can no longer be trusted. */
+/* Discards a damaged file and reopens the stream. The index already uses the pieces while they are
+ * verified, so it can no longer be trusted. */
 static void damaged(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
@@ -429,7 +432,8 @@ static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stre
     core_timer_init(&checkpoint->pause, pause_over);
     core_timer_init(&checkpoint->check, check_some);
     text_init(&checkpoint->ttls);
-    /* A random base avoids the record numbers of an earlier checkpoint. */
+    /* Removal records start at a random number, so that they do not collide with those of an
+     * earlier checkpoint. */
     checkpoint->removals_first = checkpoint->removals_next = (uint32_t)core_random(js->core);
     if (jetstream_checkpoint_file_init(&checkpoint->file, core_os(js->core), js->options.data_dir,
                                        &stream->topic->id))

@@ -13,7 +13,8 @@
 
 struct jetstream_checkpoint;
 
-#define JETSTREAM_CHECKPOINT_FIRST 5000 /* messages; fewer are read as fast from the log */
+/* a checkpoint needs this many new messages; fewer are read as fast from the log */
+#define JETSTREAM_CHECKPOINT_FIRST 5000
 
 /* An earlier release writes this topic at shutdown. If it exists, the checkpoints are out of
  * date. */

@@ -11,9 +11,11 @@
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/source_position.h"
 
-#define ID_SIZE_MAX       UINT16_MAX        /* a header block cannot be larger */
-#define TTLS_FEW          ((size_t)1 << 20) /* obsolete bytes that do not justify a rewrite */
-#define RESIDENT_SIZE_MAX ((size_t)1 << 20) /* bytes of a mapped run kept after copying */
+#define ID_SIZE_MAX UINT16_MAX /* a header block cannot be larger */
+/* obsolete TTL notes of this size do not justify a rewrite */
+#define TTLS_FEW ((size_t)1 << 20)
+/* while ids are copied, mapped memory is released in steps of this many bytes */
+#define RESIDENT_SIZE_MAX ((size_t)1 << 20)
 
 struct rest {
     uint32_t removals_first; /* first removal record that the index does not reflect */
@@ -105,7 +107,8 @@ bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *checkpoint)
     struct text *out = &file->rest;
     struct slice last = stream->dedup.last;
     struct text positions;
-    text_deinit(&file->fresh[JETSTREAM_NOTES_IDS]); /* unwritten deltas are kept */
+    /* Only ids and TTLs are collected again; deltas that are not written yet are kept. */
+    text_deinit(&file->fresh[JETSTREAM_NOTES_IDS]);
     text_deinit(&file->fresh[JETSTREAM_NOTES_TTLS]);
     file->ids_from_ms = core_wall_ms(checkpoint->js->core) -
                         stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
@@ -215,7 +218,7 @@ static bool read_runs(struct jetstream_checkpoint *checkpoint, const uint8_t *ma
             is_good = read_ttls(checkpoint->stream, bytes);
         os_map_forget(bytes.data, bytes.size);
     }
-    text_deinit(&checkpoint->ttls); /* they are already in the file */
+    text_deinit(&checkpoint->ttls); /* these TTL notes are already in the file */
     return is_good;
 }
 

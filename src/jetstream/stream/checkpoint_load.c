@@ -89,7 +89,8 @@ static enum err build_index(struct jetstream_checkpoint *checkpoint)
     return err;
 }
 
-/* If the previous runs ended before verifying the pieces, they are verified before use. */
+/* If several startups in a row ended before verifying the pieces, this one verifies them before
+ * use. */
 void jetstream_checkpoint_load_run(struct core_work *work)
 {
     struct jetstream_checkpoint *checkpoint = CONTAINER_OF(work, struct jetstream_checkpoint, work);

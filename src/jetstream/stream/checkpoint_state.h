@@ -26,8 +26,9 @@ struct jetstream_checkpoint {
     uint64_t seen_seq;             /* next_seq when the timer last fired */
     uint64_t next_ns;              /* earliest time for the next checkpoint */
     uint64_t began_ns;             /* start of the current worker job */
-    uint64_t verify_seq;           /* while loading: must be found in the log; 0 once found */
-    struct text ttls;              /* struct jetstream_ttl_note entries since the last checkpoint */
+    /* while loading: the last message, which must be found in the log; 0 once found */
+    uint64_t verify_seq;
+    struct text ttls; /* struct jetstream_ttl_note entries since the last checkpoint */
     bool must_write_all_ttls;
     struct budget_overhead overhead; /* accounts for the file's buffers */
     uint32_t removals_first;         /* first removal record in effect (removals.h) */

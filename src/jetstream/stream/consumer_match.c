@@ -7,7 +7,7 @@
 #include "lib/base/subject.h"
 
 #define CONSUMERS_MIN 64 /* with fewer, testing each one is cheaper than the trie */
-#define CACHE_ENTRIES 64 /* rarely used: messages are matched as a series */
+#define CACHE_ENTRIES 64 /* small, because interest_match_series() rarely needs the cache */
 
 /* One filter of a consumer. The filter strings follow the consumer's array of these. */
 struct jetstream_consumer_match {

@@ -12,21 +12,22 @@ bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subj
 NODISCARD bool jetstream_counters_apply(struct jetstream_stream *stream,
                                         struct jetstream_batch_item *item,
                                         struct jetstream_api_error *api_error);
-/* Parses the value of a counter message; *out points into payload or the arena. Returns ERR_INVALID
- * if the message has no value. */
+/* Parses the value of a counter message; *out points into payload or the arena. A missing or
+ * non-numeric value counts as 0. Returns ERR_INVALID if the payload is not JSON of the form
+ * {"val":"5"}. */
 NODISCARD enum err jetstream_counters_read(struct slice payload, struct arena *arena,
                                            struct slice *out);
 /* Appends the payload {"val":"5"} with the sum of value and increment. */
 void jetstream_counters_write(struct slice value, struct slice increment, struct text *out);
 /* Returns the subject's last value and its Nats-Counter-Sources header (null if absent), valid
- * until the next call. Returns ERR_INVALID if the last message has no value, and ERR_NO_MEMORY if
- * the value is not cached. */
+ * until the next call. Returns ERR_INVALID if the last message is not a valid counter message, and
+ * ERR_NO_MEMORY if the value is not cached. */
 NODISCARD enum err jetstream_counters_last(const struct jetstream_stream *stream,
                                            struct slice subject, struct slice *out_value,
                                            struct slice *out_sources);
-/* Rewrites a sourced message, which holds the source's own total: adds the growth of that total
- * since the previous message. from is the subject in the source. Returns ERR_INVALID if the message
- * is not a counter message. */
+/* Rewrites a message copied from a source. It holds the source's own total; the stream's counter
+ * grows by the change of that total since the source's previous message. from is the subject in the
+ * source. Returns ERR_INVALID if the message is not a counter message. */
 NODISCARD enum err jetstream_counters_merge(const struct jetstream_stream *stream,
                                             struct jetstream_batch_item *item, struct slice source,
                                             struct slice from);

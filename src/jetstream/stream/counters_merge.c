@@ -28,7 +28,8 @@ static int share_compare(const void *a, const void *b)
     return order != 0 ? order : slice_compare(one->subject, other->subject);
 }
 
-/* shares must have room for as many entries as text can hold. */
+/* Parses the value of Nats-Counter-Sources. shares must have room for as many entries as text can
+ * hold. */
 static enum err read_shares(struct slice text, struct arena *arena, struct share *shares,
                             size_t *out_count)
 {

@@ -13,7 +13,8 @@ struct sender {
     struct bus *bus;
     struct bus_direct_writer found[JETSTREAM_DELIVERY_RUN_REQUESTS_MAX]; /* one per pull request */
     struct bus_direct_writer writer;                                     /* the open writer */
-    struct slice middle;     /* in the output: the last line between its subject and sizes */
+    /* the part of the last protocol line between its subject and its sizes, in the output */
+    struct slice middle;
     bool has_one_subscriber; /* all requests belong to one subscription */
 };
 
@@ -33,8 +34,9 @@ static size_t find_writers(struct sender *sender, const struct jetstream_deliver
     return run->count;
 }
 
-/* A client with two pull requests gets the messages of one per turn, so that it processes them and
- * pulls again while the next ones are written. Larger requests span several turns anyway. */
+/* Whether the client keeps two pull requests open. Each turn then sends only one request's worth of
+ * messages, so that the client processes them and pulls again while the next ones are written.
+ * Larger requests span several turns anyway. */
 static bool is_prefetching(const struct sender *sender, const struct jetstream_delivery_run *run)
 {
     return run->to_count > 1 && sender->found[0].sub == sender->found[1].sub &&
@@ -66,8 +68,8 @@ static bool write_message(struct sender *sender, const struct bus_direct_writer 
     return true;
 }
 
-/* Fast path for the plain messages that follow the one just written: builds them from their records
- * and its protocol line. Returns their number, at most count. */
+/* Fast path for the messages without headers that follow the one just written: builds them from
+ * their records and that message's protocol line. Returns their number, at most count. */
 static NOINLINE size_t write_plain(struct sender *sender, int64_t time_ms, size_t count)
 {
     struct jetstream *js = sender->dispatcher->stream->js;
@@ -127,7 +129,8 @@ static size_t write_all(struct sender *sender, const struct jetstream_delivery_r
         delivery.consumer_seq += written;
         delivery.pending -= written;
     }
-    list_remove(&dispatcher->wait.node); /* the following single step registers its own wait */
+    /* The single step that follows the run registers its own wait. */
+    list_remove(&dispatcher->wait.node);
     jetstream_direct_writer_close(sender->bus, &sender->writer);
     return sent;
 }

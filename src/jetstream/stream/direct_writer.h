@@ -25,7 +25,7 @@ static inline bool jetstream_direct_writer_serves(const struct bus_direct_writer
     return size == subject.size;
 }
 
-/* Opens *writer for the client that lane_find returned, with room for a message whose subject,
+/* Opens *writer for the client that writer_find returned, with room for a message whose subject,
  * reply subject, headers and payload total size bytes. If this returns false, the writer is closed
  * and the caller must use publish. */
 static inline bool jetstream_direct_writer_reserve(struct bus *bus,

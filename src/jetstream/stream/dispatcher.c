@@ -326,7 +326,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     int64_t now_ns = has_read ? dispatcher->read_ns : jetstream_state_now_ns(js);
     dispatcher->read_ns = 0;
     if (!jetstream_stream_is_available(dispatcher->stream))
-        return; /* it is woken when the stream is available */
+        return; /* The dispatcher is woken when the stream becomes available. */
     if (!jetstream_dispatcher_is_counted(dispatcher)) {
         core_task_post_long(core, task);
         return;
@@ -341,8 +341,9 @@ static void dispatcher_run(struct core *core, struct core_task *task)
         if (left == 0 || ((has_run || i % CLOCK_CHECK_EVERY == 0) && core_time_is_up(core))) {
             core_task_post(core, task);
             bus->ops->flush(bus);
-            jetstream_state_store_schedule(
-                dispatcher); /* a client that prefetches never lets it go idle */
+            /* The write is scheduled here too, because a client that prefetches never lets the
+             * dispatcher go idle. */
+            jetstream_state_store_schedule(dispatcher);
             return;
         }
         if (!jetstream_consumer_next(dispatcher->consumer, dispatcher->stream->durable_seq, now_ns,

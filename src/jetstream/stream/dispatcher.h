@@ -59,16 +59,16 @@ void jetstream_dispatcher_configured(struct jetstream_dispatcher *dispatcher);
 void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher);
 /* Schedules the dispatcher, because steps may be due. */
 void jetstream_dispatcher_wake(struct jetstream_dispatcher *dispatcher);
-/* Like _wake, for use in a task: the steps run before this turn's output, not after the next
- * poll. */
+/* Like jetstream_dispatcher_wake(), for use in a task: the steps run before this turn's output is
+ * sent, not after the next poll. */
 void jetstream_dispatcher_wake_soon(struct jetstream_dispatcher *dispatcher);
 /* Ends the pending pull requests with a status (silently if NULL), and frees the dispatcher. */
 void jetstream_dispatcher_close(struct jetstream_dispatcher *dispatcher, const char *status);
 /* Closes the dispatcher and erases its record. Messages that only this consumer needed may be
  * removed. */
 void jetstream_dispatcher_delete(struct jetstream_dispatcher *dispatcher);
-/* Whether the consumer's pending count is known. If not, this call has counted for the rest of the
- * turn; call it again in a later turn. */
+/* Whether the consumer's pending count is known. If not, this call has spent the rest of the turn
+ * counting; call it again in a later turn. */
 bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher);
 
 /* Ends the pending pull requests of all the stream's consumers at shutdown. */

@@ -5,6 +5,6 @@
 #include "jetstream/stream/state.h"
 
 /* Each pending broker call or worker job takes a hold. Releasing the last hold calls
- * js->memos_drained, if it is set. */
+ * js->holds_released, if it is set. */
 void jetstream_drain_hold(struct jetstream *js);
 void jetstream_drain_release(struct jetstream *js);

@@ -193,7 +193,8 @@ static bool advance(struct jetstream_fast_batch *fast, struct slice reply)
     return true;
 }
 
-/* If out of memory, the final PubAck goes to the reply subject of the batch's last message. */
+/* Saves the reply subject for the final PubAck. If out of memory, the PubAck goes to the reply
+ * subject of the batch's last message. */
 static void keep_end_reply(struct jetstream_fast_batch *fast, struct slice reply)
 {
     uint8_t *copy = fast->end_reply.data ? NULL : malloc(reply.size);

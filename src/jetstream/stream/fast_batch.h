@@ -9,7 +9,8 @@
 
 bool jetstream_fast_batch_is_reply(struct slice reply);
 /* Checks a message against its batch. Returns false if it must not be stored; any reply has then
- * been handled. Otherwise the caller must later call one of the next two functions. */
+ * been handled. Otherwise the caller must later call jetstream_fast_batch_refuse() or
+ * jetstream_fast_batch_ack(). */
 bool jetstream_fast_batch_receive(struct jetstream_stream *stream,
                                   const struct jetstream_batch_item *item);
 /* Reports that the stream rejected the message. */

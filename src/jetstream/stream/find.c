@@ -103,8 +103,8 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
         return ERR_NO_MEMORY;
     while (!err &&
            (err = jetstream_read_get(stream, *out_seq, false, wait, out)) == ERR_NOT_FOUND) {
-        /* The message is damaged. Drop it, or publishers would have to expect an unreadable
-         * sequence. */
+        /* The message is damaged, so drop it from the index. Otherwise a publisher's expected last
+         * sequence would have to name a message that it cannot read. */
         jetstream_limits_drop_unreadable(stream, *out_seq);
         err = find_first(stream, params, out_seq);
     }

@@ -16,6 +16,6 @@ NODISCARD enum err jetstream_find_read(struct jetstream_request *request,
                                        uint64_t *out_seq, struct jetstream_read_result *out);
 
 /* Returns a wait that requeues the request, or NULL if out of memory. Free an unused wait with
- * _unwait. */
+ * jetstream_find_wait_free(). */
 struct jetstream_wait *jetstream_find_wait(struct jetstream_request *request);
 void jetstream_find_wait_free(struct jetstream_wait *wait);

@@ -34,8 +34,8 @@ static void schedule_flush(struct jetstream_stream *stream)
         core_timer_set(core, &stream->deletes.timer, core_now_ns(core) + FLUSH_DELAY_NS);
 }
 
-/* A hole is allocated even over budget: the removal may be acknowledged, and frees memory
- * itself. */
+/* Queues a hole even beyond the memory budget, because the removal may be acknowledged to a client,
+ * and itself frees memory. */
 static void add_hole(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_pending_deletes *deletes = &stream->deletes;
@@ -132,7 +132,8 @@ bool jetstream_limits_remove_first(struct jetstream_stream *stream)
 {
     const struct jetstream_stream_config *config = stream->config;
     struct jetstream_index_state state;
-    if (config->discard != JETSTREAM_DISCARD_OLD) /* messages that predate a lower limit stay */
+    /* With discard: new, messages stay even if a limit was lowered after they were stored. */
+    if (config->discard != JETSTREAM_DISCARD_OLD)
         return false;
     jetstream_index_state(stream->index, &state);
     bool is_over = (config->max_msgs > 0 && state.messages > (uint64_t)config->max_msgs) ||
@@ -492,7 +493,8 @@ static bool is_offline(const struct jetstream_stream *stream)
     return broker_partition_is_offline(broker_partition_at(stream->topic, 0));
 }
 
-/* A flush that waits for messages to become durable, because the log cannot delete them earlier. */
+/* A flush that waits for the removed messages to become durable, because the log cannot delete them
+ * before that. */
 struct early_flush {
     struct jetstream_wait wait;
     struct jetstream_stream *stream; /* closing the stream ends the wait */

@@ -12,7 +12,7 @@ uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq);
 uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq);
 /* Drops a message that cannot be read from the log, as rebuilding the index would. */
 void jetstream_limits_drop_unreadable(struct jetstream_stream *stream, uint64_t seq);
-/* Like _trim, for a purge that a client requested. */
+/* Like jetstream_limits_trim(), for a purge that a client requested. */
 uint64_t jetstream_limits_purge(struct jetstream_stream *stream, uint64_t seq);
 /* Enforces max_msgs_per_subject on the subject, then max_msgs and max_bytes on the stream. */
 void jetstream_limits_apply(struct jetstream_stream *stream, struct slice subject);
@@ -25,8 +25,8 @@ struct jetstream_staged {
     uint64_t bytes;
     uint64_t of_subject; /* how many of them have the new message's subject */
 };
-/* Whether earlier messages can cause a message to be rejected. Key-value buckets without a size
- * limit have discard: new, but never reject. */
+/* Whether the stream's limits can reject a message because of earlier ones. Key-value buckets
+ * without a size limit have discard: new, but never reject. */
 bool jetstream_limits_may_refuse(const struct jetstream_stream_config *config);
 /* Returns the reason why discard: new rejects the message, or NULL if it is accepted. */
 const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struct slice subject,
@@ -34,8 +34,8 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
                                     const struct jetstream_staged *staged);
 /* Sets the expiry timer for the next message to expire. */
 void jetstream_limits_watch(struct jetstream_stream *stream);
-/* Sets that timer earlier if a new message expires first. ttl_s is as in jetstream_publish_headers.
- */
+/* Sets the expiry timer earlier if a new message expires first. ttl_s is as in
+ * jetstream_publish_headers. */
 void jetstream_limits_watch_new(struct jetstream_stream *stream, int64_t time_ms, int64_t ttl_s);
 /* Returns when a TTL ends, without overflow: a publisher may request any positive ttl_s. */
 static inline int64_t jetstream_limits_ttl_end(int64_t time_ms, int64_t ttl_s)
@@ -68,8 +68,8 @@ typedef void (*jetstream_limits_done_fn)(void *arg, enum err err);
 void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_done_fn done,
                             void *arg);
 /* Returns true if all removals made before the request's first call of this function are durable.
- * Otherwise the request will be requeued, or has been rejected with error, whose text must take a
- * reason. */
+ * Otherwise the request will be requeued, or has been rejected with `error`, whose description must
+ * have a placeholder for the reason. */
 NODISCARD bool jetstream_limits_settle(struct jetstream_stream *stream,
                                        struct jetstream_request *request,
                                        enum jetstream_error error);

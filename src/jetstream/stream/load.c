@@ -84,7 +84,8 @@ static void load_done(struct broker_call *call)
     struct broker_read *read = &load->read;
     enum err err = call->err;
     bool is_end = !err && read->store.size == 0 && read->store.offset_next <= read->offset;
-    bool is_early = is_end && read->offset < load->stream->hook_set.next; /* not durable yet */
+    /* the log has more records, but they are not durable yet */
+    bool is_early = is_end && read->offset < load->stream->hook_set.next;
     if (load->is_stopped) {
         broker_read_release(read);
         load_end(load, ERR_CANCELLED);

@@ -108,7 +108,9 @@ enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_
         (jetstream_prune_is_busy(stream) && jetstream_limits_may_refuse(config)))
         return ERR_BUSY;
     if (append->store.header.attributes & BATCH_CONTROL)
-        return ERR_OK; /* a transaction marker; its records were rejected or predate the stream */
+        /* A transaction marker is accepted: the transaction's records were rejected or predate the
+         * stream. */
+        return ERR_OK;
     if (append->store.header.attributes & BATCH_TRANSACTIONAL)
         why = "a JetStream stream does not support transactions";
     else if (config->mirror_count > 0)
@@ -124,7 +126,8 @@ enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_
         return ERR_INVALID;
     }
     if (!budget_admits(stream->js->budget))
-        return ERR_NO_MEMORY; /* the index cannot reject records after the append */
+        /* Memory is checked now, because the index cannot reject records after the append. */
+        return ERR_NO_MEMORY;
     bool checks_records = config->max_msg_size >= 0 || config->discard == JETSTREAM_DISCARD_NEW ||
                           needs_creator(stream);
     return checks_records ? admit_records(stream, append) : ERR_OK;

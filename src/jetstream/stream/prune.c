@@ -67,10 +67,11 @@ bool jetstream_prune_some(struct jetstream_stream *stream, struct slice filter,
     return false;
 }
 
-/* Removes all but the last part of the messages below seq. Returns false if more parts remain. */
+/* Removes the messages below seq in parts of a few index blocks, and leaves the last part to the
+ * caller. Returns false if the turn's time ran out first. */
 static bool trim_parts(struct jetstream_stream *stream, uint64_t seq, uint64_t *count)
 {
-    /* Each part scans all special messages, so the part size grows with their number. */
+    /* Removing a part scans all of stream->special, so the parts grow with the size of that map. */
     size_t blocks = BLOCKS_AT_ONCE + stream->special.count / 1024;
     uint64_t part = jetstream_index_part(stream->index, blocks);
     struct jetstream_index_state state;

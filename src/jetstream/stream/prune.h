@@ -25,7 +25,8 @@ NODISCARD bool jetstream_prune_some(struct jetstream_stream *stream, struct slic
  * remain. */
 NODISCARD bool jetstream_prune_below(struct jetstream_stream *stream, uint64_t seq,
                                      uint64_t *count);
-/* Like _below, for expired messages: consumers send advisories for any that are unacknowledged. */
+/* Like jetstream_prune_below(), for expired messages: consumers send advisories for any that are
+ * unacknowledged. */
 NODISCARD bool jetstream_prune_aged(struct jetstream_stream *stream, uint64_t seq);
 
 /* Performs a rollup: removes the messages below seq whose subjects match filter (null for all). */

@@ -33,8 +33,8 @@ static bool is_ready(const struct jetstream_stream *stream)
            broker_hook_is_ready(broker_partition_at(stream->topic, 0));
 }
 
-/* item must be zeroed or hold the previous message. Clearing its parsed headers every time would
- * cost more than everything else here. */
+/* Fills item from a publish. item must be zeroed or hold the previous message, because clearing its
+ * parsed headers every time would cost more than everything else here. */
 static void item_set(struct jetstream_batch_item *item, const struct jetstream_publish *publish)
 {
     struct slice payload = buf_range_slice(publish->payload);
@@ -186,8 +186,9 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
     return true;
 }
 
-/* After a message without headers has joined the batch, another one passes the same checks unless
- * it is larger. Adds such messages starting at index at, and returns the index of the next one. */
+/* Fast path: after a message without headers has joined the batch, any other such message passes
+ * the same checks unless it is larger. Adds these messages from inbox index `at` on, and returns
+ * the index of the first that was not added. */
 static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch *batch, size_t at)
 {
     const struct jetstream_batch_entry *last = &batch->items[batch->count - 1];
@@ -277,7 +278,8 @@ static bool inbox_reserve(struct jetstream_stream *stream)
     return true;
 }
 
-/* The caller has reserved room. Consecutive messages in the same buffer share one reference. */
+/* Appends the message to the inbox, in which the caller has reserved room. Consecutive messages in
+ * the same buffer share one reference. */
 static void inbox_add(struct jetstream_stream *stream, const struct jetstream_publish *publish)
 {
     struct jetstream_publish *at = &stream->inbox[stream->inbox_count++];
@@ -329,8 +331,9 @@ static bool transform(struct jetstream_stream *stream, struct jetstream_publish 
     return is_done;
 }
 
-/* Removes a status, which clients would mistake for one from the server, and the header that a
- * service import adds. Returns false if out of memory. */
+/* Removes any status code from the header block, because clients would mistake it for a status from
+ * the server, and the Nats-Request-Info header that a service import adds. Returns false if out of
+ * memory. */
 static bool clean_headers(struct jetstream_publish *publish)
 {
     static const char version[] = "NATS/1.0";

@@ -1,4 +1,4 @@
-// Publishes to a stream, which are checked in order and acknowledged once durable.
+// Handles the messages published to a stream: checks them in order, acknowledges them once durable.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -7,12 +7,13 @@
 #include "jetstream/stream/source_batch.h"
 
 #define CLOCK_CHECK_EVERY 64 /* messages between clock checks */
-/* Limit on the sequences that one purge skips: the log writes one batch per 2^31 of them. */
+/* Limit on the sequences that one purge skips, because the log writes one empty batch per 2^31
+ * skipped sequences. */
 #define SKIP_MAX (UINT64_C(1) << 36)
 
 struct jetstream_purge {
     int64_t created_ns; /* detects a recreated stream */
-    uint64_t keep;      /* messages to keep that remain to be counted, from the end */
+    uint64_t keep;      /* messages to keep that find_end() has not passed yet */
     uint64_t seq;       /* messages below this sequence are removed */
     struct jetstream_prune prune;
 };

@@ -1,4 +1,4 @@
-// Caches windows of stream logs in least recently used order.
+// Caches the results of log reads, called windows, and evicts the least recently used.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/stream/read.h"
 

@@ -22,7 +22,8 @@ NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t 
                                       struct jetstream_wait *wait,
                                       struct jetstream_read_result *out);
 /* Reads the message with the next sequence, which must be durable. Call it only directly after a
- * successful _get or _next. If it returns false, use jetstream_read_get(). */
+ * successful jetstream_read_get() or jetstream_read_next(). If it returns false, use
+ * jetstream_read_get(). */
 NODISCARD bool jetstream_read_next(struct jetstream *js, struct jetstream_read_result *out);
 /* The records that follow the message just read and share its batch and timestamp, for a loop that
  * parses them itself. A plain record (lib/record/plain.h) with a key is a message without headers:
@@ -32,11 +33,12 @@ struct jetstream_record_run {
     int64_t offset_delta;       /* offset delta of the next message */
     int64_t timestamp_delta_ms; /* delta of a record with the same timestamp */
 };
-/* Call it only directly after a successful _get or _next. Returns false if no records follow, or if
- * they need a different conversion. */
+/* Returns the run that follows the message just read. Call it only directly after a successful
+ * jetstream_read_get() or jetstream_read_next(). Returns false if no records follow, or if their
+ * keys are not their subjects, as in a bucket or a Kafka producer's batch. */
 NODISCARD bool jetstream_read_run(struct jetstream *js, int64_t time_ms,
                                   struct jetstream_record_run *out);
-/* Consumes count messages of the row; rest holds the remaining records. */
+/* Consumes count messages of the run; rest holds the remaining records. */
 void jetstream_read_run_consume(struct jetstream *js, struct slice rest, size_t count);
 /* Wakes the waiting readers when the stream's durable sequence advances. */
 void jetstream_read_durable(struct jetstream_stream *stream);

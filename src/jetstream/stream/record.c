@@ -109,7 +109,8 @@ enum err jetstream_record_build(const struct jetstream_parts *parts, struct slic
     struct record_header *headers = build_headers(parts, arena, out);
     if (!headers)
         return ERR_NO_MEMORY;
-    if (prefix.data) /* permissions on a bucket's keys are permissions on subjects */
+    /* A bucket's key always comes from the subject, because permissions are checked on subjects. */
+    if (prefix.data)
         out->key = key;
     if (!is_plain || !slice_equal(out->key, key))
         headers[out->header_count++] =
@@ -139,8 +140,8 @@ static struct slice prefixed(struct slice prefix, struct slice key, struct text 
     return scratch->failed ? SLICE_NULL : slice_make(scratch->data + start, scratch->size - start);
 }
 
-/* Returns the subject of a Kafka producer's record: its key in the bucket, or as in
- * broker/subject.h. */
+/* Returns the subject of a Kafka producer's record. In a bucket, that is the bucket's prefix and
+ * the record's key; otherwise broker/subject.h defines it. */
 static struct slice foreign_subject(const struct jetstream_record_context *place,
                                     const struct record *record, struct text *scratch)
 {

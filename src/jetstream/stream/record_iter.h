@@ -9,9 +9,8 @@
 
 struct jetstream_record_iter {
     const struct broker_read *read;
-    uint8_t
-        /* A contiguous copy of the read's chunks if a batch spans two of them, otherwise NULL. */
-        *row;
+    /* A contiguous copy of the read's chunks if a batch spans two of them, otherwise NULL. */
+    uint8_t *row;
     unsigned next;     /* index of the next chunk */
     struct slice rest; /* remaining batches of the current chunk */
     struct slice batch;
@@ -33,12 +32,13 @@ void jetstream_record_iter_end(struct jetstream_record_iter *iter);
  * After ERR_CORRUPT, the next call continues with the batch after the unreadable one. */
 NODISCARD enum err jetstream_record_iter_next(struct jetstream_record_iter *iter,
                                               struct record *out);
-/* Seeks to the batch that holds the offset, so that _next returns that record or an earlier one.
- * Returns ERR_NOT_FOUND if the read has no such batch. Other errors: ERR_CORRUPT, ERR_NO_MEMORY. */
+/* Seeks to the batch that holds the offset, so that jetstream_record_iter_next() returns that
+ * record or an earlier one. Returns ERR_NOT_FOUND if the read has no such batch. Other errors:
+ * ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_record_iter_seek(struct jetstream_record_iter *iter, int64_t offset);
 
-/* Prefetches records some way ahead, because each record's position depends on the previous length.
- * gcc drops calls to a function that only prefetches, unless it is inlined first. */
+/* Prefetches records some way ahead, because each record's position depends on the previous
+ * record's length. It must be inlined: gcc drops calls to a function that only prefetches. */
 static INLINE void jetstream_record_iter_prefetch(struct slice records)
 {
     const size_t ahead = 1024, line = 64; /* bytes */

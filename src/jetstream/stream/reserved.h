@@ -1,8 +1,9 @@
 // Streams on subjects that the server reserves: $JS.>, $SYS.> and _INBOX.>.
 // SPDX-License-Identifier: Apache-2.0
 //
-// No topic can be bound to such a subject. A stream of $G that has one keeps all its subjects in
-// its stored configuration, and the topic's nats.subjects lists the others.
+// No topic can be bound to such a subject. A stream of $G with a reserved subject therefore keeps
+// all its subjects in its stored configuration, and the topic's nats.subjects lists only the
+// unreserved ones.
 #pragma once
 
 #include "broker/binding.h"

@@ -7,10 +7,12 @@
 #include "jetstream/stream/stream.h"
 #include "lib/base/endian.h"
 
-#define CLOCK_CHECK_EVERY 64                /* messages between clock checks */
-#define ALL_AT_FIRST      UINT64_C(1000000) /* streams up to this size open after a full scan */
+#define CLOCK_CHECK_EVERY 64 /* messages between clock checks */
+/* a stream with up to this many messages serves requests only after a full scan */
+#define ALL_AT_FIRST UINT64_C(1000000)
 
-/* A message of a work queue, or of a backup without consumers, is kept until its first consumer. */
+/* In a work queue, or if restored from a backup without consumers, a message is kept while no
+ * consumer matches its subject. */
 bool jetstream_retention_scan_is_due(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_message message;
@@ -56,7 +58,8 @@ void jetstream_retention_scan_start(struct jetstream_stream *stream)
     run(stream->js->core, &stream->scan.task);
 }
 
-/* Returns a sequence from which no message has yet been delivered to all of its consumers. */
+/* Returns a sequence such that every message from it on still has a consumer that has not received
+ * it, or matches no consumer. */
 static uint64_t first_needed(const struct jetstream_stream *stream)
 {
     uint64_t last = 1;

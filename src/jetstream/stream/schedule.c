@@ -80,7 +80,8 @@ static enum jetstream_error check_schedule(const struct jetstream_stream_config 
                : JETSTREAM_ERROR_MESSAGE_SCHEDULES_ROLLUP_INVALID;
 }
 
-/* A client may cancel a schedule with a message that is stored in its place. */
+/* Validates a message that cancels a schedule: it has "Nats-Schedule-Next: purge" and names the
+ * schedule's subject in Nats-Scheduler. */
 static enum jetstream_error check_purge(const struct jetstream_stream *stream,
                                         const struct jetstream_batch_item *item,
                                         const struct jetstream_schedule *schedule)

@@ -20,7 +20,7 @@ struct jetstream_schedule {
 };
 
 void jetstream_schedule_read(struct slice header, struct jetstream_schedule *out);
-/* Like jetstream_cron_next(). If the result is _INVALID, *error holds the reason. */
+/* Like jetstream_cron_next(). If the result is JETSTREAM_CRON_INVALID, *error holds the reason. */
 enum jetstream_cron jetstream_schedule_next(struct jetstream *js,
                                             struct jetstream_schedule *schedule, int64_t after_ns,
                                             int64_t *out_ns, enum jetstream_error *error);

@@ -17,9 +17,10 @@ struct jetstream_source {
     const struct jetstream_source_config *config; /* in stream->config */
     struct text key;                              /* jetstream_source_config_key() */
     struct arena arena;
-    struct subject_transform *transforms; /* one per mapping; no parts: subject unchanged */
-    struct jetstream_filter *filter;      /* on the origin's index, while both streams are open */
-    struct jetstream_wait wait;           /* waits for a message of the origin */
+    /* one per mapping; if its `parts` is NULL, the subject is unchanged */
+    struct subject_transform *transforms;
+    struct jetstream_filter *filter; /* on the origin's index, while both streams are open */
+    struct jetstream_wait wait;      /* waits for a message of the origin */
     struct core_task task;
     struct core_timer retry;
     struct jetstream_source_position *position; /* for a source, once it has started */

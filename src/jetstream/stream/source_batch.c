@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Mirrored messages keep their sequences and timestamps, so the end of a mirror's log is its
-// position. Sourced messages get new ones, and a header that names their origin.
+// position. Messages from a source get new sequences and timestamps, and a header that names their
+// origin.
 #include "jetstream/stream/source_batch.h"
 
 #include <inttypes.h>
@@ -231,7 +232,8 @@ enum err jetstream_source_batch_add(struct jetstream_source_batch *self, uint64_
 
 /* --- appending -------------------------------------------------------------------------------- */
 
-/* Ignores errors: the sender reports a rejection, and a failed write reopens the stream. */
+/* Ignores errors: append() has already returned a rejection, and a failed write reopens the
+ * stream. */
 static void appended(struct broker_call *call)
 {
     struct jetstream_source_batch *self =

@@ -40,7 +40,8 @@ static void add_source(struct json_writer *w, const char *key,
     json_int(w, "active", idle_ns(source));
     if (!source->origin)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
-    else if (source->err == ERR_INVALID) /* only the destination is a counter stream */
+    /* the destination is a counter stream, but the origin is not */
+    else if (source->err == ERR_INVALID)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_MESSAGE_INCR_MISSING);
     else if (source->err == ERR_ACCESS)
         jetstream_api_error_format(

@@ -246,7 +246,9 @@ void jetstream_source_position_store_all(struct jetstream *js, void (*done)(stru
             if (stream->stage != JETSTREAM_STAGE_OPEN || stream->config->source_count == 0)
                 continue;
             storing->left++;
-            stream->positions_version++; /* at least the covered sequence may have changed */
+            /* Forces a write: even with the same positions, the last sequence that the record
+             * covers may have changed. */
+            stream->positions_version++;
             jetstream_source_position_store(stream, one_is_stored, storing);
         }
     }

@@ -27,7 +27,7 @@ struct jetstream_checkpoint;
 struct jetstream_account {
     struct list node;
     struct jetstream *js;
-    struct bus_account limits; /* use the number and name below instead */
+    struct bus_account limits; /* its number and name are not used; see the two fields below */
     uint32_t number;           /* UINT32_MAX if the account is not configured */
     struct slice name;
     struct tree streams;    /* struct jetstream_stream, by name */
@@ -128,7 +128,7 @@ struct jetstream_request {
     struct jetstream_purge *purge;     /* a purge in progress */
     struct jetstream_listing *listing; /* a subject listing in progress */
     struct slice created;              /* name of the consumer that it created */
-    bool is_silent;                    /* send no response instead of an error */
+    bool is_silent;                    /* do not send status 503 (no responders) */
     bool is_restored;                  /* STREAM.CREATE: only reports a restored stream */
     bool is_settled;                   /* jetstream_limits_settle() has finished, */
     enum err settle_err;               /* with this result */
@@ -196,8 +196,9 @@ struct jetstream_pending_deletes {
 /* The scan for messages that are no longer needed (retention_scan.h). */
 struct jetstream_retention_scan {
     struct core_task task;
-    uint64_t seq;      /* where the scan resumes */
-    uint64_t gate;     /* requests and consumers wait until the scan gets here; 0 if not */
+    uint64_t seq; /* where the scan resumes */
+    /* requests and consumers wait until the scan reaches this sequence; 0: no wait */
+    uint64_t gate;
     uint64_t held_seq; /* last sequence of a backup without consumers; 0 if none */
 };
 
@@ -247,14 +248,14 @@ struct jetstream_stream {
     struct jetstream_index *index;
     int64_t applied;                         /* max_msgs_per_subject already enforced */
     struct jetstream_checkpoint *checkpoint; /* NULL if none yet */
-    uint64_t checkpoint_at;                  /* next_seq at which one may be due */
+    uint64_t checkpoint_at;                  /* next_seq at which a checkpoint may be due */
     struct jetstream_dedup dedup;            /* message ids */
-    struct core_timer ids_timer;             /* expires them while no messages arrive */
+    struct core_timer ids_timer;             /* expires the message ids while the stream is idle */
     struct budget_overhead overhead;         /* the stream and its configuration */
     uint64_t next_seq;                       /* sequence of the next message */
     uint64_t durable_seq;                    /* messages up to here are durable */
-    struct list waiting;                     /* struct jetstream_request, until it opens */
-    struct list early; /* struct jetstream_wait for messages that are not durable */
+    struct list waiting; /* struct jetstream_request, until the stream is available */
+    struct list early;   /* struct jetstream_wait for messages that are not durable */
 
     struct jetstream_publish *inbox;
     size_t inbox_count;
@@ -280,7 +281,7 @@ struct jetstream_stream {
 
     struct tree dispatchers;
     struct list waiters;        /* dispatchers that wait for messages */
-    uint64_t notified_seq;      /* they were notified of messages up to here */
+    uint64_t notified_seq;      /* the waiters were notified of messages up to here */
     struct interest *matches;   /* consumer_match.h; NULL if there are few consumers */
     struct list sources;        /* struct jetstream_source: mirror or sources */
     struct list followers;      /* mirrors and sources that copy from this stream */

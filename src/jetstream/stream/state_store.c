@@ -57,7 +57,7 @@ struct loaded {
 /* The records of one stream. */
 struct loaded_stream {
     uint8_t topic[16];
-    struct map records; /* struct kept, by name */
+    struct map records; /* struct loaded, by name */
 };
 
 static void write_start(struct jetstream_dispatcher *dispatcher);
@@ -290,7 +290,8 @@ void jetstream_state_store_acked(struct jetstream_dispatcher *dispatcher, struct
         (struct acked){dispatcher->stream->js, dispatcher->stream->account->number, reply.size};
     memcpy(acked->reply, reply.data, reply.size);
     const struct jetstream_stream_config *config = dispatcher->stream->config;
-    /* Without a record, the removal of the message is all that makes the ack durable. */
+    /* For a consumer without a stored record, the ack is durable only once the message's removal
+     * is. */
     if (!is_stored(dispatcher) && config->retention != JETSTREAM_RETENTION_LIMITS &&
         config->storage == JETSTREAM_STORAGE_FILE)
         jetstream_limits_flush(dispatcher->stream, reply_to_ack, acked);
@@ -305,8 +306,9 @@ void jetstream_state_store_erase(struct jetstream_dispatcher *dispatcher)
         return;
     write->is_erased = true;
     list_splice_back(&write->waits, &dispatcher->acked);
-    if (jetstream_state_store_has(dispatcher->stream,
-                                  dispatcher->name)) /* an unrestored consumer of that name */
+    /* A loaded record of this name, which could not be restored, is
+     * forgotten too. */
+    if (jetstream_state_store_has(dispatcher->stream, dispatcher->name))
         (void)!remember(write->js, text_slice(&write->key), SLICE_NULL);
     write_send(write);
 }

@@ -49,8 +49,8 @@ void jetstream_state_store_put(struct jetstream_stream *stream,
                                jetstream_state_done_fn done, void *arg);
 /* Whether a record with this name was loaded from the previous run. */
 bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name);
-/* Returns that record's state, or null. Records are kept until the stream opens; a damage
- * confirmation is kept permanently. */
+/* Returns the state of the loaded record with this name, or null. Records are kept until the stream
+ * opens; a damage confirmation is kept permanently. */
 struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name);
 /* Writes all changed state, then calls done. */
 void jetstream_state_store_drain(struct jetstream *js, void (*done)(struct jetstream *js));

@@ -126,9 +126,9 @@ bool jetstream_stream_is_simple(const struct jetstream_stream *stream)
            config->retention != JETSTREAM_RETENTION_INTEREST && config->max_msgs_per_subject <= 0;
 }
 
-/* A message in the log must be indexed, even over budget. An open stream admits no new messages
- * while the budget is full; a loading one may use half of the spare memory for the messages that it
- * admitted last. */
+/* Whether the index may exceed the memory budget for a message that is already in the log. An open
+ * stream always may, because it admits no new messages while the budget is full. A loading stream
+ * may use half of the spare memory, for the last messages that it admitted before the restart. */
 static bool may_overdraw(const struct jetstream_stream *stream)
 {
     const struct budget *budget = stream->js->budget;

@@ -26,7 +26,7 @@ struct jetstream_stream *jetstream_stream_after(const struct jetstream_account *
 /* Reads the log, or a checkpoint and the rest of the log, then opens the stream. The hook must
  * already be installed on the partition. */
 void jetstream_stream_load(struct jetstream_stream *stream);
-/* Like _load, but ignores any checkpoint. */
+/* Like jetstream_stream_load(), but ignores any checkpoint. */
 void jetstream_stream_read(struct jetstream_stream *stream);
 /* Whether the stream's contents are up to date. Until then, requests and consumers wait. */
 bool jetstream_stream_is_available(const struct jetstream_stream *stream);
@@ -41,7 +41,7 @@ bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_re
 /* Requeues the request; its handler runs again from the start. */
 void jetstream_stream_request_retry(struct jetstream_request *request);
 
-/* Called by load.c: _take for each record of the log, and _opened when loading ends. */
+/* load.c calls the first function for each record of the log, and the second when loading ends. */
 NODISCARD enum err jetstream_stream_add_record(struct jetstream_stream *stream,
                                                const struct jetstream_record_iter *iter,
                                                const struct record *record);
