@@ -103,7 +103,8 @@ struct slice broker_account_prefix_of(struct slice name,
                                       uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX])
 {
     if (name.size > BROKER_ACCOUNT_SIZE_MAX)
-        return SLICE_LITERAL("\1*."); /* a prefix that matches no stored name */
+        /* The name is too long for a namespace: return a prefix that matches no stored name. */
+        return SLICE_LITERAL("\1*.");
     memory[0] = BROKER_ACCOUNT_MARK;
     size_t size = 1 + broker_account_escape(name, memory + 1);
     memory[size++] = '.';

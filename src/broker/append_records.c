@@ -25,7 +25,7 @@ void broker_append_rules(struct core *core, const struct broker_append *append,
     };
 }
 
-/* -1 means no timestamp. */
+/* Whether the timestamp is within the topic's allowed range. -1 (no timestamp) always is. */
 static bool is_timely(const struct broker_record_rules *rules, int64_t timestamp_ms)
 {
     int64_t age_ms;

@@ -11,8 +11,8 @@
 #include "broker/tenant.h"
 #include "cluster/metadata/image.h"
 
-/* The stored principal is prefixed with the account, so that a Leat version without accounts
- * matches the ACL to no user. */
+/* The stored principal is prefixed with the account, so that a Leat version without accounts does
+ * not apply an account's ACL to a user of $G with the same name. */
 struct authorizer_entry {
     struct table_entry entry;
     struct uuid id;
@@ -301,7 +301,8 @@ static bool is_in_account(struct slice account, enum security_acl_resource resou
     if (!account.data && !broker_topic_name_is_hidden(stored))
         return true;
     if (!account.data)
-        /* streams of $G whose names are not valid topic names */
+        /* A hidden topic can also belong to $G: it holds a stream whose name is not a valid topic
+         * name. "_24G" is "$G" escaped. */
         account = SLICE_LITERAL("\1_24G.");
     size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
     size_t size = start + account.size - 1; /* without BROKER_ACCOUNT_MARK */
@@ -391,7 +392,8 @@ static enum err record_adopt(struct core *core, struct slice value, struct table
     return err ? err : entry_new(core, &id, SLICE_NULL, &acl, out);
 }
 
-/* An unreadable ACL could be a deny rule, so in that case no ACL is applied. */
+/* An unreadable ACL could be a deny rule, so if there is one, the whole new set is discarded and
+ * the previous ACLs stay in effect. */
 bool broker_authorizer_adopt(void *arg, const struct cluster_image *image)
 {
     struct broker *broker = arg;

@@ -26,7 +26,8 @@ struct slice broker_authorizer_subject_missing(const struct core *core,
     struct slice prefix = broker_core(core)->broker->view_prefix;
     if (!caller->by_subjects || !permissions || topic.size > BROKER_TOPIC_NAME_SIZE_MAX)
         return SLICE_NULL;
-    /* the subjects of an account's streams are unknown here */
+    /* The subjects of a tenant's streams are not known here, so the tenant must be allowed to
+     * subscribe to every subject. */
     if (broker_tenant_is(caller->principal))
         return may_subscribe(permissions, SLICE_LITERAL(">")) ? SLICE_NULL : SLICE_LITERAL(">");
     struct slice view =

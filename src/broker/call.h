@@ -26,14 +26,15 @@ struct broker_call {
 /* --- For modules that serve calls --- */
 
 typedef void (*broker_serve_fn)(struct core *core, struct broker_call *call);
-/* Sends the call to the partition's home core; serve ends with broker_call_finish(), at once or
- * later. */
+/* Sends the call to the partition's home core and runs serve there. serve must complete the call
+ * with broker_call_finish(), at once or later. */
 void broker_call_to_partition(struct core *core, struct broker_partition *partition,
                               struct broker_call *call, broker_serve_fn serve);
-/* Sends the call to core 0. */
+/* Sends the call to core 0 and runs serve there. */
 void broker_call_to_owner(struct core *core, struct broker_call *call, broker_serve_fn serve);
 /* Call on the serving core: returns err to the calling core, which runs done; done never runs
  * inside this function. */
 void broker_call_finish(struct core *core, struct broker_call *call, enum err err);
-/* Call on the calling core, for a call that was never sent. */
+/* Completes a call that was never sent to another core; err may be ERR_OK. Call on the calling
+ * core. */
 void broker_call_fail(struct core *core, struct broker_call *call, enum err err);

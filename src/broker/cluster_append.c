@@ -1,4 +1,4 @@
-// Produces to partitions of a cluster on behalf of local publishers, whichever broker leads them.
+// Appends local publishers' records to a cluster partition, whichever broker leads it.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Each partition has one idempotent producer on core 0. A batch with an unknown outcome is resent,
@@ -81,7 +81,8 @@ static void batch_drop(struct broker_sender *sender)
     sender->may_be_written = false;
 }
 
-/* Completes the batch's appends. Until now, each base_offset was relative to the batch. */
+/* Completes the batch's appends, and converts their base_offset from a position in the batch to an
+ * offset in the log. */
 static void batch_end(struct broker_sender *sender, enum err err, int64_t base_offset,
                       const char *error_text)
 {
@@ -192,7 +193,7 @@ static bool is_permanent(enum err err)
            err == ERR_ACCESS || err == ERR_NOT_FOUND || err == ERR_CLOSED || err == ERR_UNSUPPORTED;
 }
 
-/* Checks the first append, which has the earliest deadline. */
+/* Whether the deadline of the batch has passed. Its first append has the earliest deadline. */
 static bool is_overdue(const struct broker_sender *sender)
 {
     return core_now_ns(core_of(sender)) >= append_of(sender->in_flight.next)->deadline_ns;
@@ -348,7 +349,8 @@ static void sender_run(struct broker_sender *sender)
     if (sender->batch)
         batch_send(sender, topic);
     else
-        core_timer_set(core, &sender->timer, core_now_ns(core)); /* building the batch failed */
+        /* Building the batch failed; continue with the remaining appends from the timer. */
+        core_timer_set(core, &sender->timer, core_now_ns(core));
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -402,7 +404,8 @@ static void append_serve(struct core *core, struct broker_call *call)
 void broker_cluster_append(struct core *core, const struct broker_topic *topic, int32_t partition,
                            struct broker_append *append)
 {
-    append->base_offset = partition; /* carries the partition until offsets are assigned */
+    /* base_offset carries the partition number to core 0, until offsets are assigned. */
+    append->base_offset = partition;
     append->topic = broker_topic_ref(topic);
     append->store.batch = append->batch;
     buf_ref(append->batch.buf);

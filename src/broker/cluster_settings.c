@@ -64,7 +64,8 @@ static bool defaults_add(struct settings_version *version, const struct cluster_
         if (!err)
             version->cluster_set |= (config_set)1 << (rule - rules.rules);
         else if (!slice_equal_text(record.config.name, "unclean.leader.election.enable"))
-            name_add(ignored, record.config.name); /* the controllers apply that setting */
+            /* The controllers apply the excepted setting; all others are reported as ignored. */
+            name_add(ignored, record.config.name);
     }
     arena_deinit(&arena);
     return err != ERR_NO_MEMORY;
@@ -106,7 +107,8 @@ bool broker_cluster_settings_update(struct broker *broker, const struct cluster_
         broker_settings_version_unref(version);
         return false;
     }
-    plain->log.async = false; /* replicas must be durable before they are reported */
+    /* A replica must have its records on disk before it reports them as replicated. */
+    plain->log.async = false;
     broker_cluster_settings_close(broker);
     *defaults =
         (struct cluster_defaults){version, plain, changes, generation, defaults->serial + 1};
@@ -121,7 +123,8 @@ void broker_cluster_settings_close(struct broker *broker)
 
 /* --- one topic -------------------------------------------------------------------------------- */
 
-/* A single node accepts these settings, since it has no replicas to throttle. */
+/* Whether the setting throttles replication. A standalone node accepts these settings silently,
+ * since it has no replicas, but in a cluster they are reported as ignored. */
 static bool is_throttle(const struct kafka_config_record *setting)
 {
     return setting->value.size > 0 &&

@@ -6,7 +6,8 @@
 
 static void hook_serve(struct core *core, struct broker_call *call);
 
-/* Arrives after the marks of the move, so the call is parked like any other until the move ends. */
+/* This message arrives after the messages that start the partition's move (move.c), so the call is
+ * parked like any other until the move ends. */
 static void hook_follow(struct core *core, struct core_message *message)
 {
     broker_call_route(core, CONTAINER_OF(message, struct broker_call, message));

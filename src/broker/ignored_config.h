@@ -22,8 +22,8 @@ void broker_ignored_config_at(const struct broker_ignored_config *ignored, unsig
 /* The rows of ignored_config.def for topics, or for the broker. */
 struct config_rules broker_ignored_config_rules(bool for_topics);
 const char *broker_ignored_config_default(const struct config_rule *rule);
-/* Applies one change and replaces *idle. ERR_NOT_FOUND: the name is not in ignored_config.def;
- * ERR_INVALID with a message. */
+/* Applies one change and replaces *ignored with the new map. Returns ERR_NOT_FOUND if the name is
+ * not in ignored_config.def, or ERR_INVALID with a message in diag. */
 NODISCARD enum err broker_ignored_config_change(struct broker_ignored_config **ignored,
                                                 struct config_rules rules,
                                                 const struct broker_setting_change *change,

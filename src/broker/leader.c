@@ -7,7 +7,8 @@
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 
-#define TRIM_POLL_NS UINT64_C(250000000) /* polls, since a lagging follower may get fenced */
+/* Interval for rechecking a trim: it also completes if a lagging follower is fenced. */
+#define TRIM_POLL_NS UINT64_C(250000000)
 
 static struct broker_leader *leader_of(struct broker_replication *replication)
 {
@@ -118,7 +119,7 @@ static void trim_timer_run(struct core *core, struct core_timer *timer)
 
 /* --- the replication interface ---------------------------------------------------------------- */
 
-/* acks=all needs no lease: a deposed leader cannot complete such an append. */
+/* An append with acks=all needs no lease, because a deposed leader cannot complete it. */
 static enum err replication_admit(struct broker_replication *replication,
                                   struct broker_append *append)
 {
@@ -194,7 +195,8 @@ static enum err replication_fetched(struct broker_replication *replication,
     return ERR_OK;
 }
 
-/* ERR_MOVED makes a client look up the leader again, which is about to change. */
+/* Decides whether a reader may skip damaged records. If not, a client gets ERR_MOVED, so that it
+ * looks up the leader again; the leader is about to change. */
 static enum err replication_damaged(struct broker_replication *replication,
                                     const struct broker_read *read)
 {

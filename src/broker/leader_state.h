@@ -10,7 +10,7 @@ struct cluster_replica;
 
 struct broker_leader {
     struct broker_replication replication;
-    struct list node; /* in broker.leads */
+    struct list node; /* in broker.leaders */
     struct broker *broker;
     struct cluster_replica *replica;
     struct broker_partition *partition;
@@ -19,7 +19,8 @@ struct broker_leader {
     uint64_t deadline_ns;    /* expiry of timer */
     struct list trims;       /* trims that a live follower has yet to apply, by broker_call.node */
     struct core_timer trim_timer;
-    int32_t partition_epoch; /* epoch at which replication.version was last incremented */
+    /* The partition epoch at which replication.version was last incremented. */
+    int32_t partition_epoch;
 };
 
 /* Whether the lease is valid. If not, the controllers may have elected another leader. */
@@ -37,7 +38,7 @@ void broker_leader_close(struct broker *broker);
 /* Records that this node has gained or lost leadership of a partition of the topic.
  * broker_cluster_update() applies the change later. */
 void broker_cluster_leader_changed(struct broker *broker, const struct uuid *topic_id);
-/* Implements the metadata callback of struct cluster_leaders_ops. */
+/* Implements the `updated` callback of struct cluster_leaders_ops. */
 bool broker_cluster_update(void *arg, const struct cluster_image *image);
 /* Schedules an update of the cluster's topics after this node's own settings have changed. */
 void broker_cluster_settings_changed(struct broker *broker);

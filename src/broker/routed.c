@@ -94,8 +94,8 @@ static void routed_end(struct broker_routed_call *routed, enum err err)
     routed->done(routed);
 }
 
-/* Retries if the partition has a leader. Without one it waits for an offline replica, so a retry is
- * unlikely to help. */
+/* Retries only if the partition has a leader. A partition without a leader is waiting for an
+ * offline replica to return, so a retry is unlikely to help. */
 static void retry_or_end(struct broker_routed_call *routed, enum err err)
 {
     uint64_t now_ns = core_now_ns(routed->core);
@@ -148,7 +148,9 @@ static enum err offset_take(struct broker_routed_call *routed, const struct clus
     if (routed->op == BROKER_ROUTED_TIME) {
         routed->offset = lookup < 0 ? -1 : MAX(lookup, routed->from);
     } else if (routed->op == BROKER_ROUTED_READ) {
-        routed->read.log_start = lookup; /* a leader that lacks the records may get them soon */
+        /* If the offset is not below the log start, the leader lacks the records but may get them
+         * soon, so the read is retried. */
+        routed->read.log_start = lookup;
         return lookup > routed->read.offset ? ERR_OUT_OF_RANGE : ERR_MOVED;
     } else if (result->lookup == CLUSTER_READ_START) {
         routed->log_start = lookup;
@@ -283,7 +285,8 @@ static void state_request(struct broker_routed_call *routed, struct broker_parti
     broker_partition_state(routed->core, partition, &routed->state);
 }
 
-/* For a replicated partition: a new leader reports the end offset only once it is certain. */
+/* Receives the end offset of a cluster partition. A new leader reports that offset only once it
+ * knows which records are committed. */
 static void end_is_found(struct broker_call *call)
 {
     struct broker_routed_call *routed = CONTAINER_OF(call, struct broker_routed_call, find.call);

@@ -36,14 +36,16 @@ struct broker_routed_call {
     int32_t partition;
     bool is_committed; /* the end is the last stable offset; reads always use read_committed */
     bool may_retry;    /* retry for 3 seconds if the leader does not respond */
-    const _Atomic bool *is_cancelled; /* aborts the call with CANCELLED; may be NULL */
-    /* Results. err is MOVED (no leader responds), ACCESS (this node may not read the topic),
-     * NOT_FOUND, or any error of a local partition. */
+    /* If set to true, aborts the call with ERR_CANCELLED. May be NULL. */
+    const _Atomic bool *is_cancelled;
+    /* The results. err is ERR_MOVED (no leader responds), ERR_ACCESS (this node may not read the
+     * topic), ERR_NOT_FOUND, or any error of a local partition. */
     enum err err;
-    int32_t leader;    /* the broker that returned the error; -1 if there is no leader */
-    bool is_here;      /* this node is the leader */
-    int64_t offset;    /* result of broker_routed_time(); -1 if no record matches */
-    int64_t log_start; /* this and the next three: results of broker_routed_ends() */
+    int32_t leader; /* the broker that returned the error; -1 if there is no leader */
+    bool is_here;   /* this node is the leader */
+    int64_t offset; /* result of broker_routed_time(); -1 if no record matches */
+    /* log_start, end, size_bytes and is_offline are the results of broker_routed_ends(). */
+    int64_t log_start;
     int64_t end;
     int64_t size_bytes; /* -1 if the leader is remote and its size was not requested or reported */
     bool is_offline;

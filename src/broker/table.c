@@ -227,7 +227,9 @@ static void writes_send(struct broker_table_change *change)
 {
     struct store *store = broker_core(change->core)->broker->store;
     struct list *node;
-    change->left = 1; /* held by this function, since a write may fail synchronously */
+    /* This function counts as one write, so that a write that fails synchronously cannot end the
+     * change inside the loop. */
+    change->left = 1;
     while (change->left <= TABLE_WRITES_MAX && (node = list_pop_front(&change->writes))) {
         struct table_write *pending = LIST_ENTRY(node, struct table_write, node);
         list_push_back(&change->sent, node);

@@ -47,7 +47,8 @@ struct broker_table_kind {
     const char *prefix; /* precedes the entry's key in the catalogue; never a valid topic name */
     const char *what;   /* such as "a quota"; names an unreadable entry in the error message */
     size_t count_max;
-    /* ERR_CORRUPT (diag may have a message), ERR_NO_MEMORY. */
+    /* Decodes an entry from the catalogue. Errors: ERR_CORRUPT (diag may have a message),
+     * ERR_NO_MEMORY. */
     enum err (*decode)(struct core *core, struct slice key, struct slice value,
                        struct table_entry **out, struct diag *diag);
     void (*encode)(const struct table_entry *entry, struct text *out);
@@ -76,7 +77,8 @@ void *broker_table_entry_new(struct core *core, size_t size, struct slice key);
 void broker_table_entry_unref(struct table_entry *entry);
 
 struct broker_table_change;
-/* Describes the change with _put and _remove. An error ends the call without a change. */
+/* Builds the change by calling broker_table_change_put() and broker_table_change_remove(). An error
+ * ends the call without a change. */
 typedef enum err (*broker_table_prepare_fn)(struct broker_table_change *change,
                                             struct broker_call *call);
 struct broker_table_request {
@@ -84,8 +86,8 @@ struct broker_table_request {
     broker_table_prepare_fn prepare;
     bool validate_only; /* runs prepare only; no change */
 };
-/* Serves the call (for a broker_serve_fn). Changes of one table run one at a time. The call ends
- * when the change is durable and every core has the new table. */
+/* Applies a change to a table; call it from a broker_serve_fn. Changes of one table run one at a
+ * time. The call ends when the change is durable and every core has the new table. */
 void broker_table_serve(struct core *core, struct broker_call *call,
                         const struct broker_table_request *request);
 struct core *broker_table_change_core(const struct broker_table_change *change);

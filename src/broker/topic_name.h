@@ -17,8 +17,8 @@ enum broker_topic_name_error {
     BROKER_TOPIC_NAME_INTERNAL,  /* legal, but reserved for the server */
 };
 
-/* Name prefix for the topics of streams that only NATS clients see. Kafka clients can neither find
- * nor create these topics. */
+/* Prefix of hidden topics: the topics of accounts other than $G, and streams of $G whose names are
+ * not valid topic names. Kafka clients of $G can neither find nor create these topics. */
 #define BROKER_TOPIC_NAME_HIDDEN "__stream."
 bool broker_topic_name_is_hidden(struct slice name);
 

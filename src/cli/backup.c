@@ -155,7 +155,8 @@ static enum cli_exit move_up(struct cli *cli, const struct target *target)
         error = errno;
     if (!error && fsync(target->fd) != 0)
         error = errno;
-    /* Sync the entry of the target directory itself. An unreadable parent existed before. */
+    /* Sync the parent, which holds the entry of the target directory. If the parent cannot be
+     * opened, the target is assumed to have existed before this command. */
     int parent = openat(target->fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (!error && parent >= 0 && fsync(parent) != 0)
         error = errno;

@@ -178,7 +178,8 @@ static int file_copy(struct copy *copy, const struct cli_backup_item *item)
     struct stat stat;
     if (fstat(copy->in, &stat) != 0)
         return errno;
-    /* A segment sealed since it was listed has lost its preallocated tail. */
+    /* A segment that was sealed after it was listed is shorter, because its preallocated space was
+     * released. */
     uint64_t size = MIN(item->size, (uint64_t)stat.st_size);
     copy->out = openat(copy->target_fd, item->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                        stat.st_mode & 0777);
@@ -255,7 +256,8 @@ static enum cli_exit item_copy(struct copy *copy, const struct cli_backup_item *
         close(copy->in);
     if (error)
         return fail_item(copy, item, error);
-    if (item->link) /* free the space of a file that the server has since deleted */
+    /* Remove the hard link, which frees the space if the server has since deleted the file. */
+    if (item->link)
         (void)unlinkat(copy->source->fd, item->link, 0);
     (void)cli_backup_source_keepalive(copy->source);
     return CLI_OK;

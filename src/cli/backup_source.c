@@ -346,7 +346,8 @@ static bool server_connect(const struct cli *cli, struct cli_backup_source *sour
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct timeval limit = {cli->timeout_ms / 1000, cli->timeout_ms % 1000 * 1000};
-    /* The path of the data directory may be too long for a socket address; this one is not. */
+    /* The path of the data directory may be too long for a socket address, so go through
+     * /proc/self/fd. */
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SOCKET_NAME,
                    source->fd);
     source->server_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -1,10 +1,12 @@
-// Plans which topics join, creates them in the cluster, and has the node copy their records.
+// Chooses local topics, creates them in the cluster, and has the node copy their records.
 // SPDX-License-Identifier: Apache-2.0
 //
-// For each topic, the command announces it to the node, which then does not serve it yet; creates
-// it through a controller with its only replicas on that node; commits its offsets and requests the
-// other replicas; and has the node copy the records. Each step is idempotent, so an interrupted
-// command can be run again.
+// For each topic, the command:
+// 1. announces the topic to the node, so that the node does not serve the cluster's topic yet;
+// 2. creates the topic through a controller, with its only replicas on that node;
+// 3. commits the groups' offsets in the cluster, and requests the other replicas;
+// 4. has the node copy the records.
+// Each step is idempotent, so an interrupted command can be run again.
 #include "cli/join.h"
 
 #include <inttypes.h>
@@ -68,7 +70,8 @@ static enum cli_exit node_request(struct joining *joining, const char *path, str
         *why = words;
         return CLI_FAILED;
     }
-    /* Without a message from the server, its address replaces the subject "it". */
+    /* If the server sent no message, words begins with "it", which is replaced by the server's
+     * address. */
     return cli_fail(cli, status == 401 || status == 403 ? CLI_DENIED : CLI_FAILED, NULL,
                     "the server at %s:%s%s%s", joining->http.host, joining->http.port,
                     message.data ? ": " : "", message.data ? words : words + strlen("it"));

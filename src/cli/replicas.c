@@ -266,8 +266,8 @@ static void add_missing(const struct status *status, const struct entry *entry, 
     cli_doc_add_text(cli, row, "why", slice_text(why));
 }
 
-/* All replicas of a leaderless partition are listed: it needs a member of its last ISR to
- * return. */
+/* Lists the replicas that are out of sync. All replicas of a leaderless partition are listed,
+ * because the partition stays offline until a member of its last ISR returns. */
 static void add_out_of_sync(const struct status *status, struct cli_doc *record)
 {
     struct cli *cli = status->cli;

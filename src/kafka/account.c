@@ -36,7 +36,7 @@ bool kafka_account_has(const struct kafka_request *request, enum security_acl_re
     switch (resource) {
     case SECURITY_ACL_TOPIC:
         return broker_account_has_topic(request->account, name) || name.size == 0 ||
-               /* invalid in every account */
+               /* These names are invalid in every account, so they are never translated. */
                slice_equal_text(name, ".") || slice_equal_text(name, "..");
     case SECURITY_ACL_GROUP:
     case SECURITY_ACL_TRANSACTIONAL_ID:
@@ -101,8 +101,8 @@ bool kafka_account_to_stored(struct kafka_request *request, const struct kafka_c
 
 /* --- responses -------------------------------------------------------------------------------- */
 
-/* Returns false to omit the topic. If the stored name is valid but the plain name is not, a NATS
- * client created the topic. */
+/* Returns false to omit the topic from the response. That includes a topic that a NATS client
+ * created under a name that is invalid in Kafka, although its stored name is valid. */
 static bool topic_to_plain(struct translation *to, struct slice *name)
 {
     enum broker_topic_name_error fault = broker_topic_name_validate(*name);

@@ -14,7 +14,8 @@
 
 /* One transaction. */
 struct add_part {
-    struct transaction_add add; /* one place for each partition of topics, in order */
+    /* add.places has one entry for each partition in topics, in order. */
+    struct transaction_add add;
     struct kafka_request *request;
     const struct kafka_add_partitions_to_txn_response_topic *topics;
     size_t topic_count;

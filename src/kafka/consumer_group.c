@@ -18,7 +18,7 @@ struct beat_state {
     struct kafka_request *request;
 };
 
-/* False: rejected. */
+/* Fills in the assignment of the response. Returns false if the request was rejected. */
 static bool beat_assignment(struct kafka_request *request, const struct group_beat *beat,
                             struct kafka_consumer_group_heartbeat_response *response)
 {
@@ -42,7 +42,8 @@ static void beat_done(struct broker_call *call)
 {
     struct beat_state *state = CONTAINER_OF(call, struct beat_state, beat.call);
     const struct group_beat *beat = &state->beat;
-    void *result = beat->private; /* the answer ends the request, and beat */
+    /* Saved first, because sending the response frees the request, and beat with it. */
+    void *result = beat->private;
     struct kafka_consumer_group_heartbeat_response response;
     kafka_consumer_group_heartbeat_response_init(&response);
     response.error_code = kafka_error_of_group(call->err);
@@ -88,7 +89,7 @@ void kafka_consumer_group_heartbeat_handle(struct kafka_request *request)
         kafka_authorizer_refuses_group(request, SECURITY_ACL_READ, asked.group_id,
                                        &kafka_consumer_group_heartbeat_response_codec, &asked))
         return;
-    /* One topic that the caller may not see refuses the whole heartbeat. */
+    /* The whole heartbeat is denied if the caller lacks DESCRIBE on any subscribed topic. */
     if (!kafka_group_topics_are_visible(request, asked.subscribed_topic_names,
                                         asked.subscribed_topic_names_count)) {
         kafka_authorizer_refuse(request, KAFKA_TOPIC_AUTHORIZATION_FAILED,

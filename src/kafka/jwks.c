@@ -21,7 +21,7 @@ struct kafka_jwks {
     struct reactor *reactor;
     const struct kafka_jwks_source *source;
     const struct security_bearer *rules;
-    /* core 0 */
+    /* The following fields, except cores, are used only on core 0. */
     struct http_request *request; /* the fetch in flight, or NULL */
     struct security_tls *tls;     /* NULL: created before the next fetch */
     uint64_t tls_ns;              /* creation time of tls */
@@ -105,8 +105,8 @@ void kafka_jwks_cancel(struct kafka_jwks_wait *wait)
 
 static void fetch(struct kafka_jwks *keys);
 
-/* A token names a key that the set lacks. No new fetch is needed if one is in flight or a retry is
- * scheduled. */
+/* Runs when a token names a key that the set lacks. No new fetch is needed if a fetch is in flight
+ * or a retry is scheduled. */
 static void on_refresh_request(struct core *core, struct core_message *message)
 {
     struct set_message *set_message = CONTAINER_OF(message, struct set_message, message);

@@ -7,8 +7,9 @@
 #include "lib/security/tls.h"
 
 enum kafka_jwks_limit {
-    KAFKA_JWKS_HOLD_MS = 5000,   /* longest time that a login waits for keys */
-    KAFKA_JWKS_FRESH_MS = 10000, /* a younger set is not refetched for a missing key */
+    KAFKA_JWKS_HOLD_MS = 5000, /* longest time that a login waits for keys */
+    /* A missing key causes no new fetch while the set is younger than this. */
+    KAFKA_JWKS_FRESH_MS = 10000,
     KAFKA_JWKS_FETCH_MS = 10000,
     KAFKA_JWKS_TLS_MS = 60000, /* after a failure, CA certificates this old are reloaded */
 };

@@ -46,8 +46,8 @@ static bool filter_matches(const struct slice *filter, size_t count, struct slic
     return count == 0;
 }
 
-/* A filter with cached results: it may list very many names, but only a few distinct ones are
- * looked up. */
+/* A filter that caches its result for each state or type name. A request may list very many names,
+ * but the groups have only a few distinct states and types. */
 struct filter {
     const struct slice *names;
     size_t name_count;

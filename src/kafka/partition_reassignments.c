@@ -23,7 +23,7 @@ reassign_validate(struct kafka_request *request, struct slice topic,
         out->error_code = KAFKA_INVALID_REPLICA_ASSIGNMENT;
         diag_set(&diag, "The manual partition assignment includes an empty replica list.");
     } else if (asked->replicas_count > 1 || asked->replicas[0] != node) {
-        /* The current assignment needs no work, and there is no other node to move to. */
+        /* Only the current assignment is accepted, because there is no other node to move to. */
         out->error_code = KAFKA_INVALID_REPLICA_ASSIGNMENT;
         diag_set(&diag, "The manual partition assignment can only be node %d.", node);
     }

@@ -46,8 +46,9 @@ struct kafka_sasl {
     bool is_reauth;        /* re-authentication: this login replaces a session */
     bool is_new_mechanism; /* the re-authentication uses a different mechanism */
     bool is_raw;
-    bool is_configured;  /* the user is defined in the configuration */
-    uint64_t generation; /* of the configured users at login; below: at the last check */
+    bool is_configured; /* the user is defined in the configuration */
+    /* The generation of the configured users (kafka/users.h) at login, and at the last check. */
+    uint64_t generation;
     uint64_t generation_seen;
     bool is_working;   /* work is queued for or running on a worker thread */
     uint64_t ends_ns;  /* session expiry; 0: never */
@@ -161,8 +162,8 @@ bool kafka_sasl_is_raw(const struct kafka_sasl *sasl)
     return sasl && sasl->stage == STAGE_RAW;
 }
 
-/* A handshake re-authenticates only if the session expires and the last login is not too recent.
- * Otherwise the handler refuses it. */
+/* Whether a SaslHandshake may start a re-authentication: only if the session has an expiry and the
+ * last login is not too recent. Otherwise the handler refuses the handshake. */
 static bool may_reauth(const struct kafka_sasl *sasl)
 {
     uint64_t now_ns = core_now_ns(conn_core(kafka_conn_conn(sasl->conn)));
@@ -192,7 +193,7 @@ bool kafka_sasl_admits(struct kafka_sasl *sasl, const struct wire_kafka_frame *f
     *out_why = "the client must authenticate with SASL first";
     switch (sasl ? sasl->stage : STAGE_DONE) {
     case STAGE_BEGIN:
-        /* a client that used an unsupported version will retry */
+        /* The stage does not advance for an unsupported version, so the client can retry. */
         if (key == KAFKA_API_API_VERSIONS && wire_kafka_frame_is_supported(frame))
             sasl->stage = STAGE_HANDSHAKE;
         return key == KAFKA_API_API_VERSIONS || key == KAFKA_API_SASL_HANDSHAKE;
@@ -486,7 +487,8 @@ static void look_up_token(const struct core *core, struct slice id, struct token
     if (!token)
         return;
     struct slice hmac = slice_make(token->hmac, sizeof(token->hmac));
-    struct slice start = token->owner; /* long enough for any account prefix */
+    /* Truncated to fit memory->account, which is long enough for any account prefix. */
+    struct slice start = token->owner;
     start.size = MIN(start.size, sizeof(memory->account));
     out->password =
         slice_make(memory->password, base64_write(hmac, BASE64_PADDED, memory->password));

@@ -17,7 +17,8 @@ struct kafka_sasl_user {
     struct slice name;
     struct slice password; /* plain, or a bcrypt hash */
     struct slice account;  /* null: $G */
-    uint64_t since;        /* user set generation that introduced this password: kafka/users.h */
+    /* The generation of the user set that introduced this password; see kafka/users.h. */
+    uint64_t since;
 };
 
 /* The authentication rules of a listener. They must stay valid until the Kafka front end is
@@ -42,7 +43,8 @@ struct kafka_sasl;
 /* The logins of one core. */
 struct kafka_sasl_core {
     struct list open; /* logins in progress, oldest first */
-    /* queued for a worker thread; one runs at a time, to leave the others for reads */
+    /* Logins that wait for a worker thread. Only one runs at a time, so that the other worker
+     * threads stay free for reads. */
     struct list waiting;
     unsigned open_count;
     unsigned open_max;

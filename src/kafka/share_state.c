@@ -136,7 +136,8 @@ static void summary_out(struct state_part *part,
 
 /* --- the common handler ----------------------------------------------------------------------- */
 
-/* A failed allocation has already rejected the request. */
+/* Defines the handler of one API and the callback for each of its partitions. If an allocation
+ * fails, kafka_request_alloc() has already rejected the request. */
 #define HANDLER(verb, api)                                                                         \
     static void verb##_done(struct broker_call *call)                                              \
     {                                                                                              \

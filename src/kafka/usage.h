@@ -29,7 +29,8 @@ void kafka_usage_move(struct kafka_usage *usage);
 /* Counts a completed request. */
 void kafka_usage_count(const struct kafka_request *request, size_t bytes_out);
 
-/* Records sent to a client are counted by their offset range. */
+/* Adds to the connection's record counters. The number of records sent to a client is taken from
+ * their offset range. */
 void kafka_usage_add_records(const struct kafka_request *request, int64_t in, int64_t out);
 
 /* Called later on core 0 with a JSON array: id, address, name, user, account, opened_ms and the

@@ -59,7 +59,7 @@ static bool describe_all(struct kafka_request *request,
         if (!slice_equal(user.account, kafka_account_name(request)) ||
             (user.keys->hash == SECURITY_SCRAM_SHA_512 &&
              users_scram_find(request->core, user.name, SECURITY_SCRAM_SHA_256)))
-            continue; /* listed with its SHA-256 entry */
+            continue; /* A user with both mechanisms is listed once, with the SHA-256 entry. */
         response->results[response->results_count].user = user.name;
         if (!user_describe(request, &response->results[response->results_count++]))
             return false;

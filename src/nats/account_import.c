@@ -330,8 +330,9 @@ bool nats_account_import_requester(struct nats_core *home, uint32_t *account, st
 {
     const struct request *request;
     bool is_found = false;
-    /* The publisher's core cannot access a request that it has sent to core 0. In a chain of
-     * imports the next request therefore has that request as its origin, so follow the chain. */
+    /* Follow the chain of imports back to the client. Usually a request records the client as its
+     * origin. But the publisher's core cannot access a request that it has sent to core 0, so the
+     * next request in the chain has that request as its origin instead. */
     while ((request = request_find(home, *account, *subject)) != NULL) {
         *account = request->origin;
         *subject = request->origin_reply;
@@ -340,7 +341,8 @@ bool nats_account_import_requester(struct nats_core *home, uint32_t *account, st
     return is_found;
 }
 
-/* Clients may not use an ack subject as their reply subject, so it comes from a consumer. */
+/* Whether the reply subject is an ack subject. Clients may not use such reply subjects, so the
+ * message comes from a consumer. */
 static bool is_ack(struct slice reply)
 {
     return reply.size > 8 && memcmp(reply.data, "$JS.ACK.", 8) == 0;
@@ -367,7 +369,8 @@ static bool send_reply(struct nats_core *home, struct nats_message *message)
     };
     struct nats_message response;
     bool is_copied = copy(home, message, &changes, &response);
-    /* A stored message may be empty without being the final reply. */
+    /* An empty reply ends a streamed response, unless it is a stored message that a consumer
+     * delivers. */
     if (!request->is_streamed || message->is_last ||
         (message->payload.size == 0 && !message->to.data))
         request_free(home, request);
@@ -473,7 +476,8 @@ static bool forward(struct nats_core *home, struct nats_message *message,
     return is_taken;
 }
 
-/* In a chain of imports, only the import of the client's own account determines is_shared. */
+/* Forwards the message along each matching route. In a chain of imports, only the import of the
+ * client's own account determines is_shared. */
 static bool forward_all(struct nats_core *home, struct nats_message *message,
                         const struct nats_import_route *import_routes, unsigned depth,
                         bool is_shared)

@@ -138,7 +138,8 @@ static bool has_member(const void *arg, struct interest *interest, struct slice 
     const struct slice *queue = arg;
     const struct interest_match *match;
     if (interest_match(interest, subject, &match) != ERR_OK)
-        return interest_wants(interest, subject); /* a false negative would never be corrected */
+        /* Matching failed, so assume interest: a false negative would never be corrected. */
+        return interest_wants(interest, subject);
     if (queue->size == 0)
         return match->plain_count > 0 || match->core_count > 0;
     for (uint32_t i = 0; i < match->group_count; i++)
@@ -230,8 +231,9 @@ nats_bus_announce_fn nats_bus_announcer(const struct nats *nats, const struct co
     return nats->core_count > 1 ? nats_announce_interest : NULL;
 }
 
-/* Services that store messages report the outcome themselves. Of the other services, the trace
- * shows only the JetStream API, which nats-server imports from the system account. */
+/* Delivers a traced message to a service. Services that store messages report the outcome
+ * themselves. Of the other services, the trace shows only the JetStream API, which nats-server
+ * imports from the system account. */
 static bool receive_traced(struct bus_service *service, struct nats_trace *trace,
                            struct bus_message *message)
 {

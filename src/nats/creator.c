@@ -179,7 +179,8 @@ static void save(struct nats_conn *conn, struct slice key, struct slice value)
         core_send(core, 0, &pending->message);
 }
 
-/* Stores the client's JWT if it is new or newer. is_creator: the client is creating work now. */
+/* Stores the client's JWT if it is newer than the stored one. If none is stored, does so only if
+ * is_creator is set, which means that the client is creating background work now. */
 static void update_token(struct nats_conn *conn, bool is_creator)
 {
     const struct security_principal *principal = conn->principal;

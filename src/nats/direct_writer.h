@@ -5,7 +5,7 @@
 #include "lib/bus/bus.h"
 #include "nats/state.h"
 
-/* Implement lane_find, lane_open and lane_close of bus_ops for subjects in $G. */
+/* These implement writer_find, writer_open and writer_close of bus_ops for subjects in $G. */
 bool nats_direct_writer_find(struct nats_core *home, struct slice to,
                              struct bus_direct_writer *out);
 bool nats_direct_writer_open(struct nats_core *home, struct bus_direct_writer *writer, size_t size);

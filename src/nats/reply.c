@@ -40,7 +40,8 @@ static struct slice put_number(uint8_t **at, size_t number)
     return slice_make(start, (size_t)(*at - start));
 }
 
-/* Fast path for a single receiver on this core, which copies the payload in place. */
+/* Fast path for a single receiver on this core: the payload is copied directly to the receiver's
+ * output, without the sender's buffer. */
 static bool deliver_single(struct nats_core *home, const struct bus_outbound_message *outbound,
                            const struct interest_match *receiver)
 {

@@ -208,8 +208,9 @@ static void add_services(const struct nats_config *config, struct slice importer
     text_deinit(&subject);
 }
 
-/* An import route is stored with the publishing account: the importer of a service or the exporter
- * of a stream. The array of the system account is omitted if it is empty. */
+/* Lists the imports of an account. All accounts are searched, because a route is stored with the
+ * publishing account: the importer of a service or the exporter of a stream. For the system
+ * account, an empty "imports" array is omitted. */
 static void add_imports(const struct nats_config *config, struct slice name,
                         const struct nats_account *importer, bool has_jetstream,
                         struct json_writer *w)

@@ -88,7 +88,8 @@ static void resume_run(struct core *core, struct core_message *message)
     wait->done(core, wait);
 }
 
-/* These messages arrive after the configuration that was sent before them. */
+/* Resumes the logins on their cores. Messages between cores keep their order, so a configuration
+ * that was sent earlier arrives first. */
 static void resume_all(struct nats_resolver *resolver, struct list *waiting)
 {
     struct list *node;

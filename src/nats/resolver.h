@@ -29,8 +29,9 @@ struct nats_resolver_wait {
 /* Returns NULL if out of memory. */
 struct nats_resolver *nats_resolver_new(struct nats *nats);
 void nats_resolver_free(struct nats_resolver *resolver); /* NULL is allowed */
-/* Core 0. Adopts new settings and returns true if they configure a URL resolver. In that case every
- * core receives them with the known accounts added, and these accounts are fetched again. */
+/* Core 0. Adopts a new configuration and returns true if it has a URL resolver. In that case the
+ * resolver adds the known accounts, sends the configuration to every core, and fetches those
+ * accounts again. */
 bool nats_resolver_configure(struct nats_resolver *resolver, struct nats_config *config);
 /* Requests an account, from any core. The caller sets account and done. */
 void nats_resolver_request(struct nats_resolver *resolver, struct core *core,

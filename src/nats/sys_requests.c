@@ -1,4 +1,4 @@
-// Serves the requests about its own user and account that any nats-server client may send.
+// Serves the $SYS.REQ requests with which any client can ask about its own user and account.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/sys_requests.h"
 

@@ -4,7 +4,7 @@
 
 #include "nats/conn.h"
 
-/* The events of a traced message in one place: on one core or in one stream. */
+/* One part of a trace: the events of the traced message on one core or in one stream. */
 struct nats_trace;
 
 /* Starts a trace if the message has a Nats-Trace-Dest header; otherwise *out is NULL. Returns false

@@ -6,7 +6,8 @@
 #include "server/settings/sasl.h"
 #include "service/query/tables.h"
 
-/* Uses the same delay as the Kafka listeners. */
+/* Returns the delay before the response to a failed login, which is the same as on the Kafka
+ * listeners. */
 static uint32_t failure_delay_ms(const struct server_settings *settings)
 {
     for (size_t i = 0; i < settings->kafka_listener_count; i++)

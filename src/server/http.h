@@ -43,6 +43,6 @@ void server_http_set_tls(struct server_http *http, struct security_tls *tls);
 void server_http_reload(struct server_http *http);
 /* Stops accepting connections and queries, at shutdown. */
 void server_http_stop(struct server_http *http);
-/* Call after the reactor has stopped. */
-/* Returns false, and closes nothing, if an abandoned query may still be running. */
+/* Call after the reactor has stopped. Returns false, and closes nothing, if an abandoned query may
+ * still be running. */
 bool server_http_close(struct server_http *http);

@@ -19,9 +19,10 @@
 #include "store/import/log_dirs.h"
 #include "store/store.h"
 
-#define PATH_SIZE   4096
-#define MARKER      "incomplete-import"
-#define DAMAGE_LINE "damaged segments\n" /* in the marker, for a run that resumes */
+#define PATH_SIZE 4096
+#define MARKER    "incomplete-import"
+/* This line in the marker file tells a resumed run that damage was found. */
+#define DAMAGE_LINE "damaged segments\n"
 #define MEMORY_SIZE ((size_t)256 << 20)
 #define SHOWN_MAX   20
 #define LINE_SIZE   8192

@@ -24,7 +24,7 @@ struct access {
     struct text line;
 };
 
-/* *out_count receives the number of ACLs added. */
+/* Adds the ACLs to the pending catalogue entries. *out_count receives the number of ACLs added. */
 static enum err acls_add(struct access *access, const struct map *records, size_t *out_count)
 {
     const struct import_record *record;

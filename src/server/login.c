@@ -248,7 +248,8 @@ static void check(struct server_login *login, struct attempt *attempt)
         attempt->next = security_sasl_step(&attempt->sasl, message);
     if (attempt->next == SECURITY_SASL_LOOKUP) {
         kafka_password_find(core, name, &credential);
-        /* Browsers send only names and passwords, so the user "token" passes the token. */
+        /* Browsers send only a user name and a password, so the NATS token is accepted as the
+         * password of the user "token". */
         if (slice_equal_text(name, "token") && !credential.password.data && !credential.keys &&
             accepts_token(attempt)) {
             check_token(attempt, attempt->given.pass);

@@ -10,8 +10,8 @@
 struct server_login {
     struct reactor *reactor;
     struct nats *nats;
-    bool kafka_is_open;   /* Kafka clients need neither a login nor a certificate */
-    bool nats_asks_names; /* NATS clients need no certificate, at most a login */
+    bool kafka_is_open;   /* Kafka clients can connect without a login or a certificate */
+    bool nats_asks_names; /* NATS clients need no certificate, but may need a login */
     bool has_kafka_names; /* a client certificate identifies a Kafka user */
     bool has_nats;
     bool has_kafka;

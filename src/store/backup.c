@@ -209,7 +209,7 @@ static void core_reply(struct log_core *home)
     core_send(home->core, 0, &home->backup_message);
 }
 
-/* Runs a function on every core, and calls answered when all have replied. */
+/* Runs a function on every core, and calls replied when all cores have replied. */
 static void broadcast(struct backup *backup, void (*run)(struct core *, struct core_message *),
                       void (*replied)(struct backup *backup))
 {

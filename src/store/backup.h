@@ -23,7 +23,8 @@ void backup_free(struct backup *backup);
 /* Called when replay finds an entry in this journal file. A cut may need the file until checkpoints
  * cover it. */
 NODISCARD enum err backup_piece_found(struct backup *backup, struct journal_piece *piece);
-/* Frees the descriptors of journal files that were deleted. Called periodically on core 0. */
+/* Frees the structs of the previous run's journal files that are no longer needed. Called
+ * periodically on core 0. */
 void backup_pieces_forget(struct backup *backup);
 /* Removes, in the background, the links that a backup of an earlier run left. Core 0 only. */
 void backup_clear_remnants(struct backup *backup);

@@ -9,7 +9,9 @@ enum catalogue_role { CATALOGUE_ORIGINAL, CATALOGUE_COPY, CATALOGUE_ROLE_COUNT }
 struct catalogue_pair_name {
     bool is_snapshot;
     uint64_t number;
-    uint64_t sequence_limit; /* from here on, only the original's groups count; 0 for no limit */
+    /* From this sequence on, groups that only the copy has are ignored, because the next file uses
+     * these sequences again. 0 means no limit. */
+    uint64_t sequence_limit;
 };
 
 struct catalogue_side {
@@ -42,8 +44,8 @@ NODISCARD enum err catalogue_pair_open(struct catalogue_pair *pair);
  * at the end. */
 NODISCARD enum err catalogue_pair_next(struct catalogue_pair *pair,
                                        const struct journal_scan_step **out);
-/* Whether the files show that the group with this sequence was written. Call it after the last
- * group. */
+/* Whether the files show that the group with this sequence was written, and so has been lost. Call
+ * it after reading the last group. */
 bool catalogue_pair_lacks(const struct catalogue_pair *pair, uint64_t sequence);
 void catalogue_pair_close(struct catalogue_pair *pair);
 /* Writes to each file the groups that only the other one has, and syncs it. Creates a missing file;

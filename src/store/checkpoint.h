@@ -11,8 +11,9 @@ struct log_core;
 struct log_publish;
 struct tail_write;
 
-/* QUEUED: waiting to start. CUT: the next flush with nothing in flight takes the cut. The enum is
- * one byte, because a server may have 100,000 logs. */
+/* LOG_CP_QUEUED: waiting to start. LOG_CP_CUT: the next flush with nothing in flight takes the cut,
+ * which is the state that the checkpoint will store. The enum is one byte, because a server may
+ * have 100,000 logs. */
 enum log_checkpoint_state {
     LOG_CP_NONE,
     LOG_CP_QUEUED,
@@ -27,7 +28,7 @@ struct log_checkpoint {
     bool is_forced;              /* taken even without new journal entries */
     uint32_t pause_until_s;      /* backoff after a failure; 0 if none */
     uint64_t lsn;                /* the published checkpoint covers the journal up to here */
-    int64_t segment_base;        /* and all segments below this one */
+    int64_t segment_base;        /* the published checkpoint covers all segments below this base */
     struct log_publish *publish; /* the checkpoint in progress */
     struct list node;            /* in the core's queue */
     struct slice encoded;        /* epochs, producers etc. from the catalogue, until log_decode() */

@@ -20,7 +20,8 @@ struct compact_transactions {
     struct aborted_entry *aborted; /* a copy, sorted by producer and then by marker */
     uint32_t aborted_count;
     struct map seen; /* producers with batches since their last marker */
-    int64_t *over;   /* markers of aborted transactions without batches, ascending */
+    /* Offsets of the abort markers whose transactions have no batches left, in ascending order. */
+    int64_t *over;
     size_t over_count;
     bool is_blind; /* a segment was skipped, so any marker may be in use */
 };
@@ -43,8 +44,9 @@ NODISCARD enum err compact_transactions_marker(struct compact_transactions *self
 struct compact_judge {
     const struct compact_keys *keys; /* if NULL, only holes and expired records are dropped */
     bool is_compact;
-    bool is_left; /* data was skipped, and its keys may need their tombstones */
-    int64_t end;  /* records at and after this offset are kept */
+    /* Some data was skipped and may hold older values of a key, so no tombstone may be removed. */
+    bool is_left;
+    int64_t end; /* records at and after this offset are kept */
     int64_t now_ms;
     int64_t horizon_ms; /* delete horizon for tombstones that have none yet */
     struct holes holes; /* a copy */
@@ -123,7 +125,8 @@ enum compact_phase {
     COMPACT_END,
 };
 
-/* One compaction run. It alternates between slices on a worker thread and the log's core. */
+/* One compaction run. It alternates between a worker thread, which does a slice of about 1 MiB of
+ * the work, and the log's core. */
 struct compact_run {
     struct core_work work;
     struct core_timer timer; /* starts the next slice */

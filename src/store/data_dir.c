@@ -384,8 +384,8 @@ static enum err lost_create(struct comparison *comparison, struct diag *diag)
     return err_from_errno(-error);
 }
 
-/* Makes the data directory's own entry durable. If the parent may not be opened, the entry existed
- * before. */
+/* Syncs the parent, which holds the data directory's own entry. If access to the parent is denied,
+ * the data directory is assumed to have existed before. */
 static int parent_sync(struct store *store)
 {
     char path[LOG_PATH_SIZE];

@@ -17,8 +17,8 @@ struct data_dir_contents {
     bool has_journal;
     bool has_manifest; /* a journal manifest shows whether the last stop was clean */
     bool is_rebuilt;   /* the catalogue was lost, so no coordinator knows the transactions */
-    /* An earlier release ran on format 3 and was killed. Its catalogue changes have no copy, so the
-     * loss of the last ones cannot be detected. */
+    /* A release from before format 3 ran on this format 3 directory and was killed. Its catalogue
+     * changes have no copy, so the loss of the last ones cannot be detected. */
     bool is_catalogue_unsure;
     enum err err;
 };

@@ -95,7 +95,8 @@ void store_format_upgrade(struct store *store)
     enum err err = ERR_OK;
     if (store->folder.format < DATA_FORMAT_VERSION)
         err = version_write(store->os, store->dir);
-    /* Earlier formats and backups do not have the file, and a backup has no journal manifest. */
+    /* Warn only if catalogue.end should exist. Earlier formats and backups do not have it; a backup
+     * is recognized by its lack of a journal manifest. */
     if (store->folder.format > 0 && store->folder.has_manifest && !store->folder.is_rebuilt &&
         catalogue_end_is_lost(store->catalogue))
         log_warn(store->logger, "store",

@@ -1,4 +1,4 @@
-// The journal manifest: how far each core's journal got, which the next start must find.
+// The journal manifest records each core's durable journal position, to detect lost files.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Format. While a server runs, its data directory has the file "running"; after a stop that leaves
@@ -61,7 +61,8 @@ enum err journal_manifest_open(struct manifest *manifest, struct os *os, const c
     if (manifest->fd >= 0) {
         enum err err = slots_read(manifest);
         manifest->stop = MANIFEST_KILLED;
-        /* Otherwise a power cut could restore an older manifest whose journal files are deleted. */
+        /* Sync the manifest, or a power cut could restore an older one whose journal files are
+         * deleted. */
         if (err == ERR_OK && manifest->count > 0 && os->ops->fdatasync(os, manifest->fd) < 0)
             err = ERR_IO;
         return err;

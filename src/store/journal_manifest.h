@@ -1,4 +1,4 @@
-// The journal manifest: how far each core's journal got, which the next start must find.
+// The journal manifest records each core's durable journal position, to detect lost files.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -46,7 +46,7 @@ void journal_manifest_guard(struct manifest *manifest);
 NODISCARD enum err journal_manifest_reset(struct manifest *manifest);
 /* is_clean means that nothing in the journal is needed any more. */
 void journal_manifest_close(struct manifest *manifest, const char *dir, bool is_clean);
-/* Runs on a worker thread after the group is durable. The write is not synced: it survives a kill,
- * and a power cut leaves an older entry, which is also true. */
+/* Records a core's last durable group. Runs on a worker thread. The write is not synced: it
+ * survives a kill, and a power cut leaves an older entry, which is still a valid lower bound. */
 void journal_manifest_put(struct os *os, int fd, unsigned core,
                           const struct manifest_entry *manifest_entry);

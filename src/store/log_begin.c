@@ -9,7 +9,7 @@
 #include "lib/base/text.h"
 #include "store/log.h"
 
-#define LSN_SHIFT 32 /* more entries than any log has */
+#define LSN_SHIFT 32 /* a log has fewer than 2^32 journal entries */
 
 struct log_beginning {
     struct catalogue_change change;

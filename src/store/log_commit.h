@@ -51,12 +51,13 @@ struct log_commit {
     bool is_dirty : 1;    /* on home->dirty */
     bool is_finished : 1; /* on home->finished */
     bool has_sealed : 1;  /* a segment was sealed since the last retention check */
-    bool must_carry : 1;  /* the next data entry includes the preceding partial block */
+    /* The next data entry must also contain the partial block at the end of the segment. */
+    bool must_carry : 1;
     /* Set when an entry fails: the log waits for the others in flight, then rolls back. */
     enum err failure : 16;
     uint64_t lsn_next;
     uint64_t lsn;             /* of the newest committed entry */
-    uint64_t carry_lsn;       /* of the entry that carried the block */
+    uint64_t carry_lsn;       /* LSN of the last entry that contained such a partial block */
     int64_t durable_reported; /* last reported to on_durable; -1 once reported offline */
     uint64_t queue_bytes;
     struct list queue;    /* log_entry, not in the journal yet */

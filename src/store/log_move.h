@@ -12,13 +12,14 @@ struct log_truncation;
 enum log_purpose { LOG_STAYS, LOG_MOVES, LOG_IS_TRUNCATED, LOG_IS_DELETED };
 
 struct log_quiet {
-    enum log_purpose purpose; /* MOVES: until the log has its new core */
+    enum log_purpose purpose; /* LOG_MOVES lasts until the log has its new core */
     bool is_awaited;          /* log_move_check() resumes once nothing is in flight */
-    bool keeps_files;         /* MOVES, then IS_DELETED: store_log_set_aside() */
-    store_done_fn done;       /* MOVES, IS_DELETED */
+    /* Set by store_log_set_aside(): the log's directory is renamed instead of removed. */
+    bool keeps_files;
+    store_done_fn done; /* for LOG_MOVES and LOG_IS_DELETED */
     union {
         void *arg;                         /* for done */
-        struct log_truncation *truncation; /* IS_TRUNCATED */
+        struct log_truncation *truncation; /* for LOG_IS_TRUNCATED */
     };
 };
 

@@ -4,8 +4,8 @@
 
 #include "store/journal.h"
 
-/* A journal file with live entries of the log up to lsn_last. In the log's last file, they extend
- * to the newest committed entry. */
+/* A journal file with live entries of the log, up to lsn_last. For the log's last file, lsn_last is
+ * not kept up to date: its entries extend to the newest committed one. */
 struct log_piece {
     struct journal_piece *piece;
     uint64_t lsn_last;

@@ -242,7 +242,8 @@ static void remove_done(struct core *core, struct core_work *work)
     log->home->job_count--;
     log_rest(log);
     log->is_cut_back = true;
-    if (err != ERR_OK) /* after a power cut they could reappear among newer ones */
+    /* After a power cut, the removed segments could reappear among newer ones. */
+    if (err != ERR_OK)
         log_offline(log, "segments after its end cannot be removed");
     end(log, err); /* the log is dirty, so it reopens and looks for remnants */
 }

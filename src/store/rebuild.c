@@ -304,8 +304,8 @@ static enum err checkpoint_add(struct rebuild *rebuild, struct store_log *log)
     producers_coordinators_forget(&log->producers); /* this server's epochs may be lower */
     if (log->transactions) {
         transactions_commit(log->transactions, log->committed);
-        /* An import includes the transactions' coordinator. Later journal entries may still end
-         * them. */
+        /* An import keeps open transactions, because their coordinator's state is imported too.
+         * Otherwise they are aborted, unless later journal entries may still end them. */
         if (options->recover & STORE_RECOVER_IMPORT)
             rebuild->open_count += log->transactions->open_count > 0;
         else if (log->commit.lsn_next == log->commit.lsn + 1)

@@ -247,8 +247,8 @@ static enum err replay_from(struct rewind *rewind, uint32_t from, uint32_t last)
     return err;
 }
 
-/* Whether enough was replayed. A transaction starts after the previous marker, or with the
- * epoch. */
+/* Whether enough of the producer's batches were replayed to know its state. An open transaction
+ * starts after the producer's previous marker, or with the first batch of its epoch. */
 static bool is_known(const struct rewind_producer *producer)
 {
     return producer->is_new || producer->has_begun ||

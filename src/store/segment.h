@@ -19,7 +19,9 @@ struct log_place {
 struct segment_file {
     struct conn_file file;
     struct os *os;
-    int uncached_fd; /* for the log's core; a negative value is UNCACHED_FD_... */
+    /* Descriptor for uncached writes, used by the log's core; or UNCACHED_FD_NONE or
+     * UNCACHED_FD_REFUSED. */
+    int uncached_fd;
 };
 
 struct segment {

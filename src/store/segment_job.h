@@ -16,8 +16,9 @@ struct job_segment {
     struct segment_space space;        /* to reserve before the write */
     struct index_file_entries entries; /* new entries for the index files */
     uint32_t entry_count;
-    uint32_t index_from;  /* the segment's value when the entries were taken */
-    uint32_t index_below; /* older entries are below this position; 0 if there must be none */
+    uint32_t index_from; /* the segment's value when the entries were taken */
+    /* The entries already in the index files are below this position; 0 replaces the files. */
+    uint32_t index_below;
     enum { INDEX_AS_BEFORE, INDEX_SAVED, INDEX_LOST } index_outcome;
 };
 

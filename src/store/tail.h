@@ -24,7 +24,9 @@ struct tail_batch {
 struct tail {
     struct tail_batch *batches;
     uint32_t capacity;
-    uint32_t stuck_blocks; /* buffer blocks of written batches after an unwritten one */
+    /* Buffer blocks of written batches that stay in memory because an earlier batch is
+     * unwritten. */
+    uint32_t stuck_blocks;
     uint64_t first;
     uint64_t written;
     uint64_t committed;

@@ -56,7 +56,7 @@ static void builder_put(struct statelog_memory *memory, struct statelog_builder 
     memory->builder_count++;
 }
 
-/* Zeroes the batch except for the error message buffer, which is half of its size. */
+/* Zeroes the batch, but skips the error message buffer, which takes up half of the struct. */
 static void batch_clear(struct statelog_batch *batch)
 {
     struct diag *error_text = &batch->append.call.diag;

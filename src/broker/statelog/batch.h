@@ -1,4 +1,4 @@
-// Batches of statelog records, filled by several writers, and their memory.
+// Batches of statelog records that several writers fill, and the free lists for them.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -30,15 +30,15 @@ struct statelog_batch *statelog_batch_new(struct statelog_partition *partition,
 void statelog_batch_free(struct statelog_batch *take_batch);
 /* Adds the record in the builder's key and value; a tombstone has no value. */
 NODISCARD enum err statelog_batch_add(struct statelog_batch *batch, bool is_tombstone);
-/* Sends the batch at once, after the partition's gathered batch. */
+/* Sends the batch at once. The partition's shared batch, if there is one, is sent first. */
 void statelog_batch_send(struct statelog_batch *batch);
 
 /* Returns the partition's shared batch for this turn, creating it if needed. Returns NULL if out of
  * memory, or if the partition's home is another core, whose journal has its own schedule. */
 struct statelog_batch *statelog_batch_gather(struct statelog_partition *partition,
                                              void (*done)(struct broker_call *call));
-/* Sends a gathered batch when the journal takes its next commit, or when the batch is full. A drain
- * waits for it. */
+/* Schedules a shared batch from statelog_batch_gather() to be sent with the journal's next commit,
+ * or sends it at once if it is full. A drain of the broker waits for the batch. */
 void statelog_batch_send_gathered(struct statelog_batch *batch);
 /* Unlinks an unsent gathered batch for the caller to free, or returns NULL. Call after the reactor
  * has stopped. */

@@ -233,8 +233,8 @@ static bool is_led(const struct statelog_partition *partition)
     return topic && broker_partition_at(topic, (int32_t)partition->index);
 }
 
-/* Takes over a partition that has no leftover state, or fails its calls if another node leads
- * it. */
+/* Starts serving a partition whose earlier state has been discarded. If another node leads the
+ * partition, fails its parked calls instead. */
 static void partition_begin(struct statelog_partition *partition)
 {
     struct statelog *log = partition->statelog;
@@ -273,7 +273,8 @@ static void partition_lose(struct statelog_partition *partition)
     }
 }
 
-/* An unchanged partition object means that this node has led it without interruption. */
+/* Applies a change of the topic to one partition. If the broker's partition object is unchanged,
+ * this node has led the partition without interruption. */
 static void partition_follow(struct statelog_partition *partition)
 {
     const struct broker_topic *now = partition->statelog->topic;
@@ -291,8 +292,8 @@ static void partition_follow(struct statelog_partition *partition)
     }
 }
 
-/* A topic that was deleted, recreated or expanded needs new partition structs. They replace the old
- * ones once these are all unloaded. */
+/* A topic that was deleted, recreated or expanded needs new partition structs. They are allocated
+ * once all the old partitions are unloaded. */
 static void renewal_run(struct core *core, struct core_task *task)
 {
     struct statelog *log = CONTAINER_OF(task, struct statelog, renewal);

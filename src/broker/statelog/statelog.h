@@ -83,9 +83,11 @@ struct statelog_ops {
     enum err (*record)(struct statelog_partition *partition, const struct batch_header *header,
                        const struct record *record);
     void (*loaded)(struct statelog_partition *partition, enum err err);
-    /* May be NULL. All partitions are loaded, or one failed, or the topic does not exist. */
+    /* Called when all partitions are loaded, one has failed to load, or the topic does not exist.
+     * May be NULL. */
     void (*loaded_all)(struct statelog *log, enum err err);
-    /* If NULL, the topic is local even on a cluster member. */
+    /* Called when leadership of a loaded partition has moved away (rule 8). If NULL, the topic is
+     * local even on a cluster member. */
     void (*lost)(struct statelog_partition *partition);
     bool is_eager; /* partitions of a shared log are loaded as soon as this node leads them */
 };
@@ -160,8 +162,8 @@ static inline int64_t statelog_offset(const struct batch_header *header,
     return header->base_offset + record->offset_delta;
 }
 
-/* Appends one record. append is zeroed except call.done, which also gets every error and must
- * release append->batch.buf (may be NULL). */
+/* Appends one record. The caller zeroes append and sets call.done. Every error is reported to done,
+ * which must release append->batch.buf (it may be NULL). */
 void statelog_append(struct statelog *log, uint32_t partition, const struct build_record *record,
                      struct broker_append *append);
 

@@ -13,5 +13,5 @@ struct cli_property_iter {
 /* Returns the next "KEY=VALUE", or NULL at the end. Settings from LEAT_PROPERTIES come first, so
  * that -X overrides them. */
 const char *cli_property_next(struct cli *cli, struct cli_property_iter *walk);
-/* Returns the effective value of a setting, or otherwise if it is not set. */
+/* Returns the effective value of a setting, or the argument `otherwise` if it is not set. */
 const char *cli_property_get(struct cli *cli, const char *name, const char *otherwise);

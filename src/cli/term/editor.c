@@ -56,7 +56,8 @@ static void history_load(struct cli_editor *editor)
         return;
     while (getline(&line, &capacity, file) > 0) {
         line[strcspn(line, "\n")] = 0;
-        if (text_is_utf8(slice_text(line))) /* libedit cannot step past any other line */
+        /* libedit cannot scroll past a history line that is not valid UTF-8. */
+        if (text_is_utf8(slice_text(line)))
             history_add(editor, line);
     }
     free(line);
@@ -310,6 +311,6 @@ bool cli_editor_read(struct cli_editor *editor, const char *prompt, struct text 
         cli_out_of_memory();
     if (line->size > 0)
         history_add(editor, line->data);
-    history_save(editor); /* Ctrl-C during the query ends the program */
+    history_save(editor); /* Save now, because Ctrl-C during the query ends the program. */
     return true;
 }

@@ -119,7 +119,8 @@ static void find_like(struct search *search, const struct text *subject,
             (void)find_user(search, user->name);
 }
 
-/* Tries the full subject first: exactly, then spelled differently, then in another order. */
+/* Finds the user named by the certificate's subject. Tries the full subject first: exactly, then
+ * with another spelling, then with its attributes in another order. Then tries the other forms. */
 static void find_subject(struct search *search, const struct ssl_st *ssl)
 {
     static const enum security_certificate_form forms[] = {

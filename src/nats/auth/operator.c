@@ -209,7 +209,8 @@ static enum err add_imports(struct nats_config *config, struct nats_account *acc
             .is_service = slice_equal_text(json_get_string(at, "type"), "service"),
             .is_shared = json_is(json_get(at, "share"), JSON_TRUE),
         };
-        /* The older claim `to` is a stream's prefix, or a service's subject in its own account. */
+        /* The older claim `to` is the local prefix for a stream import, and the subject in the
+         * exporting account for a service import. */
         struct slice to = local.size > 0 ? SLICE_NULL : json_get_string(at, "to");
         if (to.size > 0 && import.is_service) {
             import.local = import.subject;
@@ -440,7 +441,8 @@ static int64_t limit_of(const struct attempt *attempt, const char *key)
                                                       : json_get_int(attempt->rules, key);
 }
 
-/* Takes over the attempt's owner. Returns NULL, or the reason for the log. */
+/* Creates the principal, which takes ownership of attempt->owner. Returns NULL, or the reason for
+ * the log. */
 static const char *admit(struct attempt *attempt, const struct security_principal **out)
 {
     const struct nats_account *account = attempt->account;

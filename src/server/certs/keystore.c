@@ -123,8 +123,9 @@ static const char *value_of(const struct view *view, const char *setting, struct
     return value.size > 0 ? (const char *)arena_copy(arena, value).data : NULL;
 }
 
-/* A dynamic file replaces configured inline PEM, and dynamic inline PEM replaces a configured
- * file. */
+/* Applies the dynamic settings of the "keystore" or "truststore" (kind) to key. A dynamic file
+ * replaces configured inline PEM, and dynamic inline PEM replaces a configured file. Returns
+ * whether there was any dynamic setting. */
 static bool change_key(const struct view *view, const char *kind, struct arena *arena,
                        struct server_tls_key *key)
 {

@@ -23,8 +23,8 @@ struct server_staples {
     struct server_tls_reload *secure;
     struct core *core;
     const char *data_dir; /* where responses are cached; may be NULL */
-    /* Called once if startup had to wait: with NULL if clients can be admitted, else with an error
-     * message. A later call gives the reason why the server must stop. */
+    /* If startup had to wait, done is called once: with NULL if clients can be admitted, or with an
+     * error message. It may also be called later, with the reason why the server must stop. */
     void (*done)(void *arg, const char *message);
     void *arg;
     struct server_staple listeners[SERVER_TLS_RELOAD_MAX];

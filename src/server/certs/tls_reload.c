@@ -142,8 +142,8 @@ void server_tls_reload_deinit(struct server_tls_reload *secure)
 
 /* --- reload ----------------------------------------------------------------------------------- */
 
-/* Runs on a worker thread. Files are replaced one at a time, so they are loaded only once they are
- * unchanged since the previous poll. */
+/* Runs on a worker thread. Users replace a certificate and its key one after the other, so changed
+ * files are loaded only when they have not changed again since the previous poll. */
 static void work_run(struct core_work *work)
 {
     struct server_tls_reload *secure = CONTAINER_OF(work, struct server_tls_reload, work);

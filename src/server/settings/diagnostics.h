@@ -8,9 +8,10 @@
 /* One diagnostic. Its strings live as long as the settings. */
 struct server_diagnostics_note {
     struct server_diagnostics_note *next;
-    const char *name;   /* setting name; NULL for an error */
-    const char *words;  /* error with location, or why it is ignored, or NULL */
-    struct slice value; /* of an ignored setting; null unless it is a scalar */
+    const char *name; /* setting name; NULL for an error */
+    /* The error with its location, or the reason why the setting is ignored, or NULL. */
+    const char *words;
+    struct slice value; /* The value of an ignored setting; null unless it is a scalar. */
     struct conf_place place;
 };
 

@@ -10,7 +10,7 @@
 NODISCARD enum err server_settings_authorizer_apply(struct server_settings *settings,
                                                     const struct conf_pair *pair,
                                                     struct diag *diag);
-/* Sets settings->guard after all settings are read. Without an authorizer, the other two settings
- * are reported as ignored. */
+/* Sets settings->authorizer after all settings are read. Without an authorizer, super.users and
+ * allow.everyone.if.no.acl.found are reported as ignored. */
 NODISCARD enum err server_settings_authorizer_finish(struct server_settings *settings,
                                                      struct diag *diag);

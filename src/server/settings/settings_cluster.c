@@ -47,8 +47,8 @@ static bool is_quorum(struct slice key)
            conf_key_equal(key, "controller.quorum.voters");
 }
 
-/* Infers membership from process.roles: a standalone server at such a broker's address would accept
- * writes that its cluster never sees. */
+/* Infers membership from process.roles=broker and a list of controllers. If such a node ran
+ * standalone, it would accept writes at the broker's address that the cluster never sees. */
 static void member_imply(struct server_settings_cluster *cluster, const struct conf_value *map)
 {
     const struct conf_pair *roles = NULL;

@@ -11,7 +11,8 @@ struct flag {
     struct slice *out_networks; /* used instead of out */
 };
 
-/* A valid network contains its own address. */
+/* Validates a network and appends it to out. The test is that a valid network contains its own
+ * address. */
 static enum err add_network(const struct conf_value *value, struct text *out, struct diag *diag)
 {
     char address[64] = "";
@@ -93,7 +94,8 @@ enum err server_settings_console(struct server_settings *settings, const struct 
     return ERR_NOT_FOUND;
 }
 
-/* Only one server per machine can use the default ports, so only it takes the console's port. */
+/* Whether this server uses a default Kafka or NATS port. Only one server on a machine can, so only
+ * that server opens the console's default port. */
 static bool is_at_default_port(const struct server_settings *settings)
 {
     for (size_t i = 0; i < settings->kafka_listener_count; i++)
@@ -102,7 +104,8 @@ static bool is_at_default_port(const struct server_settings *settings)
     return settings->has_nats && server_address_port(&settings->nats_address.socket) == 4222;
 }
 
-/* Whether the listener admits, by certificate alone, every client that HTTPS admits. */
+/* Whether the Kafka listener accepts every client certificate that HTTPS accepts, without a further
+ * login. */
 static bool trusts_alike(const struct server_kafka_listener *listener,
                          const struct server_tls *https)
 {

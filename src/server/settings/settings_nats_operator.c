@@ -191,8 +191,8 @@ static enum err read_resolver(struct server_settings *settings, struct diag *dia
 
 /* --- accounts --------------------------------------------------------------------------------- */
 
-/* The directory of nats-server's full resolver, with one file A....jwt per account. Other programs
- * write to it, so an invalid file is reported and skipped. */
+/* The directory of nats-server's full resolver, with one file <account key>.jwt per account. Other
+ * programs write to it, so an invalid file is reported and skipped. */
 struct folder {
     struct server_settings *settings;
     struct text skipped;

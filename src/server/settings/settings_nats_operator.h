@@ -4,7 +4,8 @@
 
 #include "server/settings/settings.h"
 
-/* Saves the value of one of these keys for _finish. Returns ERR_NOT_FOUND for any other key. */
+/* Saves the value of one of these keys for server_settings_nats_operator_finish(). Returns
+ * ERR_NOT_FOUND for any other key. */
 NODISCARD enum err server_settings_nats_operator(struct server_settings *settings,
                                                  const struct conf_pair *pair);
 /* Reads the JWTs once all keys are known. On ERR_INVALID, diag has the message. */

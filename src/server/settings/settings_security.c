@@ -36,7 +36,7 @@ struct server_settings_secret {
     struct slice setting;
     const struct name *name; /* NULL if left to other readers */
     bool is_wanted;          /* used by a listener */
-    bool is_used;            /* used by outgoing connections, otherwise ignored */
+    bool is_used;            /* used by outgoing connections, so it is not reported as ignored */
 };
 
 static bool begins(struct slice text, const char *start)
@@ -343,7 +343,8 @@ enum err server_settings_security_tls(struct server_settings *settings,
     return read_all(&walk, tls);
 }
 
-/* Only an empty value turns the check off, and server_settings_security_get() cannot detect one. */
+/* Whether ssl.endpoint.identification.algorithm is empty, which turns the host name check off.
+ * server_settings_security_get() cannot tell an empty value from a missing one. */
 static bool skips_host_check(struct server_settings *settings, const char *listener)
 {
     const struct server_settings_secret *found = NULL;

@@ -38,7 +38,8 @@ static bool is_other(struct slice name)
     return false;
 }
 
-/* Three '_' in a row are '-', two are '_', one is '.'. */
+/* Converts a variable's name to a setting's name: "___" becomes '-', "__" becomes '_', and "_"
+ * becomes '.'. */
 static struct slice name_of(struct arena *arena, struct slice name)
 {
     uint8_t *out = arena_alloc(arena, name.size + 1);

@@ -11,7 +11,8 @@
 struct server_tls_key {
     const char *certificates_file;
     const char *certificates; /* inline PEM */
-    const char *key_file;     /* without this and key, the key is with the certificates */
+    /* If both key_file and key are NULL, the private key is stored with the certificates. */
+    const char *key_file;
     const char *key;
     const char *password;
 };

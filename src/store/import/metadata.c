@@ -139,7 +139,8 @@ static enum err credential_take(struct import_log_dirs *source, struct wire_read
     const uint8_t *mechanism = wire_reader_take(r, 1);
     if (r->error != ERR_OK)
         return r->error;
-    struct slice key = slice_make(mechanism - name.size, name.size + 1); /* they are adjacent */
+    /* the name and the mechanism are adjacent in the record */
+    struct slice key = slice_make(mechanism - name.size, name.size + 1);
     return record_put(source, &source->credentials, key, name, value);
 }
 
