@@ -48,12 +48,13 @@ static void state_start(struct kafka_fanout_part *base)
 
 /* --- conversions for each API ----------------------------------------------------------------- */
 
-static void initialize_in(struct kafka_request *request, struct cluster_share *share,
+static bool initialize_in(struct kafka_request *request, struct cluster_share *share,
                           const struct kafka_initialize_share_group_state_request_partition *from)
 {
     share->verb = CLUSTER_SHARE_INITIALIZE;
     share->state_epoch = from->state_epoch;
     share->start = from->start_offset;
+    return true;
 }
 
 static void initialize_out(struct state_part *part,
@@ -61,11 +62,12 @@ static void initialize_out(struct state_part *part,
 {
 }
 
-static void read_in(struct kafka_request *request, struct cluster_share *share,
+static bool read_in(struct kafka_request *request, struct cluster_share *share,
                     const struct kafka_read_share_group_state_request_partition *from)
 {
     share->verb = CLUSTER_SHARE_READ;
     share->leader_epoch = from->leader_epoch;
+    return true;
 }
 
 static void read_out(struct state_part *part,
@@ -86,7 +88,7 @@ static void read_out(struct state_part *part,
             share->runs[i].first, share->runs[i].last, share->runs[i].state, share->runs[i].count};
 }
 
-static void write_in(struct kafka_request *request, struct cluster_share *share,
+static bool write_in(struct kafka_request *request, struct cluster_share *share,
                      const struct kafka_write_share_group_state_request_partition *from)
 {
     struct cluster_share_run *runs =
@@ -100,6 +102,7 @@ static void write_in(struct kafka_request *request, struct cluster_share *share,
         runs[share->run_count++] = (struct cluster_share_run){
             from->state_batches[i].first_offset, from->state_batches[i].last_offset,
             from->state_batches[i].delivery_state, from->state_batches[i].delivery_count};
+    return runs != NULL;
 }
 
 static void write_out(struct state_part *part,
@@ -107,10 +110,11 @@ static void write_out(struct state_part *part,
 {
 }
 
-static void delete_in(struct kafka_request *request, struct cluster_share *share,
+static bool delete_in(struct kafka_request *request, struct cluster_share *share,
                       const struct kafka_delete_share_group_state_request_partition *from)
 {
     share->verb = CLUSTER_SHARE_DELETE;
+    return true;
 }
 
 static void delete_out(struct state_part *part,
@@ -118,11 +122,12 @@ static void delete_out(struct state_part *part,
 {
 }
 
-static void summary_in(struct kafka_request *request, struct cluster_share *share,
+static bool summary_in(struct kafka_request *request, struct cluster_share *share,
                        const struct kafka_read_share_group_state_summary_request_partition *from)
 {
     share->verb = CLUSTER_SHARE_SUMMARY;
     share->leader_epoch = from->leader_epoch;
+    return true;
 }
 
 static void summary_out(struct state_part *part,
@@ -171,7 +176,8 @@ static void summary_out(struct state_part *part,
                 part->share.partition = asked->topics[i].partitions[j].partition;                  \
                 part->op.call.done = verb##_done;                                                  \
                 part->op.share = &part->share;                                                     \
-                verb##_in(request, &part->share, &asked->topics[i].partitions[j]);                 \
+                if (!verb##_in(request, &part->share, &asked->topics[i].partitions[j]))            \
+                    return; /* the request is rejected */                                          \
                 kafka_fanout_add(request, &part->base, &part->op.arena);                           \
             }                                                                                      \
         kafka_fanout_start(request);                                                               \
