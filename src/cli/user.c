@@ -175,6 +175,9 @@ enum cli_exit cli_user_delete(struct cli *cli)
         if (!user)
             return cli_fail(cli, CLI_NOT_FOUND, "leat user list shows all users",
                             "SCRAM user %s does not exist", cli->arguments[i]);
+        if (user->credential_infos_count > HASH_COUNT)
+            return cli_fail(cli, CLI_FAILED, NULL, "SCRAM user %s has an unknown mechanism",
+                            cli->arguments[i]);
         for (size_t j = 0; j < user->credential_infos_count; j++)
             request.deletions[request.deletions_count++] =
                 (struct kafka_alter_user_scram_credentials_request_deletion){
