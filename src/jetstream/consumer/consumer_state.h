@@ -150,7 +150,6 @@ uint64_t jetstream_consumer_random(struct jetstream_consumer *consumer);
 void jetstream_consumer_random_text(struct jetstream_consumer *consumer, char *out, size_t size);
 /* Returns the number of messages not yet delivered. */
 uint64_t jetstream_consumer_pending(struct jetstream_consumer *consumer);
-bool jetstream_consumer_is_paused(const struct jetstream_consumer *consumer, int64_t now_ns);
 
 /* --- consumer_start.c: the start position --- */
 
