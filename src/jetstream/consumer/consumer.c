@@ -155,6 +155,7 @@ enum err jetstream_consumer_configure(struct jetstream_consumer *consumer,
         }
         jetstream_filter_free(consumer->filter);
         consumer->filter = filter;
+        consumer->run = (struct jetstream_filter_range){.next = 0};
         jetstream_consumer_heads_restart(consumer);
     }
     consumer->config = take_config;
