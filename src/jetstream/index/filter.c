@@ -6,12 +6,16 @@
 // another subject. To scan a whole block, the filter builds a mask of the matching entries; a
 // literal filter follows its subject's chain instead. The count of messages from a sequence on is
 // cached, and adjusted for the messages removed, added and consumed since.
+//
+// A filter with wildcards is narrow if it matches few subjects, with few messages, in a long
+// stream. It then follows the chains of these subjects too, and scans no blocks.
 #include "jetstream/index/filter.h"
 
 #include <stdlib.h>
 
 #include "jetstream/index/index_state.h"
 #include "jetstream/index/memory.h"
+#include "jetstream/index/patterns.h"
 #include "lib/base/subject.h"
 
 enum {
@@ -29,10 +33,16 @@ enum {
     SUBJECTS_FEW = 32768,
     /* Maximum look-ahead of a run, in messages. */
     RUN_MAX = 64,
-    /* Up to this many wildcard patterns are tested one by one. */
-    PATTERNS_FEW = 4,
-    /* Depth of the search stack; each level at least halves the remaining patterns. */
-    BRANCHES_MAX = 64,
+    /* Subjects that a narrow filter examines at most. */
+    NARROW_SUBJECTS_MAX = 128,
+    /* Messages of a narrow filter that are counted in one call at most. */
+    NARROW_MESSAGES_AT_ONCE = 16384,
+    /* Rows that a scan tests in the time that one subject lookup takes. */
+    ROWS_PER_LOOKUP = 32,
+    /* Rows tested for the next match before subjects are looked up. */
+    ROWS_BEFORE_LOOKUP = 8,
+    /* New messages, at least, before a filter that was not narrow is examined again. */
+    WIDE_MESSAGES_MIN = 4096,
 };
 
 struct verdicts {
@@ -58,7 +68,16 @@ struct jetstream_filter {
     uint64_t count_from; /* 0: not counted */
     uint64_t count_to;
     uint64_t log_seen;
+    uint64_t wide_until; /* not narrow while the index's next sequence is below this */
+    size_t lookups;      /* subject lookups when it was last found to be narrow */
     struct slice patterns[];
+};
+
+/* The subjects of a narrow filter that have messages. */
+struct narrow {
+    size_t count;
+    uint64_t messages;
+    uint32_t subjects[NARROW_SUBJECTS_MAX];
 };
 
 static int compare_patterns(const void *a, const void *b)
@@ -115,81 +134,6 @@ void jetstream_filter_free(struct jetstream_filter *filter)
 
 /* --- Matching subjects --- */
 
-/* Sorted patterns that share their first `at` bytes and match the subject up to `rest`. */
-struct branch {
-    const struct slice *patterns;
-    size_t count;
-    size_t at;
-    struct slice rest;
-};
-
-/* Counts the patterns whose continuation sorts before `piece`, or equals it if with_equal. */
-static size_t count_below(const struct branch *branch, struct slice piece, bool with_equal)
-{
-    size_t low = 0, high = branch->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        struct slice text = branch->patterns[middle];
-        int order = slice_compare(
-            slice_make(text.data + branch->at, MIN(text.size - branch->at, piece.size)), piece);
-        if (order < 0 || (order == 0 && with_equal))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-/* Returns the patterns that continue with `piece`. */
-static struct branch narrow(const struct branch *branch, struct slice piece, struct slice rest)
-{
-    size_t low = count_below(branch, piece, false);
-    return (struct branch){branch->patterns + low, count_below(branch, piece, true) - low,
-                           branch->at + piece.size, rest};
-}
-
-/* Returns true if a pattern ends with the token. */
-static bool ends_with(const struct branch *branch, struct slice token)
-{
-    size_t low = count_below(branch, token, false);
-    return low < branch->count && branch->patterns[low].size == branch->at + token.size &&
-           memcmp(branch->patterns[low].data + branch->at, token.data, token.size) == 0;
-}
-
-/* Searches sorted patterns token by token, trying both the subject's token and "*". */
-static bool matches_any(const struct slice *patterns, size_t count, struct slice name)
-{
-    struct branch stack[BRANCHES_MAX];
-    size_t depth = 0;
-    stack[depth++] = (struct branch){patterns, count, 0, name};
-    while (depth > 0) {
-        struct branch branch = stack[--depth];
-        struct slice rest = branch.rest;
-        if (branch.count <= PATTERNS_FEW) {
-            for (size_t i = 0; i < branch.count; i++)
-                if (subject_matches(name, branch.patterns[i]))
-                    return true;
-            continue;
-        }
-        const uint8_t *dot = rest.size > 0 ? memchr(rest.data, '.', rest.size) : NULL;
-        if (ends_with(&branch, SLICE_LITERAL(">")) ||
-            (!dot && (ends_with(&branch, SLICE_LITERAL("*")) || ends_with(&branch, rest))))
-            /* A pattern matches, unless the name has an empty token. */
-            return subject_matches(name, SLICE_LITERAL(">"));
-        if (!dot)
-            continue;
-        struct slice piece = slice_make(rest.data, (size_t)(dot + 1 - rest.data));
-        rest = slice_make(dot + 1, rest.size - piece.size);
-        struct branch any = narrow(&branch, SLICE_LITERAL("*."), rest);
-        struct branch same = narrow(&branch, piece, rest);
-        if (slice_equal_text(piece, "*."))
-            same.count = 0;
-        stack[depth++] = any.count > same.count ? any : same;
-        stack[depth++] = any.count > same.count ? same : any;
-    }
-    return false;
-}
-
 static bool test_match(const struct jetstream_filter *filter, uint32_t subject)
 {
     struct slice name = jetstream_subjects_name(
@@ -205,8 +149,8 @@ static bool test_match(const struct jetstream_filter *filter, uint32_t subject)
         else
             low = middle + 1;
     }
-    return matches_any(filter->patterns + filter->literal_count,
-                       filter->count - filter->literal_count, name);
+    return jetstream_patterns_match(filter->patterns + filter->literal_count,
+                                    filter->count - filter->literal_count, name);
 }
 
 /* Allocates the verdict cache for a page of chains. On NULL the filter works without it. */
@@ -333,6 +277,135 @@ static uint64_t count_rows(struct jetstream_filter *filter, const struct jetstre
     return count;
 }
 
+/* --- Chains --- */
+
+/* Returns the subject's first message at or after `seq`, which must exist. */
+static uint64_t follow(const struct jetstream_index *index, uint32_t subject, uint64_t seq)
+{
+    uint64_t first = jetstream_index_first(index, subject);
+    if (seq <= first)
+        return first;
+    /* The reader has usually just read seq - 1, so that block is likely to have the subject. */
+    size_t place = jetstream_index_locate(index, seq - 1);
+    for (;;) {
+        const struct jetstream_block *block = index->blocks[place].block;
+        size_t entry = jetstream_index_entry(index, block, subject);
+        if (entry == block->entries || !jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry)) {
+            place++;
+            continue;
+        }
+        size_t row = MAX(jetstream_block_row(block, seq),
+                         (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry));
+        row = jetstream_block_next(block, entry, row);
+        if (row < block->rows)
+            return jetstream_block_seq(block, row);
+        place = jetstream_index_numbered(
+            index, (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_NEXT, entry));
+    }
+}
+
+/* Returns the bytes with which every match of a pattern with wildcards begins. */
+static struct slice start_of(struct slice pattern)
+{
+    size_t size = 0;
+    while (size < pattern.size && pattern.data[size] != '*' && pattern.data[size] != '>')
+        size++;
+    return slice_make(pattern.data, size);
+}
+
+static void narrow_add(const struct jetstream_filter *filter, uint32_t subject, struct narrow *out)
+{
+    uint32_t count = subject ? jetstream_subjects_at(&filter->index->subjects, subject)->count : 0;
+    if (count == 0 || !test_match(filter, subject))
+        return;
+    for (size_t i = 0; i < out->count; i++)
+        if (out->subjects[i] == subject)
+            return;
+    out->subjects[out->count++] = subject;
+    out->messages += count;
+}
+
+/* Collects the filter's subjects. Returns the number of lookups, or SIZE_MAX if it needs too many.
+ */
+static size_t narrow_collect(const struct jetstream_filter *filter, struct narrow *out)
+{
+    const struct jetstream_subjects *subjects = &filter->index->subjects;
+    size_t lookups = filter->count;
+    out->count = 0;
+    out->messages = 0;
+    if (lookups > NARROW_SUBJECTS_MAX)
+        return SIZE_MAX;
+    for (size_t i = 0; i < filter->literal_count; i++)
+        narrow_add(filter, jetstream_subjects_find(subjects, filter->patterns[i]), out);
+    for (size_t i = filter->literal_count; i < filter->count; i++) {
+        struct slice start = start_of(filter->patterns[i]), name = start;
+        for (uint32_t at; (at = jetstream_subjects_after(subjects, SLICE_NULL, name));) {
+            name = jetstream_subjects_name(subjects, jetstream_subjects_at(subjects, at));
+            if (name.size < start.size || memcmp(name.data, start.data, start.size) != 0)
+                break;
+            if (++lookups > NARROW_SUBJECTS_MAX)
+                return SIZE_MAX;
+            narrow_add(filter, at, out);
+        }
+    }
+    return lookups;
+}
+
+/* Returns true if looking up the filter's subjects may be faster than a scan of so many rows. */
+static bool may_be_narrow(const struct jetstream_filter *filter, uint64_t rows)
+{
+    return rows > (filter->lookups + 1) * ROWS_PER_LOOKUP && filter->count > 0 &&
+           !filter->is_literal && filter->index->next_seq >= filter->wide_until;
+}
+
+/* Returns true, with the filter's subjects, if they are to replace a scan of so many rows. A reader
+ * looks them up for each of its messages, which must take less time than one scan of the stream. */
+static bool is_narrow(struct jetstream_filter *filter, uint64_t rows, struct narrow *out)
+{
+    const struct jetstream_index *index = filter->index;
+    if (!may_be_narrow(filter, rows))
+        return false;
+    size_t lookups = narrow_collect(filter, out);
+    if (lookups != SIZE_MAX && lookups * out->messages * ROWS_PER_LOOKUP <= index->messages) {
+        filter->lookups = lookups;
+        return true;
+    }
+    filter->wide_until = index->next_seq + MAX(index->messages, (uint64_t)WIDE_MESSAGES_MIN);
+    return false;
+}
+
+static uint64_t last_of(const struct jetstream_index *index, uint32_t subject)
+{
+    return jetstream_subjects_at(&index->subjects, subject)->last_seq;
+}
+
+/* Returns the first message of the subjects at or after `seq`, or 0 if there is none. */
+static uint64_t narrow_next(const struct jetstream_index *index, const struct narrow *narrow,
+                            uint64_t seq)
+{
+    uint64_t next = UINT64_MAX;
+    for (size_t i = 0; i < narrow->count; i++) {
+        uint32_t subject = narrow->subjects[i];
+        uint64_t own = seq <= last_of(index, subject) ? follow(index, subject, seq) : UINT64_MAX;
+        next = MIN(next, own);
+    }
+    return next == UINT64_MAX ? 0 : next;
+}
+
+/* Counts the messages of the subjects in [from, to). */
+static uint64_t narrow_count(const struct jetstream_index *index, const struct narrow *narrow,
+                             uint64_t from, uint64_t to)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < narrow->count; i++) {
+        uint32_t subject = narrow->subjects[i];
+        uint64_t last = last_of(index, subject);
+        for (uint64_t seq = from; seq <= last && (seq = follow(index, subject, seq)) < to; seq++)
+            count++;
+    }
+    return count;
+}
+
 /* --- Queries --- */
 
 bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
@@ -345,10 +418,31 @@ bool jetstream_filter_matches(struct jetstream_filter *filter, uint64_t seq)
            row_matches(filter, block, row);
 }
 
+/* Returns the first match in a few rows from `seq` on, or 0 if there is none. */
+static uint64_t search_nearby(const struct jetstream_filter *filter, uint64_t seq)
+{
+    const struct jetstream_index *index = filter->index;
+    const struct jetstream_block *block = index->blocks[jetstream_index_locate(index, seq)].block;
+    size_t from = jetstream_block_row(block, seq);
+    for (size_t row = from; row < block->rows && row < from + ROWS_BEFORE_LOOKUP; row++) {
+        size_t entry = jetstream_block_entry(block, row);
+        if (entry < block->entries && test_match(filter, subject_of(block, entry)))
+            return jetstream_block_seq(block, row);
+    }
+    return 0;
+}
+
 /* Returns the first matching message at or after `seq`, or 0 if there is none. */
 static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
 {
     const struct jetstream_index *index = filter->index;
+    uint64_t rows = seq < index->next_seq ? index->next_seq - seq : 0;
+    uint64_t nearby = may_be_narrow(filter, rows) ? search_nearby(filter, seq) : 0;
+    struct narrow narrow;
+    if (nearby > 0)
+        return nearby;
+    if (is_narrow(filter, rows, &narrow))
+        return narrow_next(index, &narrow, seq);
     size_t start = jetstream_index_locate(index, seq);
     for (size_t i = start; i < index->block_end; i++) {
         const struct jetstream_block *block = index->blocks[i].block;
@@ -363,32 +457,6 @@ static uint64_t search(struct jetstream_filter *filter, uint64_t seq)
         }
     }
     return 0;
-}
-
-/* Like search(), for a literal filter whose subject has a message at or after `seq`. */
-static uint64_t follow(const struct jetstream_filter *filter, uint64_t seq)
-{
-    const struct jetstream_index *index = filter->index;
-    uint64_t first = jetstream_index_first(index, filter->subject);
-    if (seq <= first)
-        return first;
-    /* The reader has usually just read seq - 1, so that block is likely to have the subject. */
-    size_t place = jetstream_index_locate(index, seq - 1);
-    for (;;) {
-        const struct jetstream_block *block = index->blocks[place].block;
-        size_t entry = jetstream_index_entry(index, block, filter->subject);
-        if (entry == block->entries || !jetstream_block_get(block, JETSTREAM_BLOCK_COUNT, entry)) {
-            place++;
-            continue;
-        }
-        size_t row = MAX(jetstream_block_row(block, seq),
-                         (size_t)jetstream_block_get(block, JETSTREAM_BLOCK_FIRST, entry));
-        row = jetstream_block_next(block, entry, row);
-        if (row < block->rows)
-            return jetstream_block_seq(block, row);
-        place = jetstream_index_numbered(
-            index, (uint32_t)jetstream_block_get(block, JETSTREAM_BLOCK_NEXT, entry));
-    }
 }
 
 /* Returns the chain of a literal filter's subject, or NULL if the subject has no messages. */
@@ -406,7 +474,7 @@ uint64_t jetstream_filter_next(struct jetstream_filter *filter, uint64_t seq)
         return jetstream_index_next(filter->index, seq);
     if (filter->is_literal) {
         const struct jetstream_chain *chain = chain_of(filter);
-        return chain && seq <= chain->last_seq ? follow(filter, seq) : 0;
+        return chain && seq <= chain->last_seq ? follow(filter->index, filter->subject, seq) : 0;
     }
     bool is_known = seq >= filter->empty_from && seq < filter->empty_to;
     uint64_t found = search(filter, is_known ? filter->empty_to : seq);
@@ -428,6 +496,13 @@ uint64_t jetstream_filter_last(struct jetstream_filter *filter, uint64_t seq)
         if (seq < jetstream_index_first(index, filter->subject))
             return 0;
     }
+    struct narrow narrow;
+    if (seq >= index->next_seq - 1 && is_narrow(filter, index->messages, &narrow)) {
+        uint64_t last = 0;
+        for (size_t i = 0; i < narrow.count; i++)
+            last = MAX(last, last_of(index, narrow.subjects[i]));
+        return last;
+    }
     size_t start = jetstream_index_locate(index, seq);
     for (size_t i = start + 1; i-- > index->block_start;) {
         const struct jetstream_block *block = index->blocks[i].block;
@@ -448,8 +523,11 @@ static uint64_t count_range(struct jetstream_filter *filter, uint64_t from, uint
 {
     const struct jetstream_index *index = filter->index;
     uint64_t count = 0;
+    struct narrow narrow;
     if (from >= to)
         return 0;
+    if (is_narrow(filter, to - from, &narrow))
+        return narrow_count(index, &narrow, from, to);
     for (size_t i = jetstream_index_locate(index, from);
          i < index->block_end && index->blocks[i].first_seq < to; i++) {
         const struct jetstream_block *block = index->blocks[i].block;
@@ -530,8 +608,10 @@ uint64_t jetstream_filter_count(struct jetstream_filter *filter, uint64_t seq)
         return 0;
     /* Update the cached count only if that is cheaper than recounting. */
     uint64_t ahead = index->next_seq - seq;
-    if (is_known(filter, seq) && seq - filter->count_from <= ahead &&
-        index->log_end - filter->log_seen <= ahead) {
+    uint64_t removals = index->log_end - filter->log_seen;
+    struct narrow narrow;
+    if (is_known(filter, seq) && seq - filter->count_from <= ahead && removals <= ahead &&
+        !(is_narrow(filter, removals, &narrow) && narrow.messages * ROWS_PER_LOOKUP < removals)) {
         refresh(filter, index->next_seq);
         filter->counted -= count_range(filter, filter->count_from, seq);
     } else {
@@ -561,6 +641,10 @@ bool jetstream_filter_count_some(struct jetstream_filter *filter, uint64_t seq)
     begin(filter);
     if (filter->count == 0 || (filter->is_literal && !chain_of(filter)) ||
         is_in_subjects(filter, seq))
+        return true;
+    struct narrow narrow;
+    uint64_t rows = index->next_seq - (is_known(filter, seq) ? filter->count_to : seq);
+    if (is_narrow(filter, rows, &narrow) && narrow.messages <= NARROW_MESSAGES_AT_ONCE)
         return true;
     if (!is_known(filter, seq)) {
         filter->counted = 0;

@@ -183,6 +183,39 @@ static void many_texts_match_as_each_alone(void **state)
     jetstream_index_free(index);
 }
 
+/* A scan caches a verdict for each subject that it tests, so the budget shows whether one ran. */
+static void narrow_filters_do_not_scan(void **state)
+{
+    enum { KEYS = 30000 };
+    const struct slice texts[] = {SLICE_LITERAL("k.700.>"), SLICE_LITERAL("k.700.*"),
+                                  SLICE_LITERAL("k.29000.x")};
+    struct budget budget;
+    char name[16];
+    budget_init(&budget, (size_t)1 << 30);
+    struct jetstream_index *index =
+        jetstream_index_new(&(struct jetstream_index_options){.first_seq = 1, .budget = &budget});
+    for (uint64_t seq = 1; seq <= 3 * KEYS; seq++) {
+        (void)snprintf(name, sizeof(name), "k.%d.%c", (int)(seq % KEYS), "xyx"[(seq - 1) / KEYS]);
+        struct jetstream_message message = {.seq = seq, .subject = slice_text(name)};
+        assert_int_equal(jetstream_index_add(index, &message), ERR_OK);
+    }
+    struct jetstream_filter *filter = jetstream_filter_new(index, texts, COUNT_OF(texts));
+    size_t used = budget_used(&budget);
+    assert_true(jetstream_filter_count_some(filter, 1));
+    const uint64_t expected[] = {700, 29000, KEYS + 700, 2 * KEYS + 700, 2 * KEYS + 29000, 0};
+    for (uint64_t i = 0, seq = 1; i < COUNT_OF(expected); seq = expected[i++] + 1) {
+        assert_int_equal(jetstream_filter_count(filter, seq), 5 - i);
+        assert_int_equal(jetstream_filter_next(filter, seq), expected[i]);
+    }
+    assert_int_equal(jetstream_filter_last(filter, UINT64_MAX), 2 * KEYS + 29000);
+    assert_int_equal(budget_used(&budget), used);
+    assert_true(jetstream_index_remove(index, KEYS + 700));
+    assert_int_equal(jetstream_filter_count(filter, 701), 3);
+    assert_int_equal(jetstream_filter_next(filter, 29001), 2 * KEYS + 700);
+    jetstream_filter_free(filter);
+    jetstream_index_free(index);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +223,7 @@ int main(void)
         cmocka_unit_test(counts_follow_removals_at_any_place),
         cmocka_unit_test(verdicts_end_with_their_subject),
         cmocka_unit_test(many_texts_match_as_each_alone),
+        cmocka_unit_test(narrow_filters_do_not_scan),
         cmocka_unit_test(runs_know_what_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
