@@ -105,6 +105,7 @@ struct authorizer_set {
 };
 
 struct authorizer_sets {
+    const struct authorizer_sets *base; /* those of the table's base, or NULL */
     struct security_acl_set *global;
     struct security_acl_set *none; /* the empty set, for accounts without ACLs */
     struct map accounts;           /* account -> struct authorizer_set */
@@ -127,8 +128,18 @@ static void compiled_release(void *compiled)
     free(sets);
 }
 
+/* Returns NULL if the account has no ACLs. */
+static const struct security_acl_set *account_find(const struct authorizer_sets *sets,
+                                                   struct slice account)
+{
+    const struct authorizer_set *set = NULL;
+    for (; sets && !set; sets = sets->base)
+        set = map_get(&sets->accounts, account);
+    return set ? set->acls : NULL;
+}
+
 static struct security_acl_set *set_new(struct core *core, const struct security_acl *acls,
-                                        size_t count)
+                                        size_t count, const struct security_acl_set *base)
 {
     const struct broker_authorizer_options *authorizer = broker_of(core)->authorizer;
     return security_acl_set_new(
@@ -137,7 +148,8 @@ static struct security_acl_set *set_new(struct core *core, const struct security
                                        .super_users = authorizer->super_users,
                                        .super_user_count = authorizer->super_user_count,
                                        .allows_without = authorizer->allows_without,
-                                       .seed = core_random(core)});
+                                       .seed = core_random(core),
+                                       .base = base});
 }
 
 static int account_compare(const void *a, const void *b)
@@ -159,7 +171,7 @@ static bool account_add(struct core *core, struct authorizer_sets *sets,
         acls[i] = entries[i]->acl;
     memcpy(set + 1, account.data, account.size);
     set->account = slice_make(set + 1, account.size);
-    set->acls = set_new(core, acls, count);
+    set->acls = set_new(core, acls, count, account_find(sets->base, account));
     if (set->acls && map_put(&sets->accounts, set->account, set, NULL))
         return true;
     security_acl_set_free(set->acls);
@@ -181,8 +193,8 @@ static bool sets_fill(struct core *core, struct authorizer_sets *sets,
         entries[global] = entry;
         acls[global++] = entry->acl;
     }
-    sets->global = set_new(core, acls, global);
-    sets->none = set_new(core, acls, 0);
+    sets->global = set_new(core, acls, global, sets->base ? sets->base->global : NULL);
+    sets->none = set_new(core, acls, 0, NULL);
     if (!sets->global || !sets->none)
         return false;
     if (count > global)
@@ -196,7 +208,8 @@ static bool sets_fill(struct core *core, struct authorizer_sets *sets,
     return true;
 }
 
-static enum err entries_compile(struct core *core, const struct map *entries, void **out)
+static enum err entries_compile(struct core *core, const struct map *entries, const void *base,
+                                void **out)
 {
     const struct authorizer_entry *entry;
     size_t position = 0, count = 0;
@@ -206,6 +219,7 @@ static enum err entries_compile(struct core *core, const struct map *entries, vo
     struct authorizer_sets *sets = calloc(1, sizeof(*sets));
     if (!sets)
         return ERR_NO_MEMORY;
+    sets->base = base;
     map_init(&sets->accounts, core_random(core));
     struct security_acl *acls = reallocarray(NULL, entries->count + 1, sizeof(*acls));
     const struct authorizer_entry **all = reallocarray(NULL, entries->count + 1, sizeof(*all));
@@ -261,8 +275,8 @@ static const struct security_acl_set *set_of(const struct core *core, struct sli
     const struct authorizer_sets *sets = sets_of(core);
     if (!sets || !account.data)
         return sets ? sets->global : NULL;
-    const struct authorizer_set *set = map_get(&sets->accounts, account);
-    return set ? set->acls : sets->none;
+    const struct security_acl_set *set = account_find(sets, account);
+    return set ? set : sets->none;
 }
 
 bool broker_authorizer_is_enabled(const struct core *core)
@@ -275,7 +289,7 @@ bool broker_authorizer_has_acls(const struct core *core, const struct security_p
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     const struct authorizer_sets *sets = sets_of(core);
     struct slice account = broker_account_prefix(principal, memory);
-    return sets && account.data && map_get(&sets->accounts, account);
+    return account.data && account_find(sets, account);
 }
 
 uint64_t broker_authorizer_generation(const struct core *core)

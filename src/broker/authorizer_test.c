@@ -1,5 +1,7 @@
 // Tests the authorizer: ACLs are durable, reach every core and apply to the right principals.
 // SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+
 #include "broker/authorizer_state.h"
 #include "broker/broker_fixture.h"
 
@@ -173,12 +175,69 @@ static void a_record_is_read_back_whole_or_not_at_all(void **state)
     text_deinit(&text);
 }
 
+static void copied_fn(struct core *core, void *arg)
+{
+    *(size_t *)arg = broker_table_now(core, BROKER_TABLE_ACL)->entries.count;
+}
+
+/* Returns the number of entries that the last change copied and compiled. */
+static size_t copied(struct fixture *f)
+{
+    size_t count = 0;
+    fixture_on(f, 1, copied_fn, &count);
+    return count;
+}
+
+static void additions_to_many_acls_copy_few(void **state)
+{
+    enum { MANY = 1100, MORE = 300 };
+    static char names[MANY + MORE][8];
+    static struct security_acl acls[MANY + MORE];
+    struct fixture *f = guarded_new();
+    for (size_t i = 0; i < COUNT_OF(acls); i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "t%zu", i);
+        acls[i] = acl("User:carl", SECURITY_ACL_READ, names[i]);
+    }
+    struct security_acl deny = acl("User:*", SECURITY_ACL_READ, "t7");
+    deny.permission = SECURITY_ACL_DENY;
+    const struct slice shop = SLICE_LITERAL("\1SHOP.");
+    const struct {
+        struct broker_authorizer_alter alter;
+        size_t copied;
+        size_t count;        /* of $G */
+        bool may_read[2][2]; /* t7 and t8, in $G and in SHOP */
+    } steps[] = {
+        {{.account = shop, .add = &acls[7], .add_count = 1}, 1, 0, {{0, 0}, {1, 0}}},
+        {{.add = acls, .add_count = MANY}, MANY + 1, MANY, {{1, 1}, {1, 0}}},
+        {{.add = &deny, .add_count = 1}, 1, MANY + 1, {{0, 1}, {1, 0}}},
+        {{.add = &acls[8], .add_count = 1}, 1, MANY + 1, {{0, 1}, {1, 0}}},
+        {{.account = shop, .add = &acls[8], .add_count = 1}, 2, MANY + 1, {{0, 1}, {1, 1}}},
+        {{.remove = &deny, .remove_count = 1}, 1, MANY, {{1, 1}, {1, 1}}},
+        {{.remove = &acls[8], .remove_count = 1}, MANY + 1, MANY - 1, {{1, 0}, {1, 1}}},
+        {{.add = &acls[MANY], .add_count = MORE},
+         MANY + MORE + 1,
+         MANY + MORE - 1,
+         {{1, 0}, {1, 1}}},
+    };
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        assert_int_equal(change(f, 0, steps[i].alter), ERR_OK);
+        assert_int_equal(copied(f), steps[i].copied);
+        assert_int_equal(ask(f, 1, "carl", SECURITY_ACL_READ).count, steps[i].count);
+        assert_int_equal(may_read(f, "carl", NULL, "t7"), steps[i].may_read[0][0]);
+        assert_int_equal(may_read(f, "carl", NULL, "t8"), steps[i].may_read[0][1]);
+        assert_int_equal(may_read(f, "carl", "SHOP", "__stream.SHOP.t7"), steps[i].may_read[1][0]);
+        assert_int_equal(may_read(f, "carl", "SHOP", "__stream.SHOP.t8"), steps[i].may_read[1][1]);
+    }
+    fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(accounts_have_acls_of_their_own),
         cmocka_unit_test(without_an_authorizer_everybody_may_do_everything),
         cmocka_unit_test(acls_hold_on_every_core_and_after_a_restart),
+        cmocka_unit_test(additions_to_many_acls_copy_few),
         cmocka_unit_test(a_record_is_read_back_whole_or_not_at_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,6 +9,10 @@
 
 /* Limit on one change's catalogue writes in flight, so that other calls on core 0 can run. */
 #define TABLE_WRITES_MAX 128
+/* A smaller table is copied for each change. */
+#define BASE_COUNT_MIN 1024
+/* A table with more additions is merged with its base. */
+#define ADDITIONS_MAX 256
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
@@ -50,16 +54,31 @@ static struct broker_table *table_ref(struct broker_table *table)
 
 static void table_unref(struct broker_table *table)
 {
-    size_t position = 0;
-    struct table_entry *entry;
-    if (!table || atomic_fetch_sub_explicit(&table->refs, 1, memory_order_acq_rel) != 1)
-        return;
-    while ((entry = map_next(&table->entries, &position)))
-        broker_table_entry_unref(entry);
-    map_deinit(&table->entries);
-    if (table->compiled)
-        table->release(table->compiled);
-    free(table);
+    while (table && atomic_fetch_sub_explicit(&table->refs, 1, memory_order_acq_rel) == 1) {
+        struct broker_table *base = table->base;
+        size_t position = 0;
+        struct table_entry *entry;
+        while ((entry = map_next(&table->entries, &position)))
+            broker_table_entry_unref(entry);
+        map_deinit(&table->entries);
+        if (table->compiled)
+            table->release(table->compiled);
+        free(table);
+        table = base;
+    }
+}
+
+static size_t table_count(const struct broker_table *table)
+{
+    return table ? table->entries.count + (table->base ? table->base->entries.count : 0) : 0;
+}
+
+static const void *table_find(const struct broker_table *table, struct slice key)
+{
+    const void *entry = NULL;
+    for (; table && !entry; table = table->base)
+        entry = map_get(&table->entries, key);
+    return entry;
 }
 
 static enum err table_put(struct broker_table *table, struct table_entry *take_entry)
@@ -72,22 +91,40 @@ static enum err table_put(struct broker_table *table, struct table_entry *take_e
     return ERR_NO_MEMORY;
 }
 
-static struct broker_table *table_copy(struct core *core, const struct broker_table *old)
+static enum err table_put_all(struct broker_table *table, const struct map *entries)
 {
-    struct broker_table *table = calloc(1, sizeof(*table));
     size_t position = 0;
     struct table_entry *entry;
+    while ((entry = map_next(entries, &position))) {
+        if (!map_put(&table->entries, entry->key, entry, NULL))
+            return ERR_NO_MEMORY;
+        atomic_fetch_add_explicit(&entry->refs, 1, memory_order_relaxed);
+    }
+    return ERR_OK;
+}
+
+/* Copies the entries of the base, so that they can be replaced or removed. */
+static enum err table_merge(struct broker_table *table)
+{
+    struct broker_table *base = table->base;
+    enum err err = base ? table_put_all(table, &base->entries) : ERR_OK;
+    table->base = NULL;
+    table_unref(base);
+    return err;
+}
+
+static struct broker_table *table_copy(struct core *core, struct broker_table *old)
+{
+    struct broker_table *table = calloc(1, sizeof(*table));
     if (!table)
         return NULL;
     atomic_init(&table->refs, 1);
     table->generation = core_random(core) | 1;
     map_init(&table->entries, core_random(core));
-    while (old && (entry = map_next(&old->entries, &position))) {
-        atomic_fetch_add_explicit(&entry->refs, 1, memory_order_relaxed);
-        if (table_put(table, entry)) {
-            table_unref(table);
-            return NULL;
-        }
+    table->base = table_ref(old && old->base ? old->base : old);
+    if (old && old->base && table_put_all(table, &old->entries)) {
+        table_unref(table);
+        return NULL;
     }
     return table;
 }
@@ -98,11 +135,16 @@ static enum err table_complete(struct core *core, const struct broker_table_kind
 {
     size_t position = 0;
     const struct table_entry *entry;
-    table->flags = 0;
+    bool keeps_base =
+        table_count(table->base) >= BASE_COUNT_MIN && table->entries.count <= ADDITIONS_MAX;
+    if (!keeps_base && table_merge(table))
+        return ERR_NO_MEMORY;
+    const void *base = table->base ? table->base->compiled : NULL;
+    table->flags = table->base ? table->base->flags : 0;
     while ((entry = map_next(&table->entries, &position)))
         table->flags |= entry->flags;
     table->release = kind->release;
-    return kind->compile ? kind->compile(core, &table->entries, &table->compiled) : ERR_OK;
+    return kind->compile ? kind->compile(core, &table->entries, base, &table->compiled) : ERR_OK;
 }
 
 const struct broker_table *broker_table_now(const struct core *core, enum broker_table_id id)
@@ -112,20 +154,25 @@ const struct broker_table *broker_table_now(const struct core *core, enum broker
 
 const void *broker_table_find(const struct core *core, enum broker_table_id id, struct slice key)
 {
-    const struct broker_table *table = broker_table_now(core, id);
-    return table ? map_get(&table->entries, key) : NULL;
+    return table_find(broker_table_now(core, id), key);
 }
 
 const void *broker_table_next(const struct core *core, enum broker_table_id id, size_t *position)
 {
     const struct broker_table *table = broker_table_now(core, id);
-    return table ? map_next(&table->entries, position) : NULL;
+    const void *entry = table ? map_next(&table->entries, position) : NULL;
+    if (entry || !table || !table->base)
+        return entry;
+    /* The positions of the base follow the table's own. */
+    size_t in_base = *position - table->entries.capacity;
+    entry = map_next(&table->base->entries, &in_base);
+    *position = table->entries.capacity + in_base;
+    return entry;
 }
 
 size_t broker_table_count(const struct core *core, enum broker_table_id id)
 {
-    const struct broker_table *table = broker_table_now(core, id);
-    return table ? table->entries.count : 0;
+    return table_count(broker_table_now(core, id));
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -179,7 +226,7 @@ static void table_place(struct core *core, enum broker_table_id id, struct broke
 {
     struct broker_table **here = &broker_core(core)->tables[id];
     table_unref(*here);
-    *here = table->entries.count > 0 || table->compiled ? table_ref(table) : NULL;
+    *here = table_count(table) > 0 || table->compiled ? table_ref(table) : NULL;
 }
 
 static void table_arrives(struct core *core, void *arg)
@@ -253,8 +300,7 @@ static struct broker_table *change_base(const struct broker_table_change *change
 
 const void *broker_table_change_find(const struct broker_table_change *change, struct slice key)
 {
-    const struct broker_table *table = change_base(change);
-    return table ? map_get(&table->entries, key) : NULL;
+    return table_find(change_base(change), key);
 }
 
 /* Queues the catalogue write for key; a NULL entry deletes it. */
@@ -264,7 +310,9 @@ static enum err change_note(struct broker_table_change *change, struct slice key
     struct table_write *pending = calloc(1, sizeof(*pending));
     if (!change->table)
         change->table = table_copy(change->core, change_base(change));
-    if (!change->table || !pending) {
+    if (change->table && table_find(change->table->base, key) && table_merge(change->table))
+        change->err = ERR_NO_MEMORY;
+    if (!change->table || !pending || change->err) {
         free(pending);
         return ERR_NO_MEMORY;
     }
@@ -281,8 +329,7 @@ enum err broker_table_change_put(struct broker_table_change *change, struct tabl
 {
     const struct broker_table *table = change_base(change);
     enum err err = ERR_OK;
-    if (table && table->entries.count >= change->kind->count_max &&
-        !map_get(&table->entries, take_entry->key))
+    if (table_count(table) >= change->kind->count_max && !table_find(table, take_entry->key))
         err = ERR_LIMIT;
     /* A request may have very many entries, so validation alone does not copy the table. */
     if (!err && !change->validate_only)
@@ -326,6 +373,7 @@ void broker_table_serve(struct core *core, struct broker_call *call,
     list_init(&change->writes);
     list_init(&change->sent);
     err = request->prepare(change, call);
+    err = err ? err : change->err; /* a failed merge has lost entries */
     if (!err && change->table) {
         err = table_complete(core, change->kind, change->table);
         change->spread = err ? NULL : broker_owner_spread_new(core, SLICE_NULL);

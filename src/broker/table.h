@@ -4,7 +4,8 @@
 // Quotas, client metrics subscriptions and group settings are few, rarely change, and are read by
 // every request. Tables are immutable: a change builds a new table, stores the changed entries in
 // the catalogue and sends the table to every core. Entries are immutable, too, and shared by the
-// tables that contain them.
+// tables that contain them. A large table that only gains entries is not copied: the new table has
+// the additions, and refers to the old one as its base.
 #pragma once
 
 #include "broker/broker.h"
@@ -35,9 +36,10 @@ struct table_entry {
 struct broker_table {
     _Atomic uint32_t refs;
     uint32_t flags;
-    uint64_t generation; /* random, not 0; identifies the table */
-    struct map entries;
-    void *compiled; /* see broker_table_kind.compile */
+    uint64_t generation;       /* random, not 0; identifies the table */
+    struct broker_table *base; /* a reference, or NULL; has other keys, and no base itself */
+    struct map entries;        /* without those of the base */
+    void *compiled;            /* see broker_table_kind.compile */
     void (*release)(void *compiled);
 };
 
@@ -53,9 +55,9 @@ struct broker_table_kind {
                        struct table_entry **out, struct diag *diag);
     void (*encode)(const struct table_entry *entry, struct text *out);
     /* Builds derived data for readers, which is stored in broker_table.compiled. Runs on core 0 for
-     * each new table, even an empty one. May return ERR_NO_MEMORY. compile and release may be
-     * NULL. */
-    enum err (*compile)(struct core *core, const struct map *entries, void **out);
+     * each new table, even an empty one. base is the data of the table's base, which outlives the
+     * result, or NULL. May return ERR_NO_MEMORY. compile and release may be NULL. */
+    enum err (*compile)(struct core *core, const struct map *entries, const void *base, void **out);
     void (*release)(void *compiled); /* on any core */
 };
 

@@ -84,6 +84,7 @@ struct length {
 
 struct security_acl_set {
     struct arena arena;
+    const struct security_acl_set *base; /* has further rules; may be NULL */
     uint64_t seed;
     bool allows_without;
     struct table patterns_by_name;
@@ -415,10 +416,13 @@ static void prefix_note(struct security_acl_set *set, unsigned resource, struct 
         length++;
     uint8_t last = prefix.data[prefix.size - 1];
     length->ends[last / 64] |= UINT64_C(1) << last % 64;
-    for (size_t at = 0; at < START_SIZE; at++)
-        for (unsigned byte = 0; byte < 256; byte++)
-            if (at >= prefix.size || prefix.data[at] == byte)
-                set->starts[resource]->lengths[at][byte] |= length_bit(prefix.size);
+    for (size_t at = 0; at < START_SIZE; at++) {
+        uint64_t *lengths = set->starts[resource]->lengths[at];
+        if (at < prefix.size)
+            lengths[prefix.data[at]] |= length_bit(prefix.size);
+        for (unsigned byte = 0; at >= prefix.size && byte < 256; byte++)
+            lengths[byte] |= length_bit(prefix.size);
+    }
 }
 
 static bool is_prefix_of(const struct pattern *pattern, unsigned resource)
@@ -507,6 +511,7 @@ struct security_acl_set *security_acl_set_new(const struct security_acl_options 
     if (!set)
         return NULL;
     arena_init(&set->arena, 0);
+    set->base = options->base;
     set->seed = options->seed;
     set->allows_without = options->allows_without;
     for (unsigned i = 0; i < SECURITY_ACL_RESOURCE_END; i++)
@@ -530,7 +535,7 @@ void security_acl_set_free(struct security_acl_set *set)
 /* The result accumulated from the matching patterns. */
 struct result {
     const struct security_acl_query *query;
-    uint32_t user; /* NONE if no rule names the user */
+    uint32_t user; /* in the set being read; NONE if no rule there names the user */
     unsigned allow;
     unsigned deny;
     bool has_pattern;
@@ -585,58 +590,79 @@ static inline void prefixes_read(const struct security_acl_set *set, struct hash
     }
 }
 
+static inline uint32_t user_of(const struct security_acl_set *set,
+                               const struct security_acl_query *query)
+{
+    return user_find(set, hash_of(set, query->user, 0), query->user);
+}
+
+/* Applies the prefix patterns that match the name and, if with_literal, its literal pattern. */
+static inline void name_read(const struct security_acl_set *set, bool with_literal,
+                             struct result *result)
+{
+    struct slice name = result->query->name;
+    struct hash hash = {.state = set->seed};
+    unsigned salt = salt_of(result->query->resource, SECURITY_ACL_LITERAL);
+    prefixes_read(set, &hash, result);
+    if (with_literal)
+        pattern_read(set, pattern_find(set, hash_prefix(&hash, name, name.size, salt), name, salt),
+                     result);
+}
+
 bool security_acl_allows(const struct security_acl_set *set, const struct security_acl_query *query)
 {
-    struct result result = {.query = query,
-                            .user = user_find(set, hash_of(set, query->user, 0), query->user)};
-    struct hash hash = {.state = set->seed};
+    struct result result = {.query = query};
     unsigned bit = 1U << query->operation;
-    unsigned salt = salt_of(query->resource, SECURITY_ACL_LITERAL);
-    if (result.user != NONE && set->users[result.user].is_super)
-        return true;
-    prefixes_read(set, &hash, &result);
-    uint64_t whole = hash_prefix(&hash, query->name, query->name.size, salt);
-    pattern_read(set, pattern_find(set, whole, query->name, salt), &result);
-    if (!slice_equal_text(query->name, "*"))
-        pattern_read(set, set->anything[query->resource], &result);
+    for (const struct security_acl_set *part = set; part; part = part->base) {
+        result.user = user_of(part, query);
+        if (result.user != NONE && part->users[result.user].is_super)
+            return true;
+        name_read(part, true, &result);
+        if (!slice_equal_text(query->name, "*"))
+            pattern_read(part, part->anything[query->resource], &result);
+    }
     if (!result.has_pattern)
         return set->allows_without;
     return (result.allow & bit) && !(result.deny & bit);
 }
 
-/* Returns whether a pattern allows the operation and no rule covering the whole pattern denies
- * it. */
-static bool pattern_allows(const struct security_acl_set *set, uint32_t index,
-                           const struct security_acl_query *query, uint32_t user)
+/* Returns whether a rule that covers the whole pattern denies the operation. */
+static bool is_denied(const struct security_acl_set *set, const struct pattern *pattern,
+                      const struct security_acl_query *query)
 {
-    const struct pattern *pattern = &set->patterns[index];
     struct security_acl_query whole = *query;
-    struct hash hash = {.state = set->seed};
+    struct result over = {.query = &whole};
     whole.name = name_of(pattern);
-    struct result own = {.query = &whole, .user = user}, over = own;
-    pattern_read(set, index, &own);
-    if (!(own.allow >> query->operation & 1))
-        return false;
-    prefixes_read(set, &hash, &over);
-    if (pattern->kind == SECURITY_ACL_LITERAL)
-        over.deny |= own.deny;
-    return !(over.deny >> query->operation & 1);
+    for (; set; set = set->base) {
+        over.user = user_of(set, query);
+        name_read(set, pattern->kind == SECURITY_ACL_LITERAL, &over);
+    }
+    return over.deny >> query->operation & 1;
 }
 
 bool security_acl_allows_any(const struct security_acl_set *set,
                              const struct security_acl_query *query)
 {
-    uint32_t user = user_find(set, hash_of(set, query->user, 0), query->user);
-    struct result all = {.query = query, .user = user};
-    if (user != NONE && set->users[user].is_super)
-        return true;
-    pattern_read(set, set->anything[query->resource], &all);
+    struct result all = {.query = query};
+    for (const struct security_acl_set *part = set; part; part = part->base) {
+        all.user = user_of(part, query);
+        if (all.user != NONE && part->users[all.user].is_super)
+            return true;
+        pattern_read(part, part->anything[query->resource], &all);
+    }
     if (all.deny >> query->operation & 1)
         return false;
     if ((all.allow >> query->operation & 1) || (!all.has_pattern && set->allows_without))
         return true;
-    for (uint32_t i = 0; i < set->pattern_count; i++)
-        if (set->patterns[i].resource == query->resource && pattern_allows(set, i, query, user))
-            return true;
+    for (const struct security_acl_set *part = set; part; part = part->base) {
+        uint32_t user = user_of(part, query);
+        for (uint32_t i = 0; i < part->pattern_count; i++) {
+            struct result own = {.query = query, .user = user};
+            if (part->patterns[i].resource == query->resource)
+                pattern_read(part, i, &own);
+            if ((own.allow >> query->operation & 1) && !is_denied(set, &part->patterns[i], query))
+                return true;
+        }
+    }
     return false;
 }

@@ -91,6 +91,9 @@ struct security_acl_options {
     size_t super_user_count;
     bool allows_without; /* allow.everyone.if.no.acl.found */
     uint64_t seed;       /* random */
+    /* A set whose ACLs the new one includes without copying them, or NULL. It must outlive the new
+     * set, and have the same super users. */
+    const struct security_acl_set *base;
 };
 
 /* An authorization request. */

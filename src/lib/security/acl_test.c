@@ -270,6 +270,14 @@ static void test_against_the_model(void **state)
                 .permission = SECURITY_ACL_DENY + (random_below(4) > 0),
             };
         struct security_acl_set *set = security_acl_set_new(&m.options);
+        struct security_acl_options part = m.options;
+        part.count = random_below((unsigned)m.options.count + 1);
+        struct security_acl_set *base = security_acl_set_new(&part);
+        part.base = base;
+        part.acls += part.count;
+        part.count = m.options.count - part.count;
+        part.seed++;
+        struct security_acl_set *extended = security_acl_set_new(&part);
         for (unsigned i = 0; i < 20; i++) {
             const char *user = users[random_below(2)], *host = hosts[random_below(2)];
             assert_true(security_acl_address(slice_text(host), address));
@@ -281,7 +289,13 @@ static void test_against_the_model(void **state)
                 .address = address,
             };
             assert_int_equal(security_acl_allows(set, &query), naive(&m, &query, user, host));
+            assert_int_equal(security_acl_allows(extended, &query),
+                             security_acl_allows(set, &query));
+            assert_int_equal(security_acl_allows_any(extended, &query),
+                             security_acl_allows_any(set, &query));
         }
+        security_acl_set_free(extended);
+        security_acl_set_free(base);
         security_acl_set_free(set);
     }
 }
