@@ -11,10 +11,8 @@
 
 /* A topic's binding, in force or about to be. */
 struct claim_filter {
-    struct tree_node node; /* by prefix */
+    struct subject_set_entry entry;
     struct binding_claim *claim;
-    struct slice filter;
-    struct slice prefix; /* tokens before the first wildcard */
 };
 
 struct binding_claim {
@@ -212,94 +210,45 @@ static enum err check_view(struct slice prefix, struct slice filter, struct diag
     return ERR_OK;
 }
 
-/* The tokens before the first wildcard. */
-static struct slice literal_prefix(struct slice filter)
+static struct binding_claim *claim_of(const struct subject_set_entry *entry)
 {
-    size_t end = filter.size;
-    for (size_t i = 0; i < filter.size; i++) {
-        bool is_first = i == 0 || filter.data[i - 1] == '.';
-        bool is_last = i + 1 == filter.size || filter.data[i + 1] == '.';
-        if (is_first && is_last && (filter.data[i] == '*' || filter.data[i] == '>')) {
-            end = i > 0 ? i - 1 : 0;
-            break;
-        }
-    }
-    return slice_make(filter.data, end);
+    return CONTAINER_OF(entry, struct claim_filter, entry)->claim;
 }
 
-static bool begins_with(struct slice prefix, struct slice start)
+/* Returns an overlapping filter of another topic, or NULL. */
+static const struct subject_set_entry *find_other(struct subject_set_search *search,
+                                                  const struct uuid *id)
 {
-    return start.size == 0 ||
-           (prefix.size >= start.size && memcmp(prefix.data, start.data, start.size) == 0 &&
-            (prefix.size == start.size || prefix.data[start.size] == '.'));
+    const struct subject_set_entry *at = subject_set_next(search, NULL);
+    while (at && id && uuid_equal(&claim_of(at)->id, id))
+        at = subject_set_next(search, at);
+    return at;
 }
 
-/* '.' comes before all else, so that "a", "a.b" and "a.c" lie together and "a-b" behind them. */
-static int compare_prefixes(struct slice a, struct slice b)
-{
-    for (size_t i = 0; i < MIN(a.size, b.size); i++) {
-        int left = a.data[i] == '.' ? 0 : a.data[i], right = b.data[i] == '.' ? 0 : b.data[i];
-        if (left != right)
-            return left - right;
-    }
-    return (a.size > b.size) - (a.size < b.size);
-}
-
-static int compare_filters(const struct tree_node *a, const struct tree_node *b)
-{
-    const struct claim_filter *left = CONTAINER_OF(a, struct claim_filter, node);
-    const struct claim_filter *right = CONTAINER_OF(b, struct claim_filter, node);
-    int order = compare_prefixes(left->prefix, right->prefix);
-    if (order != 0)
-        return order;
-    /* a key of look-ups has no filter, and comes first */
-    return ((uintptr_t)left->filter.data > (uintptr_t)right->filter.data) -
-           ((uintptr_t)left->filter.data < (uintptr_t)right->filter.data);
-}
-
-/* The first one whose prefix is this, or behind it; NULL: none. */
-static const struct claim_filter *filters_from(const struct binding_claims *claims,
-                                               struct slice prefix)
-{
-    struct claim_filter key = {.prefix = prefix};
-    struct tree_node *node = tree_at_least(&claims->filters, &key.node);
-    return node ? CONTAINER_OF(node, struct claim_filter, node) : NULL;
-}
-
-static const struct claim_filter *filters_next(const struct claim_filter *at)
-{
-    struct tree_node *node = tree_next(&at->node);
-    return node ? CONTAINER_OF(node, struct claim_filter, node) : NULL;
-}
-
-static enum err check_pair(const struct claim_filter *claimed, const struct uuid *id,
-                           struct slice filter, struct diag *diag)
-{
-    if (uuid_equal(&claimed->claim->id, id) || !subject_collide(claimed->filter, filter))
-        return ERR_OK;
-    diag_set(diag, BROKER_BINDING_NAME ": '%.*s' overlaps with '%.*s' of another topic",
-             (int)MIN(filter.size, (size_t)80), (const char *)filter.data,
-             (int)MIN(claimed->filter.size, (size_t)80), (const char *)claimed->filter.data);
-    return ERR_INVALID;
-}
-
-/* Two filters can only collide when the literal beginning of one begins that of the other. */
 static enum err check_filter_among(const struct binding_claims *claims, const struct uuid *id,
                                    struct slice filter, struct diag *diag)
 {
-    struct slice prefix = literal_prefix(filter);
-    const struct claim_filter *at = filters_from(claims, prefix);
-    enum err err = ERR_OK;
-    for (; at && !err && begins_with(at->prefix, prefix); at = filters_next(at))
-        err = check_pair(at, id, filter, diag);
-    while (!err && prefix.size > 0) {
-        const uint8_t *dot = memrchr(prefix.data, '.', prefix.size);
-        prefix.size = dot ? (size_t)(dot - prefix.data) : 0;
-        at = filters_from(claims, prefix);
-        for (; at && !err && slice_equal(at->prefix, prefix); at = filters_next(at))
-            err = check_pair(at, id, filter, diag);
+    struct subject_set_search search = {&claims->filters, 0, filter, SIZE_MAX};
+    const struct subject_set_entry *other = find_other(&search, id);
+    if (!other)
+        return ERR_OK;
+    diag_set(diag, BROKER_BINDING_NAME ": '%.*s' overlaps with '%.*s' of another topic",
+             (int)MIN(filter.size, (size_t)80), (const char *)filter.data,
+             (int)MIN(other->subject.size, (size_t)80), (const char *)other->subject.data);
+    return ERR_INVALID;
+}
+
+bool broker_binding_may_overlap(struct core *core, const struct uuid *id,
+                                const struct slice *filters, size_t count)
+{
+    struct subject_set_search search = {.set = &broker_owner_of(core)->bindings.filters,
+                                        .steps_left = SUBJECT_SET_STEPS_SHORT};
+    for (size_t i = 0; i < count; i++) {
+        search.filter = filters[i];
+        if (find_other(&search, id))
+            return true;
     }
-    return err;
+    return search.steps_left == 0;
 }
 
 static size_t count_of_others(const struct binding_claims *claims, const struct uuid *id)
@@ -315,7 +264,7 @@ static size_t count_of_others(const struct binding_claims *claims, const struct 
 void broker_binding_claims_init(struct binding_claims *claims)
 {
     list_init(&claims->list);
-    tree_init(&claims->filters, compare_filters);
+    subject_set_init(&claims->filters);
 }
 
 enum err broker_binding_check_among(const struct binding_claims *claims, struct slice view_prefix,
@@ -329,7 +278,7 @@ enum err broker_binding_check_among(const struct binding_claims *claims, struct 
         if (err)
             return err;
     }
-    if (!binding || claims->filters.count + binding->count <= BROKER_BINDING_TOTAL_MAX ||
+    if (!binding || claims->filters.entries.count + binding->count <= BROKER_BINDING_TOTAL_MAX ||
         count_of_others(claims, id) + binding->count <= BROKER_BINDING_TOTAL_MAX)
         return ERR_OK;
     diag_set(diag, BROKER_BINDING_NAME ": more than %d subjects are bound in total",
@@ -366,9 +315,8 @@ enum err broker_binding_claim_among(struct binding_claims *claims, const struct 
     for (size_t i = 0; i < binding->count; i++) {
         struct claim_filter *filter = &claim->filters[i];
         filter->claim = claim;
-        filter->filter = binding->filters[i];
-        filter->prefix = literal_prefix(filter->filter);
-        CHECK(!tree_insert(&claims->filters, &filter->node));
+        filter->entry.subject = binding->filters[i];
+        subject_set_add(&claims->filters, &filter->entry);
     }
     return ERR_OK;
 }
@@ -382,7 +330,7 @@ enum err broker_binding_claim(struct core *core, const struct uuid *id,
 static void claim_free(struct binding_claims *claims, struct binding_claim *claim)
 {
     for (size_t i = 0; i < claim->binding->count; i++)
-        tree_remove(&claims->filters, &claim->filters[i].node);
+        subject_set_remove(&claims->filters, &claim->filters[i].entry);
     list_remove(&claim->node);
     broker_binding_unref(claim->binding);
     free(claim);
@@ -394,12 +342,11 @@ void broker_binding_release(struct core *core, const struct uuid *id,
     struct binding_claims *claims = &broker_owner_of(core)->bindings;
     if (!binding)
         return;
-    struct slice prefix = literal_prefix(binding->filters[0]);
-    const struct claim_filter *at = filters_from(claims, prefix);
-    for (; at && slice_equal(at->prefix, prefix); at = filters_next(at)) {
-        if (at->claim->binding != binding || !uuid_equal(&at->claim->id, id))
+    struct subject_set_search search = {&claims->filters, 0, binding->filters[0], SIZE_MAX};
+    for (const struct subject_set_entry *at = NULL; (at = subject_set_next(&search, at));) {
+        if (claim_of(at)->binding != binding || !uuid_equal(&claim_of(at)->id, id))
             continue;
-        claim_free(claims, at->claim);
+        claim_free(claims, claim_of(at));
         return;
     }
 }

@@ -4,7 +4,7 @@
 
 #include "broker/broker.h"
 #include "lib/base/list.h"
-#include "lib/base/tree.h"
+#include "lib/base/subject_set.h"
 
 #define BROKER_BINDING_NAME "nats.subjects"
 
@@ -18,7 +18,7 @@ enum broker_binding_limit {
  * its first tokens. */
 struct binding_claims {
     struct list list;
-    struct tree filters;
+    struct subject_set filters;
 };
 
 /* Shared by versions of a topic's settings; immutable. */
@@ -44,6 +44,10 @@ NODISCARD enum err broker_binding_change(struct broker_binding **binding,
  * binding or the view prefix. */
 NODISCARD enum err broker_binding_check(struct core *core, const struct uuid *id,
                                         const struct broker_binding *binding, struct diag *diag);
+/* Core 0. Returns false if it is certain that no topic, other than the one with this id (may be
+ * NULL), is bound to a subject that overlaps one of the filters. */
+bool broker_binding_may_overlap(struct core *core, const struct uuid *id,
+                                const struct slice *filters, size_t count);
 /* Core 0. Records the topic's claim on these subjects without a check; while a topic changes it may
  * hold two claims. ERR_NO_MEMORY. NULL is allowed. */
 NODISCARD enum err broker_binding_claim(struct core *core, const struct uuid *id,
