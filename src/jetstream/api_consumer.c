@@ -7,6 +7,7 @@
 #include "jetstream/config/request.h"
 #include "jetstream/gocompat/json.h"
 #include "jetstream/stream/advisory.h"
+#include "jetstream/stream/consumer_match.h"
 #include "jetstream/stream/info.h"
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/retention_scan.h"
@@ -60,6 +61,8 @@ static bool filters_collide(const struct jetstream_consumer_config *a,
 static bool is_unique(const struct jetstream_stream *stream,
                       const struct jetstream_consumer_config *config)
 {
+    if (!jetstream_consumer_match_may_overlap(stream, config))
+        return true;
     const struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
     for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name))
         if (!slice_equal(dispatcher->name, config->name) &&

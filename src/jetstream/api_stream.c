@@ -15,6 +15,7 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/adopt.h"
 #include "jetstream/stream/advisory.h"
+#include "jetstream/stream/claims.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/info.h"
@@ -263,15 +264,20 @@ static bool subjects_overlap(const struct jetstream_account *account,
                              const struct jetstream_stream_config *config)
 {
     struct core *core = account->js->core;
-    const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+    const struct jetstream_stream *stream = jetstream_claims_may_overlap(account, config)
+                                                ? jetstream_stream_after(account, SLICE_NULL)
+                                                : NULL;
     for (; stream; stream = jetstream_stream_after(account, stream->name))
         if (!slice_equal(stream->name, config->name) &&
             jetstream_overlap_between(config->subjects, config->subject_count,
                                       stream->config->subjects, stream->config->subject_count))
             return true;
-    const struct broker_topic *topic =
-        account == account->js->global ? broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL)
-                                       : NULL;
+    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_LOCAL, config->name);
+    if (account != account->js->global ||
+        !broker_binding_may_overlap(core, topic ? &topic->id : NULL, config->subjects,
+                                    config->subject_count))
+        return false;
+    topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->binding && !slice_equal(topic->name, config->name) &&
             jetstream_overlap_between(config->subjects, config->subject_count,

@@ -191,6 +191,7 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     list_init(&js->snapshots);
     list_init(&js->windows);
     list_init(&js->orphans);
+    list_init(&js->unread);
     text_init(&js->scratch);
     map_init(&js->zones, core_random(core));
     jetstream_ack_subject_init(&js->ack_subject);

@@ -339,7 +339,6 @@ static struct snapshot *snapshot_new(struct jetstream_stream *stream,
     snapshot->watch = (struct bus_watch){.account = snapshot->acks.account,
                                          .subject = text_slice(&snapshot->deliver),
                                          .changed = has_receiver};
-    list_init(&snapshot->watch.node);
     js->bus->ops->watch(js->bus, &snapshot->watch);
     core_timer_set(js->core, &snapshot->timer, core_now_ns(js->core) + SUBSCRIBE_NS);
     struct text filter;

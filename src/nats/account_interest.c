@@ -95,19 +95,11 @@ bool nats_account_interest_exists(struct nats_core *home, uint32_t account, stru
     return nats_account_interest_any(home, account, subject, has_subscriber, NULL);
 }
 
-bool nats_account_interest_affects(const struct nats_core *home, const struct bus_watch *watch,
-                                   uint32_t account, struct slice filter)
+bool nats_account_interest_may_lead(const struct nats_import_route *route, uint32_t account,
+                                    struct slice filter)
 {
-    if (watch->account == account && subject_matches(watch->subject, filter))
-        return true;
-    const struct nats_import_route *at = nats_account_state_routes(home, watch->account);
-    for (; at; at = at->next) {
-        bool is_there = at->to->shared->number == account;
-        /* Mappings and further imports may change the subject of a request. */
-        bool may_lead = at->is_service ? is_there || at->to->import_routes
-                                       : is_there && subject_collide(at->to_filter, filter);
-        if (may_lead && subject_matches(watch->subject, at->from_filter))
-            return true;
-    }
-    return false;
+    bool is_there = route->to->shared->number == account;
+    /* Mappings and further imports may change the subject of a request. */
+    return route->is_service ? is_there || route->to->import_routes
+                             : is_there && subject_collide(route->to_filter, filter);
 }

@@ -18,7 +18,7 @@ bool nats_account_interest_any(struct nats_core *home, uint32_t account, struct 
                                nats_account_interest_fn has, const void *arg);
 /* Whether a message on the literal subject has a subscriber in any account, on any core. */
 bool nats_account_interest_exists(struct nats_core *home, uint32_t account, struct slice subject);
-/* Returns whether subscriptions to the filter in the account can affect interest in the watched
- * subject. False positives are possible. */
-bool nats_account_interest_affects(const struct nats_core *home, const struct bus_watch *watch,
-                                   uint32_t account, struct slice filter);
+/* Returns whether a message that takes the route can reach subscriptions to the filter in the
+ * account. False positives are possible. */
+bool nats_account_interest_may_lead(const struct nats_import_route *route, uint32_t account,
+                                    struct slice filter);

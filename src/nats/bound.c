@@ -56,7 +56,7 @@ static void changed(struct broker_topic_listener *listener, const struct broker_
     struct nats_core *home = CONTAINER_OF(listener, struct nats_core, bound_listener);
     if (!(before && before->binding) && !(after && after->binding))
         return;
-    struct nats_bound *bound = bound_of(home, after ? after : before);
+    struct nats_bound *bound = before && before->binding ? bound_of(home, before) : NULL;
     if (bound)
         bound_free(home, bound);
     enum err err = after && after->binding ? bound_add(home, after) : ERR_OK;

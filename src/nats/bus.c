@@ -156,12 +156,16 @@ static bool has_queue_interest(struct bus *on, uint32_t account, struct slice su
 
 static void watch(struct bus *on, struct bus_watch *take)
 {
-    list_push_back(&bus_of(on)->watches, &take->node);
+    take->entry = (struct subject_set_entry){.scope = take->account, .subject = take->subject};
+    take->is_watching = true;
+    subject_set_add(&bus_of(on)->watches, &take->entry);
 }
 
 static void unwatch(struct bus *on, struct bus_watch *watch)
 {
-    list_remove(&watch->node);
+    if (watch->is_watching)
+        subject_set_remove(&bus_of(on)->watches, &watch->entry);
+    watch->is_watching = false;
 }
 
 static bool account_next(struct bus *on, size_t *position, struct bus_account *out)
@@ -195,25 +199,37 @@ static const struct bus_ops ops = {
     .account_next = account_next,
 };
 
+/* Notifies the account's watches whose subject matches the filter. */
+static void notify(const struct nats_bus *bus, uint32_t account, struct slice filter)
+{
+    struct subject_set_search search = {&bus->watches, account, filter, SIZE_MAX};
+    for (struct subject_set_entry *at = NULL; (at = subject_set_next(&search, at));) {
+        struct bus_watch *watch = CONTAINER_OF(at, struct bus_watch, entry);
+        watch->changed(watch);
+    }
+}
+
 void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct slice filter)
 {
-    list_for_each_safe (node, following, &home->nats->bus->watches) {
-        struct bus_watch *watch = LIST_ENTRY(node, struct bus_watch, node);
-        if (nats_account_interest_affects(home, watch, account, filter))
-            watch->changed(watch);
+    const struct nats_bus *bus = home->nats->bus;
+    notify(bus, account, filter);
+    /* The scopes begin after $G, which has no routes. */
+    for (uint32_t from = 0; subject_set_next_scope(&bus->watches, &from);) {
+        const struct nats_import_route *route = nats_account_state_routes(home, from);
+        for (; route; route = route->next)
+            if (nats_account_interest_may_lead(route, account, filter))
+                notify(bus, from, route->from_filter);
     }
 }
 
 void nats_bus_accounts_changed(struct nats_core *home)
 {
-    struct bus *bus = &home->nats->bus->bus;
-    if (bus->accounts_changed)
-        bus->accounts_changed(bus->arg);
-    list_for_each_safe (node, following, &home->nats->bus->watches) {
-        struct bus_watch *watch = LIST_ENTRY(node, struct bus_watch, node);
-        if (watch->account != 0) /* its exports and imports may have changed */
-            watch->changed(watch);
-    }
+    struct nats_bus *bus = home->nats->bus;
+    if (bus->bus.accounts_changed)
+        bus->bus.accounts_changed(bus->bus.arg);
+    /* The exports and imports of any account but $G may have changed. */
+    for (uint32_t account = 0; subject_set_next_scope(&bus->watches, &account);)
+        notify(bus, account, SLICE_LITERAL(">"));
 }
 
 static void announce(void *arg, struct slice subject, struct slice queue, uint32_t count)
@@ -313,7 +329,7 @@ enum err nats_bus_open(struct nats *nats)
     sender->home = &nats->cores[0];
     *bus = (struct nats_bus){.bus.ops = &ops, .home = &nats->cores[0], .sender = sender};
     list_init(&bus->services);
-    list_init(&bus->watches);
+    subject_set_init(&bus->watches);
     nats->bus = bus;
     return ERR_OK;
 }

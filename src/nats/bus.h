@@ -9,7 +9,7 @@ struct nats_bus {
     struct bus bus;
     struct nats_core *home;           /* core 0 */
     struct list services;             /* struct bus_service */
-    struct list watches;              /* struct bus_watch */
+    struct subject_set watches;       /* struct bus_watch; the scope is the account */
     struct nats_reply_sender *sender; /* outbound messages not yet flushed */
 };
 

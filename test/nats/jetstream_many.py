@@ -58,6 +58,42 @@ class ManyConsumers(jetstream.StreamCase):
         self.assertEqual(self.talk.next(sids["c99"]).data, b"m.x")
         self.assertEqual(self.talk.settle(), [])
 
+    def test_removal_reaches_the_consumer_that_holds_the_message(self):
+        """It does so even if the consumer's present filter does not match the message."""
+        self.stream()
+        for i in range(COUNT):
+            self.consumer(f"c{i}", f"m.{i}")
+        for subject in ("m.1", "m.2", "m.2", "m.3"):
+            self.put(subject)
+        for name, count in (("c1", 1), ("c2", 2)):
+            self.assertEqual(len(self.talk.pull("M", name, count)[0]), count)
+        self.consumer("c2", "m.other")
+        for seq, expected in ((4, [1, 2]), (1, [0, 2]), (3, [0, 1]), (2, [0, 0])):
+            self.talk.must("STREAM.MSG.DELETE.M", {"seq": seq})
+            self.assertEqual([self.talk.must(f"CONSUMER.INFO.M.{name}")["num_ack_pending"]
+                              for name in ("c1", "c2")], expected, seq)
+
+    def test_new_filter_applies_to_the_next_message(self):
+        self.stream()
+        self.consumer("c")
+        for subject in ("m.a", "m.a", "m.b"):
+            self.put(subject)
+        self.talk.pull("M", "c", 1)
+        self.consumer("c", "m.b")
+        self.assertEqual([got.data for got in self.talk.pull("M", "c", 2)[0]], [b"m.b"])
+
+    def test_filters_of_a_work_queue_do_not_overlap(self):
+        self.stream(retention="workqueue")
+        for i in range(COUNT):
+            self.consumer(f"c{i}", f"m.*.{i}")
+        self.consumer("c5", "m.eu.5")
+        self.consumer("new", "m.us.5")
+        self.talk.must("CONSUMER.DELETE.M.c6")
+        self.consumer("c5", "m.eu.5", "m.eu.6")
+        for name, subject in (("x", "m.eu.7"), ("x", "m.eu.>"), ("x", "m.*.6"), ("c5", "m.*.5")):
+            with self.assertRaisesRegex(AssertionError, "not unique"):
+                self.consumer(name, subject)
+
     def test_interest(self):
         """A message that matches no consumer is not retained."""
         self.stream(retention="interest")

@@ -173,6 +173,12 @@ void jetstream_consumer_run_commit(struct jetstream_consumer *consumer,
 int64_t jetstream_consumer_deadline(const struct jetstream_consumer *consumer);
 /* Returns true if the message is still undelivered or unacknowledged. */
 bool jetstream_consumer_needs(struct jetstream_consumer *consumer, uint64_t seq);
+/* A consumer holds the messages for which jetstream_consumer_removed() has an effect. After a
+ * change of its filters, these may include messages that the filters do not match. Returns an upper
+ * bound for their sequences, or 0 if there is none. Visits all unacknowledged messages. */
+uint64_t jetstream_consumer_last_unmatched(struct jetstream_consumer *consumer);
+/* Returns false if the consumer holds no message at or below `seq`. */
+bool jetstream_consumer_holds_up_to(const struct jetstream_consumer *consumer, uint64_t seq);
 /* Like jetstream_filter_count_some(), for the messages not yet delivered. Until it returns true,
  * the consumer cannot be used and does not expire. */
 bool jetstream_consumer_count_some(struct jetstream_consumer *consumer, int64_t now_ns);

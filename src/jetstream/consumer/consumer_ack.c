@@ -299,6 +299,32 @@ bool jetstream_consumer_removed(struct jetstream_consumer *consumer, uint64_t se
     return message != NULL;
 }
 
+static uint64_t exhausted_seq(const struct tree_node *node)
+{
+    return CONTAINER_OF(node, struct jetstream_exhausted, node)->seq;
+}
+
+uint64_t jetstream_consumer_last_unmatched(struct jetstream_consumer *consumer)
+{
+    uint64_t last = consumer->heads.until;
+    struct jetstream_unacked_message *message = jetstream_unacked_first(&consumer->unacked);
+    for (; message; message = jetstream_unacked_next(&consumer->unacked, message))
+        if (!jetstream_filter_matches(consumer->filter, message->seq))
+            last = MAX(last, (uint64_t)message->seq);
+    for (struct tree_node *node = tree_first(&consumer->exhausted); node; node = tree_next(node))
+        if (!jetstream_filter_matches(consumer->filter, exhausted_seq(node)))
+            last = MAX(last, exhausted_seq(node));
+    return last;
+}
+
+bool jetstream_consumer_holds_up_to(const struct jetstream_consumer *consumer, uint64_t seq)
+{
+    const struct jetstream_unacked_message *first = jetstream_unacked_first(&consumer->unacked);
+    const struct tree_node *exhausted = tree_first(&consumer->exhausted);
+    return consumer->heads.until > 0 || (first && first->seq <= seq) ||
+           (exhausted && exhausted_seq(exhausted) <= seq);
+}
+
 static void trim(struct jetstream_consumer *consumer, uint64_t seq)
 {
     jetstream_consumer_heads_trim(consumer, seq);

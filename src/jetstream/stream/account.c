@@ -46,6 +46,7 @@ static struct jetstream_account *account_new(struct jetstream *js, struct slice 
     account->name = slice_make(account->text, name.size);
     account->number = NO_NUMBER;
     tree_init(&account->streams, compare_streams);
+    subject_set_init(&account->claims);
     list_push_back(&js->accounts, &account->node);
     return account;
 }

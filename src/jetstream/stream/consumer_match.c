@@ -12,6 +12,7 @@
 /* One filter of a consumer. The filter strings follow the consumer's array of these. */
 struct jetstream_consumer_match {
     struct interest_sub sub;
+    struct subject_set_entry entry;
     struct jetstream_dispatcher *dispatcher;
 };
 
@@ -22,8 +23,12 @@ struct jetstream_dispatcher *jetstream_consumer_match_dispatcher(const struct in
 
 void jetstream_consumer_match_remove(struct jetstream_dispatcher *dispatcher)
 {
-    for (size_t i = 0; i < dispatcher->match_count; i++)
+    for (size_t i = 0; i < dispatcher->match_count; i++) {
         interest_remove(dispatcher->stream->matches, &dispatcher->matches[i].sub);
+        subject_set_remove(&dispatcher->stream->filters, &dispatcher->matches[i].entry);
+    }
+    list_remove(&dispatcher->unmatched);
+    budget_overhead_set(&dispatcher->match_overhead, 0);
     free(dispatcher->matches);
     dispatcher->matches = NULL;
     dispatcher->match_count = 0;
@@ -43,6 +48,8 @@ static bool join(struct jetstream_dispatcher *dispatcher)
     dispatcher->matches = malloc(size);
     if (!dispatcher->matches)
         return false;
+    dispatcher->match_overhead.budget = dispatcher->stream->js->budget;
+    budget_overhead_set(&dispatcher->match_overhead, size);
     uint8_t *text = (uint8_t *)(dispatcher->matches + count);
     for (size_t i = 0; i < count; i++) {
         struct jetstream_consumer_match *entry = &dispatcher->matches[i];
@@ -51,9 +58,14 @@ static bool join(struct jetstream_dispatcher *dispatcher)
         interest_set(&entry->sub, slice_make(text, filters[i].size), 0);
         if (interest_add(dispatcher->stream->matches, &entry->sub) != ERR_OK)
             return false;
+        entry->entry = (struct subject_set_entry){.subject = interest_subject(&entry->sub)};
+        subject_set_add(&dispatcher->stream->filters, &entry->entry);
         dispatcher->match_count++;
         text += filters[i].size;
     }
+    dispatcher->unmatched_seq = jetstream_consumer_last_unmatched(dispatcher->consumer);
+    if (dispatcher->unmatched_seq > 0)
+        list_push_back(&dispatcher->stream->unmatched, &dispatcher->unmatched);
     return true;
 }
 
@@ -94,4 +106,33 @@ bool jetstream_consumer_match_find(const struct jetstream_stream *stream, struct
     /* A record from a Kafka producer may not have a valid literal subject. */
     return stream->matches && subject_is_literal(subject) &&
            interest_match_series(stream->matches, subject, out) == ERR_OK;
+}
+
+const struct interest_match *jetstream_consumer_match_message(const struct jetstream_stream *stream,
+                                                              uint64_t seq)
+{
+    struct jetstream_message message;
+    const struct interest_match *match = NULL;
+    bool is_known = stream->matches && jetstream_index_get(stream->index, seq, &message) &&
+                    jetstream_consumer_match_find(stream, message.subject, &match);
+    return is_known ? match : NULL;
+}
+
+bool jetstream_consumer_match_may_overlap(const struct jetstream_stream *stream,
+                                          const struct jetstream_consumer_config *config)
+{
+    struct subject_set_search search = {.set = &stream->filters,
+                                        .steps_left = SUBJECT_SET_STEPS_SHORT};
+    if (!stream->matches || config->filter_count == 0)
+        return true;
+    for (size_t i = 0; i < config->filter_count; i++) {
+        search.filter = config->filters[i];
+        for (struct subject_set_entry *at = NULL; (at = subject_set_next(&search, at));) {
+            const struct jetstream_consumer_match *other =
+                CONTAINER_OF(at, struct jetstream_consumer_match, entry);
+            if (!slice_equal(other->dispatcher->name, config->name))
+                return true;
+        }
+    }
+    return search.steps_left == 0;
 }

@@ -13,3 +13,9 @@ void jetstream_consumer_match_remove(struct jetstream_dispatcher *dispatcher);
 bool jetstream_consumer_match_find(const struct jetstream_stream *stream, struct slice subject,
                                    const struct interest_match **out);
 struct jetstream_dispatcher *jetstream_consumer_match_dispatcher(const struct interest_sub *sub);
+/* Like _find, for the subject of a message in the index. Returns NULL if no lookup is possible. */
+const struct interest_match *jetstream_consumer_match_message(const struct jetstream_stream *stream,
+                                                              uint64_t seq);
+/* Returns false if it is certain that no consumer with another name has an overlapping filter. */
+bool jetstream_consumer_match_may_overlap(const struct jetstream_stream *stream,
+                                          const struct jetstream_consumer_config *config);

@@ -72,12 +72,10 @@ static bool filters_match(const struct jetstream_consumer_config *config, struct
 
 bool jetstream_dispatcher_any_needs(struct jetstream_stream *stream, uint64_t seq)
 {
-    struct jetstream_message message;
-    const struct interest_match *match = NULL;
     if (stream->is_suspended)
         return true; /* a lost consumer may need it */
-    bool is_known = stream->matches && jetstream_index_get(stream->index, seq, &message) &&
-                    jetstream_consumer_match_find(stream, message.subject, &match);
+    const struct interest_match *match = jetstream_consumer_match_message(stream, seq);
+    bool is_known = match != NULL;
     for (uint32_t i = 0; is_known && i < match->plain_count; i++)
         if (jetstream_consumer_needs(jetstream_consumer_match_dispatcher(match->plain[i])->consumer,
                                      seq))
@@ -464,7 +462,7 @@ struct jetstream_dispatcher *jetstream_dispatcher_new(struct jetstream_stream *s
     dispatcher->wait.ready = message_ready;
     jetstream_consumer_set_reader(take_consumer, read_message, dispatcher);
     list_init(&dispatcher->wait.node);
-    list_init(&dispatcher->watch.node);
+    list_init(&dispatcher->unmatched);
     list_init(&dispatcher->waiters);
     list_init(&dispatcher->acked);
     core_task_init(&dispatcher->task, dispatcher_run);
@@ -541,11 +539,29 @@ void jetstream_dispatcher_reconfigured(struct jetstream_stream *stream)
         jetstream_consumer_set_stream(dispatcher_at(node)->consumer, stream->config);
 }
 
-void jetstream_dispatcher_removed(struct jetstream_stream *stream, uint64_t seq)
+static void tell_removed(struct jetstream_dispatcher *dispatcher, uint64_t seq)
 {
-    for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node))
-        if (jetstream_consumer_removed(dispatcher_at(node)->consumer, seq))
-            jetstream_dispatcher_wake(dispatcher_at(node));
+    if (jetstream_consumer_removed(dispatcher->consumer, seq))
+        jetstream_dispatcher_wake(dispatcher);
+}
+
+void jetstream_dispatcher_removed(struct jetstream_stream *stream, uint64_t seq,
+                                  const struct interest_match *match)
+{
+    if (!match) {
+        for (struct tree_node *at = tree_first(&stream->dispatchers); at; at = tree_next(at))
+            tell_removed(dispatcher_at(at), seq);
+        return;
+    }
+    for (uint32_t i = 0; i < match->plain_count; i++)
+        tell_removed(jetstream_consumer_match_dispatcher(match->plain[i]), seq);
+    list_for_each_safe (node, following, &stream->unmatched) {
+        struct jetstream_dispatcher *dispatcher =
+            LIST_ENTRY(node, struct jetstream_dispatcher, unmatched);
+        tell_removed(dispatcher, seq);
+        if (!jetstream_consumer_holds_up_to(dispatcher->consumer, dispatcher->unmatched_seq))
+            list_remove(node);
+    }
 }
 
 void jetstream_dispatcher_trimmed(struct jetstream_stream *stream, uint64_t seq)

@@ -5,6 +5,8 @@
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/state.h"
 
+struct interest_match;
+
 struct jetstream_dispatcher {
     struct tree_node node;
     struct slice name; /* points into the consumer's configuration */
@@ -32,6 +34,9 @@ struct jetstream_dispatcher {
     struct list waiters;     /* in the stream's list of waiting dispatchers */
     struct jetstream_consumer_match *matches;
     size_t match_count;
+    struct budget_overhead match_overhead;
+    struct list unmatched;  /* in the stream's list while it may hold an unmatched message, */
+    uint64_t unmatched_seq; /* which is at or below this sequence */
     struct budget_overhead overhead;
 };
 
@@ -75,8 +80,11 @@ bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher);
 void jetstream_dispatcher_shutdown(struct jetstream_stream *stream);
 /* Called when the stream's configuration has changed. */
 void jetstream_dispatcher_reconfigured(struct jetstream_stream *stream);
-/* Notify all dispatchers of the stream that messages were removed. */
-void jetstream_dispatcher_removed(struct jetstream_stream *stream, uint64_t seq);
+/* Notifies the dispatchers that may hold a message of its removal. match is the result of
+ * jetstream_consumer_match_message() before the removal. */
+void jetstream_dispatcher_removed(struct jetstream_stream *stream, uint64_t seq,
+                                  const struct interest_match *match);
+/* Notify all dispatchers of the stream that the messages below seq were removed. */
 void jetstream_dispatcher_trimmed(struct jetstream_stream *stream, uint64_t seq);
 void jetstream_dispatcher_purged(struct jetstream_stream *stream, uint64_t seq);
 /* Wakes the dispatchers that can deliver the messages up to stream->durable_seq. */

@@ -7,6 +7,7 @@
 #include "jetstream/config/publish_headers.h"
 #include "jetstream/index/memory.h"
 #include "jetstream/stream/checkpoint.h"
+#include "jetstream/stream/consumer_match.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/prune.h"
@@ -59,31 +60,34 @@ void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq
 }
 
 /* Cleans up after a message was removed from the index. */
-static void forget_one(struct jetstream_stream *stream, uint64_t seq)
+static void forget_one(struct jetstream_stream *stream, uint64_t seq,
+                       const struct interest_match *match)
 {
     if (stream->special.count > 0)
         (void)map_remove_u64(&stream->special, seq);
     jetstream_schedules_forget(stream, seq);
-    jetstream_dispatcher_removed(stream, seq);
+    jetstream_dispatcher_removed(stream, seq, match);
     jetstream_source_resume(stream);
 }
 
 void jetstream_limits_drop_unreadable(struct jetstream_stream *stream, uint64_t seq)
 {
+    const struct interest_match *match = jetstream_consumer_match_message(stream, seq);
     if (jetstream_index_remove(stream->index, seq))
-        forget_one(stream, seq);
+        forget_one(stream, seq, match);
 }
 
 uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
 {
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
+    const struct interest_match *match = jetstream_consumer_match_message(stream, seq);
     if (!jetstream_index_remove(stream->index, seq))
         return 0;
     if (seq != state.first_seq)
         add_hole(stream, seq);
     schedule_flush(stream);
-    forget_one(stream, seq);
+    forget_one(stream, seq, match);
     return 1;
 }
 
@@ -224,11 +228,13 @@ static void expire_one(struct jetstream_stream *stream, uint64_t seq)
 }
 
 /* Finds the first message that is not exempt from max_age. Returns false if there is none. */
-static bool next_to_age(const struct jetstream_stream *stream, struct jetstream_message *out)
+static bool next_to_age(struct jetstream_stream *stream, struct jetstream_message *out)
 {
-    uint64_t seq = jetstream_index_next(stream->index, 1);
-    while (seq > 0 && special_of(stream, seq) == JETSTREAM_SPECIAL_NO_EXPIRY)
+    uint64_t seq = jetstream_index_next(stream->index, MAX(stream->aging_seq, UINT64_C(1)));
+    while (seq > 0 && special_of(stream, seq) == JETSTREAM_SPECIAL_NO_EXPIRY) {
+        stream->aging_seq = seq + 1;
         seq = jetstream_index_next(stream->index, seq + 1);
+    }
     return seq > 0 && jetstream_index_get(stream->index, seq, out);
 }
 
@@ -591,6 +597,7 @@ static void deletes_run(struct core *core, struct core_timer *timer)
 
 void jetstream_limits_forget(struct jetstream_stream *stream)
 {
+    stream->aging_seq = 0;
     jetstream_ttl_deinit(&stream->ttl, stream->js->budget);
     map_deinit(&stream->special);
     map_init(&stream->special, core_random(stream->js->core));

@@ -30,8 +30,10 @@ struct jetstream_account {
     struct bus_account limits; /* its number and name are not used; see the two fields below */
     uint32_t number;           /* UINT32_MAX if the account is not configured */
     struct slice name;
-    struct tree streams;    /* struct jetstream_stream, by name */
-    struct bus_service api; /* $JS.API.> */
+    struct tree streams;       /* struct jetstream_stream, by name */
+    struct subject_set claims; /* their subjects: claims.h */
+    size_t unclaimed_count;    /* streams that are missing there for lack of memory */
+    struct bus_service api;    /* $JS.API.> */
     struct bus_service acks;
     struct bus_service flow;
     uint64_t sizes[2]; /* total bytes of its streams, by enum jetstream_storage */
@@ -95,6 +97,7 @@ struct jetstream {
     struct list snapshots; /* snapshot.c */
     struct list windows;   /* read.c */
     struct list orphans;   /* struct jetstream_source whose origin does not exist */
+    struct list unread; /* struct jetstream_stream: those that began loading, then the cold ones */
     size_t window_count;
     struct map zones;                            /* time zones used by schedules: zones.h */
     struct text scratch;                         /* backs the message that was read last */
@@ -229,6 +232,7 @@ struct jetstream_stream {
     uint8_t prefix[256 + 8];                /* storage for place.key_prefix */
     struct jetstream_subject_service *subjects;
     size_t subject_count;
+    struct jetstream_claim *claims; /* in the arena of config; NULL if out of memory */
 
     struct broker_hook hook;
     struct broker_hook_set hook_set;
@@ -244,6 +248,7 @@ struct jetstream_stream {
     unsigned failures;    /* consecutive failed attempts to read the log */
     enum err failure;     /* error of the last attempt */
     enum jetstream_stage stage;
+    struct list unread;          /* in the list of struct jetstream */
     struct jetstream_load *load; /* while it is loading */
     struct jetstream_index *index;
     int64_t applied;                         /* max_msgs_per_subject already enforced */
@@ -277,12 +282,15 @@ struct jetstream_stream {
     struct jetstream_schedules schedules;
     struct map special;       /* sequence << 2 | enum jetstream_special, by sequence */
     struct core_timer expiry; /* for the next message to expire by max_age or TTL */
+    uint64_t aging_seq;       /* all messages below it are exempt from max_age */
     int64_t expiry_ms;        /* wall-clock deadline of that timer, while it is set */
 
     struct tree dispatchers;
     struct list waiters;        /* dispatchers that wait for messages */
     uint64_t notified_seq;      /* the waiters were notified of messages up to here */
     struct interest *matches;   /* consumer_match.h; NULL if there are few consumers */
+    struct subject_set filters; /* the filters in matches */
+    struct list unmatched;      /* dispatchers that hold messages outside their filters */
     struct list sources;        /* struct jetstream_source: mirror or sources */
     struct list followers;      /* mirrors and sources that copy from this stream */
     struct list positions;      /* struct jetstream_source_position: positions in sources */

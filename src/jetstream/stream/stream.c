@@ -12,6 +12,7 @@
 #include "jetstream/stream/atomic_batch.h"
 #include "jetstream/stream/batch.h"
 #include "jetstream/stream/checkpoint.h"
+#include "jetstream/stream/claims.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
@@ -412,24 +413,20 @@ void jetstream_stream_ensure_loading(struct jetstream_stream *stream)
     if (stream->stage != JETSTREAM_STAGE_COLD || !stream->js->is_ready)
         return;
     stream->stage = JETSTREAM_STAGE_LOADING;
+    list_remove(&stream->unread);
+    list_push_front(&stream->js->unread, &stream->unread);
     install_hook(stream);
 }
 
 void jetstream_stream_load_next(struct jetstream *js)
 {
-    struct jetstream_stream *cold = NULL;
-    struct jetstream_account *account = jetstream_account_after(js, NULL);
-    for (; account; account = jetstream_account_after(js, account)) {
-        struct tree_node *node = tree_first(&account->streams);
-        for (; node; node = tree_next(node)) {
-            if (stream_at(node)->stage == JETSTREAM_STAGE_LOADING)
-                return;
-            if (!cold && stream_at(node)->stage == JETSTREAM_STAGE_COLD)
-                cold = stream_at(node);
+    for (struct list *node; (node = list_first(&js->unread)); list_remove(node)) {
+        struct jetstream_stream *stream = LIST_ENTRY(node, struct jetstream_stream, unread);
+        if (stream->stage == JETSTREAM_STAGE_COLD || stream->stage == JETSTREAM_STAGE_LOADING) {
+            jetstream_stream_ensure_loading(stream);
+            return;
         }
     }
-    if (cold)
-        jetstream_stream_ensure_loading(cold);
 }
 
 bool jetstream_stream_is_available(const struct jetstream_stream *stream)
@@ -566,6 +563,8 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     list_init(&stream->waiting);
     list_init(&stream->early);
     list_init(&stream->waiters);
+    list_init(&stream->unmatched);
+    subject_set_init(&stream->filters);
     list_init(&stream->sources);
     list_init(&stream->followers);
     list_init(&stream->positions);
@@ -575,6 +574,7 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     jetstream_dedup_init(&stream->dedup, core_random(js->core), js->budget);
     stream->dedup.has_checkpoints = config->storage != JETSTREAM_STORAGE_MEMORY;
     stream->overhead.budget = js->budget;
+    jetstream_claims_add(stream);
     count_overhead(stream);
     jetstream_publish_init(stream);
     jetstream_limits_init(stream);
@@ -584,6 +584,8 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     jetstream_schedules_init(stream);
     place_set(stream);
     CHECK(!tree_insert(&account->streams, &stream->node));
+    list_init(&stream->unread);
+    list_push_back(&js->unread, &stream->unread);
     enum err err = jetstream_stream_subscribe(stream);
     if (err)
         log_error(core_logger(js->core), "jetstream",
@@ -602,10 +604,12 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
         return;
     struct jetstream_stream_config *before = stream->config;
     unsubscribe(stream);
+    jetstream_claims_remove(stream);
     stream->topic = broker_topic_ref(topic);
     stream->config = config;
     stream->creator = (struct jetstream_creator_cache){.until_ms = 0};
     stream->name = config->name;
+    jetstream_claims_add(stream);
     count_overhead(stream);
     place_set(stream);
     if (jetstream_stream_subscribe(stream) != ERR_OK)
@@ -657,6 +661,8 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     jetstream_limits_deinit(stream);
     jetstream_schedules_deinit(stream);
     jetstream_account_count(stream);
+    jetstream_claims_remove(stream);
+    list_remove(&stream->unread);
     tree_remove(&stream->account->streams, &stream->node);
     requeue_waiting(stream);
     if (stream->has_hook)

@@ -6,6 +6,7 @@
 #include "lib/base/err.h"
 #include "lib/base/list.h"
 #include "lib/base/slice.h"
+#include "lib/base/subject_set.h"
 
 /* All calls, and all callbacks to services, run on core 0. */
 struct bus;
@@ -88,7 +89,8 @@ struct bus_watch {
     uint32_t account;
     struct slice subject;                     /* no wildcards */
     void (*changed)(struct bus_watch *watch); /* must not call into the bus */
-    struct list node;
+    struct subject_set_entry entry;           /* owned by the bus */
+    bool is_watching;                         /* owned by the bus; initially false */
 };
 
 /* A configured account other than $G. */
