@@ -16,6 +16,8 @@
 #define SIZE_MAX_OF   (1u << 20)
 #define NS_PER_S      1000000000u
 #define SLOT_DIGITS   4
+#define HEADERS_MAX   16
+#define HEADER_SIZE   2048 /* holds HEADERS_MAX headers, an id and an expected sequence */
 
 #define OPTIONS(NUMBER, TEXT)                                                                      \
     TEXT(mode, "publish", "publish, pull, push, work, get, live or consumers")                     \
@@ -28,6 +30,9 @@
     NUMBER(streams, 1, "that are published to in turn; more than 1: numbers follow the names")     \
     NUMBER(subjects, 1, "of a stream, which are used in turn, or by chance")                       \
     NUMBER(size, 128, "bytes of a payload")                                                        \
+    NUMBER(headers, 0, "application headers of a published message")                               \
+    NUMBER(ids, 0, "1: each published message has a unique Nats-Msg-Id")                           \
+    TEXT(expect, "none", "the last sequence of the stream or subject; needs an empty stream")      \
     NUMBER(in_flight, 1, "publishes or requests that wait for their answers")                      \
     NUMBER(batch, 100, "pull, work: messages that a request asks for")                             \
     NUMBER(acks, 0, "pull: 1: every message is acknowledged")                                      \
@@ -52,6 +57,8 @@ struct gen {
     uint64_t end_ns;
     uint64_t consumers; /* number created so far */
     uint64_t published;
+    const char *expect_header; /* null without --expect */
+    uint64_t expect_distance;  /* from a sequence back to the one that its message expects */
     uint64_t random;
     uint64_t sent_ns[IN_FLIGHT_MAX];
     uint8_t payload[SIZE_MAX_OF];
@@ -178,13 +185,41 @@ static uint64_t random_next(struct gen *gen)
     return gen->random >> 33;
 }
 
+/* Writes the header block of the next publish and returns it; it is empty without headers. */
+static struct slice header_next(const struct gen *gen, char text[HEADER_SIZE])
+{
+    const struct options *options = &gen->options;
+    size_t size = 0;
+    if (!options->headers && !options->ids && !gen->expect_header)
+        return SLICE_NULL;
+    add(text, &size, "NATS/1.0");
+    for (uint64_t i = 0; i < options->headers; i++) {
+        add(text, &size, "\r\nTrace-");
+        add_number(text, &size, i, 1);
+        add(text, &size, ": ");
+        add_number(text, &size, gen->published, 16);
+    }
+    if (options->ids) { /* 22 characters, like a NUID; the time keeps runs apart */
+        add(text, &size, "\r\nNats-Msg-Id: ");
+        add_number(text, &size, gen->run.started_ns / 1000 % 1000000000000u, 12);
+        add_number(text, &size, gen->published, 10);
+    }
+    if (gen->expect_header) {
+        uint64_t sequence = gen->published / options->streams + 1;
+        add(text, &size, gen->expect_header);
+        add_number(text, &size, sequence - MIN(sequence, gen->expect_distance), 1);
+    }
+    add(text, &size, "\r\n\r\n");
+    return slice_make(text, size);
+}
+
 /* Publishes or requests a message, with the slot's inbox as the reply subject. */
 static void send_slot(struct gen *gen, struct jetpeer *peer, uint64_t slot, uint64_t now_ns)
 {
     const struct options *options = &gen->options;
     bool is_get = options->mode[0] == 'g';
     uint64_t number = is_get ? random_next(gen) : gen->published;
-    char subject[256], reply[64];
+    char subject[256], reply[64], header[HEADER_SIZE];
     size_t size = 0, reply_size = 0;
     if (is_get) {
         add(subject, &size, "$JS.API.DIRECT.GET.");
@@ -198,13 +233,18 @@ static void send_slot(struct gen *gen, struct jetpeer *peer, uint64_t slot, uint
     add_number(subject, &size, number / options->streams % options->subjects, 1);
     add(reply, &reply_size, "_INBOX.bench.");
     add_number(reply, &reply_size, slot, SLOT_DIGITS);
-    jetpeer_put(peer, slice_make(subject, size), slice_make(reply, reply_size),
-                slice_make(gen->payload, is_get ? 0 : options->size));
+    struct jetpeer_message message = {
+        .subject = slice_make(subject, size),
+        .reply = slice_make(reply, reply_size),
+        .header = is_get ? SLICE_NULL : header_next(gen, header),
+        .payload = slice_make(gen->payload, is_get ? 0 : options->size),
+    };
+    jetpeer_put_message(peer, &message);
     gen->published++;
     gen->sent_ns[slot] = now_ns;
 }
 
-/* Returns the slot of a response, which must not be an error. */
+/* Returns the slot of a response, which must not be an error or report a duplicate. */
 static uint64_t slot_of(const struct gen *gen, const struct jetpeer_message *answer)
 {
     uint64_t slot = 0;
@@ -212,6 +252,8 @@ static uint64_t slot_of(const struct gen *gen, const struct jetpeer_message *ans
     for (const uint8_t *at = end - SLOT_DIGITS; at < end; at++)
         slot = slot * 10 + (*at - '0');
     bool is_error = answer->payload.size == 0 || answer->payload.data[2] == 'e';
+    if (gen->options.ids && !is_error)
+        is_error = memmem(answer->payload.data, answer->payload.size, "\"duplicate\"", 11);
     if (is_error || slot >= gen->options.in_flight)
         stats_die_of("answer %.*s: %.*s%.*s", (int)answer->subject.size,
                      (const char *)answer->subject.data, (int)answer->header.size,
@@ -522,6 +564,21 @@ static void run_consumers(struct gen *gen)
            (after_kb - before_kb) * 1.024 / (double)gen->options.count, after_kb * 1.024 / 1000);
 }
 
+/* Subjects are used in turn, so the sequence that each message expects is known in advance. */
+static void expect_init(struct gen *gen)
+{
+    const char *expect = gen->options.expect;
+    if (!strcmp(expect, "stream")) {
+        gen->expect_header = "\r\nNats-Expected-Last-Sequence: ";
+        gen->expect_distance = 1;
+    } else if (!strcmp(expect, "subject")) {
+        gen->expect_header = "\r\nNats-Expected-Last-Subject-Sequence: ";
+        gen->expect_distance = gen->options.subjects;
+    } else if (strcmp(expect, "none") != 0) {
+        stats_die_of("--expect must be none, stream or subject");
+    }
+}
+
 int main(int argc, char **argv)
 {
     static const struct {
@@ -539,6 +596,9 @@ int main(int argc, char **argv)
         options->workers > WORKERS_MAX)
         stats_die_of("size goes to %u, in-flight to %u, workers to %u", SIZE_MAX_OF, IN_FLIGHT_MAX,
                      WORKERS_MAX);
+    if (options->headers > HEADERS_MAX)
+        stats_die_of("--headers must be at most %u", HEADERS_MAX);
+    expect_init(&gen);
     memset(gen.payload, 'x', sizeof(gen.payload));
     jetpeer_open(&gen.calls, (uint16_t)options->port, "call.*");
     for (size_t i = 0; i < COUNT_OF(modes); i++) {

@@ -122,30 +122,46 @@ static void put(struct jetpeer *peer, struct slice bytes)
     peer->out_size += bytes.size;
 }
 
-void jetpeer_put(struct jetpeer *peer, struct slice subject, struct slice reply,
-                 struct slice payload)
+/* Appends a space and the number. */
+static void put_size(struct jetpeer *peer, size_t number)
 {
     char digits[24];
     size_t at = sizeof(digits);
-    size_t number = payload.size;
-    if (OUT_SIZE - peer->out_size < subject.size + reply.size + payload.size + 64)
-        jetpeer_flush(peer);
-    digits[--at] = '\n';
-    digits[--at] = '\r';
     do {
         digits[--at] = (char)('0' + number % 10);
     } while ((number /= 10) > 0);
     digits[--at] = ' ';
-    put(peer, SLICE_LITERAL("PUB "));
-    put(peer, subject);
-    if (reply.data) {
-        put(peer, SLICE_LITERAL(" "));
-        put(peer, reply);
-    }
     put(peer, slice_make(digits + at, sizeof(digits) - at));
-    if (payload.size > 0)
-        put(peer, payload);
+}
+
+void jetpeer_put_message(struct jetpeer *peer, const struct jetpeer_message *message)
+{
+    bool has_header = message->header.size > 0;
+    size_t size = message->header.size + message->payload.size;
+    if (OUT_SIZE - peer->out_size < message->subject.size + message->reply.size + size + 64)
+        jetpeer_flush(peer);
+    put(peer, has_header ? SLICE_LITERAL("HPUB ") : SLICE_LITERAL("PUB "));
+    put(peer, message->subject);
+    if (message->reply.data) {
+        put(peer, SLICE_LITERAL(" "));
+        put(peer, message->reply);
+    }
+    if (has_header)
+        put_size(peer, message->header.size);
+    put_size(peer, size);
     put(peer, SLICE_LITERAL("\r\n"));
+    if (has_header)
+        put(peer, message->header);
+    if (message->payload.size > 0)
+        put(peer, message->payload);
+    put(peer, SLICE_LITERAL("\r\n"));
+}
+
+void jetpeer_put(struct jetpeer *peer, struct slice subject, struct slice reply,
+                 struct slice payload)
+{
+    struct jetpeer_message message = {.subject = subject, .reply = reply, .payload = payload};
+    jetpeer_put_message(peer, &message);
 }
 
 void jetpeer_flush(struct jetpeer *peer)

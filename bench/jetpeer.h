@@ -30,6 +30,8 @@ bool jetpeer_next(struct jetpeer *peer, struct jetpeer_message *out);
 /* Queues a message for the next flush; reply may be null. */
 void jetpeer_put(struct jetpeer *peer, struct slice subject, struct slice reply,
                  struct slice payload);
+/* Queues a message that may have a header block, from "NATS/1.0" to the empty line. */
+void jetpeer_put_message(struct jetpeer *peer, const struct jetpeer_message *message);
 void jetpeer_flush(struct jetpeer *peer);
 /* Waits until one of the peers is readable. Exits the program on timeout. */
 void jetpeer_wait(const struct jetpeer *peers, size_t count);
