@@ -1,23 +1,23 @@
 """Three-broker benchmarks: leatd and Apache Kafka with the same Java controller and load."""
 # SPDX-License-Identifier: Apache-2.0
+import functools
 import itertools
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import threading
 import time
+from typing import Any
 
 import kafka
+import warm
 
 NODES = (1, 2, 3)
 SIDES = ("leatd", "kafka")
 CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw"
 SESSION_MS = 9000  # Kafka's own default
 GONE_S = 40        # longer than it takes to detect a dead broker
-WARM_ROUNDS = 24
-WARM_CALM = 3      # consecutive rounds without improvement that end the warm-up
 RATE_S = 0.002     # interval between the records whose acknowledgements are timed
 GIB = 1 << 30
 CONTROLLER = """process.roles=controller
@@ -120,8 +120,11 @@ class Cluster:
             time.sleep(0.02)
         raise self.bench.failed(f"the replicas of {name} are not in sync")
 
+    def brokers(self) -> list[Any]:
+        return [self.servers[node] for node in NODES]
+
     def cpu_s(self):
-        return sum(self.servers[node].cpu_s() for node in NODES)
+        return warm.cpu_s(self.brokers())
 
     def stop(self):
         for node in (*NODES, "controller"):
@@ -129,7 +132,8 @@ class Cluster:
 
 
 class Produce:
-    """One producer per broker, with acks=all and a full window. Each broker leads one partition."""
+    """One producer per broker, with acks=all and a full window. Each broker leads one partition.
+    The latencies are those of the slowest producer."""
 
     def __init__(self, metrics, **shape):
         self.metrics, self.shape = metrics, shape
@@ -146,26 +150,15 @@ class Produce:
                 "p50_us": max(each["p50_us"] for each in found),
                 "p99_us": max(each["p99_us"] for each in found)}
 
-    def warm(self, bench, cluster):
-        """Runs the load until CPU time per record stops falling: three JVMs take long to
-        compile."""
-        best, calm = float("inf"), 0
-        for _ in range(WARM_ROUNDS):
-            now = self.load(bench, cluster, kafka.WARM_S)["cpu_s_m"]
-            print(f"bench: {cluster.side} warms up: {now:.2f} CPU s/M records", file=sys.stderr)
-            calm = 0 if now < 0.9 * best else calm + 1
-            best = min(best, now)
-            if calm == WARM_CALM:
-                return
-
     def measure(self, bench):
         out = {}
         for side in SIDES:
             cluster = Cluster(bench, side)
             for node in NODES:
                 cluster.make_topic(f"t{node}", node, **{"min.insync.replicas": "2"})
-            self.warm(bench, cluster)
-            out[side] = self.load(bench, cluster, bench.arguments.seconds)
+            load = functools.partial(self.load, bench, cluster)
+            facts = warm.up(bench, side, cluster.brokers(), functools.partial(load, kafka.WARM_S))
+            out[side] = {**load(bench.arguments.seconds), **facts}
             cluster.stop()
         return out
 
@@ -202,7 +195,10 @@ class Watch:
 
 
 class End:
-    """Measures the write outage when a leader is stopped cleanly, and when another is killed."""
+    """Measures the write outage when a leader is stopped cleanly, and when another is killed.
+
+    A record is sent every 2 ms, and the outage is the longest time without an acknowledgement.
+    After a kill, the controller first waits for the session of 9 s. The JVMs are not warmed up."""
 
     metrics = (("stop_ms", "ms without writes, stopped", 0), ("kill_ms", "ms, killed", 0))
 
@@ -229,7 +225,9 @@ class End:
 
 class CatchUp:
     """A broker with an empty disk replicates a partition from its leader's disk. All brokers share
-    one disk, so the rate at which dd copies a file on it is reported for comparison."""
+    one disk, so the rate at which dd copies a file on it is reported for comparison.
+
+    The leader has none of the data in the page cache. The JVMs are cold, as after any start."""
 
     metrics = (("mb_s", "MB/s", 0), ("cpu_s_gb", "CPU s/GB", 2))
 
@@ -301,6 +299,6 @@ def rows(load):
                                Produce(metrics, record_bytes=100, batch_records=1, in_flight=16)),
         "cluster-end": ("the broker that leads is stopped, then killed: time without writes",
                         End()),
-        "cluster-catch-up": ("a broker with an empty disk copies 2 GiB from the leader's disk; dd: "
-                             "copies a file", CatchUp()),
+        "cluster-catch-up": ("a newly started broker with an empty disk copies 2 GiB from the "
+                             "leader's disk; dd: copies a file", CatchUp()),
     }

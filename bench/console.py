@@ -12,6 +12,9 @@ PAGES = {"text": ("healthz", "pre"), "leatd": ("", ".stats")}
 
 
 class FirstPage:
+    """Times nine loads, from the start of the navigation in a tab with an empty cache until the
+    frame with the page's numbers is drawn. The aims are 300 ms and 150 kB."""
+
     metrics = METRICS
 
     def measure(self, bench):

@@ -7,7 +7,10 @@ COMMITS = (("records_s", "offsets/s", 0), ("cpu_us_request", "CPU us/request", 1
 
 
 class Groups:
-    """One load on leatd, and where there is one on the floor."""
+    """One load on leatd, and where there is one on the floor.
+
+    The floor `answer` responds at once: a wake-up, a receive and a send. The floor of the commits
+    is that of the produce rows, which writes the requests as they arrive."""
 
     def __init__(self, metrics, floor=None, **shape):
         self.metrics = metrics

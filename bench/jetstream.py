@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from typing import Any
 
 import nats
 
@@ -14,9 +15,11 @@ IDLE = (("kb_consumer", "kB/consumer", 2), ("idle_cpu_ms_s", "idle CPU ms/s", 3)
 SYNCS = {"nats-server": "2m", "nats-server+sync": "always"}
 PRELOAD = {"mode": "publish", "in_flight": 4000, "seconds": 0}
 SMALL = 128
+COUNT = 500_000
+WARM = {"stream": "warm", "subject": "warm", "streams": 1}
 
 
-def servers(bench, has_sync):
+def servers(bench, has_sync, cores=1):
     """Returns {side: (command, environment)} for the servers available on this machine."""
     found = {}
     peer = nats.peer_path(bench.arguments.build)
@@ -25,13 +28,15 @@ def servers(bench, has_sync):
             file = bench.folder / f"{side}.conf"
             file.write_text(f'listen: "127.0.0.1:{bench.nats_port}"\njetstream {{ '
                             f'store_dir: "{bench.folder / "data"}", sync_interval: {sync} }}\n')
-            found[side] = ([peer, "-c", file], {"GOMAXPROCS": "1"})
-    found.update({side: how for side, how in nats.commands(bench, 1).items() if side == "leatd"})
+            found[side] = ([peer, "-c", file], {"GOMAXPROCS": str(cores)})
+    if bench.has_leatd:
+        found["leatd"] = nats.commands(bench, cores)["leatd"]
     return found
 
 
 class Jetstream:
-    """Runs one load against each server in turn, in a new process. `before` lists setup loads."""
+    """Runs one load against each server in turn, in a new process. `before` lists setup loads,
+    which also warm up the server. Without them, the load first runs briefly on another stream."""
 
     def __init__(self, metrics=FLOW, before=(), has_sync=False, is_memory=False, **load):
         self.metrics = metrics
@@ -50,6 +55,9 @@ class Jetstream:
             for load in self.before:
                 generate(bench, server, load)
             grown_mb += server.rss_mb()
+            if not self.before and self.metrics is not IDLE:
+                length = {"count": COUNT // 5} if "count" in self.load else {"seconds": nats.WARM_S}
+                generate(bench, server, {**self.load, **length, **WARM})
             out[side] = generate(bench, server, {"seconds": bench.arguments.seconds, **self.load})
             if self.is_memory:
                 out[side]["grown_mb"] = grown_mb
@@ -74,7 +82,13 @@ def publish(text, **load):
     return text, Jetstream(LATE, has_sync=True, mode="publish", **load)
 
 
-def read(text, count=500_000, metrics=FLOW, **load):
+def shaped(text: str, **shape: Any) -> tuple[str, Jetstream]:
+    """Publishes a fixed number of messages, because ids and subjects take memory."""
+    return f"128 B messages, 500 in flight: {text}", Jetstream(
+        LATE, mode="publish", size=SMALL, in_flight=500, seconds=0, count=COUNT, **shape)
+
+
+def read(text, count=COUNT, metrics=FLOW, **load):
     return text, Jetstream(metrics, before=[{**PRELOAD, "size": SMALL, "count": count}],
                            create=0, count=count, **load)
 
@@ -90,6 +104,7 @@ def bucket(**more):
 
 KEYS = {**bucket(), "subjects": 10_000}
 MANY = {"config": ',"allow_direct":true,"max_msgs_per_subject":1', "subjects": 1_000_000}
+LIMITS = ',"discard":"new","max_msgs":10000000,"max_bytes":1073741824'
 PULL = {"mode": "pull", "in_flight": 2}
 
 ROWS = {
@@ -101,6 +116,18 @@ ROWS = {
     "jetstream-publish-64k": publish("64 KiB messages, 16 in flight", size=65536, in_flight=16),
     "jetstream-streams-1000": publish("128 B messages to 1,000 streams in turn, 4,000 in flight",
                                       size=SMALL, in_flight=4000, streams=1000),
+    "jetstream-shape-plain": shaped("one subject, no headers, no limits"),
+    "jetstream-shape-headers": shaped("three headers", headers=3),
+    "jetstream-shape-ids": shaped("a message id each", ids=1),
+    "jetstream-shape-subjects": shaped("100,000 subjects", subjects=100_000),
+    "jetstream-shape-limits": shaped("limits with discard: new", config=LIMITS),
+    "jetstream-shape-expect": shaped("each expects the stream's last sequence", expect="stream"),
+    "jetstream-shape-update": shaped("compare-and-set on 10,000 keys of a bucket with a size limit",
+                                     **bucket(max_bytes=1 << 30), subjects=10_000,
+                                     expect="subject"),
+    "jetstream-shape-all": shaped("headers, ids, 100,000 subjects, limits, and the subject's "
+                                  "expected sequence", headers=3, ids=1, subjects=100_000,
+                                  config=LIMITS, expect="subject"),
     "jetstream-pull-1": read("a request for each message", 200_000, LATE, mode="pull", batch=1),
     "jetstream-pull-100": read("requests for 100 messages, 2 in flight", **PULL, batch=100),
     "jetstream-pull-1000": read("requests for 1,000 messages, 2 in flight", **PULL, batch=1000),

@@ -4,14 +4,18 @@ import pathlib
 import shutil
 import subprocess
 import time
+from typing import Any
+
+import warm
 
 VERSION = "4.3.0"
 HEAP = "1g"
 # What bin/kafka-server-start.sh gives to java, but for the heap.
-JAVA = ["java", f"-Xmx{HEAP}", f"-Xms{HEAP}", "-server", "-XX:+UseG1GC",
-        "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-        "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true"]
-WARM_S = 8  # of the load itself, for both sides: a JVM compiles what it sees often
+JAVA_OPTIONS = ["-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+                "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+                "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true"]
+JAVA = ["java", f"-Xmx{HEAP}", f"-Xms{HEAP}", *JAVA_OPTIONS]
+WARM_S = 8  # the length of one round of the warm-up
 SETTINGS = """
 process.roles=broker,controller
 node.id=1
@@ -88,12 +92,20 @@ def create_topic(bench, server, shape):
     raise bench.failed("no leaders for all partitions")
 
 
-class Produce:
-    """Produce requests with acks=all for a while, after as many to get warm."""
+def measure_warm(bench: Any, side: str, server: Any, **options: Any) -> warm.Measurement:
+    """Warms up the server with a load of the generator, then measures that load."""
+    def load(seconds: int = WARM_S) -> warm.Measurement:
+        return bench.generate(server, **options, seconds=seconds)[0]
 
-    def __init__(self, metrics, warm_s=WARM_S, **shape):
+    facts = warm.up(bench, side, [server], load)
+    return {**load(bench.arguments.seconds), **facts}
+
+
+class Produce:
+    """Produce requests with acks=all. RSS is read after the load, so it is mostly caches."""
+
+    def __init__(self, metrics, **shape):
         self.metrics = (*metrics, ("rss_mb", "RSS MB", 1))
-        self.warm_s = warm_s
         self.shape = shape
 
     def measure(self, bench):
@@ -101,16 +113,17 @@ class Produce:
         for side, start in servers(bench):
             server, _ = start()
             create_topic(bench, server, self.shape)
-            for seconds in (self.warm_s, bench.arguments.seconds):
-                out[side] = bench.generate(server, **self.shape, setup="none", pinned=False,
-                                           seconds=seconds)[0]
+            out[side] = measure_warm(bench, side, server, **self.shape, setup="none", pinned=False)
             out[side]["rss_mb"] = server.rss_mb()
             server.stop()
         return out
 
 
 class Fetch:
-    """Reading again and again what was just written (tail), or once after a restart (old)."""
+    """Reading again and again what was just written (tail), or once after a restart (old).
+
+    The first reading after the restart meets a cold JVM. Kafka's data is then in the page cache,
+    and leatd's comes from the disk."""
 
     shape = {"record_bytes": 100, "batch_bytes": 16 * KIB}
 
@@ -129,17 +142,14 @@ class Fetch:
             made = bench.generate(server, **self.shape, count=count, seconds=0, in_flight=32)[0]
             batch_records = made["records"] // made["requests"]
             span = {"setup": "none", "to": count * batch_records, "pinned": False}
-            if not self.is_tail:
-                server.stop()
-                server, _ = start(fresh=False)
-            warm = {"seconds": WARM_S} if self.is_tail else {"passes": 1, "seconds": 0}
             if self.is_tail:
                 span["from"] = count * 3 // 4 * batch_records
-            first = bench.generate(server, mode="fetch", **self.shape, **span, **warm)[0]
-            again = bench.generate(server, mode="fetch", **self.shape, **span,
-                                   seconds=bench.arguments.seconds)[0]
-            if not self.is_tail:
-                out[f"{side}/first reading"] = first
+            else:
+                server.stop()
+                server, _ = start(fresh=False)
+                out[f"{side}/first reading, cold"] = bench.generate(
+                    server, mode="fetch", **self.shape, **span, passes=1, seconds=0)[0]
+            again = measure_warm(bench, side, server, mode="fetch", **self.shape, **span)
             out[side if self.is_tail else f"{side}/again"] = again
             server.stop()
         return out
@@ -174,7 +184,7 @@ def rows(load, small, fetch, start, idle):
         "kafka-one-record": ("one 100 B record a request, 16 in flight",
                              Produce(small, **one_record, in_flight=16)),
         "kafka-partitions-1000": ("one record for each of 1,000 partitions a request",
-                                  Produce(load, 40, **one_record, partitions=1000, in_flight=1)),
+                                  Produce(load, **one_record, partitions=1000, in_flight=1)),
         "kafka-fetch-tail": ("the newest 16 MiB again and again, 1 MiB answers",
                              Fetch(fetch, True)),
         "kafka-fetch-old": ("1 GiB that another process wrote, the first time and again",

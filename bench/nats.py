@@ -12,6 +12,7 @@ REQUEST = (("records_s", "requests/s", 0), ("cpu_us_request", "CPU us/request", 
            ("p50_us", "p50 us", 0), ("p99_us", "p99 us", 0))
 IDLE = (("kb_connection", "kB/connection", 2), ("rss_mb", "RSS MB", 1))
 START_S = 30
+WARM_S = 1
 VERSION = "2.15.1"
 
 
@@ -69,7 +70,13 @@ def await_info(bench, server):
 
 
 class Nats:
-    """One shape of load; every side in turn, with a process of its own."""
+    """One shape of load; every side in turn, with a process of its own.
+
+    The floor receives up to 64 KiB, finds each message, and writes it with its MSG line to the
+    subscribers, once a turn; it checks and counts nothing. The generator writes 64 KiB at a time,
+    keeps at most 4 MiB in flight per subscriber, discards its input in the kernel, and ends with
+    PING and PONG. A wrong number of bytes fails the row. Messages count where they arrive, or where
+    they are published if there is no subscriber. With `single`, system calls limit every side."""
 
     def __init__(self, metrics=FLOW, cores=1, **shape):
         self.metrics = metrics
@@ -83,13 +90,15 @@ class Nats:
             bench.fresh_data()
             server = bench.launch(command, pinned, environment)
             await_info(bench, server)
-            out[side] = self.generate(bench, server, pinned)
+            if self.metrics is not IDLE:
+                self.generate(bench, server, pinned, WARM_S)
+            out[side] = self.generate(bench, server, pinned, bench.arguments.seconds)
             server.stop()
         return out
 
-    def generate(self, bench, server, pinned):
+    def generate(self, bench, server, pinned, seconds):
         command = [bench.floor_path.with_name("bench_natsgen"), "--json", "1", "--port",
-                   bench.nats_port, "--pid", server.pid, "--seconds", bench.arguments.seconds]
+                   bench.nats_port, "--pid", server.pid, "--seconds", seconds]
         for name, value in self.shape.items():
             command += ["--" + name.replace("_", "-"), value]
         cpus = bench.generator_cpus if pinned else bench.all_cpus

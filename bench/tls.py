@@ -1,5 +1,9 @@
 """TLS benchmarks: the overhead per request, per connection and per login."""
 # SPDX-License-Identifier: Apache-2.0
+#
+# A load is compared with the same load without TLS, plus the CPU time that `openssl speed` needs to
+# encrypt as many bytes. Its MB/s are those of bench_tlslink, which encrypts for the generator. The
+# aims are 1.25 times that CPU, 20 KB per idle connection, and 0.9 times the handshakes of s_server.
 import re
 import socket
 import ssl

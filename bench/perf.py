@@ -1,0 +1,156 @@
+"""Benchmarks driven by ProducerPerformance and ConsumerPerformance, on one node and on three."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# The three loads of a row run in order on the same brokers, each after its own warm-up. Every round
+# starts the tool again, so the rate that it reports includes the warm-up of the client's JVM. CPU
+# is that of the brokers, from the tool's start to its exit.
+import functools
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from typing import Any
+
+import cluster
+import kafka
+import warm
+
+TIMEOUT_S = 600
+READY_S = 120
+RECORD_BYTES = 100
+METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3))
+# The options of bin/kafka-producer-perf-test.sh and bin/kafka-consumer-perf-test.sh.
+JAVA = ["java", "-Xmx512m", *kafka.JAVA_OPTIONS]
+
+
+class Brokers:
+    """The running brokers of one side, and the loads on them."""
+
+    def __init__(self, bench: Any, servers: Sequence[Any], ports: Sequence[int]) -> None:
+        self.bench, self.servers = bench, servers
+        self.address = ",".join(f"127.0.0.1:{port}" for port in ports)
+        self.client = cluster.Cluster.client()
+        self.contacts = {"bootstrap.servers": self.address, "log_level": 0}
+        self.group_count = 0
+
+    def create(self, topic: str, partitions: int) -> None:
+        """Creates a topic with a replica on each broker, and waits until all are in sync."""
+        admin = cluster.Cluster.client("admin")
+        client = admin.AdminClient(self.contacts)
+        replicas = len(self.servers)
+        new = admin.NewTopic(topic, partitions, replicas,
+                             config={"min.insync.replicas": str(min(replicas, 2))})
+        until_s = time.monotonic() + READY_S
+        while time.monotonic() < until_s:
+            try:
+                found = client.list_topics(timeout=10).topics.get(topic)
+                if not found:
+                    client.create_topics([new])[topic].result()
+                elif sum(len(each.isrs) for each in found.partitions.values()) == (
+                        partitions * replicas):
+                    self.stored(topic, partitions)  # fails until every leader has its partition
+                    return
+            except self.client.KafkaException:
+                pass  # a broker has not registered, or has not seen the topic yet
+            time.sleep(0.2)
+        raise self.bench.failed(f"the topic {topic} is not ready after {READY_S} s")
+
+    def stored(self, topic: str, partitions: int) -> int:
+        """Returns the sum of the high watermarks."""
+        consumer = self.client.Consumer({**self.contacts, "group.id": "bench"})
+        try:
+            return sum(consumer.get_watermark_offsets(self.client.TopicPartition(topic, index),
+                                                      timeout=30)[1] for index in range(partitions))
+        finally:
+            consumer.close()
+
+    def run(self, tool: str, arguments: str) -> tuple[str, float]:
+        """Returns the tool's output, and the CPU time that the brokers used meanwhile."""
+        command = [*JAVA, "-cp", f"{kafka.jars_path(self.bench.arguments.build)}/*",
+                   f"org.apache.kafka.tools.{tool}", "--bootstrap-server", self.address,
+                   *arguments.split()]
+        before_s = warm.cpu_s(self.servers)
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S,
+                                  check=False)
+        except subprocess.TimeoutExpired as error:
+            raise self.bench.failed(f"{tool} timed out") from error
+        if done.returncode != 0:
+            raise self.bench.failed(f"{tool}: {(done.stdout + done.stderr).strip()[-300:]}")
+        return done.stdout, warm.cpu_s(self.servers) - before_s
+
+    def produce(self, topic: str, partitions: int, count: int) -> warm.Measurement:
+        """The high watermarks must advance by exactly `count`."""
+        before = self.stored(topic, partitions)
+        out, cpu_s = self.run("ProducerPerformance", f"--topic {topic} --num-records {count} "
+                              f"--record-size {RECORD_BYTES} --throughput -1 "
+                              "--command-property acks=all")
+        total = re.search(rf"^{count} records sent, ([\d.]+) records/sec.*99\.9th", out, re.M)
+        stored = self.stored(topic, partitions) - before
+        if not total or stored != count:
+            raise self.bench.failed(f"{stored} of {count} records were stored: {out[-300:]}")
+        return {"records": count, "records_s": float(total[1]), "cpu_s_m": cpu_s / count * 1e6}
+
+    def consume(self, topic: str, count: int) -> warm.Measurement:
+        """A new group must receive `count` records. The rate excludes the time to join it."""
+        self.group_count += 1
+        out, cpu_s = self.run("ConsumerPerformance", f"--topic {topic} --num-records {count} "
+                              f"--group bench-{self.group_count} --timeout 60000")
+        lines = [line.split(", ") for line in out.splitlines() if line.count(", ") > 5]
+        found = dict(zip(*lines)) if len(lines) == 2 else {}
+        received = int(found.get("data.consumed.in.nMsg", 0))
+        size = float(found.get("data.consumed.in.MB", 0)) * kafka.MIB
+        if received < count or abs(size - received * RECORD_BYTES) > kafka.KIB:
+            raise self.bench.failed(f"{received} of {count} records were received: {out[-300:]}")
+        return {"records": received, "records_s": float(found["fetch.nMsg.sec"]),
+                "cpu_s_m": cpu_s / received * 1e6}
+
+
+class Perf:
+    """Produces `count` records a round to 1 and to 48 partitions, then consumes twice as many from
+    the start of the single partition."""
+
+    metrics = METRICS
+
+    def __init__(self, is_cluster: bool, count: int) -> None:
+        self.is_cluster, self.count = is_cluster, count
+
+    def start(self, bench: Any, side: str) -> Brokers:
+        if self.is_cluster:
+            nodes = cluster.Cluster(bench, side)
+            return Brokers(bench, nodes.brokers(), [nodes.ports[node] for node in cluster.NODES])
+        server, _ = dict(kafka.servers(bench))[side]()
+        return Brokers(bench, [server], [bench.port])
+
+    def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
+        out = {}
+        count = max(round(self.count * bench.arguments.scale), 1000)
+        brokers = self.start(bench, side)
+        brokers.create("one", 1)
+        brokers.create("many", 48)
+        loads = {"produce, 1 partition": functools.partial(brokers.produce, "one", 1, count),
+                 "produce, 48 partitions": functools.partial(brokers.produce, "many", 48, count),
+                 "consume": functools.partial(brokers.consume, "one", 2 * count)}
+        for part, load in loads.items():
+            print(f"bench: {side}: {part}", file=sys.stderr)
+            facts = warm.up(bench, side, brokers.servers, load)
+            out[f"{side}/{part}"] = {**load(), **facts}
+        return out
+
+    def measure(self, bench: Any) -> dict[str, warm.Measurement]:
+        out = {}
+        for side in cluster.SIDES if bench.has_leatd else ("kafka",):
+            try:
+                out.update(self.loads(bench, side))
+            except cluster.Cluster.client().KafkaException as error:
+                raise bench.failed(f"{side}: {error}") from error
+            for server in list(bench.servers):
+                server.stop(9)
+        return out
+
+
+ROWS = {
+    "perf-1-node": ("Kafka's tools, 1 node", Perf(False, 3_000_000)),
+    "perf-3-nodes": ("Kafka's tools, 3 nodes", Perf(True, 2_000_000)),
+}

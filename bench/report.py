@@ -1,0 +1,209 @@
+#!/usr/bin/python3
+"""Generates the tables of the READMEs and the chart from bench/results.json."""
+# SPDX-License-Identifier: Apache-2.0
+import argparse
+import html
+import json
+import math
+import pathlib
+import re
+import sys
+from collections.abc import Iterator
+from collections.abc import Sequence
+
+sys.dont_write_bytecode = True
+import results
+from results import Pair
+from results import Run
+
+RATE, CPU = "records_s", "cpu_s_m"  # CPU seconds per million messages are microseconds per message
+HEADLINE = ("natsbench-", "perf-")
+PEERS = ("kafka", "nats-server")  # with their defaults
+# The row and part of each ratio in the project's README.
+SUMMARY = (("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
+           ("natsbench-async", ""), ("natsbench-consume", ""), ("natsbench-kv-get", ""))
+LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 300, 290, 22, 58
+BAR_PX = PANEL_PX - 60  # leaves room for the value
+WIN_COLOR, LOSS_COLOR = "#0072b2", "#d55e00"
+
+
+class Refused(Exception):
+    """The input cannot be published."""
+
+
+def rows_of(runs: Sequence[Run]) -> list[Pair]:
+    """Returns the pairs of all runs, headline rows first. A row replaces one of an earlier run."""
+    for key in ("commit", "machine"):
+        if len(found := {run[key] for run in runs}) > 1:
+            raise Refused(f"the runs differ in their {key}: {'; '.join(sorted(found))}")
+    rows = {name: row for run in runs for name, row in run["rows"].items()}
+    failed = {name for run in runs for name in run["failures"] if rows[name] is run["rows"][name]}
+    if failed:
+        raise Refused(f"these rows failed: {', '.join(sorted(failed))}")
+    return sorted(results.pairs(rows), key=lambda pair: not pair.name.startswith(HEADLINE))
+
+
+def label(pair: Pair) -> str:
+    name = pair.row["text"] if pair.name.startswith(HEADLINE) else f"`{pair.name}`"
+    return f"{name}: {pair.part}" if pair.part else name
+
+
+def peer(pair: Pair) -> str:
+    return pair.side + ("" if pair.is_stable else " (not stable)")
+
+
+def figure(value: float) -> str:
+    """Rounds to three significant digits, which is more than a repetition reproduces."""
+    if value == 0:
+        return "0"
+    digits = 2 - math.floor(math.log10(abs(value)))
+    return f"{round(value, digits):,.{max(digits, 0)}f}"
+
+
+def is_loss(pair: Pair, key: str) -> bool:
+    ratio = round(pair.ratio(key), 2)
+    return pair.side.startswith(PEERS) and (ratio < 1 if key == RATE else ratio > 1)
+
+
+def ratio_cell(pair: Pair, key: str) -> str:
+    return f"**{pair.ratio(key):.2f}**" if is_loss(pair, key) else f"{pair.ratio(key):.2f}"
+
+
+def is_per_message(pair: Pair) -> bool:
+    keys = [metric[0] for metric in pair.row["metrics"]]
+    return RATE in keys and bool(pair.ratio(RATE) and pair.ratio(CPU))
+
+
+def conditions(runs: Sequence[Run]) -> list[str]:
+    versions = dict.fromkeys(version for run in runs for version in run["versions"])
+    repeats = " or ".join(str(count) for count in sorted({run["repeat"] for run in runs}))
+    warnings = dict.fromkeys(warning for run in runs for warning in run["warnings"])
+    return [f"Commit `{runs[0]['commit']}`, measured on {runs[-1]['date']}: {runs[0]['machine']}.",
+            " ".join([f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.",
+                      *warnings])]
+
+
+def table(pairs: Sequence[Pair]) -> list[str]:
+    """Returns the rows with a rate and a cost per message, then every figure of the other rows."""
+    lines = results.markdown(
+        ["load", "beside", "Leat, msg/s", "other, msg/s", "rate ratio", "Leat, µs CPU",
+         "other, µs CPU", "CPU ratio"], 2,
+        [[label(pair), peer(pair),
+          *(cell for key in (RATE, CPU)
+            for cell in (*map(figure, pair.medians(key)), ratio_cell(pair, key)))]
+         for pair in pairs if is_per_message(pair)])
+    rest = [[label(pair), peer(pair) or "-", unit, mine, other, ratio]
+            for pair in pairs if not is_per_message(pair)
+            for _, _, unit, _, other, mine, ratio, _ in results.lines_of(pair)
+            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None]
+    if rest:
+        lines += ["", *results.markdown(["load", "beside", "figure", "Leat", "other", "ratio"], 3,
+                                        rest)]
+    return lines
+
+
+def losses(pairs: Sequence[Pair]) -> list[str]:
+    lines = []
+    for pair in filter(is_per_message, pairs):
+        found = [f"{pair.ratio(key):.2f} times the {name}"
+                 for key, name in ((RATE, "rate"), (CPU, "CPU")) if is_loss(pair, key)]
+        if found:
+            lines.append(f"- {label(pair)}: {' and '.join(found)} of {peer(pair)}.")
+    return lines or ["Leat loses no comparison of rate or CPU per message in the table."]
+
+
+def summary(pairs: Sequence[Pair]) -> list[str]:
+    return results.markdown(
+        ["load", "beside", "Leat's rate", "Leat's CPU per message"], 2,
+        [[label(pair), peer(pair), f"{pair.ratio(RATE):.2f} times", f"{pair.ratio(CPU):.2f} times"]
+         for wanted in SUMMARY for pair in pairs
+         if (pair.name, pair.part) == wanted and pair.side in PEERS and is_per_message(pair)])
+
+
+def text(x: float, y: float, content: str, attributes: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}"{attributes}>{html.escape(content, quote=False)}</text>'
+
+
+def panel(pairs: Sequence[Pair], key: str, left: int, title: str) -> Iterator[str]:
+    """Draws one bar for each ratio, on a linear scale from 0, and a line at 1."""
+    unit_px = BAR_PX / max([1, *(pair.ratio(key) for pair in pairs)])
+    yield text(left, 20, title, ' font-weight="bold"')
+    yield text(left + unit_px, TOP_PX - 12, "1 = the other server", ' text-anchor="middle"')
+    yield (f'<path d="M{left + unit_px:.0f} {TOP_PX - 6}v{len(pairs) * LINE_PX + 6}" '
+           'stroke="#999" stroke-dasharray="3"/>')
+    for index, pair in enumerate(pairs):
+        y, width = TOP_PX + index * LINE_PX, pair.ratio(key) * unit_px
+        color = LOSS_COLOR if is_loss(pair, key) else WIN_COLOR
+        yield f'<rect x="{left}" y="{y}" width="{width:.1f}" height="15" fill="{color}"/>'
+        yield text(left + width + 5, y + 12, f"{pair.ratio(key):.2f}")
+
+
+def chart(pairs: Sequence[Pair]) -> str:
+    shown = [pair for pair in pairs
+             if pair.name.startswith(HEADLINE) and pair.side in PEERS and is_per_message(pair)]
+    width, height = LABEL_PX + 2 * PANEL_PX, TOP_PX + len(shown) * LINE_PX + 30
+    return "\n".join([
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
+        f'viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="12" role="img">',
+        "<title>Leat's CPU per message and rate, relative to nats-server and Kafka</title>",
+        f'<rect width="{width}" height="{height}" fill="#fff"/>',
+        *(text(LABEL_PX - 8, TOP_PX + index * LINE_PX + 12,
+               label(pair) + ("" if pair.is_stable else " *"), ' text-anchor="end"')
+          for index, pair in enumerate(shown)),
+        *panel(shown, CPU, LABEL_PX, "CPU per message (less is better)"),
+        *panel(shown, RATE, LABEL_PX + PANEL_PX, "Rate (more is better)"),
+        text(8, height - 10, "Leat syncs before each acknowledgement; nats-server and Kafka do not."
+             + ("" if all(pair.is_stable for pair in shown) else " * The JVM was not stable.")),
+        "</svg>", ""])
+
+
+def fill(path: pathlib.Path, blocks: dict[str, list[str]]) -> str:
+    """Returns the file's content, with each block between the markers that bear its name."""
+    content = path.read_text(encoding="utf-8")
+    for name, lines in blocks.items():
+        begin, end = f"<!-- generated: {name} -->\n", f"<!-- end: {name} -->\n"
+        before, _, rest = content.partition(begin)
+        _, found, after = rest.partition(end)
+        if not found:
+            raise Refused(f"{path} lacks the lines {begin.strip()} and {end.strip()}")
+        content = before + begin + "\n" + "\n".join(lines) + "\n\n" + end + after
+    return content
+
+
+def generate(root: pathlib.Path, runs: Sequence[Run]) -> dict[pathlib.Path, str]:
+    """Returns the content that each file must have."""
+    pairs = rows_of(runs)
+    report, front = root / "bench/README.md", root / "README.md"
+    return {root / "bench/results.json": json.dumps(runs, indent=1) + "\n",
+            root / "bench/chart.svg": chart(pairs),
+            report: fill(report, {"figures": [*conditions(runs), "", *table(pairs)],
+                                  "losses": losses(pairs)}),
+            front: fill(front, {"ratios": summary(pairs)})}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("runs", nargs="*", type=pathlib.Path,
+                        help="files from `bench/run --json`, which replace bench/results.json")
+    parser.add_argument("--check", action="store_true",
+                        help="write nothing, and fail if a file is out of date")
+    parser.add_argument("--root", type=pathlib.Path, default=results.ROOT, help="the repository")
+    arguments = parser.parse_args()
+    try:
+        runs = [json.loads(path.read_text()) for path in arguments.runs] or json.loads(
+            (arguments.root / "bench/results.json").read_text())
+        files = generate(arguments.root, runs)
+    except (OSError, json.JSONDecodeError, Refused) as error:
+        sys.exit(f"report: {error}")
+    stale = [path for path, content in files.items()
+             if not path.exists() or path.read_text(encoding="utf-8") != content]
+    for path in stale:
+        if arguments.check:
+            print(f"report: {path} is out of date; run bench/report.py", file=sys.stderr)
+        else:
+            path.write_text(files[path], encoding="utf-8")
+    return 1 if stale and arguments.check else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,73 @@
+"""Warms up a server: a JVM until its CPU time per record is stable, other servers for one round."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# A round is calm if it costs at most 5% less CPU per record than the cheapest earlier round, and
+# the JIT compiler's threads take at most 5% of the brokers' CPU. The second condition is needed
+# because noise can hide a falling cost. A JVM is stable after two consecutive calm rounds. The
+# measurement is one more round, so that the criterion does not select the result.
+import pathlib
+import shutil
+import sys
+import time
+from collections.abc import Callable
+from collections.abc import Sequence
+from typing import Any
+
+Measurement = dict[str, Any]
+
+CALM_ROUNDS = 2
+GAIN_MAX = 0.05
+COMPILER_SHARE_MAX = 0.05
+DISK_BYTES_MAX = 16 << 30  # that one warm-up may fill
+
+
+def cpu_s(servers: Sequence[Any]) -> float:
+    return sum(server.cpu_s() for server in servers)
+
+
+def compiler_s(servers: Sequence[Any]) -> dict[str, float]:
+    """Returns the CPU time of each JIT compiler thread, by thread id."""
+    found = {}
+    for server in servers:
+        for task in pathlib.Path(f"/proc/{server.pid}/task").iterdir():
+            try:
+                if "CompilerThre" in (task / "comm").read_text():
+                    found[task.name] = int((task / "schedstat").read_text().split()[0]) / 1e9
+            except (FileNotFoundError, ProcessLookupError):
+                continue  # the thread has exited
+    return found
+
+
+def is_stable(rounds: Sequence[Measurement]) -> bool:
+    costs = [each["cpu_s_m"] for each in rounds]
+    return len(rounds) > CALM_ROUNDS and all(
+        costs[at] >= (1 - GAIN_MAX) * min(costs[:at])
+        and rounds[at]["compiler_share"] <= COMPILER_SHARE_MAX
+        for at in range(len(rounds) - CALM_ROUNDS, len(rounds)))
+
+
+def jvm(bench: Any, servers: Sequence[Any], load: Callable[[], Measurement]) -> Measurement:
+    """Repeats the load until the JVMs are stable, or a limit of time or disk space is reached."""
+    rounds: list[Measurement] = []
+    until_s = time.monotonic() + bench.arguments.warm_limit
+    used_max = shutil.disk_usage(bench.folder).used + DISK_BYTES_MAX
+    while True:
+        began_s, before = cpu_s(servers), compiler_s(servers)
+        cost = load()["cpu_s_m"]
+        compiled_s = sum(now - before.get(task, 0) for task, now in compiler_s(servers).items())
+        share = compiled_s / (cpu_s(servers) - began_s)
+        rounds.append({"cpu_s_m": cost, "compiler_share": round(share, 4)})
+        print(f"bench: warm-up round {len(rounds)}: {cost:.4g} us of CPU per record, "
+              f"{share:.0%} in the JIT compiler", file=sys.stderr)
+        if (is_stable(rounds) or time.monotonic() > until_s
+                or shutil.disk_usage(bench.folder).used > used_max):
+            return {"is_stable": is_stable(rounds), "warm_up": rounds}
+
+
+def up(bench: Any, side: str, servers: Sequence[Any],
+       load: Callable[[], Measurement]) -> Measurement:
+    """Warms up the servers of one side. Returns the facts to add to its measurement."""
+    if side.startswith("kafka"):
+        return jvm(bench, servers, load)
+    load()
+    return {}
