@@ -13,8 +13,10 @@
 
 static struct nats_bound *bound_of(struct nats_core *home, const struct broker_topic *topic)
 {
-    list_for_each (node, &home->bounds) {
-        struct nats_bound *bound = LIST_ENTRY(node, struct nats_bound, node);
+    struct subject_set_search search = {&home->bound_filters, 0, topic->binding->filters[0],
+                                        SIZE_MAX};
+    for (struct subject_set_entry *at = NULL; (at = subject_set_next(&search, at));) {
+        struct nats_bound *bound = CONTAINER_OF(at, struct nats_bound_filter, entry)->bound;
         if (uuid_equal(&bound->topic->id, &topic->id))
             return bound;
     }
@@ -23,8 +25,10 @@ static struct nats_bound *bound_of(struct nats_core *home, const struct broker_t
 
 static void bound_free(struct nats_core *home, struct nats_bound *bound)
 {
-    for (size_t i = 0; i < bound->count; i++)
+    for (size_t i = 0; i < bound->count; i++) {
         interest_remove(home->bound_interest, &bound->filters[i].interest);
+        subject_set_remove(&home->bound_filters, &bound->filters[i].entry);
+    }
     list_remove(&bound->node);
     broker_topic_unref(bound->topic);
     free(bound);
@@ -42,6 +46,8 @@ static enum err bound_add(struct nats_core *home, const struct broker_topic *top
     for (size_t i = 0; i < count && !err; i++) {
         struct nats_bound_filter *filter = &bound->filters[bound->count++];
         filter->bound = bound;
+        filter->entry.subject = topic->binding->filters[i];
+        subject_set_add(&home->bound_filters, &filter->entry);
         interest_set(&filter->interest, topic->binding->filters[i], 0);
         err = interest_add(home->bound_interest, &filter->interest);
     }
@@ -78,6 +84,7 @@ enum err nats_bound_open(struct nats_core *home)
         .cache_entries = CACHE_ENTRIES,
     };
     list_init(&home->bounds);
+    subject_set_init(&home->bound_filters);
     list_init(&home->bound_listener.node);
     home->bound_interest = interest_new(&options);
     if (!home->bound_interest)
@@ -136,10 +143,8 @@ bool nats_bound_collides(struct nats_core *home, struct slice filter)
     if (!subject_has_wildcard(filter))
         return interest_match(home->bound_interest, filter, &match) != ERR_OK ||
                match->plain_count > 0;
-    list_for_each (node, &home->bounds)
-        if (nats_bound_topic_collides(LIST_ENTRY(node, struct nats_bound, node)->topic, filter))
-            return true;
-    return false;
+    struct subject_set_search search = {&home->bound_filters, 0, filter, SIZE_MAX};
+    return subject_set_next(&search, NULL) != NULL;
 }
 
 bool nats_bound_is_wanted(struct nats_core *home, const struct broker_topic *topic)

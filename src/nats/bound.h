@@ -11,7 +11,8 @@ struct nats_bound {
     const struct broker_topic *topic; /* a reference; always the newest version */
     size_t count;
     struct nats_bound_filter {
-        struct interest_sub interest; /* in home->bound_interest */
+        struct interest_sub interest;   /* in home->bound_interest */
+        struct subject_set_entry entry; /* in home->bound_filters */
         struct nats_bound *bound;
     } filters[];
 };

@@ -8,6 +8,7 @@
 #include "broker/subject.h"
 #include "lib/base/map.h"
 #include "lib/base/metrics.h"
+#include "lib/base/subject_set.h"
 #include "lib/interest/interest.h"
 #include "nats/auth/error.h"
 #include "nats/nats.h"
@@ -128,6 +129,7 @@ struct nats_core {
     uint32_t account_state_count;               /* room in spaces */
     struct interest *view_interest;             /* filters below the view's prefix */
     struct interest *bound_interest;            /* filters that are bound to topics */
+    struct subject_set bound_filters;           /* the same, to find overlaps */
     struct list bounds;                         /* struct nats_bound */
     struct broker_topic_listener bound_listener;
     struct nats_streams *streams; /* nats/streams.h; NULL: there is no authorizer */

@@ -100,7 +100,11 @@ class Growth(jetstream.StreamCase):
                 "name": f"S{i}", "subjects": [f"s.*.{i}.{j}" for j in range(8)],
                 "storage": "memory"})) for i in itertools.islice(self.numbers, count))
 
-        self.assert_flat(lambda: create(1500), create)
+        def subscribe():
+            self.talk.send(b"SUB other.* 0\r\nUNSUB 0\r\n" * 200)
+            self.talk.settle()
+
+        self.assert_flat(lambda: create(1500), create, subscribe)
         for subject in ("s.eu.7.7", "s.>", "*.*.*.0"):
             error = self.talk.api("STREAM.CREATE.T", {
                 "name": "T", "subjects": [subject], "no_ack": True})["error"]
