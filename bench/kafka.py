@@ -94,10 +94,11 @@ def create_topic(bench, server, shape):
 
 def measure_warm(bench: Any, side: str, server: Any, **options: Any) -> warm.Measurement:
     """Warms up the server with a load of the generator, then measures that load."""
-    def load(seconds: int = WARM_S) -> warm.Measurement:
-        return bench.generate(server, **options, seconds=seconds)[0]
+    def load(seconds: int = WARM_S, **more: int) -> warm.Measurement:
+        return bench.generate(server, **{**options, **more}, seconds=seconds)[0]
 
-    facts = warm.up(bench, side, [server], load)
+    small = {"fetch_bytes": 16 * KIB} if options.get("mode") == "fetch" else {"batch_records": 1}
+    facts = warm.up(bench, side, [server], load, lambda: load(**small))
     return {**load(bench.arguments.seconds), **facts}
 
 

@@ -92,11 +92,11 @@ class Brokers:
             raise self.bench.failed(f"{stored} of {count} records were stored: {out[-300:]}")
         return {"records": count, "records_s": float(total[1]), "cpu_s_m": cpu_s / count * 1e6}
 
-    def consume(self, topic: str, count: int) -> warm.Measurement:
+    def consume(self, topic: str, count: int, options: str = "") -> warm.Measurement:
         """A new group must receive `count` records. The rate excludes the time to join it."""
         self.group_count += 1
         out, cpu_s = self.run("ConsumerPerformance", f"--topic {topic} --num-records {count} "
-                              f"--group bench-{self.group_count} --timeout 60000")
+                              f"--group bench-{self.group_count} --timeout 60000 {options}")
         lines = [line.split(", ") for line in out.splitlines() if line.count(", ") > 5]
         found = dict(zip(*lines)) if len(lines) == 2 else {}
         received = int(found.get("data.consumed.in.nMsg", 0))
@@ -132,9 +132,10 @@ class Perf:
         loads = {"produce, 1 partition": functools.partial(brokers.produce, "one", 1, count),
                  "produce, 48 partitions": functools.partial(brokers.produce, "many", 48, count),
                  "consume": functools.partial(brokers.consume, "one", 2 * count)}
+        primes = {"consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
         for part, load in loads.items():
             print(f"bench: {side}: {part}", file=sys.stderr)
-            facts = warm.up(bench, side, brokers.servers, load)
+            facts = warm.up(bench, side, brokers.servers, load, primes.get(part))
             out[f"{side}/{part}"] = {**load(), **facts}
         return out
 

@@ -45,6 +45,8 @@ def rows_of(runs: Sequence[Run]) -> list[Pair]:
 
 def label(pair: Pair) -> str:
     name = pair.row["text"] if pair.name.startswith(HEADLINE) else f"`{pair.name}`"
+    if pair.name.startswith("natsbench-"):
+        name = f"nats bench {name}"
     return f"{name}: {pair.part}" if pair.part else name
 
 

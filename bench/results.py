@@ -17,7 +17,7 @@ Run = dict[str, Any]
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 HEAD = ["row", "part", "unit", "beside", "its value", "leatd", "leatd / it", "leatd's range"]
-QUIET_LOAD_MAX = 0.5
+QUIET_CPUS_MAX = 0.25
 
 
 @dataclasses.dataclass
@@ -69,6 +69,18 @@ def output(*command: object) -> str:
     return (done.stdout or done.stderr).strip() if done.returncode == 0 else ""
 
 
+def busy_cpus() -> float:
+    """Returns the number of CPUs in use during the next second. The load average would still
+    include the build that has just ended."""
+    def busy_s() -> float:
+        user, nice, system = pathlib.Path("/proc/stat").read_text().split()[1:4]
+        return (int(user) + int(nice) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+    before_s = busy_s()
+    time.sleep(1)
+    return busy_s() - before_s
+
+
 def conditions(bench: Any, versions: list[str]) -> Run:
     """Returns what is needed to compare this run with another one."""
     arguments = bench.arguments
@@ -81,8 +93,8 @@ def conditions(bench: Any, versions: list[str]) -> Run:
         pathlib.Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip()
         + " on the server's side, in the default network namespace")
     warnings = []
-    if bench.load > QUIET_LOAD_MAX:
-        warnings.append(f"NOT QUIET: the load was {bench.load:.1f} before the start.")
+    if busy_cpus() > QUIET_CPUS_MAX:
+        warnings.append("NOT QUIET: other programs were using the CPUs at the start.")
     if kind in ("tmpfs", "ramfs"):
         warnings.append("NO DISK: the data was in memory, where a sync costs nothing.")
     if not bench.has_leatd:

@@ -49,7 +49,7 @@ def is_stable(rounds: Sequence[Measurement]) -> bool:
 def jvm(bench: Any, servers: Sequence[Any], load: Callable[[], Measurement]) -> Measurement:
     """Repeats the load until the JVMs are stable, or a limit of time or disk space is reached."""
     rounds: list[Measurement] = []
-    until_s = time.monotonic() + bench.arguments.warm_limit
+    until_s = time.monotonic() + bench.arguments.warm_limit * len(servers)
     used_max = shutil.disk_usage(bench.folder).used + DISK_BYTES_MAX
     while True:
         began_s, before = cpu_s(servers), compiler_s(servers)
@@ -64,10 +64,15 @@ def jvm(bench: Any, servers: Sequence[Any], load: Callable[[], Measurement]) -> 
             return {"is_stable": is_stable(rounds), "warm_up": rounds}
 
 
-def up(bench: Any, side: str, servers: Sequence[Any],
-       load: Callable[[], Measurement]) -> Measurement:
-    """Warms up the servers of one side. Returns the facts to add to its measurement."""
+def up(bench: Any, side: str, servers: Sequence[Any], load: Callable[[], Measurement],
+       prime: Callable[[], object] | None = None) -> Measurement:
+    """Warms up the servers of one side. Returns the facts to add to its measurement.
+
+    A JVM optimises a method only after thousands of calls, so a load with few, large requests can
+    look stable while it is still interpreted. `prime` is the same load in small requests."""
     if side.startswith("kafka"):
+        if prime:
+            prime()
         return jvm(bench, servers, load)
     load()
     return {}
