@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import http.client
+import json
 import os
 import pathlib
 import sys
@@ -248,6 +249,37 @@ class FullTest(unittest.TestCase):
         self.assertEqual(publish(lost + 1), {"stream": "S", "seq": lost + 1})
         self.assertEqual([one.subject for one in client.pull("S", "C", lost + 1, 20)[0]],
                          [f"s.{number}" for number in range(1, lost + 2)])
+
+    def test_a_refused_batch_decides_nothing(self):
+        """Its messages remove none, and are not the reason that later ones are given."""
+        client = jetstream.Client(self.server.nats_port)
+        self.addCleanup(client.close)
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "max_msgs": 2,
+                                        "discard": "new", "allow_rollup_hdrs": True})
+        client.must("STREAM.CREATE.PROBE", {"name": "PROBE"})
+        client.request("s.a", "old", [("Nats-Msg-Id", "old")])
+        before = client.must("STREAM.INFO.S")["state"]
+        expects = ("Nats-Expected-Last-Subject-Sequence", 1)
+        burst = [("s.a", "new", [expects, ("Nats-Rollup", "sub"), ("Nats-Msg-Id", "new")]),
+                 ("s.a", "late", [expects]),
+                 ("s.a", "new", [("Nats-Msg-Id", "new")]),
+                 ("s.a", "old", [("Nats-Msg-Id", "old")]),
+                 ("s.b", "next", [("Nats-Expected-Last-Msg-Id", "new")]),
+                 ("s.c", "too many", [])]
+
+        def outcomes():
+            answers = [json.loads(answer) for answer in client.burst(burst)]
+            return [answer["seq"] or answer["error"]["description"] for answer in answers]
+
+        disk.fill(self.folder)
+        full = case.eventually(lambda: client.request("PROBE").json().get("error"), DEADLINE_S)
+        why = full["description"]
+        self.assertEqual(outcomes(), [why, why, why, 1, why, why])
+        self.assertEqual(client.must("STREAM.INFO.S")["state"], before)
+        disk.free(self.folder)
+        self.assertTrue(case.eventually(lambda: client.request("PROBE").json()["seq"], DEADLINE_S))
+        self.assertEqual(outcomes(),
+                         [2, "wrong last sequence: 2", 2, 1, 3, "maximum messages exceeded"])
 
     def test_copies_of_a_stream_retry_with_pauses(self):
         client = jetstream.Client(self.server.nats_port)

@@ -91,16 +91,29 @@ class Client(nats.Client):
         self.send(f"UNSUB {sid}\r\n".encode())
         self.others = [message for message in self.others if message.sid != sid]
 
-    def publish(self, subject, body=b"", headers=(), reply=""):
+    @staticmethod
+    def encode(subject, body=b"", headers=(), reply=""):
         """headers: (name, value) pairs."""
         body = body.encode() if isinstance(body, str) else body
         if not headers:
-            self.send(f"PUB {subject} {reply} {len(body)}\r\n".encode() + body + b"\r\n")
-            return
+            return f"PUB {subject} {reply} {len(body)}\r\n".encode() + body + b"\r\n"
         block = "NATS/1.0\r\n" + "".join(f"{name}: {value}\r\n" for name, value in headers) + "\r\n"
         block = block.encode()
-        self.send(f"HPUB {subject} {reply} {len(block)} {len(block) + len(body)}\r\n".encode()
-                  + block + body + b"\r\n")
+        return (f"HPUB {subject} {reply} {len(block)} {len(block) + len(body)}\r\n".encode()
+                + block + body + b"\r\n")
+
+    def publish(self, subject, body=b"", headers=(), reply=""):
+        self.send(self.encode(subject, body, headers, reply))
+
+    def burst(self, messages):
+        """Sends (subject, body, headers) triples in one write; returns the response bodies."""
+        inbox = f"{self.inbox}.{self.sid + 1}"
+        sid = self.subscribe(f"{inbox}.*")
+        self.send(b"".join(self.encode(*message, f"{inbox}.{number}")
+                           for number, message in enumerate(messages)))
+        answers = {answer.subject: answer.data for answer in (self.next(sid) for _ in messages)}
+        self.unsubscribe(sid)
+        return [answers[f"{inbox}.{number}"] for number in range(len(messages))]
 
     def ask(self, subject, body=b"", headers=(), ending=""):
         """Sends a request and returns the subscription that receives its responses. ending: a

@@ -109,10 +109,3 @@ void jetstream_publish_headers_read(struct slice block, struct jetstream_publish
             out->has_schedule = true;
     }
 }
-
-bool jetstream_publish_headers_needs_order(const struct jetstream_publish_headers *parsed)
-{
-    return parsed->has_expected_seq || parsed->has_expected_subject_seq ||
-           parsed->rollup.size > 0 || parsed->expected_id.size > 0 ||
-           parsed->expected_of.size > 0 || parsed->batch.size > 0 || parsed->has_schedule;
-}

@@ -32,5 +32,3 @@ struct jetstream_publish_headers {
 void jetstream_publish_headers_read(struct slice header, struct jetstream_publish_headers *out);
 /* Returns true if `text` is a valid value for Nats-TTL. */
 bool jetstream_publish_headers_is_ttl(struct slice text);
-/* Returns true if the outcome of the publish depends on earlier messages. */
-bool jetstream_publish_headers_needs_order(const struct jetstream_publish_headers *parsed);

@@ -1,63 +1,128 @@
-// Keeps recent message ids in a hash table and in message order.
+// Keeps recent message ids in a hash table, and in message order in a queue of chunks.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/index/dedup.h"
 
 #include <stdlib.h>
 
+#include "jetstream/index/memory.h"
+
+#define CHUNK_SIZE_MIN ((size_t)256)
+#define CHUNK_SIZE_MAX ((size_t)16 << 10) /* unless one id needs more */
+
 struct entry {
-    struct list node;
     uint64_t seq;
     int64_t time_ms;
     size_t size;
     uint8_t id[];
 };
 
+/* Consecutive entries, from offset `start` to `end`. A chunk is never empty. */
+struct chunk {
+    struct list node;
+    size_t start;
+    size_t end;
+    size_t capacity;
+    _Alignas(struct entry) uint8_t bytes[];
+};
+
+static size_t entry_size(size_t id_size)
+{
+    const size_t step = _Alignof(struct entry);
+    return sizeof(struct entry) + (id_size + step - 1) / step * step;
+}
+
+static struct slice id_of(const struct entry *entry)
+{
+    return slice_make(entry->id, entry->size);
+}
+
+static struct chunk *chunk_of(const struct list *node)
+{
+    return LIST_ENTRY((struct list *)(uintptr_t)node, struct chunk, node);
+}
+
+static struct entry *entry_at(struct chunk *chunk, size_t offset)
+{
+    return (struct entry *)(void *)(chunk->bytes + offset);
+}
+
 void jetstream_dedup_init(struct jetstream_dedup *dedup, uint64_t seed, struct budget *budget)
 {
-    *dedup = (struct jetstream_dedup){
-        .budget = budget, .overhead.budget = budget, .last = SLICE_LITERAL("")};
+    *dedup = (struct jetstream_dedup){.budget = budget,
+                                      .overhead.budget = budget,
+                                      .last = SLICE_LITERAL(""),
+                                      .copy = SLICE_LITERAL("")};
     map_init(&dedup->by_id, seed);
-    list_init(&dedup->order);
+    list_init(&dedup->chunks);
 }
 
 /* Memory for the next checkpoint's copy is reserved in advance. */
 static void count_overhead(struct jetstream_dedup *dedup)
 {
     dedup->unsaved_size = MIN(dedup->unsaved_size, dedup->size);
-    budget_overhead_round(&dedup->overhead, map_size(&dedup->by_id) +
-                                                dedup->by_id.count * BUDGET_MALLOC_SIZE +
-                                                dedup->unsaved_size);
+    budget_overhead_round(&dedup->overhead, map_size(&dedup->by_id) + dedup->unsaved_size);
 }
 
-static void entry_free(struct jetstream_dedup *dedup, struct entry *entry)
+static void chunk_free(struct jetstream_dedup *dedup, struct chunk *chunk)
 {
-    struct slice id = slice_make(entry->id, entry->size);
-    if (map_get(&dedup->by_id, id) == entry)
-        (void)map_remove(&dedup->by_id, id);
-    list_remove(&entry->node);
-    dedup->size -= sizeof(*entry) + entry->size;
-    if (dedup->budget)
-        budget_release(dedup->budget, sizeof(*entry) + entry->size);
-    free(entry);
+    list_remove(&chunk->node);
+    (void)jetstream_memory_resize(dedup->budget, chunk, sizeof(*chunk) + chunk->capacity, 0);
 }
 
-static void forget(struct slice *id)
+/* Returns the last chunk, with room for size more bytes, or NULL if out of memory. */
+static struct chunk *chunk_reserve(struct jetstream_dedup *dedup, size_t size)
 {
-    if (id->size > 0)
-        free((void *)(uintptr_t)id->data);
-    *id = SLICE_LITERAL("");
+    struct chunk *chunk = list_empty(&dedup->chunks) ? NULL : chunk_of(dedup->chunks.prev);
+    if (chunk && size <= chunk->capacity - chunk->end)
+        return chunk;
+    size_t capacity = MAX(MIN(MAX(dedup->size, CHUNK_SIZE_MIN), CHUNK_SIZE_MAX), size);
+    chunk = jetstream_memory_resize(dedup->budget, NULL, 0, sizeof(*chunk) + capacity);
+    if (!chunk)
+        return NULL;
+    *chunk = (struct chunk){.capacity = capacity};
+    list_init(&chunk->node);
+    list_push_back(&dedup->chunks, &chunk->node);
+    return chunk;
+}
+
+/* Removes the entry from the table, unless a newer one has its id. Returns its size. */
+static size_t entry_forget(struct jetstream_dedup *dedup, const struct entry *entry)
+{
+    if (map_get(&dedup->by_id, id_of(entry)) == entry)
+        (void)map_remove(&dedup->by_id, id_of(entry));
+    dedup->size -= entry_size(entry->size);
+    return entry_size(entry->size);
+}
+
+/* Replaces `copy`, which is empty after a failure. */
+static bool set_copy(struct jetstream_dedup *dedup, struct slice id, uint64_t seq)
+{
+    uint8_t *copy = id.size > 0 ? malloc(id.size) : NULL;
+    if (copy)
+        memcpy(copy, id.data, id.size);
+    if (dedup->copy.size > 0)
+        free((void *)(uintptr_t)dedup->copy.data);
+    dedup->copy = copy ? slice_make(copy, id.size) : SLICE_LITERAL("");
+    dedup->copy_seq = seq;
+    return dedup->copy.size == id.size;
+}
+
+static bool is_last_copied(const struct jetstream_dedup *dedup)
+{
+    return dedup->last.size > 0 && dedup->last.data == dedup->copy.data;
 }
 
 void jetstream_dedup_deinit(struct jetstream_dedup *dedup)
 {
-    if (!dedup->order.next)
+    if (!dedup->chunks.next)
         return;
-    list_for_each_safe (node, following, &dedup->order)
-        entry_free(dedup, LIST_ENTRY(node, struct entry, node));
+    list_for_each_safe (node, following, &dedup->chunks)
+        chunk_free(dedup, chunk_of(node));
+    dedup->size = 0;
     map_deinit(&dedup->by_id);
     count_overhead(dedup);
-    forget(&dedup->last);
-    forget(&dedup->before);
+    (void)set_copy(dedup, SLICE_NULL, 0);
+    dedup->last = dedup->copy;
 }
 
 uint64_t jetstream_dedup_find(const struct jetstream_dedup *dedup, struct slice id)
@@ -68,52 +133,39 @@ uint64_t jetstream_dedup_find(const struct jetstream_dedup *dedup, struct slice 
 
 enum err jetstream_dedup_set_last(struct jetstream_dedup *dedup, struct slice id)
 {
-    uint8_t *copy = id.size > 0 ? malloc(id.size) : NULL;
-    if (id.size > 0 && !copy)
-        return ERR_NO_MEMORY;
-    forget(&dedup->last);
-    if (copy)
-        dedup->last = slice_make(memcpy(copy, id.data, id.size), id.size);
-    return ERR_OK;
+    bool is_set = set_copy(dedup, id, 0);
+    dedup->last = dedup->copy;
+    return is_set ? ERR_OK : ERR_NO_MEMORY;
 }
 
 enum err jetstream_dedup_add(struct jetstream_dedup *dedup, struct slice id, uint64_t seq,
                              int64_t time_ms)
 {
-    if (dedup->last.size > 0 && list_empty(&dedup->order)) {
-        forget(&dedup->before);
-        dedup->before = dedup->last;
-        dedup->before_seq = seq;
-        dedup->last = SLICE_LITERAL("");
-    }
+    if (is_last_copied(dedup))
+        dedup->copy_seq = seq - 1;
     dedup->last_seq = seq;
     if (id.size == 0) {
-        forget(&dedup->last);
+        dedup->last = SLICE_LITERAL("");
         return ERR_OK;
     }
-    size_t size = sizeof(struct entry) + id.size;
-    if (dedup->budget && !budget_charge(dedup->budget, size))
+    size_t size = entry_size(id.size);
+    struct chunk *chunk = chunk_reserve(dedup, size);
+    if (!chunk)
         return ERR_NO_MEMORY;
-    struct entry *entry = malloc(size);
-    if (!entry || jetstream_dedup_set_last(dedup, id) != ERR_OK) {
-        if (dedup->budget)
-            budget_release(dedup->budget, size);
-        free(entry);
-        return ERR_NO_MEMORY;
-    }
+    struct entry *entry = entry_at(chunk, chunk->end);
     *entry = (struct entry){.seq = seq, .time_ms = time_ms, .size = id.size};
     memcpy(entry->id, id.data, id.size);
-    list_push_back(&dedup->order, &entry->node);
-    struct slice key = slice_make(entry->id, entry->size);
-    /* The table's key would otherwise still point into an older entry, which is freed on expiry. */
-    (void)map_remove(&dedup->by_id, key);
+    if (!map_put(&dedup->by_id, id_of(entry), entry, NULL)) { /* also replaces an older key */
+        if (chunk->end == 0)
+            chunk_free(dedup, chunk);
+        return ERR_NO_MEMORY;
+    }
+    chunk->end += size;
+    dedup->last = id_of(entry);
     dedup->size += size;
     dedup->unsaved_size += dedup->has_checkpoints ? size : 0;
-    bool is_added = map_put(&dedup->by_id, key, entry, NULL);
-    if (!is_added)
-        entry_free(dedup, entry);
     count_overhead(dedup);
-    return is_added ? ERR_OK : ERR_NO_MEMORY;
+    return ERR_OK;
 }
 
 void jetstream_dedup_saved(struct jetstream_dedup *dedup)
@@ -122,37 +174,72 @@ void jetstream_dedup_saved(struct jetstream_dedup *dedup)
     count_overhead(dedup);
 }
 
-bool jetstream_dedup_next(const struct jetstream_dedup *dedup, const void **at,
+/* Returns the position after the newest entry below seq, and that entry or NULL in *out_before. */
+static struct jetstream_dedup_iter seek(const struct jetstream_dedup *dedup, uint64_t seq,
+                                        const struct entry **out_before)
+{
+    const struct list *node = dedup->chunks.prev;
+    while (node != &dedup->chunks && entry_at(chunk_of(node), chunk_of(node)->start)->seq >= seq)
+        node = node->prev;
+    *out_before = NULL;
+    if (node == &dedup->chunks)
+        return (struct jetstream_dedup_iter){.chunk = node->next};
+    struct chunk *chunk = chunk_of(node);
+    size_t offset = chunk->start;
+    while (offset < chunk->end && entry_at(chunk, offset)->seq < seq) {
+        *out_before = entry_at(chunk, offset);
+        offset += entry_size((*out_before)->size);
+    }
+    return (struct jetstream_dedup_iter){node, offset};
+}
+
+struct jetstream_dedup_iter jetstream_dedup_from(const struct jetstream_dedup *dedup, uint64_t seq)
+{
+    const struct entry *before;
+    return seek(dedup, seq, &before);
+}
+
+bool jetstream_dedup_next(const struct jetstream_dedup *dedup, struct jetstream_dedup_iter *at,
                           struct jetstream_dedup_entry *out)
 {
-    const struct list *node = *at ? *at : &dedup->order;
-    *at = node->next == &dedup->order ? NULL : node->next;
-    if (!*at)
+    if (at->chunk != &dedup->chunks && at->offset == chunk_of(at->chunk)->end)
+        *at = (struct jetstream_dedup_iter){.chunk = at->chunk->next};
+    if (at->chunk == &dedup->chunks)
         return false;
-    const struct entry *entry = LIST_ENTRY(node->next, struct entry, node);
+    at->offset = MAX(at->offset, chunk_of(at->chunk)->start);
+    const struct entry *entry = entry_at(chunk_of(at->chunk), at->offset);
+    at->offset += entry_size(entry->size);
     *out = (struct jetstream_dedup_entry){
-        .id = slice_make(entry->id, entry->size), .seq = entry->seq, .time_ms = entry->time_ms};
+        .id = id_of(entry), .seq = entry->seq, .time_ms = entry->time_ms};
     return true;
 }
 
-const void *jetstream_dedup_from(const struct jetstream_dedup *dedup, uint64_t seq)
+/* Copies the id of an expired entry if it is `last`, or may be again after an undo. */
+static void keep_expired(struct jetstream_dedup *dedup, const struct entry *entry)
 {
-    const struct list *node = dedup->order.prev;
-    while (node != &dedup->order &&
-           LIST_ENTRY((struct list *)(uintptr_t)node, struct entry, node)->seq >= seq)
-        node = node->prev;
-    return node == &dedup->order ? NULL : node;
+    bool is_last = dedup->last.data == entry->id;
+    if (!is_last && (is_last_copied(dedup) || entry->seq <= dedup->copy_seq))
+        return;
+    (void)set_copy(dedup, id_of(entry), entry->seq);
+    if (is_last)
+        dedup->last = dedup->copy;
 }
 
 void jetstream_dedup_expire(struct jetstream_dedup *dedup, int64_t time_ms)
 {
     size_t size = dedup->size;
-    struct list *node;
-    while ((node = list_first(&dedup->order))) {
-        struct entry *entry = LIST_ENTRY(node, struct entry, node);
-        if (entry->time_ms >= time_ms)
+    list_for_each_safe (node, following, &dedup->chunks) {
+        struct chunk *chunk = chunk_of(node);
+        const struct entry *expired = NULL;
+        while (chunk->start < chunk->end && entry_at(chunk, chunk->start)->time_ms < time_ms) {
+            expired = entry_at(chunk, chunk->start);
+            chunk->start += entry_forget(dedup, expired);
+        }
+        if (expired)
+            keep_expired(dedup, expired);
+        if (chunk->start < chunk->end)
             break;
-        entry_free(dedup, entry);
+        chunk_free(dedup, chunk);
     }
     if (dedup->size == size)
         return;
@@ -162,20 +249,25 @@ void jetstream_dedup_expire(struct jetstream_dedup *dedup, int64_t time_ms)
 
 void jetstream_dedup_undo(struct jetstream_dedup *dedup, uint64_t seq)
 {
-    struct entry *newest = NULL;
+    const struct entry *before;
     if (dedup->last_seq < seq)
         return;
-    while (!list_empty(&dedup->order)) {
-        newest = LIST_ENTRY(dedup->order.prev, struct entry, node);
-        if (newest->seq < seq)
-            break;
-        entry_free(dedup, newest);
-        newest = NULL;
+    struct jetstream_dedup_iter at = seek(dedup, seq, &before);
+    while (at.chunk != &dedup->chunks) {
+        struct chunk *chunk = chunk_of(at.chunk);
+        size_t end = MAX(at.offset, chunk->start);
+        for (size_t offset = end; offset < chunk->end;)
+            offset += entry_forget(dedup, entry_at(chunk, offset));
+        chunk->end = end;
+        at = (struct jetstream_dedup_iter){.chunk = chunk->node.next};
+        if (chunk->start == chunk->end)
+            chunk_free(dedup, chunk);
     }
-    struct slice id = dedup->before_seq == seq ? dedup->before : SLICE_LITERAL("");
-    if (newest && newest->seq == seq - 1)
-        id = slice_make(newest->id, newest->size);
     dedup->last_seq = seq - 1;
-    if (jetstream_dedup_set_last(dedup, id) != ERR_OK)
-        forget(&dedup->last);
+    if (before && before->seq == seq - 1)
+        dedup->last = id_of(before);
+    else
+        dedup->last = dedup->copy_seq == seq - 1 ? dedup->copy : SLICE_LITERAL("");
+    if (dedup->copy_seq >= seq) /* another message will have that sequence */
+        (void)set_copy(dedup, SLICE_NULL, 0);
 }

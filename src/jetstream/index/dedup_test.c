@@ -72,6 +72,62 @@ static void the_last_id_is_again_what_it_was(void **state)
     jetstream_dedup_deinit(&dedup);
 }
 
+enum { MODEL_SEQ_END = 20000 };
+
+/* Every third message has no id, and some ids are larger than a chunk. */
+static struct slice model_id(uint64_t seq)
+{
+    static uint8_t bytes[20000];
+    memcpy(bytes, &seq, sizeof(seq));
+    return slice_make(bytes, seq % 3 == 0 ? 0 : seq % 500 == 1 ? sizeof(bytes) : 8 + seq % 50);
+}
+
+static void check_ids(const struct jetstream_dedup *dedup, uint64_t from, uint64_t first,
+                      uint64_t end)
+{
+    struct jetstream_dedup_iter at = jetstream_dedup_from(dedup, from);
+    struct jetstream_dedup_entry entry;
+    for (uint64_t seq = from; seq < end + 100; seq++) {
+        bool is_there = seq >= first && seq < end && model_id(seq).size > 0;
+        assert_int_equal(jetstream_dedup_find(dedup, model_id(seq)), is_there ? seq : 0);
+        if (!is_there)
+            continue;
+        assert_true(jetstream_dedup_next(dedup, &at, &entry));
+        assert_true(entry.seq == seq && slice_equal(entry.id, model_id(seq)));
+    }
+    assert_false(jetstream_dedup_next(dedup, &at, &entry));
+    assert_true(slice_equal(dedup->last, model_id(end - 1)));
+}
+
+static void ids_expire_and_are_undone_across_chunks(void **state)
+{
+    struct jetstream_dedup dedup;
+    struct budget budget;
+    uint64_t random = 1, first = 1, end = 1;
+    budget_init(&budget, SIZE_MAX);
+    jetstream_dedup_init(&dedup, 1, &budget);
+    while (end < MODEL_SEQ_END) {
+        uint64_t start = end;
+        random = random * 6364136223846793005u + 1442695040888963407u;
+        for (; end <= start + (random >> 33) % 100; end++)
+            assert_int_equal(jetstream_dedup_add(&dedup, model_id(end), end, (int64_t)end), ERR_OK);
+        if ((random >> 45) % 8 == 0) {
+            first = (random >> 50) % 2 ? start : (first + start) / 2;
+            jetstream_dedup_expire(&dedup, (int64_t)first);
+        }
+        if ((random >> 55) % 3 == 0) {
+            end = start;
+            jetstream_dedup_undo(&dedup, end);
+        }
+        check_ids(&dedup, 1 + (random >> 20) % end, first, end);
+    }
+    jetstream_dedup_expire(&dedup, INT64_MAX);
+    check_ids(&dedup, 1, end, end);
+    assert_int_equal(budget_used(&budget), 0);
+    jetstream_dedup_deinit(&dedup);
+    assert_int_equal(budget_total(&budget), 0);
+}
+
 static void messages_end_in_order_of_their_time(void **state)
 {
     struct jetstream_ttl ttl = {0};
@@ -98,6 +154,7 @@ int main(void)
         cmocka_unit_test(ids_count_until_they_are_old),
         cmocka_unit_test(ids_of_messages_that_were_not_stored_are_forgotten),
         cmocka_unit_test(the_last_id_is_again_what_it_was),
+        cmocka_unit_test(ids_expire_and_are_undone_across_chunks),
         cmocka_unit_test(messages_end_in_order_of_their_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -40,10 +40,6 @@ NODISCARD enum err jetstream_index_add(struct jetstream_index *index,
  * its limit. */
 NODISCARD enum err jetstream_index_add_always(struct jetstream_index *index,
                                               const struct jetstream_message *message);
-/* Fast path for the next sequence with the subject and time of the previous message. If it returns
- * false, nothing has changed and the caller must use jetstream_index_add(). */
-NODISCARD bool jetstream_index_add_again(struct jetstream_index *index, uint64_t seq,
-                                         uint32_t size);
 /* Skips sequences, so that the next message has at least `seq`. */
 void jetstream_index_skip_to(struct jetstream_index *index, uint64_t seq);
 /* Returns false if the message was removed or never existed. */

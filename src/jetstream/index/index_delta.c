@@ -73,12 +73,6 @@ void jetstream_index_delta_add(struct jetstream_index *index,
         add(index, message->subject.data, message->subject.size);
 }
 
-void jetstream_index_delta_again(struct jetstream_index *index, uint32_t size)
-{
-    struct delta delta = {1, size, 0};
-    add(index, &delta, sizeof(delta));
-}
-
 void jetstream_index_delta_record(struct jetstream_index *index,
                                   enum jetstream_index_delta_kind what, uint64_t seq)
 {

@@ -26,8 +26,6 @@ NODISCARD enum err jetstream_index_delta_apply(struct jetstream_index *index, st
 void jetstream_index_delta_add(struct jetstream_index *index,
                                const struct jetstream_message *message,
                                const struct jetstream_chain *chain);
-/* Records the delta for jetstream_index_add_again(). */
-void jetstream_index_delta_again(struct jetstream_index *index, uint32_t size);
 enum jetstream_index_delta_kind {
     JETSTREAM_INDEX_DELTA_NAMED = 1U << 31,
     JETSTREAM_INDEX_DELTA_REMOVE,

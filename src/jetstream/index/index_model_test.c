@@ -163,8 +163,7 @@ static void add(struct model *model, uint32_t name, uint64_t history)
                                       .size = message.size,
                                       .subject = model->names[name]};
     allow_memory(model);
-    is_again = is_again && jetstream_index_add_again(model->index, added.seq, added.size);
-    enum err err = is_again ? ERR_OK : jetstream_index_add(model->index, &added);
+    enum err err = jetstream_index_add(model->index, &added);
     if (err) {
         assert_int_equal(err, ERR_NO_MEMORY);
         assert_true(model->budget.size_max < SIZE_MAX / 2);

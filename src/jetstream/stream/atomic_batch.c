@@ -246,7 +246,7 @@ static bool is_rollup_first(const struct jetstream_batch *batch,
 }
 
 static bool add(struct jetstream_batch *batch, struct jetstream_batch_item *item,
-                struct jetstream_staged *staged, struct jetstream_api_error *api_error)
+                struct jetstream_api_error *api_error)
 {
     struct jetstream_stream *stream = batch->stream;
     jetstream_publish_headers_read(slice_make(item->content, item->header_size), &item->headers);
@@ -256,11 +256,14 @@ static bool add(struct jetstream_batch *batch, struct jetstream_batch_item *item
                                    "Nats-Expected-Last-Msg-Id");
         return false;
     }
+    struct jetstream_preceding preceding = {
+        .count = batch->stored, .staged = {.messages = batch->stored, .bytes = batch->stored_size}};
     if (stream->config->discard == JETSTREAM_DISCARD_NEW)
-        staged->of_subject = count_of(batch, item->subject);
+        preceding.staged.of_subject = count_of(batch, item->subject);
+    jetstream_batch_find_original(stream, item);
     if ((item->header_size > 0 && !jetstream_publish_check_batched(stream, item, api_error)) ||
         !check_order(batch, item, api_error) ||
-        !jetstream_publish_check(stream, item, staged, api_error) ||
+        !jetstream_publish_check(stream, item, &preceding, api_error) ||
         !is_rollup_first(batch, item, api_error))
         return false;
     if (jetstream_batch_add(batch, item) ||
@@ -269,9 +272,6 @@ static bool add(struct jetstream_batch *batch, struct jetstream_batch_item *item
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return false;
     }
-    staged->messages++;
-    staged->bytes +=
-        jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size);
     return true;
 }
 
@@ -280,7 +280,6 @@ static bool add(struct jetstream_batch *batch, struct jetstream_batch_item *item
 static bool fill(struct jetstream_batch *batch, struct buf *buf, size_t size, struct slice reply,
                  struct jetstream_api_error *api_error)
 {
-    struct jetstream_staged staged = {0};
     for (size_t at = 0; at < size;) {
         struct part part;
         memcpy(&part, buf->data + at, sizeof(part));
@@ -294,7 +293,7 @@ static bool fill(struct jetstream_batch *batch, struct buf *buf, size_t size, st
             .buf = buf,
             .content = buf->data + at + part.subject_size,
         };
-        bool is_added = add(batch, &item, &staged, api_error);
+        bool is_added = add(batch, &item, api_error);
         jetstream_batch_release(&item);
         if (!is_added)
             return false;

@@ -4,11 +4,12 @@
 
 #include <stdlib.h>
 
+#include "jetstream/index/memory.h"
+#include "jetstream/stream/account.h"
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/direct_writer.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/fast_batch.h"
-#include "jetstream/stream/limits.h"
 #include "jetstream/stream/publish.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/stream.h"
@@ -69,11 +70,12 @@ void jetstream_batch_fail(struct jetstream_stream *stream, const struct jetstrea
     jetstream_batch_refuse(stream, item->reply, &api_error);
 }
 
-static const struct jetstream_publish_headers *headers_of(const struct jetstream_batch *batch,
-                                                          const struct jetstream_batch_entry *item)
+const struct jetstream_publish_headers *
+jetstream_batch_headers(const struct jetstream_batch *batch,
+                        const struct jetstream_batch_entry *item)
 {
     static const struct jetstream_publish_headers nothing;
-    return item->header_size > 0 ? &batch->parsed_headers[item->headers] : &nothing;
+    return item->header_size > 0 ? &batch->parsed_headers[item->detail] : &nothing;
 }
 
 /* State for writing the PubAcks of one batch. */
@@ -115,7 +117,7 @@ static void write_puback(struct pubacks *pubacks, const struct jetstream_batch *
         text_add_text(text, ",\"duplicate\": true");
     if (batch->is_atomic) { /* An atomic batch gets one PubAck, for its last message. */
         text_add_text(text, ",\"batch\":");
-        json_quote(text, headers_of(batch, item)->batch, JSON_GO);
+        json_quote(text, jetstream_batch_headers(batch, item)->batch, JSON_GO);
         text_add_text(text, ",\"count\":");
         digits_add(text, batch->count);
     } else if (is_counter && !item->is_duplicate) {
@@ -150,12 +152,14 @@ static void send_puback(struct pubacks *pubacks, struct slice reply)
     jetstream_batch_reply(stream, reply, &pubacks->text);
 }
 
-/* Rejects a message that could not be indexed or whose append failed. */
+/* Rejects a message that failed its checks, could not be indexed or whose append failed. */
 static void refuse(struct jetstream_batch *batch, const struct jetstream_batch_entry *item)
 {
     const struct broker_call *call = &batch->append.call;
     struct jetstream_api_error api_error;
-    if (item->is_lost)
+    if (item->is_refused && !call->err)
+        api_error = batch->refusals[item->detail];
+    else if (item->is_lost)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
@@ -177,8 +181,9 @@ static void send_replies(struct jetstream_batch *batch)
     pubacks.start_size = pubacks.text.size;
     for (size_t i = 0; i < batch->count; i++) {
         const struct jetstream_batch_entry *item = &batch->items[i];
-        bool is_stored_before = item->is_duplicate && item->seq <= stream->durable_seq;
-        bool is_refused = (item->is_lost || batch->append.call.err) && !is_stored_before;
+        bool is_stored_before = item->is_duplicate && item->seq < batch->start_seq;
+        bool is_refused =
+            (item->is_refused || item->is_lost || batch->append.call.err) && !is_stored_before;
         if (!item->reply.data)
             continue;
         if (!is_refused && !item->is_fast) {
@@ -217,6 +222,9 @@ static void batch_free(struct jetstream_batch *batch)
             buf_unref(batch->items[i].buf);
     stream->in_flight_size -= batch->size;
     build_deinit(&batch->build);
+    arena_deinit(&batch->arena);
+    (void)jetstream_memory_resize(stream->js->budget, batch->refusals,
+                                  batch->refusal_capacity * sizeof(*batch->refusals), 0);
     free(batch->items);
     free(batch->parsed_headers);
     free(batch);
@@ -232,6 +240,8 @@ struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, siz
     batch->items = count > 0 ? reallocarray(NULL, count, sizeof(*batch->items)) : NULL;
     batch->capacity = batch->items ? count : 0;
     batch->stream = jetstream_stream_ref(stream);
+    batch->start_seq = stream->next_seq;
+    arena_init(&batch->arena, 0);
     batch->build = stream->js->build;
     build_init(&stream->js->build, 0);
     build_restart(&batch->build, size_max);
@@ -247,6 +257,15 @@ static void batch_undo(struct jetstream_batch *batch)
         jetstream_counters_undo(batch->stream, batch->stream->next_seq);
     }
     batch->is_undone = true;
+    if (batch->stream->queued == batch)
+        batch->stream->queued = NULL;
+}
+
+void jetstream_batch_dequeue(struct jetstream_stream *stream, const struct broker_append *append)
+{
+    if (stream->queued && &stream->queued->append != append)
+        batch_undo(stream->queued);
+    stream->queued = NULL;
 }
 
 void jetstream_batch_drop(struct jetstream_batch *batch)
@@ -295,6 +314,8 @@ void jetstream_batch_send(struct jetstream_batch *batch)
     jetstream_drain_hold(stream->js);
     enum err err = batch->stored > 0 ? batch_close(batch) : ERR_OK;
     batch->append.call.done = batch_done;
+    if (err)
+        batch_undo(batch);
     if (err || batch->stored == 0) {
         broker_call_fail(core, &batch->append.call, err);
         return;
@@ -304,32 +325,12 @@ void jetstream_batch_send(struct jetstream_batch *batch)
     batch->append.is_delivered = true;
     broker_append(core, stream->topic, 0, &batch->append);
     buf_unref(batch->append.batch.buf);
-    if (batch->first_seq == 0 && broker_hook_is_ready(broker_partition_at(stream->topic, 0)))
+    if (batch->first_seq > 0)
+        jetstream_account_count(stream);
+    else if (batch->append.call.err)
         batch_undo(batch);
-}
-
-/* Indexes the messages after the already indexed item `at` while they have the same subject and no
- * headers. Returns their number. */
-static size_t add_same_subject(struct jetstream_batch *batch, size_t at)
-{
-    struct jetstream_stream *stream = batch->stream;
-    const struct jetstream_batch_entry *first = &batch->items[at];
-    size_t count = 0;
-    if (first->header_size > 0 || !jetstream_stream_is_simple(stream))
-        return 0;
-    for (; at + count + 1 < batch->count; count++) {
-        struct jetstream_batch_entry *item = &batch->items[at + count + 1];
-        uint64_t seq = first->seq + count + 1;
-        if (item->header_size > 0 || !slice_equal_short(item->subject, first->subject) ||
-            !jetstream_index_add_again(
-                stream->index, seq,
-                jetstream_stream_size(stream, item->subject.size, 0, item->payload_size)))
-            break;
-        item->seq = seq;
-    }
-    if (count > 0)
-        jetstream_limits_apply(stream, first->subject);
-    return count;
+    else
+        stream->queued = batch;
 }
 
 void jetstream_batch_appended(struct jetstream_stream *stream, const struct broker_append *append)
@@ -342,7 +343,7 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
     batch->first_seq = seq;
     for (size_t i = 0; i < batch->count; i++) {
         struct jetstream_batch_entry *item = &batch->items[i];
-        if (item->is_duplicate)
+        if (!jetstream_batch_is_stored(item))
             continue;
         item->seq = seq++;
         struct jetstream_stored_message msg = {
@@ -351,12 +352,9 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
             .subject = item->subject,
             .header = slice_make(item->content, item->header_size),
             .payload = slice_make(item->content + item->header_size, item->payload_size),
-            .headers = headers_of(batch, item),
+            .headers = jetstream_batch_headers(batch, item),
         };
         item->is_lost = jetstream_stream_add(stream, &msg) != ERR_OK;
-        size_t alike = item->is_lost ? 0 : add_same_subject(batch, i);
-        seq += alike;
-        i += alike;
     }
     if (batch->position)
         jetstream_source_position_advance(stream, batch->position, batch->position_seq, seq - 1);
@@ -404,7 +402,7 @@ static INLINE void batch_keep(struct jetstream_batch *batch,
         .header_size = item->header_size,
         .payload_size = item->payload_size,
         .seq = item->seq,
-        .headers = (uint32_t)batch->parsed_count,
+        .detail = (uint32_t)batch->parsed_count,
         .is_duplicate = item->is_duplicate,
         .is_fast = item->is_fast,
     };
@@ -413,7 +411,6 @@ static INLINE void batch_keep(struct jetstream_batch *batch,
         size += sizeof(item->headers);
     }
     batch->buf = item->buf;
-    batch->stored += !item->is_duplicate;
     batch->size += size;
     batch->stream->in_flight_size += size;
 }
@@ -437,49 +434,69 @@ enum err jetstream_batch_add(struct jetstream_batch *batch, const struct jetstre
         .payload = slice_make(item->content + item->header_size, item->payload_size),
     };
     struct build_record record;
-    struct arena arena;
     if (!batch_reserve(batch, item))
         return ERR_NO_MEMORY;
-    arena_init(&arena, 0);
-    enum err err = item->is_duplicate
-                       ? ERR_OK
-                       : jetstream_record_build(&parts, stream->place.key_prefix, &arena, &record);
+    enum err err = item->is_duplicate ? ERR_OK
+                                      : jetstream_record_build(&parts, stream->place.key_prefix,
+                                                               &batch->arena, &record);
     if (!err)
         err = record_id(stream, batch, item);
     if (!err && !item->is_duplicate) {
         record.timestamp_ms = core_wall_ms(stream->js->core);
         err = build_add(&batch->build, &record);
     }
-    arena_deinit(&arena);
-    if (err)
+    arena_reset(&batch->arena);
+    if (err) {
         jetstream_dedup_undo(&stream->dedup, stream->next_seq + batch->stored);
-    else
-        batch_keep(batch, item);
-    return err;
+        return err;
+    }
+    batch_keep(batch, item);
+    if (!item->is_duplicate) {
+        batch->stored++;
+        batch->stored_size += jetstream_stream_size(stream, item->subject.size, item->header_size,
+                                                    item->payload_size);
+    }
+    return ERR_OK;
 }
 
-bool jetstream_batch_add_plain(struct jetstream_batch *batch,
-                               const struct jetstream_publish *publish)
+static bool refusals_reserve(struct jetstream_batch *batch)
 {
-    struct build_record record;
-    struct jetstream_batch_item item; /* item.headers is never read, so it is left uninitialized */
-    item.subject = publish->subject;
-    item.reply = publish->reply;
-    item.header_size = 0;
-    item.payload_size = publish->payload.size;
-    item.buf = publish->payload.buf;
-    item.content = item.buf->data + publish->payload.offset;
-    item.seq = 0;
-    item.is_duplicate = item.is_fast = false;
-    if (!batch_reserve(batch, &item) ||
-        !jetstream_record_build_plain(item.subject, buf_range_slice(publish->payload),
-                                      batch->stream->place.key_prefix, &record))
+    size_t size = sizeof(*batch->refusals);
+    size_t capacity = MAX(batch->refusal_capacity * 2, (size_t)ITEMS_MIN);
+    if (batch->refusal_count < batch->refusal_capacity)
+        return true;
+    void *refusals = jetstream_memory_resize(batch->stream->js->budget, batch->refusals,
+                                             batch->refusal_capacity * size, capacity * size);
+    if (!refusals)
         return false;
-    record.timestamp_ms = batch->build.header.max_timestamp_ms;
-    if (build_add(&batch->build, &record) != ERR_OK)
-        return false;
-    batch_keep(batch, &item);
+    batch->refusals = refusals;
+    batch->refusal_capacity = capacity;
     return true;
+}
+
+void jetstream_batch_add_refused(struct jetstream_batch *batch,
+                                 const struct jetstream_batch_item *item,
+                                 const struct jetstream_api_error *api_error)
+{
+    struct jetstream_batch_item bare = {.reply = item->reply, .buf = item->buf};
+    if (!item->reply.data)
+        return;
+    if (!batch_reserve(batch, &bare) || !refusals_reserve(batch)) {
+        jetstream_batch_fail(batch->stream, item, ERR_NO_MEMORY);
+        return;
+    }
+    batch_keep(batch, &bare);
+    batch->items[batch->count - 1].is_refused = true;
+    batch->items[batch->count - 1].detail = (uint32_t)batch->refusal_count;
+    batch->refusals[batch->refusal_count++] = *api_error;
+}
+
+void jetstream_batch_find_original(const struct jetstream_stream *stream,
+                                   struct jetstream_batch_item *item)
+{
+    struct slice id = item->headers.id;
+    item->seq = id.size > 0 ? jetstream_dedup_find(&stream->dedup, id) : 0;
+    item->is_duplicate = item->seq > 0;
 }
 
 /* --- rewriting messages ----------------------------------------------------------------------- */

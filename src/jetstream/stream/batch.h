@@ -30,9 +30,10 @@ struct jetstream_batch_entry {
     const uint8_t *content;
     uint32_t header_size;
     uint32_t payload_size;
-    uint64_t seq;     /* set by the append; for a duplicate, the original's sequence */
-    uint32_t headers; /* index in the batch's parsed_headers, if there are headers */
+    uint64_t seq;    /* set by the append; for a duplicate, the original's sequence */
+    uint32_t detail; /* index in the batch's refusals, or in parsed_headers if there are headers */
     bool is_duplicate;
+    bool is_refused;
     bool is_lost; /* could not be indexed: out of memory */
     bool is_fast;
 };
@@ -51,16 +52,35 @@ struct jetstream_batch {
         *parsed_headers; /* parsed headers of the items that have any */
     size_t parsed_count;
     size_t parsed_capacity;
-    struct buf *buf;    /* the buffer that the newest item points into */
-    bool is_atomic;     /* the items are a client's atomic batch */
-    size_t stored;      /* number of items that are not duplicates */
-    uint64_t first_seq; /* 0 until the log accepts the batch */
+    struct jetstream_api_error *refusals; /* errors of the items that are refused */
+    size_t refusal_count;
+    size_t refusal_capacity;
+    struct arena arena;   /* for the record that is being added */
+    struct buf *buf;      /* the buffer referenced last */
+    bool is_atomic;       /* the items are a client's atomic batch */
+    size_t stored;        /* number of items that are neither duplicates nor refused */
+    uint64_t stored_size; /* the sum of their jetstream_stream_size() */
+    uint64_t start_seq;   /* the stream's next_seq before it; earlier originals are durable */
+    uint64_t first_seq;   /* 0 until the log accepts the batch */
     size_t size;
-    uint32_t plain_size_max; /* largest message without headers that passed the checks */
     struct jetstream_source_position *position; /* position in the source copied from, or NULL */
     uint64_t position_seq;                      /* origin sequence of the last message */
     bool is_undone;
 };
+
+static inline bool jetstream_batch_is_stored(const struct jetstream_batch_entry *item)
+{
+    return !item->is_duplicate && !item->is_refused;
+}
+
+/* Returns the parsed headers of an item that is not refused. */
+const struct jetstream_publish_headers *
+jetstream_batch_headers(const struct jetstream_batch *batch,
+                        const struct jetstream_batch_entry *item);
+/* Sets the item's seq and is_duplicate from the message ids of the stream, including those of the
+ * batch that is being collected. */
+void jetstream_batch_find_original(const struct jetstream_stream *stream,
+                                   struct jetstream_batch_item *item);
 
 /* size_max limits the record batch. count is the expected number of messages, or 0 if unknown.
  * Returns NULL if out of memory. */
@@ -69,20 +89,24 @@ struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, siz
 /* Adds a message. Its id is recorded at once, so that a duplicate in the same batch is detected. */
 NODISCARD enum err jetstream_batch_add(struct jetstream_batch *batch,
                                        const struct jetstream_batch_item *item);
-/* Fast path for a message that has no headers, is not part of a fast batch, and directly follows
- * another such message. If it returns false, the caller must use jetstream_batch_add(). */
-NODISCARD bool jetstream_batch_add_plain(struct jetstream_batch *batch,
-                                         const struct jetstream_publish *publish);
+/* Adds a message that was rejected because of the messages before it. The publisher gets api_error
+ * once those are durable, or the error of the batch if they are not stored. */
+void jetstream_batch_add_refused(struct jetstream_batch *batch,
+                                 const struct jetstream_batch_item *item,
+                                 const struct jetstream_api_error *api_error);
 /* Replaces the item's headers and payload with content, which holds both. Returns false if out of
  * memory. */
 NODISCARD bool jetstream_batch_rewrite(struct jetstream_batch_item *item, struct slice content,
                                        size_t header_size);
 /* Releases a rewritten item's buffer. Call it after the item was added or rejected. */
 void jetstream_batch_release(struct jetstream_batch_item *item);
-/* Appends the batch to the log. The messages are in the index when the call returns. */
+/* Appends the batch to the log. When the call returns, its messages are in the index, or it has
+ * failed, or it is stream->queued. */
 void jetstream_batch_send(struct jetstream_batch *batch);
 /* Frees a batch without appending it or replying to its publishers. */
 void jetstream_batch_drop(struct jetstream_batch *batch);
+/* Called before any append is indexed. If another batch was queued before it, that has failed. */
+void jetstream_batch_dequeue(struct jetstream_stream *stream, const struct broker_append *append);
 /* Indexes a batch from jetstream_batch_send() once the log has assigned its offsets. */
 void jetstream_batch_appended(struct jetstream_stream *stream, const struct broker_append *append);
 /* Appends the JSON members of a PubAck that precede the sequence. */

@@ -55,7 +55,7 @@ static void write_ids(struct jetstream_checkpoint *checkpoint, struct text *out)
 {
     const struct jetstream_dedup *dedup = &checkpoint->stream->dedup;
     struct jetstream_dedup_entry repeat;
-    const void *at = jetstream_dedup_from(dedup, checkpoint->seq);
+    struct jetstream_dedup_iter at = jetstream_dedup_from(dedup, checkpoint->seq);
     while (jetstream_dedup_next(dedup, &at, &repeat)) {
         struct id id = {repeat.seq, repeat.time_ms, repeat.id.size};
         if (repeat.seq < checkpoint->seq || repeat.seq >= checkpoint->cut_seq)

@@ -168,7 +168,7 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
     const struct jetstream_stream_config *config = stream->config;
     struct jetstream_index_state state;
     struct jetstream_subject known = {.count = 0};
-    struct jetstream_message first = {.size = 0};
+    struct jetstream_message first = {.size = staged->first_size};
     if (!jetstream_limits_may_refuse(config) || !jetstream_stream_keeps(stream, subject))
         return NULL;
     if (config->max_msgs_per_subject > 0)
@@ -177,7 +177,7 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
                    known.count + staged->of_subject >= (uint64_t)config->max_msgs_per_subject;
     if (is_full && config->discard_new_per_subject && !is_rollup)
         return "maximum messages per subject exceeded";
-    if (is_full && known.count > 0)
+    if (is_full && known.count > 0 && first.size == 0)
         (void)jetstream_index_get(stream->index, known.first_seq, &first);
     jetstream_index_state(stream->index, &state);
     if (config->max_msgs > 0 && state.messages + staged->messages >= (uint64_t)config->max_msgs &&

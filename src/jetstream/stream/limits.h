@@ -19,11 +19,13 @@ void jetstream_limits_apply(struct jetstream_stream *stream, struct slice subjec
 /* Removes the first message if the stream exceeds max_msgs or max_bytes. Returns false if nothing
  * was removed. */
 bool jetstream_limits_remove_first(struct jetstream_stream *stream);
-/* The messages that precede a new one but are not in the index yet. */
+/* The messages that precede a new one but are not in the index yet. The counts are differences from
+ * the index, and wrap around if those messages remove more than they add. */
 struct jetstream_staged {
     uint64_t messages;
     uint64_t bytes;
     uint64_t of_subject; /* how many of them have the new message's subject */
+    uint32_t first_size; /* size of that subject's oldest message; 0: as in the index */
 };
 /* Whether the stream's limits can reject a message because of earlier ones. Key-value buckets
  * without a size limit have discard: new, but never reject. */

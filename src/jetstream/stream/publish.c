@@ -13,7 +13,7 @@
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/fast_batch.h"
-#include "jetstream/stream/limits.h"
+#include "jetstream/stream/pending.h"
 #include "jetstream/stream/prune.h"
 #include "jetstream/stream/publish_check.h"
 #include "jetstream/stream/source.h"
@@ -24,13 +24,15 @@
 #define NS_PER_S        INT64_C(1000000000)
 #define IDS_WAIT_NS_MIN UINT64_C(1000000000)
 #define INBOX_MIN       64
+#define REFUSALS_MAX    1024 /* rejections that wait for one batch */
+#define RECORD_MORE     256  /* bytes that a record and its batch need beyond the message */
 
 /* --- pending publishes ------------------------------------------------------------------------ */
 
 static bool is_ready(const struct jetstream_stream *stream)
 {
     return stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_prune_is_busy(stream) &&
-           broker_hook_is_ready(broker_partition_at(stream->topic, 0));
+           !stream->queued && broker_hook_is_ready(broker_partition_at(stream->topic, 0));
 }
 
 /* Fills item from a publish. item must be zeroed or hold the previous message, because clearing its
@@ -47,8 +49,6 @@ static void item_set(struct jetstream_batch_item *item, const struct jetstream_p
     item->payload_size = publish->payload.size - publish->header_size;
     item->buf = publish->payload.buf;
     item->content = payload.data;
-    item->seq = 0;
-    item->is_duplicate = false;
     item->is_fast = jetstream_fast_batch_is_reply(publish->reply);
     item->is_internal = publish->is_internal;
 }
@@ -60,12 +60,9 @@ static void release(struct jetstream_publish *publish)
     publish->has_ref = false;
 }
 
-/* Whether earlier messages of the batch could change the result of the checks. */
-static bool needs_order(const struct jetstream_stream *stream,
-                        const struct jetstream_batch_item *item)
+static bool is_atomic(const struct jetstream_batch_item *item)
 {
-    return jetstream_publish_headers_needs_order(&item->headers) ||
-           jetstream_limits_may_refuse(stream->config);
+    return item->headers.batch.size > 0 && !item->is_fast;
 }
 
 /* Whether the counter values that the message needs are in memory. */
@@ -73,9 +70,8 @@ static bool has_counters(struct jetstream_stream *stream, const struct jetstream
 {
     if (!stream->config->allow_counter)
         return true;
-    return item->headers.batch.size > 0 && !item->is_fast
-               ? jetstream_atomic_batch_is_ready(stream, item)
-               : jetstream_counters_fetch(stream, item->subject);
+    return is_atomic(item) ? jetstream_atomic_batch_is_ready(stream, item)
+                           : jetstream_counters_fetch(stream, item->subject);
 }
 
 /* The PubAck of a duplicate implies that its original is durable. An original in the same batch
@@ -83,10 +79,7 @@ static bool has_counters(struct jetstream_stream *stream, const struct jetstream
 static bool awaits_original(const struct jetstream_stream *stream,
                             const struct jetstream_batch_item *item)
 {
-    if (item->headers.id.size == 0 || stream->durable_seq + 1 >= stream->next_seq)
-        return false;
-    uint64_t seq = jetstream_dedup_find(&stream->dedup, item->headers.id);
-    return seq > stream->durable_seq && seq < stream->next_seq;
+    return item->seq > stream->durable_seq && item->seq < stream->next_seq;
 }
 
 /* Reports the outcome to the message's trace, if any. A NULL api_error means that it was stored. */
@@ -107,33 +100,46 @@ static inline void report_trace(const struct jetstream_stream *stream,
                     });
 }
 
-/* Checks the message and adds it to *batch. */
+static void send_batch(struct jetstream_pending *pending)
+{
+    if (pending->batch)
+        jetstream_batch_send(pending->batch);
+    pending->batch = NULL;
+}
+
+/* Checks the message and adds it to the pending batch. */
 static void add(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
-                struct jetstream_batch **batch)
+                struct jetstream_pending *pending, const struct jetstream_preceding *preceding)
 {
     struct jetstream_api_error api_error;
-    if (!jetstream_publish_check(stream, item, &(struct jetstream_staged){0}, &api_error)) {
+    struct jetstream_batch *batch = pending->batch;
+    if (!jetstream_publish_check(stream, item, preceding, &api_error)) {
         if (item->is_fast)
             jetstream_fast_batch_refuse(stream, item->reply, &api_error);
+        else if (batch && preceding->is_decisive)
+            jetstream_batch_add_refused(batch, item, &api_error);
         else
             jetstream_batch_refuse(stream, item->reply, &api_error);
         report_trace(stream, &stream->inbox[at], &api_error);
         return;
     }
-    if (!*batch) {
-        size_t left = stream->inbox_count - at;
-        *batch = jetstream_batch_new(
-            stream, (size_t)stream->topic->config->max_message_bytes,
-            needs_order(stream, item) ? 0 : MIN(left, (size_t)JETSTREAM_PUBLISH_BATCH_COUNT));
+    if (!batch) {
+        size_t count = MIN(stream->inbox_count - at, (size_t)JETSTREAM_PUBLISH_BATCH_COUNT);
+        batch =
+            jetstream_batch_new(stream, (size_t)stream->topic->config->max_message_bytes, count);
+        if (batch)
+            jetstream_pending_start(pending, batch);
     }
-    enum err err = *batch ? jetstream_batch_add(*batch, item) : ERR_NO_MEMORY;
-    if (err) {
+    enum err err = batch ? jetstream_batch_add(batch, item) : ERR_NO_MEMORY;
+    if (err)
         jetstream_batch_fail(stream, item, err);
-    } else if (stream->config->allow_counter && !item->is_duplicate &&
-               jetstream_counters_cache(stream, item, stream->next_seq + (*batch)->stored - 1)) {
-        jetstream_batch_send(*batch);
-        *batch = NULL;
-    }
+    if (err || item->is_duplicate)
+        return;
+    bool lacks_value = stream->config->allow_counter &&
+                       jetstream_counters_cache(stream, item, stream->next_seq + batch->stored - 1);
+    /* A rollup of several subjects takes several turns, for which later messages must wait. */
+    if (lacks_value || (item->headers.rollup.size > 0 && subject_has_wildcard(item->subject)))
+        send_batch(pending);
 }
 
 static void deny(struct jetstream_stream *stream, size_t at, const char *why)
@@ -144,29 +150,44 @@ static void deny(struct jetstream_stream *stream, size_t at, const char *why)
     report_trace(stream, &stream->inbox[at], &api_error);
 }
 
-static bool has_room(const struct jetstream_batch *batch, size_t size)
+static bool has_room(const struct jetstream_batch *batch, const struct jetstream_batch_item *item)
 {
-    return batch->stored < JETSTREAM_PUBLISH_BATCH_COUNT &&
-           batch->build.records.size + size <= JETSTREAM_PUBLISH_BATCH_SIZE;
+    size_t size = batch->build.records.size + item->header_size + item->payload_size;
+    return batch->stored < JETSTREAM_PUBLISH_BATCH_COUNT && batch->refusal_count < REFUSALS_MAX &&
+           size <= JETSTREAM_PUBLISH_BATCH_SIZE &&
+           size + item->subject.size + RECORD_MORE <= batch->build.records.size_max;
 }
 
-/* Adds the message to *batch, which it may send first. Returns false if the message has to wait.
- * The stream may capture its own replies and advisories, which can reallocate the inbox. */
-static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
-                 struct jetstream_batch **batch)
+/* Whether the message can be handled before the pending batch is appended. */
+static bool may_follow(struct jetstream_pending *pending, const struct jetstream_batch_item *item,
+                       struct jetstream_preceding *out)
 {
-    struct slice payload = buf_range_slice(stream->inbox[at].payload);
+    if (is_atomic(item)) /* its commit appends a batch of its own */
+        return !item->headers.batch_commit.data;
+    /* The rejection of a message may end its fast batch, so it cannot wait for the outcome. */
+    return has_room(pending->batch, item) && jetstream_pending_predict(pending, item, out) &&
+           !(item->is_fast && out->is_decisive);
+}
+
+/* Adds the message to the pending batch, which it may send first. Returns false if the message has
+ * to wait. The stream may capture its own replies and advisories, which can reallocate the inbox.
+ */
+static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
+                 struct jetstream_pending *pending)
+{
+    struct jetstream_preceding preceding;
     item_set(item, &stream->inbox[at]);
-    if (*batch && (!has_room(*batch, payload.size) || needs_order(stream, item))) {
-        jetstream_batch_send(*batch);
-        *batch = NULL;
+    if (!pending->batch || !may_follow(pending, item, &preceding)) {
+        send_batch(pending);
+        preceding = (struct jetstream_preceding){.count = 0};
+        if (!is_ready(stream))
+            return false;
     }
-    if (!is_ready(stream))
-        return false;
     if (stream->inbox[at].is_denied) {
         deny(stream, at, "the publisher may not write to the stream");
         return true;
     }
+    jetstream_batch_find_original(stream, item);
     if (awaits_original(stream, item)) {
         if (!broker_partition_is_offline(broker_partition_at(stream->topic, 0)))
             return false;
@@ -175,38 +196,15 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
     }
     if (!has_counters(stream, item))
         return false;
-    if (item->headers.batch.size > 0 && !item->is_fast) {
-        jetstream_atomic_batch_receive(stream, item, payload);
+    if (is_atomic(item)) {
+        jetstream_atomic_batch_receive(stream, item, buf_range_slice(stream->inbox[at].payload));
         return true;
     }
     if (item->is_fast && !jetstream_fast_batch_receive(stream, item))
         return true;
-    add(stream, at, item, batch);
+    add(stream, at, item, pending, &preceding);
     jetstream_batch_release(item);
     return true;
-}
-
-/* Fast path: after a message without headers has joined the batch, any other such message passes
- * the same checks unless it is larger. Adds these messages from inbox index `at` on, and returns
- * the index of the first that was not added. */
-static size_t take_plain(struct jetstream_stream *stream, struct jetstream_batch *batch, size_t at)
-{
-    const struct jetstream_batch_entry *last = &batch->items[batch->count - 1];
-    if (last->header_size > 0 || jetstream_limits_may_refuse(stream->config))
-        return at;
-    batch->plain_size_max = MAX(batch->plain_size_max, last->payload_size);
-    for (; at < stream->inbox_count; at++) {
-        struct jetstream_publish *publish = &stream->inbox[at];
-        if (publish->header_size > 0 || publish->is_denied || publish->trace ||
-            publish->payload.size > batch->plain_size_max ||
-            !has_room(batch, publish->payload.size) ||
-            jetstream_fast_batch_is_reply(publish->reply) ||
-            !jetstream_batch_add_plain(batch, publish))
-            break;
-        stream->inbox_size -= publish->payload.size;
-        release(publish);
-    }
-    return at;
 }
 
 void jetstream_publish_expire(struct jetstream_stream *stream)
@@ -232,7 +230,8 @@ static void publish_run(struct core *core, struct core_task *task)
 {
     struct jetstream_stream *stream = CONTAINER_OF(task, struct jetstream_stream, publish_task);
     struct bus *bus = stream->js->bus;
-    struct jetstream_batch *batch = NULL;
+    struct jetstream_pending pending; /* large, and initialized when it is needed */
+    pending.batch = NULL;
     struct jetstream_batch_item item = {.header_size = 0};
     size_t at = 0;
     if (stream->stage == JETSTREAM_STAGE_BROKEN) {
@@ -244,15 +243,12 @@ static void publish_run(struct core *core, struct core_task *task)
     }
     core_wall_refresh(core);
     jetstream_publish_expire(stream);
-    while (at < stream->inbox_count && take(stream, at, &item, &batch)) {
+    while (at < stream->inbox_count && take(stream, at, &item, &pending)) {
         report_trace(stream, &stream->inbox[at], NULL);
         stream->inbox_size -= stream->inbox[at].payload.size;
         release(&stream->inbox[at++]);
-        if (batch && batch->count > 0)
-            at = take_plain(stream, batch, at);
     }
-    if (batch)
-        jetstream_batch_send(batch);
+    send_batch(&pending);
     if (stream->dedup.size > 0 && !core_timer_is_set(&stream->ids_timer))
         jetstream_publish_expire(stream);
     jetstream_account_count(stream);

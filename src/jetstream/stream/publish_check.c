@@ -21,11 +21,13 @@
  * Nats-Expected-Last-Subject-Sequence-Subject. */
 static bool is_last_of_subject(struct jetstream_stream *stream,
                                const struct jetstream_batch_item *item,
+                               const struct jetstream_preceding *preceding,
                                struct jetstream_api_error *api_error)
 {
     const struct jetstream_publish_headers *headers = &item->headers;
     struct slice name = headers->expected_of.size > 0 ? headers->expected_of : item->subject;
-    uint64_t last = jetstream_find_last(stream, name);
+    uint64_t last =
+        preceding->has_subject_seq ? preceding->subject_seq : jetstream_find_last(stream, name);
     if (last == headers->expected_subject_seq)
         return true;
     jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_WRONG_LAST_SEQUENCE, "%" PRIu64,
@@ -77,7 +79,7 @@ static enum jetstream_error check_batched(const struct jetstream_stream *stream,
     if (item->headers.is_ttl_invalid)
         return stream->config->allow_ttl ? JETSTREAM_ERROR_MESSAGE_TTL_INVALID
                                          : JETSTREAM_ERROR_MESSAGE_TTL_DISABLED;
-    if (item->headers.id.size > 0 && jetstream_dedup_find(&stream->dedup, item->headers.id) > 0)
+    if (item->is_duplicate)
         return JETSTREAM_ERROR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE;
     if (item->headers.has_source)
         return JETSTREAM_ERROR_MESSAGE_SOURCE_HDR_NOT_ALLOWED;
@@ -98,7 +100,7 @@ bool jetstream_publish_check_batched(const struct jetstream_stream *stream,
 
 /* Checks the header conditions, in the same order as nats-server. */
 static bool check_headers(struct jetstream_stream *stream, const struct jetstream_batch_item *item,
-                          const struct jetstream_staged *staged,
+                          const struct jetstream_preceding *preceding,
                           struct jetstream_api_error *api_error)
 {
     const struct jetstream_publish_headers *headers = &item->headers;
@@ -110,14 +112,15 @@ static bool check_headers(struct jetstream_stream *stream, const struct jetstrea
         jetstream_api_error_set(api_error, error);
         return false;
     }
-    if (headers->has_expected_subject_seq && !is_last_of_subject(stream, item, api_error))
+    if (headers->has_expected_subject_seq &&
+        !is_last_of_subject(stream, item, preceding, api_error))
         return false;
     if (!headers->has_expected_subject_seq && headers->expected_of.size > 0) {
         jetstream_api_error_set(api_error,
                                 JETSTREAM_ERROR_STREAM_EXPECTED_LAST_SEQ_PER_SUBJECT_INVALID);
         return false;
     }
-    uint64_t last_seq = stream->next_seq - 1 + staged->messages;
+    uint64_t last_seq = stream->next_seq - 1 + preceding->count;
     if (headers->has_expected_seq && headers->expected_seq != last_seq) {
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_WRONG_LAST_SEQUENCE,
                                    "%" PRIu64, last_seq);
@@ -168,7 +171,8 @@ static bool check_size(const struct jetstream_stream_config *config,
 
 static bool check_room(const struct jetstream_stream *stream,
                        const struct jetstream_batch_item *item,
-                       const struct jetstream_staged *staged, struct jetstream_api_error *api_error)
+                       const struct jetstream_preceding *preceding,
+                       struct jetstream_api_error *api_error)
 {
     int64_t size = (int64_t)item->header_size + item->payload_size;
     if (!budget_admits(stream->js->budget)) {
@@ -183,12 +187,12 @@ static bool check_room(const struct jetstream_stream *stream,
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_MESSAGE_TTL_INVALID);
         return false;
     }
-    if (!jetstream_limits_may_refuse(stream->config)) /* avoids computing the size */
+    if (preceding->has_room)
         return true;
     const char *why = jetstream_limits_refuse(
         stream, item->subject,
         jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size),
-        item->headers.rollup.size > 0, staged);
+        item->headers.rollup.size > 0, &preceding->staged);
     if (why)
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
     return !why;
@@ -221,7 +225,7 @@ static bool count(struct jetstream_stream *stream, struct jetstream_batch_item *
 }
 
 bool jetstream_publish_check(struct jetstream_stream *stream, struct jetstream_batch_item *item,
-                             const struct jetstream_staged *staged,
+                             const struct jetstream_preceding *preceding,
                              struct jetstream_api_error *api_error)
 {
     const struct jetstream_publish_headers *headers = &item->headers;
@@ -231,12 +235,8 @@ bool jetstream_publish_check(struct jetstream_stream *stream, struct jetstream_b
     }
     if (!check_size(stream->config, item, api_error) ||
         (item->header_size > 0 && !item->is_internal &&
-         !check_headers(stream, item, staged, api_error)))
+         !check_headers(stream, item, preceding, api_error)))
         return false;
-    if (headers->id.size > 0) {
-        item->seq = jetstream_dedup_find(&stream->dedup, headers->id);
-        item->is_duplicate = item->seq > 0;
-    }
     if (item->is_duplicate)
         return true;
     if (headers->expected_id.size > 0 && !slice_equal(headers->expected_id, stream->dedup.last)) {
@@ -250,5 +250,5 @@ bool jetstream_publish_check(struct jetstream_stream *stream, struct jetstream_b
         return false;
     return check_rollup(stream, headers, api_error) && count(stream, item, api_error) &&
            check_size(stream->config, item, api_error) &&
-           check_room(stream, item, staged, api_error);
+           check_room(stream, item, preceding, api_error);
 }

@@ -5,6 +5,16 @@
 #include "jetstream/stream/batch.h"
 #include "jetstream/stream/limits.h"
 
+/* The messages that will precede a checked message but are not in the index yet. */
+struct jetstream_preceding {
+    uint64_t count;
+    struct jetstream_staged staged; /* unused if has_room */
+    uint64_t subject_seq;           /* the value for Nats-Expected-Last-Subject-Sequence, */
+    bool has_subject_seq;           /* unless the index has it */
+    bool has_room;                  /* discard: new is known to accept the message */
+    bool is_decisive;               /* they may be the reason for a rejection */
+};
+
 /* The checks that come before a message's atomic or fast batch is looked up. */
 enum jetstream_error jetstream_publish_check_early(const struct jetstream_stream *stream,
                                                    const struct jetstream_batch_item *item);
@@ -13,10 +23,9 @@ enum jetstream_error jetstream_publish_check_early(const struct jetstream_stream
 NODISCARD bool jetstream_publish_check_batched(const struct jetstream_stream *stream,
                                                const struct jetstream_batch_item *item,
                                                struct jetstream_api_error *api_error);
-/* Runs all checks. staged describes the messages that will precede this one. May rewrite the item:
- * see jetstream_batch_release(). A duplicate gets the sequence of its original. On error, sets
- * api_error and returns false. */
+/* Runs all checks. May rewrite the item: see jetstream_batch_release(). On error, sets api_error
+ * and returns false. */
 NODISCARD bool jetstream_publish_check(struct jetstream_stream *stream,
                                        struct jetstream_batch_item *item,
-                                       const struct jetstream_staged *staged,
+                                       const struct jetstream_preceding *preceding,
                                        struct jetstream_api_error *api_error);

@@ -102,8 +102,10 @@ enum err jetstream_record_build(const struct jetstream_parts *parts, struct slic
                                 struct arena *arena, struct build_record *out)
 {
     struct slice subject = parts->subject;
-    bool is_plain = jetstream_record_build_plain(subject, parts->payload, prefix, out);
-    struct slice key = out->key;
+    bool is_plain = subject.size >= prefix.size &&
+                    slice_equal_short(slice_make(subject.data, prefix.size), prefix);
+    struct slice key = skip(subject, is_plain ? prefix.size : 0);
+    *out = (struct build_record){.key = key, .value = parts->payload};
     if (parts->header.size == 0 && is_plain)
         return ERR_OK;
     struct record_header *headers = build_headers(parts, arena, out);

@@ -26,17 +26,6 @@ struct slice jetstream_record_prefix(struct slice stream, uint8_t *memory);
  * ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_record_build(const struct jetstream_parts *parts, struct slice prefix,
                                           struct arena *arena, struct build_record *out);
-/* Fast path for a message without headers. Returns false if the record needs a subject header. */
-static inline bool jetstream_record_build_plain(struct slice subject, struct slice payload,
-                                                struct slice prefix, struct build_record *out)
-{
-    bool is_plain = subject.size >= prefix.size &&
-                    slice_equal_short(slice_make(subject.data, prefix.size), prefix);
-    size_t cut = is_plain ? prefix.size : 0;
-    *out = (struct build_record){.key = slice_make(subject.data + cut, subject.size - cut),
-                                 .value = payload};
-    return is_plain;
-}
 
 /* The topic and prefixes that determine the subject of a record. */
 struct jetstream_record_context {

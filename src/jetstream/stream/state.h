@@ -271,7 +271,8 @@ struct jetstream_stream {
     struct map fast_batches; /* struct jetstream_fast_batch, by id */
     struct jetstream_counters counters;
     unsigned appends_in_flight;
-    size_t in_flight_size; /* bytes of messages that are not durable yet */
+    struct jetstream_batch *queued; /* sent, but neither accepted by the log nor rolled back */
+    size_t in_flight_size;          /* bytes of messages that are not durable yet */
     struct core_task publish_task;
 
     struct jetstream_pending_deletes deletes;

@@ -120,16 +120,9 @@ bool jetstream_stream_keeps(const struct jetstream_stream *stream, struct slice 
            jetstream_dispatcher_any_matches(stream, subject);
 }
 
-bool jetstream_stream_is_simple(const struct jetstream_stream *stream)
-{
-    const struct jetstream_stream_config *config = stream->config;
-    return !stream->has_republish && !config->allow_schedules &&
-           config->retention != JETSTREAM_RETENTION_INTEREST && config->max_msgs_per_subject <= 0;
-}
-
-/* Whether the index may exceed the memory budget for a message that is already in the log. An open
- * stream always may, because it admits no new messages while the budget is full. A loading stream
- * may use half of the spare memory, for the last messages that it admitted before the restart. */
+/* A message in the log must be indexed, even over budget. An open stream admits no new messages
+ * while the budget is full; a loading one may use half of the spare memory for the messages that it
+ * admitted last. */
 static bool may_overdraw(const struct jetstream_stream *stream)
 {
     const struct budget *budget = stream->js->budget;
@@ -246,6 +239,7 @@ static void appended(struct broker_hook *hook, const struct broker_append *appen
     uint64_t seq = (uint64_t)append->store.base_offset + 1;
     if (stream->stage != JETSTREAM_STAGE_OPEN || seq < stream->next_seq)
         return; /* a duplicate of a producer's batch */
+    jetstream_batch_dequeue(stream, append);
     if (append->is_from_hook && !append->is_placed)
         jetstream_batch_appended(stream, append);
     else

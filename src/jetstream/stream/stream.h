@@ -63,9 +63,6 @@ struct jetstream_stored_message {
     struct slice payload;
     const struct jetstream_publish_headers *headers;
 };
-/* Whether, for messages without headers, jetstream_stream_add() only indexes them and applies the
- * stream-wide limits. */
-bool jetstream_stream_is_simple(const struct jetstream_stream *stream);
 /* Indexes the message, and removes the messages that now exceed the stream's limits. After
  * ERR_NO_MEMORY, the message was not added. */
 NODISCARD enum err jetstream_stream_add(struct jetstream_stream *stream,
