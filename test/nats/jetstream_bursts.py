@@ -32,6 +32,8 @@ def random_config(dice, name):
         {"retention": "interest"}, {"retention": "interest", "discard": "new"},
         {"retention": "workqueue", "discard": "new"}, *[{"discard": "new"}] * 4,
         {"discard": "new", "discard_new_per_subject": True, "max_msgs_per_subject": 2})))
+    if dice.random() < 0.2:
+        config["subject_transform"] = {"src": f"{name}.d.*", "dest": f"{name}.{{{{wildcard(1)}}}}"}
     return config
 
 

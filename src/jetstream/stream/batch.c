@@ -16,6 +16,7 @@
 #include "lib/base/digits.h"
 
 #define ITEMS_MIN      16
+#define REWRITES_SIZE  ((size_t)4000)    /* shared buffer for rewritten messages */
 #define BUILD_SIZE_MAX ((size_t)1 << 20) /* largest buffer that is kept for the next batch */
 
 static struct jetstream_batch *batch_of(const struct broker_append *append)
@@ -501,26 +502,48 @@ void jetstream_batch_find_original(const struct jetstream_stream *stream,
 
 /* --- rewriting messages ----------------------------------------------------------------------- */
 
+struct buf_range jetstream_batch_rewrites_get(struct jetstream_rewrites *rewrites, size_t size)
+{
+    if (!rewrites || size > REWRITES_SIZE / 4)
+        return (struct buf_range){buf_new(size), 0, (uint32_t)size};
+    if (!rewrites->buf || size > REWRITES_SIZE - rewrites->used) {
+        buf_unref(rewrites->buf);
+        rewrites->buf = buf_new(REWRITES_SIZE);
+        rewrites->used = 0;
+    }
+    if (!rewrites->buf)
+        return (struct buf_range){.buf = NULL};
+    struct buf_range range = {buf_ref(rewrites->buf), (uint32_t)rewrites->used, (uint32_t)size};
+    rewrites->used += size;
+    return range;
+}
+
+void jetstream_batch_rewrites_clear(struct jetstream_rewrites *rewrites)
+{
+    text_deinit(&rewrites->text);
+    text_init(&rewrites->text);
+    buf_unref(rewrites->buf);
+    rewrites->buf = NULL;
+}
+
 bool jetstream_batch_rewrite(struct jetstream_batch_item *item, struct slice content,
-                             size_t header_size)
+                             size_t header_size, struct jetstream_rewrites *rewrites)
 {
     size_t names_size = item->subject.size + item->reply.size;
-    struct buf *buf = buf_new(names_size + content.size);
-    if (!buf)
+    struct buf_range range = jetstream_batch_rewrites_get(rewrites, names_size + content.size);
+    if (!range.buf)
         return false;
-    memcpy(buf->data, item->subject.data, item->subject.size);
-    if (item->reply.size > 0)
-        memcpy(buf->data + item->subject.size, item->reply.data, item->reply.size);
-    memcpy(buf->data + names_size, content.data, content.size);
-    item->subject.data = buf->data;
+    uint8_t *at = range.buf->data + range.offset;
+    (void)slice_put(slice_put(slice_put(at, item->subject), item->reply), content);
+    item->subject.data = at;
     if (item->reply.data)
-        item->reply.data = buf->data + item->subject.size;
-    item->content = buf->data + names_size;
+        item->reply.data = at + item->subject.size;
+    item->content = at + names_size;
     item->header_size = (uint32_t)header_size;
     item->payload_size = (uint32_t)(content.size - header_size);
     jetstream_publish_headers_read(slice_make(item->content, header_size), &item->headers);
     jetstream_batch_release(item);
-    item->buf = buf;
+    item->buf = range.buf;
     item->is_rewritten = true;
     return true;
 }

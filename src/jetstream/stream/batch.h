@@ -94,10 +94,14 @@ NODISCARD enum err jetstream_batch_add(struct jetstream_batch *batch,
 void jetstream_batch_add_refused(struct jetstream_batch *batch,
                                  const struct jetstream_batch_item *item,
                                  const struct jetstream_api_error *api_error);
-/* Replaces the item's headers and payload with content, which holds both. Returns false if out of
- * memory. */
+/* Returns size bytes with a new reference to their buffer, which is NULL if out of memory. If
+ * rewrites is NULL, the buffer is not shared. */
+struct buf_range jetstream_batch_rewrites_get(struct jetstream_rewrites *rewrites, size_t size);
+void jetstream_batch_rewrites_clear(struct jetstream_rewrites *rewrites);
+/* Replaces the item's headers and payload with content, which holds both. rewrites may be NULL.
+ * Returns false if out of memory. */
 NODISCARD bool jetstream_batch_rewrite(struct jetstream_batch_item *item, struct slice content,
-                                       size_t header_size);
+                                       size_t header_size, struct jetstream_rewrites *rewrites);
 /* Releases a rewritten item's buffer. Call it after the item was added or rejected. */
 void jetstream_batch_release(struct jetstream_batch_item *item);
 /* Appends the batch to the log. When the call returns, its messages are in the index, or it has

@@ -13,6 +13,7 @@
 #include "lib/wire/nats_headers.h"
 
 #define SIZE_MAX_KEPT ((size_t)1 << 20) /* cache bytes per stream */
+#define SIZE_STEP     16
 #define SOURCES       "Nats-Counter-Sources"
 
 struct counter {
@@ -40,9 +41,15 @@ static struct slice subject_of(const struct counter *counter)
     return slice_make(counter->bytes, counter->subject_size);
 }
 
+/* Sizes are rounded up, so that an entry usually has room for the counter's next value. */
+static size_t size_for(size_t text_size)
+{
+    return (sizeof(struct counter) + text_size + SIZE_STEP - 1) / SIZE_STEP * SIZE_STEP;
+}
+
 static size_t size_of(const struct counter *counter)
 {
-    return sizeof(*counter) + counter->subject_size + counter->value_size + counter->sources_size;
+    return size_for(counter->subject_size + counter->value_size + counter->sources_size);
 }
 
 static void counter_free(struct jetstream_stream *stream, struct counter *counter)
@@ -53,36 +60,42 @@ static void counter_free(struct jetstream_stream *stream, struct counter *counte
     (void)jetstream_memory_resize(stream->js->budget, counter, size_of(counter), 0);
 }
 
+/* Returns an entry of this size for the subject, or NULL if out of memory. */
+static struct counter *entry_for(struct jetstream_stream *stream, struct slice subject, size_t size)
+{
+    struct jetstream_counters *counters = &stream->counters;
+    struct counter *counter = map_get(&counters->by_subject, subject);
+    if (counter && size_of(counter) == size)
+        return counter;
+    if (counter)
+        counter_free(stream, counter);
+    counter = jetstream_memory_resize(stream->js->budget, NULL, 0, size);
+    if (!counter)
+        return NULL;
+    *counter = (struct counter){.subject_size = subject.size};
+    list_init(&counter->node);
+    memcpy(counter->bytes, subject.data, subject.size);
+    if (!map_put(&counters->by_subject, subject_of(counter), counter, NULL))
+        return jetstream_memory_resize(stream->js->budget, counter, size, 0);
+    counters->size += size;
+    return counter;
+}
+
 /* Replaces the subject's cache entry. A null value marks the counter as broken. */
 static enum err remember(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
                          struct slice value, struct slice sources)
 {
-    struct jetstream_counters *counters = &stream->counters;
-    struct counter *old = map_get(&counters->by_subject, subject);
-    size_t size = sizeof(*old) + subject.size + value.size + sources.size;
-    struct counter *counter = jetstream_memory_resize(stream->js->budget, NULL, 0, size);
-    if (counter) {
-        *counter = (struct counter){.seq = seq,
-                                    .is_broken = !value.data,
-                                    .subject_size = subject.size,
-                                    .value_size = value.size,
-                                    .sources_size = sources.size};
-        memcpy(counter->bytes, subject.data, subject.size);
-        if (value.size > 0)
-            memcpy(counter->bytes + subject.size, value.data, value.size);
-        if (sources.size > 0)
-            memcpy(counter->bytes + subject.size + value.size, sources.data, sources.size);
-    }
-    if (old)
-        counter_free(stream, old);
-    if (counter && !map_put(&counters->by_subject, subject_of(counter), counter, NULL)) {
-        (void)jetstream_memory_resize(stream->js->budget, counter, size, 0);
-        counter = NULL;
-    }
+    struct counter *counter =
+        entry_for(stream, subject, size_for(subject.size + value.size + sources.size));
     if (!counter)
         return ERR_NO_MEMORY;
-    counters->size += size;
-    list_push_front(&counters->used, &counter->node);
+    counter->seq = seq;
+    counter->is_broken = !value.data;
+    counter->value_size = value.size;
+    counter->sources_size = sources.size;
+    (void)slice_put(slice_put(counter->bytes + subject.size, value), sources);
+    list_remove(&counter->node);
+    list_push_front(&stream->counters.used, &counter->node);
     return ERR_OK;
 }
 
@@ -106,25 +119,29 @@ void jetstream_counters_write(struct slice value, struct slice increment, struct
     json_end(w);
 }
 
-/* Caches the value of a stored message. */
-static enum err cache_message(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
-                              struct slice header, struct slice payload)
+/* Caches a message's value, which is null if it has none, with the sources in its header. */
+static enum err cache_value(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
+                            struct slice header, struct slice value)
 {
-    struct slice value = SLICE_NULL;
     struct slice sources = SLICE_NULL;
-    struct arena arena;
-    arena_init(&arena, 0);
-    enum err err = jetstream_counters_read(payload, &arena, &value);
-    if (err == ERR_INVALID)
-        value = SLICE_NULL;
     if (!wire_nats_headers_find(header, SOURCES, &sources) || slice_equal_text(sources, "{}"))
         sources = SLICE_NULL;
     if (sources.size > 0 && !json_is_object(sources))
         value = SLICE_NULL;
+    return remember(stream, subject, seq, value, sources);
+}
+
+static void cache_stored(struct jetstream_stream *stream, struct slice subject, uint64_t seq,
+                         const struct jetstream_parts *parts)
+{
+    struct slice value;
+    struct arena arena;
+    arena_init(&arena, 0);
+    enum err err = jetstream_counters_read(parts->payload, &arena, &value);
     if (err != ERR_NO_MEMORY)
-        err = remember(stream, subject, seq, value, sources);
+        (void)cache_value(stream, subject, seq, parts->header,
+                          err == ERR_INVALID ? SLICE_NULL : value);
     arena_deinit(&arena);
-    return err;
 }
 
 static uint64_t last_seq(const struct jetstream_stream *stream, struct slice name)
@@ -157,7 +174,7 @@ bool jetstream_counters_fetch(struct jetstream_stream *stream, struct slice subj
         return false; /* publishing resumes once the message is durable */
     enum err err = jetstream_read_get(stream, seq, false, &counters->wait, &found);
     if (err == ERR_OK)
-        (void)cache_message(stream, subject, seq, found.parts.header, found.parts.payload);
+        cache_stored(stream, subject, seq, &found.parts);
     else if (err == ERR_NOT_FOUND)
         (void)remember(stream, subject, seq, SLICE_NULL, SLICE_NULL);
     return err != ERR_AGAIN;
@@ -186,7 +203,7 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
     struct slice header = slice_make(item->content, item->header_size);
     struct slice value = SLICE_LITERAL("0");
     struct slice sources = SLICE_NULL;
-    struct text text; /* headers, payload */
+    struct text *text = &stream->rewrites.text; /* headers, payload */
     if (counter && counter->is_broken) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_MESSAGE_COUNTER_BROKEN);
         return false;
@@ -198,28 +215,29 @@ bool jetstream_counters_apply(struct jetstream_stream *stream, struct jetstream_
         value = slice_make(counter->bytes + counter->subject_size, counter->value_size);
         sources = slice_make(value.data + value.size, counter->sources_size);
     }
-    text_init(&text);
-    text_add(&text, header);
-    if (sources.size > 0 && !text.failed) {
+    text_clear(text);
+    text_add(text, header);
+    if (sources.size > 0 && !text->failed) {
         size_t size =
-            wire_nats_headers_strip(header, SLICE_LITERAL(SOURCES), false, (uint8_t *)text.data);
-        text.size = size - 2; /* drops the final CRLF; the increment header remains */
-        text_add_text(&text, SOURCES ": ");
-        text_add(&text, sources);
-        text_add_text(&text, "\r\n\r\n");
+            wire_nats_headers_strip(header, SLICE_LITERAL(SOURCES), false, (uint8_t *)text->data);
+        text->size = size - 2; /* drops the final CRLF; the increment header remains */
+        text_add_text(text, SOURCES ": ");
+        text_add(text, sources);
+        text_add_text(text, "\r\n\r\n");
     }
-    size_t header_size = text.size;
-    jetstream_counters_write(value, item->headers.increment, &text);
-    bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
-    text_deinit(&text);
-    return is_good;
+    size_t header_size = text->size;
+    jetstream_counters_write(value, item->headers.increment, text);
+    return !text->failed &&
+           jetstream_batch_rewrite(item, text_slice(text), header_size, &stream->rewrites);
 }
 
 enum err jetstream_counters_cache(struct jetstream_stream *stream,
                                   const struct jetstream_batch_item *item, uint64_t seq)
 {
-    return cache_message(stream, item->subject, seq, slice_make(item->content, item->header_size),
-                         slice_make(item->content + item->header_size, item->payload_size));
+    const size_t start = strlen("{'val':'");
+    return cache_value(stream, item->subject, seq, slice_make(item->content, item->header_size),
+                       slice_make(item->content + item->header_size + start,
+                                  item->payload_size - start - strlen("'}")));
 }
 
 void jetstream_counters_undo(struct jetstream_stream *stream, uint64_t seq)

@@ -31,8 +31,8 @@ NODISCARD enum err jetstream_counters_last(const struct jetstream_stream *stream
 NODISCARD enum err jetstream_counters_merge(const struct jetstream_stream *stream,
                                             struct jetstream_batch_item *item, struct slice source,
                                             struct slice from);
-/* Caches the item as its subject's last message, with sequence seq. After ERR_NO_MEMORY, the value
- * is unknown until the message is in the log. */
+/* Caches an item from _apply or _merge as its subject's last message, with sequence seq. After
+ * ERR_NO_MEMORY, the value is unknown until the message is in the log. */
 NODISCARD enum err jetstream_counters_cache(struct jetstream_stream *stream,
                                             const struct jetstream_batch_item *item, uint64_t seq);
 /* Discards the cached values from this sequence on, because the log did not accept them. */

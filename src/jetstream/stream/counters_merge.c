@@ -127,7 +127,8 @@ static enum err rewrite(struct jetstream_batch_item *item, struct slice incremen
     rewrite_header(slice_make(item->content, item->header_size), increment, shares, &text);
     size_t header_size = text.size;
     jetstream_counters_write(value, increment, &text);
-    bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
+    bool is_good =
+        !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size, NULL);
     text_deinit(&text);
     return is_good ? ERR_OK : ERR_NO_MEMORY;
 }

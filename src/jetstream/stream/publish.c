@@ -253,8 +253,10 @@ static void publish_run(struct core *core, struct core_task *task)
         jetstream_publish_expire(stream);
     jetstream_account_count(stream);
     stream->inbox_count -= at;
-    if (stream->inbox_count == 0)
+    if (stream->inbox_count == 0) {
         jetstream_counters_trim(stream);
+        jetstream_batch_rewrites_clear(&stream->rewrites);
+    }
     memmove(stream->inbox, stream->inbox + at, stream->inbox_count * sizeof(*stream->inbox));
     bus->ops->flush(bus);
 }
@@ -290,14 +292,17 @@ static void inbox_add(struct jetstream_stream *stream, const struct jetstream_pu
     jetstream_publish_resume(stream);
 }
 
-/* Copies the message to its own buffer, with a new subject. Returns false if out of memory. */
-static bool detach(struct jetstream_publish *publish, struct slice subject)
+/* Copies the message to another buffer, with a new subject. Returns false if out of memory. */
+static bool detach(struct jetstream_stream *stream, struct jetstream_publish *publish,
+                   struct slice subject)
 {
     struct slice payload = buf_range_slice(publish->payload);
-    struct buf *buf = buf_new(subject.size + publish->reply.size + payload.size);
+    struct buf_range range = jetstream_batch_rewrites_get(
+        &stream->rewrites, subject.size + publish->reply.size + payload.size);
+    struct buf *buf = range.buf;
     if (!buf)
         return false;
-    uint8_t *at = buf->data;
+    uint8_t *at = buf->data + range.offset;
     memcpy(at, subject.data, subject.size);
     publish->subject = slice_make(at, subject.size);
     at += subject.size;
@@ -318,19 +323,16 @@ static bool transform(struct jetstream_stream *stream, struct jetstream_publish 
 {
     if (!stream->has_transform || !subject_matches(publish->subject, stream->transform.source))
         return true;
-    struct text subject;
-    text_init(&subject);
+    struct text *subject = &stream->rewrites.text;
+    text_clear(subject);
     subject_transform_apply(&stream->transform, publish->subject, core_random(stream->js->core),
-                            &subject);
-    bool is_done = !subject.failed && detach(publish, text_slice(&subject));
-    text_deinit(&subject);
-    return is_done;
+                            subject);
+    return !subject->failed && detach(stream, publish, text_slice(subject));
 }
 
-/* Removes any status code from the header block, because clients would mistake it for a status from
- * the server, and the Nats-Request-Info header that a service import adds. Returns false if out of
- * memory. */
-static bool clean_headers(struct jetstream_publish *publish)
+/* Removes a status, which clients would mistake for one from the server, and the header that a
+ * service import adds. Returns false if out of memory. */
+static bool clean_headers(struct jetstream_stream *stream, struct jetstream_publish *publish)
 {
     static const char version[] = "NATS/1.0";
     static const char info[] = "Nats-Request-Info";
@@ -343,7 +345,7 @@ static bool clean_headers(struct jetstream_publish *publish)
     bool has_info = memmem(block.data, block.size, info, sizeof(info) - 1) != NULL;
     if (status_size == 0 && !has_info)
         return true;
-    if (!detach(publish, publish->subject))
+    if (!detach(stream, publish, publish->subject))
         return false;
     uint8_t *end = publish->payload.buf->data + publish->payload.offset + block.size;
     size_t size = block.size - status_size;
@@ -415,7 +417,7 @@ bool jetstream_publish_receive(struct bus_service *service, struct bus_message *
                                               stream->account->name, stream->topic->name),
     };
     if ((stream->has_transform && !transform(stream, &publish)) ||
-        (publish.header_size > 0 && !clean_headers(&publish))) {
+        (publish.header_size > 0 && !clean_headers(stream, &publish))) {
         release(&publish);
         return false;
     }
@@ -473,6 +475,7 @@ void jetstream_publish_deinit(struct jetstream_stream *stream)
     jetstream_fast_batch_close(stream);
     map_deinit(&stream->fast_batches);
     jetstream_counters_deinit(stream);
+    jetstream_batch_rewrites_clear(&stream->rewrites);
     (void)jetstream_memory_resize(stream->js->budget, stream->inbox,
                                   stream->inbox_capacity * sizeof(*stream->inbox), 0);
     stream->inbox_count = stream->inbox_capacity = 0;

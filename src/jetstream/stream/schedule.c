@@ -133,7 +133,8 @@ bool jetstream_schedule_complete(struct jetstream_batch_item *item)
     text_add_text(&text, "Nats-Rollup: sub\r\n\r\n");
     size_t header_size = text.size;
     text_add(&text, slice_make(item->content + item->header_size, item->payload_size));
-    bool is_good = !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size);
+    bool is_good =
+        !text.failed && jetstream_batch_rewrite(item, text_slice(&text), header_size, NULL);
     text_deinit(&text);
     return is_good;
 }

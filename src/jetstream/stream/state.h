@@ -185,6 +185,14 @@ struct jetstream_publish {
     struct bus_trace *trace; /* NULL if not traced */
 };
 
+/* Memory for the published messages that the server changes. It is freed when the inbox is empty.
+ */
+struct jetstream_rewrites {
+    struct text text; /* for the message that is being changed */
+    struct buf *buf;  /* a reference, or NULL; shared by small messages */
+    size_t used;      /* bytes of buf */
+};
+
 /* Messages that were removed from the index but are still in the log. */
 struct jetstream_pending_deletes {
     struct core_timer timer; /* triggers the next flush to the log */
@@ -270,6 +278,7 @@ struct jetstream_stream {
     size_t atomic_count;
     struct map fast_batches; /* struct jetstream_fast_batch, by id */
     struct jetstream_counters counters;
+    struct jetstream_rewrites rewrites;
     unsigned appends_in_flight;
     struct jetstream_batch *queued; /* sent, but neither accepted by the log nor rolled back */
     size_t in_flight_size;          /* bytes of messages that are not durable yet */
