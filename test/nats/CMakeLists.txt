@@ -38,6 +38,7 @@ leat_talk(NAME talk_nats_jetstream_details SCRIPT jetstream_details.py LABEL tal
 leat_talk(NAME talk_nats_jetstream_imports SCRIPT jetstream_imports.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_damage SCRIPT jetstream_damage.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_durable SCRIPT jetstream_durable.py LABEL talk TIMEOUT 240)
+leat_talk(NAME talk_nats_jetstream_gets SCRIPT jetstream_gets.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_many SCRIPT jetstream_many.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_growth SCRIPT jetstream_growth.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_large SCRIPT jetstream_large.py LABEL talk TIMEOUT 240)

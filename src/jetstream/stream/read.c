@@ -4,20 +4,25 @@
 
 #include <stdlib.h>
 
-#define NEAR 8 /* records to scan instead of seeking */
+#define NEAR          8                  /* records to scan instead of seeking */
+#define SCAN_DISTANCE 64                 /* offsets after a window in which a read continues it */
+#define SCAN_SIZE     ((size_t)64 << 10) /* the least that the store reads from a file */
 
 struct jetstream_window {
     struct list node; /* in js->windows, most recently used first */
-    struct jetstream *js;
+    /* A search reads the next few members of every window, so they are adjacent to the node. */
     struct jetstream_stream *stream; /* NULL if closed; the window is freed after its read */
+    int64_t first;                   /* the window covers offsets first to next - 1 */
+    int64_t next;
+    bool is_reading;
+    bool was_slow;    /* reading one batch took more than a turn, as it does from a file */
+    bool is_followed; /* the next window has been opened */
+    uint64_t opened_ns;
+    struct jetstream *js;
     struct broker_read read;
     struct jetstream_record_iter iter;
     struct list waits; /* struct jetstream_wait */
     struct core_task task;
-    bool is_reading;
-    bool is_followed; /* the next window has been opened */
-    int64_t first;    /* the window covers offsets first to next - 1 */
-    int64_t next;
     int64_t at;   /* the iterator has passed all offsets below this one */
     enum err err; /* why the window has no records */
 };
@@ -53,6 +58,7 @@ static void read_done(struct broker_call *call)
     struct jetstream_window *window = CONTAINER_OF(call, struct jetstream_window, read.call);
     struct broker_read *read = &window->read;
     window->is_reading = false;
+    window->was_slow = read->size_max == 1 && core_now_ns(window->js->core) != window->opened_ns;
     window->err =
         read->call.err ? read->call.err : jetstream_record_iter_start(&window->iter, read);
     bool has_range = !window->err || window->err == ERR_CORRUPT;
@@ -73,6 +79,20 @@ static struct jetstream_window *window_find(struct jetstream *js,
     return NULL;
 }
 
+/* Returns the size_max for reading a single message. If it closely follows a slow read, a client is
+ * probably scanning old messages, and one read then serves many of its requests. */
+static size_t single_size(struct jetstream *js, const struct jetstream_stream *stream,
+                          int64_t offset)
+{
+    list_for_each (node, &js->windows) {
+        const struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
+        if (window->was_slow && window->stream == stream && offset >= window->next &&
+            offset - window->next < SCAN_DISTANCE)
+            return SCAN_SIZE;
+    }
+    return 1;
+}
+
 static void make_room(struct jetstream *js)
 {
     for (struct list *node = js->windows.prev, *before = node->prev;
@@ -88,6 +108,7 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
                                             bool is_ahead)
 {
     struct jetstream *js = stream->js;
+    size_t size_max = is_ahead ? JETSTREAM_READ_AHEAD_SIZE : single_size(js, stream, offset);
     make_room(js);
     struct jetstream_window *window = calloc(1, sizeof(*window));
     if (!window)
@@ -96,6 +117,7 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
     window->stream = stream;
     window->first = offset;
     window->is_reading = true;
+    window->opened_ns = core_now_ns(js->core);
     list_init(&window->waits);
     core_task_init(&window->task, wake);
     list_push_front(&js->windows, &window->node);
@@ -104,7 +126,7 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
         .call.done = read_done,
         .offset = offset,
         .epoch = BROKER_EPOCH_ANY,
-        .size_max = is_ahead ? JETSTREAM_READ_AHEAD_SIZE : 1,
+        .size_max = size_max,
         .want_one = true,
         .want_memory = true,
     };

@@ -1,0 +1,55 @@
+#!/usr/bin/env python3
+"""Requests for single messages share their file reads."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import pathlib
+import re
+import unittest
+
+from lib import jetstream
+
+COUNT = 600
+DELETED = range(400, 500, 7)
+
+
+def payload(seq):
+    return b"%0128d" % seq
+
+
+class Gets(unittest.TestCase):
+    def setUp(self):
+        self.server = jetstream.server()
+        self.addCleanup(self.server.close)
+        self.connect()
+
+    def connect(self):
+        self.server.start()
+        self.talk = jetstream.Client(self.server.nats_port)
+        self.addCleanup(self.talk.close)
+
+    def file_reads(self):
+        text = pathlib.Path(f"/proc/{self.server.process.pid}/io").read_text()
+        return int(re.search(r"syscr: (\d+)", text)[1])
+
+    def get(self, seq):
+        return self.talk.request("$JS.API.DIRECT.GET.G", json.dumps({"seq": seq}))
+
+    def test_a_scan_of_old_messages_shares_reads(self):
+        self.talk.must("STREAM.CREATE.G", {"name": "G", "subjects": ["g.>"], "allow_direct": True})
+        for seq in range(1, COUNT + 1):
+            self.assertEqual(self.talk.request(f"g.{seq}", payload(seq)).json()["seq"], seq)
+        for seq in DELETED:
+            self.talk.must("STREAM.MSG.DELETE.G", {"seq": seq})
+        self.server.stop()
+        self.connect()
+        self.talk.must("STREAM.INFO.G")
+        before = self.file_reads()
+        for seq in range(1, COUNT + 1):
+            self.assertEqual(self.get(seq).data, b"" if seq in DELETED else payload(seq), seq)
+        self.assertLess(self.file_reads() - before, COUNT // 2)
+        self.talk.must("STREAM.MSG.DELETE.G", {"seq": COUNT - 1})  # it is in a cached window
+        self.assertEqual(self.get(COUNT - 1).data, b"")
+
+
+if __name__ == "__main__":
+    unittest.main()
