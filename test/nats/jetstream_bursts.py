@@ -226,6 +226,25 @@ class Batches(jetstream.StreamCase):
                 self.assertEqual(found[-1].offset + found[-1].last_delta + 1, last_seq)
                 self.assertLessEqual(len(found), 4)
 
+    def test_a_condition_after_a_cancelled_schedule(self):
+        client = self.client()
+        client.must("STREAM.CREATE.T", {"name": "T", "subjects": ["T.>"],
+                                        "allow_msg_schedules": True})
+        client.request("T.a", "", [("Nats-Schedule", "@every 5h"), ("Nats-Schedule-Target", "T.b")])
+        answers = client.burst([
+            ("T.c", "", [("Nats-Schedule-Next", "purge"), ("Nats-Scheduler", "T.a")]),
+            ("T.a", "", [(OF_SUBJECT, 0)])])
+        self.assertEqual([json.loads(answer)["seq"] for answer in answers], [2, 3])
+
+    def test_conditions_wait_for_a_batch_that_is_being_compressed(self):
+        client = self.client()
+        client.must("STREAM.CREATE.packed", {"name": "packed"})
+        self.assertEqual(self.raw().alter_topic("packed", "compression.type", "gzip")[0], 0)
+        sent = [("packed", "x" * 1000, [("Nats-Msg-Id", n), (OF_STREAM, n)]) for n in range(COUNT)]
+        self.assertEqual([json.loads(answer)["seq"] for answer in client.burst(sent)],
+                         list(range(1, COUNT + 1)))
+        self.assertTrue(client.request("packed", "", [("Nats-Msg-Id", 0)]).json()["duplicate"])
+
     def test_none_exceeds_the_limit_of_the_topic(self):
         client = self.client()
         client.must("STREAM.CREATE.small", {"name": "small"})
