@@ -43,6 +43,7 @@ MAY_DIFFER = (
     ("TIME", re.compile(r"\b(?!0001|2000|2099)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z")),
     ("NS", re.compile(r"(?<=\.)\d{19}(?=\.)")),  # the timestamp in an ack subject
     ("MADE_UP", re.compile(r'(?<=")(?=\w*[A-Z0-9])[0-9A-Za-z]{8}(?=")')),  # generated consumer name
+    ("MADE_UP", re.compile(r'(?<="name":")[a-z]{8}(?=")')),  # the same, by chance in lower case
     ("VERSION", re.compile(r'(?<="_nats.ver":")[^"]+')),
     ("SERVER", re.compile(r'(?<="leader":")[^"]+')),
     ("ID", re.compile(r'(?<="id":")\w+')),  # advisory id
