@@ -8,8 +8,10 @@
 
 #include "store/write_all.h"
 
-#define WRITE_PART_MAX 128
-#define INDEX_SAVE_MIN 64u /* entries; a walk over what so few speak of takes no time */
+#define WRITE_PART_MAX    128
+#define WRITE_SMALL_SIZE  512u /* batches up to this size are copied together before a write */
+#define WRITE_GATHER_SIZE (32u << 10) /* on the worker thread's stack */
+#define INDEX_SAVE_MIN    64u         /* entries; a walk over what so few speak of takes no time */
 
 static void write_free(struct tail_write *write)
 {
@@ -70,20 +72,48 @@ static enum err run_write_uncached(struct tail_write *write, const struct write_
     return err == ERR_OK ? uncached_end(&out) : err;
 }
 
+/* The parts of one write. Copying a small batch here costs less than a part costs in the kernel. */
+struct write_parts {
+    struct iovec parts[WRITE_PART_MAX];
+    int count;
+    bool is_gathering; /* the last part ends at gathered + gathered_size */
+    size_t gathered_size;
+    uint8_t gathered[WRITE_GATHER_SIZE];
+};
+
+/* Returns false if the batch does not fit. */
+static bool parts_add(struct write_parts *self, struct slice bytes)
+{
+    bool is_small = bytes.size <= WRITE_SMALL_SIZE;
+    if (self->count == WRITE_PART_MAX ||
+        (is_small && self->gathered_size + bytes.size > sizeof(self->gathered)))
+        return false;
+    if (is_small) {
+        bytes.data = memcpy(self->gathered + self->gathered_size, bytes.data, bytes.size);
+        self->gathered_size += bytes.size;
+    }
+    if (is_small && self->is_gathering)
+        self->parts[self->count - 1].iov_len += bytes.size;
+    else
+        self->parts[self->count++] = (struct iovec){(void *)(uintptr_t)bytes.data, bytes.size};
+    self->is_gathering = is_small;
+    return true;
+}
+
 static enum err run_write(const struct tail_write *write, const struct write_item *items,
                           uint32_t count)
 {
     const struct job_segment *segment = &write->job.segments[items->segment];
-    struct iovec parts[WRITE_PART_MAX];
+    struct write_parts parts;
     enum err err = ERR_OK;
     for (uint32_t done = 0; done < count && err == ERR_OK;) {
         uint64_t offset = items[done].position;
-        int part_count = 0;
-        for (; done < count && part_count < WRITE_PART_MAX; done++, part_count++) {
-            struct slice bytes = buf_range_slice(items[done].bytes);
-            parts[part_count] = (struct iovec){(void *)(uintptr_t)bytes.data, bytes.size};
-        }
-        err = write_all(write->job.os, segment->file->file.fd, parts, part_count, offset);
+        parts.count = 0;
+        parts.is_gathering = false;
+        parts.gathered_size = 0;
+        while (done < count && parts_add(&parts, buf_range_slice(items[done].bytes)))
+            done++;
+        err = write_all(write->job.os, segment->file->file.fd, parts.parts, parts.count, offset);
     }
     return err;
 }
