@@ -4,8 +4,8 @@
 #include "lib/base/endian.h"
 #include "store/journal_state.h"
 
-#define KNOWN_SIZE_MIN  512 /* smaller ranges are read as quickly */
-#define SEARCH_WORK_MAX 8u  /* bytes to look at in a search, for each byte of the group */
+#define KNOWN_SIZE_MIN  64 /* smaller ranges are read as quickly */
+#define SEARCH_WORK_MAX 8u /* bytes to look at in a search, for each byte of the group */
 #define ENTRY_SALT_SIZE 24u
 
 static uint32_t body_size_of(const struct journal_entry *entry)
@@ -45,7 +45,7 @@ static uint32_t entry_crc(const struct journal_head *group, const uint8_t *head,
     return crc ? crc : 1;
 }
 
-/* Large batches have been looked at when they came. */
+/* A batch's checksum was verified on arrival, so its bytes are not read again. */
 static uint32_t last_part_crc(const struct journal_entry *entry, uint32_t crc)
 {
     const struct slice *part = &entry->parts[COUNT_OF(entry->parts) - 1];
