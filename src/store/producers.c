@@ -54,7 +54,16 @@ void producers_deinit(struct producers *producers)
 
 static struct producers_entry *producers_find(const struct producers *producers, int64_t id)
 {
-    return producers->known ? map_get_u64(&producers->known->by_id, (uint64_t)id) : NULL;
+    if (!producers->known)
+        return NULL;
+    /* Most batches come from the same producer as the previous one. */
+    struct list *by_use = &producers->known->by_use;
+    if (!list_empty(by_use)) {
+        struct producers_entry *newest = LIST_ENTRY(by_use->prev, struct producers_entry, node);
+        if (newest->producer_id == id)
+            return newest;
+    }
+    return map_get_u64(&producers->known->by_id, (uint64_t)id);
 }
 
 /* Sequences run from 0 to INT32_MAX and start again at 0. */

@@ -61,6 +61,21 @@ static void test_five_batches_are_remembered(void **state)
     producers_deinit(&producers);
 }
 
+static void test_the_newest_producer_is_found_without_the_map(void **state)
+{
+    struct producers producers;
+    producers_init(&producers, 1);
+    assert_int_equal(offer(&producers, header_of(7, 0, 0, 1, 0), 1), ERR_OK);
+    assert_int_equal(offer(&producers, header_of(8, 0, 0, 1, 1), 1), ERR_OK);
+    struct map by_id = producers.known->by_id;
+    map_init(&producers.known->by_id, 1);
+    assert_true(producers_is_known(&producers, 8));
+    assert_false(producers_is_known(&producers, 7));
+    producers.known->by_id = by_id;
+    assert_true(producers_is_known(&producers, 7));
+    producers_deinit(&producers);
+}
+
 static void test_epochs_fence(void **state)
 {
     struct producers producers;
@@ -256,6 +271,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sequences),
         cmocka_unit_test(test_five_batches_are_remembered),
+        cmocka_unit_test(test_the_newest_producer_is_found_without_the_map),
         cmocka_unit_test(test_epochs_fence),
         cmocka_unit_test(test_sequences_wrap),
         cmocka_unit_test(test_expiry_and_truncation),
