@@ -360,6 +360,8 @@ static void group_finish(struct journal *journal)
     struct list *node;
     while ((node = list_pop_front(&entries))) {
         struct journal_entry *entry = LIST_ENTRY(node, struct journal_entry, node);
+        if (journal->options.prefetch)
+            journal->options.prefetch(&entries);
         journal->commit.entry_count--;
         journal->pending_bytes -= journal_entry_size(entry);
         entry->done(entry, entry->result);

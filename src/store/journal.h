@@ -69,6 +69,8 @@ struct journal_options {
     /* Live pieces have reached half of size_max: checkpoint what the oldest piece holds. */
     void (*on_pressure)(void *arg, struct journal_piece *oldest);
     void *arg;
+    /* Called before each done, with the group's entries that follow it. May be NULL. */
+    void (*prefetch)(const struct list *entries);
     const struct manifest *manifest; /* says there how far it came; NULL: nowhere */
 };
 

@@ -2,7 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 
+#include "lib/base/prefetch.h"
 #include "store/journal_state.h"
+
+#define PREFETCH_BATCH_SIZE ((size_t)256)
 
 /* Never twice: after a failure the kernel may call lost pages clean. */
 static enum err sync_once(int result)
@@ -109,6 +112,17 @@ static void group_begin(struct journal_commit *commit, struct os *os)
     commit->writer.uncached.speed = &commit->written;
 }
 
+/* Loads the start of the next entry's batch, and the entry after it. */
+static void prefetch_after(const struct list *entries, struct list *node)
+{
+    if (node->next == entries)
+        return;
+    const struct journal_entry *next = LIST_ENTRY(node->next, struct journal_entry, node);
+    if (next->parts[2].size > 0)
+        prefetch_range(next->parts[2].data, MIN(next->parts[2].size, PREFETCH_BATCH_SIZE));
+    prefetch_range(next->node.next, sizeof(*next));
+}
+
 static uint32_t body_crc(struct journal_commit *commit)
 {
     uint32_t crc = 0;
@@ -116,6 +130,7 @@ static uint32_t body_crc(struct journal_commit *commit)
         struct journal_entry *entry = LIST_ENTRY(node, struct journal_entry, node);
         if (entry->result != ERR_OK)
             continue;
+        prefetch_after(&commit->entries, node);
         crc = journal_entry_seal(entry, &commit->head, crc);
     }
     return crc;

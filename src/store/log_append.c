@@ -5,6 +5,7 @@
 #include "lib/base/endian.h"
 #include "lib/record/build.h"
 #include "store/log.h"
+#include "store/log_prefetch.h"
 
 static enum err admit(const struct store_log *log, const struct store_append *append)
 {
@@ -249,6 +250,7 @@ struct log_entry *log_entry_new(struct store_log *log, enum log_entry_kind kind)
     struct log_entry *entry = node ? LIST_ENTRY(node, struct log_entry, node) : NULL;
     if (entry) {
         home->entries_free_count--;
+        log_prefetch_free_entry(home);
         memset(entry, 0, sizeof(*entry));
     } else {
         entry = entry_make(log, kind);
@@ -335,9 +337,14 @@ static enum err add(struct store_log *log, struct store_append *append,
     }
     entry->batch_count = 1;
     entry->size = header->size;
+    entry->base_offset = batch.base_offset;
+    entry->max_timestamp_ms = batch.max_timestamp_ms;
+    entry->batch = buf_range_slice(bytes);
+    entry->journal.known_crc = batch_crc_get(append->batch.buf->data + append->batch.offset);
+    entry->place = log->next;
+    entry->place.size += header->size;
     log->next.size += header->size;
     log->end = batch.last_offset + 1;
-    entry->place = log->next;
     entry->next_offset = log->end;
     return ERR_OK;
 }

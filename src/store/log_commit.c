@@ -15,6 +15,7 @@
 
 #include "lib/base/endian.h"
 #include "store/log.h"
+#include "store/log_prefetch.h"
 #include "store/tail_write.h"
 
 static void entry_done(struct journal_entry *journal_entry, enum err err);
@@ -26,17 +27,14 @@ int64_t log_durable(const struct store_log *log)
 
 /* --- making entries --- */
 
-static void head_fill(struct log_entry *entry, struct log_head *head)
+static void head_fill(const struct log_entry *entry, struct log_head *head)
 {
-    struct store_log *log = entry->log;
-    const struct tail_batch *first = tail_at(&log->tail, entry->number);
-    const struct tail_batch *last = tail_at(&log->tail, entry->number + entry->batch_count - 1);
     *head = (struct log_head){
-        .base_offset = first->base_offset,
-        .next_offset = last->last_offset + 1,
-        .segment_base = first->segment_base,
+        .base_offset = entry->base_offset,
+        .next_offset = entry->next_offset,
+        .segment_base = entry->place.segment_base,
         .first_ms = entry->place.first_ms,
-        .position = first->position,
+        .position = entry->place.size - entry->size,
         .batch_count = entry->batch_count,
         .size = entry->size,
     };
@@ -45,7 +43,6 @@ static void head_fill(struct log_entry *entry, struct log_head *head)
 static void make_append(struct log_entry *entry)
 {
     struct store_log *log = entry->log;
-    const struct tail_batch *batch = tail_at(&log->tail, entry->number);
     struct journal_entry *journal = &entry->journal;
     struct log_head head;
     head_fill(entry, &head);
@@ -60,9 +57,8 @@ static void make_append(struct log_entry *entry)
     journal->type = JOURNAL_APPEND;
     journal->parts[0] = slice_make(entry->head, LOG_HEAD_SIZE);
     journal->parts[1] = slice_make(log->tail.block, head.carry_size);
-    journal->parts[2] = buf_range_slice(batch->bytes);
-    journal->known_size = batch->bytes.size - BATCH_CRC_BEGIN;
-    journal->known_crc = batch_crc_get(journal->parts[2].data);
+    journal->parts[2] = entry->batch;
+    journal->known_size = entry->size - BATCH_CRC_BEGIN;
 }
 
 static void make_control(struct log_entry *entry)
@@ -407,6 +403,7 @@ void log_flush_task(struct core *core, struct core_task *task)
     struct list *node;
     while ((node = list_pop_front(&dirty))) {
         struct store_log *log = LIST_ENTRY(node, struct store_log, commit.dirty_node);
+        log_prefetch_dirty(&dirty);
         log->commit.is_dirty = false;
         bool is_flushed = flush_log(log);
         DCHECK(log_check(log));
@@ -423,31 +420,56 @@ void log_flush_task(struct core *core, struct core_task *task)
 
 /* --- done --- */
 
+static void batch_committed(struct store_log *log, struct segment *segment,
+                            const struct tail_batch *batch)
+{
+    struct batch_header header = {.base_offset = batch->base_offset,
+                                  .last_offset_delta =
+                                      (int32_t)(batch->last_offset - batch->base_offset),
+                                  .size = batch->bytes.size,
+                                  .max_timestamp_ms = batch->max_timestamp_ms};
+    /* without memory the index is only coarser */
+    (void)!index_add(&segment->index, segment->base, batch->position, &header,
+                     log->config->index_interval_bytes);
+}
+
+static void extent_committed(struct store_log *log, struct segment *segment,
+                             const struct log_entry *entry)
+{
+    uint64_t before = log->tail.cached_bytes;
+    for (uint32_t i = 0; i < entry->batch_count; i++) {
+        struct tail_batch *batch = tail_at(&log->tail, entry->number + i);
+        batch->is_uncached = entry->journal.direct->uncached_fd >= 0;
+        batch_committed(log, segment, batch);
+    }
+    tail_commit_written(&log->tail, entry->batch_count);
+    tail_cache_account(log, before);
+}
+
+static void append_committed(struct store_log *log, struct segment *segment,
+                             const struct log_entry *entry)
+{
+    struct tail_batch batch = {.base_offset = entry->base_offset,
+                               .last_offset = entry->next_offset - 1,
+                               .max_timestamp_ms = entry->max_timestamp_ms,
+                               .position = entry->place.size - entry->size,
+                               .bytes.size = entry->size};
+    batch_committed(log, segment, &batch);
+    tail_commit(log, entry->size);
+}
+
 static void data_committed(struct store_log *log, struct log_entry *entry)
 {
     struct segment *segment = segment_find(log, entry->place.segment_base);
     CHECK(segment);
-    for (uint32_t i = 0; i < entry->batch_count; i++) {
-        struct tail_batch *batch = tail_at(&log->tail, entry->number + i);
-        struct batch_header header = {.base_offset = batch->base_offset,
-                                      .last_offset_delta =
-                                          (int32_t)(batch->last_offset - batch->base_offset),
-                                      .size = batch->bytes.size,
-                                      .max_timestamp_ms = batch->max_timestamp_ms};
-        batch->is_written = entry->journal.direct != NULL;
-        batch->is_uncached = batch->is_written && entry->journal.direct->uncached_fd >= 0;
-        /* without memory the index is only coarser */
-        (void)!index_add(&segment->index, segment->base, batch->position, &header,
-                         log->config->index_interval_bytes);
-    }
+    if (entry->journal.direct)
+        extent_committed(log, segment, entry);
+    else
+        append_committed(log, segment, entry);
     segment->first_ms = entry->place.first_ms;
     segment->size = entry->place.size;
     if (segment->index.timestamp_max_ms <= 0) /* it is as old as its newest record */
         segment->modified_ms = core_wall_ms(log->home->core);
-    uint64_t before = log->tail.cached_bytes, unwritten = log->tail.unwritten_bytes;
-    tail_commit(&log->tail, entry->batch_count);
-    tail_unwritten_account(log, unwritten);
-    tail_cache_account(log, before);
 }
 
 static void control_committed(struct store_log *log, struct log_entry *entry)
@@ -673,6 +695,7 @@ void log_finish_task(struct core *core, struct core_task *task)
     struct list *node;
     while ((node = list_pop_front(&finished))) {
         struct store_log *log = LIST_ENTRY(node, struct store_log, commit.finished_node);
+        log_prefetch_finished(&finished);
         log->commit.is_finished = false;
         finish_log(log);
     }

@@ -36,6 +36,10 @@ struct log_entry {
     struct list appends;    /* store_append */
     struct log_place place; /* segment position after the entry */
     int64_t next_offset;    /* the log's end after the entry */
+    /* DATA: copied from the first batch. With many logs, reading its tail slot is a cache miss. */
+    int64_t base_offset;
+    int64_t max_timestamp_ms;
+    struct slice batch; /* the tail holds the reference */
     uint8_t head[LOG_HEAD_SIZE];
     struct log_extent *extent; /* owned; NULL if the batch goes into the journal */
     int64_t start;             /* START */

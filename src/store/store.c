@@ -12,6 +12,7 @@
 #include "lib/base/endian.h"
 #include "lib/base/text.h"
 #include "store/compact_run.h"
+#include "store/log_prefetch.h"
 #include "store/loss.h"
 #include "store/read_span.h"
 
@@ -159,6 +160,7 @@ static enum err journals_open(struct store *store, const struct journal_replay_r
             .piece_first = replay->piece_next,
             .on_pressure = on_pressure,
             .arg = home,
+            .prefetch = log_prefetch_committed,
             .manifest = &store->manifest,
         };
         enum err err = journal_open(&options, &home->journal);

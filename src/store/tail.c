@@ -125,19 +125,22 @@ static void tail_advance(struct tail *tail)
     }
 }
 
-void tail_commit(struct tail *tail, uint32_t count)
+void tail_commit(struct store_log *log, uint32_t size)
 {
-    bool is_written = false;
+    DCHECK(tail_at(&log->tail, log->tail.committed)->bytes.size == size);
+    log->tail.committed++;
+    log->tail.unwritten_bytes += size;
+    tail_unwritten_account(log, log->tail.unwritten_bytes - size);
+}
+
+void tail_commit_written(struct tail *tail, uint32_t count)
+{
     for (uint32_t i = 0; i < count; i++) {
-        const struct tail_batch *batch = tail_at(tail, tail->committed++);
-        is_written = is_written || batch->is_written;
-        if (batch->is_written)
-            tail->stuck_blocks += batch_blocks(batch);
-        else
-            tail->unwritten_bytes += batch->bytes.size;
+        struct tail_batch *batch = tail_at(tail, tail->committed++);
+        batch->is_written = true;
+        tail->stuck_blocks += batch_blocks(batch);
     }
-    if (is_written)
-        tail_advance(tail);
+    tail_advance(tail);
 }
 
 void tail_written(struct tail *tail, uint64_t number)

@@ -48,7 +48,10 @@ struct tail_batch *tail_at(const struct tail *tail, uint64_t number);
 /* Returns the number of the batch that holds offset, or of the first batch after it; tail->next if
  * there is none. */
 uint64_t tail_find(const struct tail *tail, int64_t offset);
-void tail_commit(struct tail *tail, uint32_t count);
+/* Commits the next batch, which has size bytes and is only in the journal. */
+void tail_commit(struct store_log *log, uint32_t size);
+/* Commits the next count batches, which were written directly to their segment. */
+void tail_commit_written(struct tail *tail, uint32_t count);
 /* Records that the batches below number are in the segments. */
 void tail_written(struct tail *tail, uint64_t number);
 /* Drops the batches from number_next on, which must all be uncommitted. */
