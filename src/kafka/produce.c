@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/prefetch.h"
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/gate.h"
@@ -11,6 +12,7 @@
 #include "kafka/leaders.h"
 #include "kafka/topic.h"
 #include "kafka/usage.h"
+#include "lib/base/prefetch.h"
 
 /* Fewer bytes than this cannot hold a batch's length and magic. */
 #define PRODUCE_BATCH_SIZE_SEEN (BATCH_MAGIC_AT + 1)
@@ -24,6 +26,10 @@
 
 /* Of one batch; records beyond have the partition's words, as clients take it. */
 #define PRODUCE_FAULT_WORDS_MAX 1000
+
+#define PRODUCE_PREFETCH_COUNT ((size_t)16)  /* partitions at a time */
+#define PRODUCE_PREFETCH_AHEAD 2             /* parts: their appends take as long as a cache miss */
+#define PRODUCE_PREFETCH_SIZE  ((size_t)256) /* of a batch */
 
 struct produce_part {
     struct kafka_gate_append gated;
@@ -312,6 +318,38 @@ static void part_start(struct kafka_request *request, const struct broker_topic 
     }
 }
 
+/* With many partitions, little of their state is in the processor's cache. Each tail is on a
+ * different page, so several partitions are loaded together to overlap the TLB misses. */
+static void partitions_prefetch(const struct kafka_request *request,
+                                const struct broker_topic *topic,
+                                const struct kafka_produce_request_partition *asked, size_t count)
+{
+    for (unsigned depth = 0; depth < BROKER_PREFETCH_DEPTHS; depth++) {
+        for (size_t i = 0; i < count; i++)
+            broker_prefetch(request->core, topic, asked[i].index, depth);
+    }
+}
+
+/* Loads what the parts after part will use. index is the position of part in asked. */
+static void parts_prefetch(const struct kafka_request *request, const struct broker_topic *topic,
+                           const struct kafka_produce_request_topic *asked, size_t index,
+                           const struct produce_part *part)
+{
+    size_t left = asked->partition_data_count - index;
+    if (!topic || left <= PRODUCE_PREFETCH_AHEAD)
+        return;
+    if (index % PRODUCE_PREFETCH_COUNT == 0)
+        partitions_prefetch(request, topic, &asked->partition_data[index],
+                            MIN(left, PRODUCE_PREFETCH_COUNT));
+    const struct produce_part *next = part + PRODUCE_PREFETCH_AHEAD;
+    const size_t rest = offsetof(struct produce_part, gated.append.call.message);
+    struct slice records = asked->partition_data[index + PRODUCE_PREFETCH_AHEAD].records;
+    if (records.size > 0)
+        prefetch_range(records.data, MIN(records.size, PRODUCE_PREFETCH_SIZE));
+    prefetch_range(next, 1);
+    prefetch_range((const uint8_t *)next + rest, sizeof(*next) - rest);
+}
+
 void kafka_produce_handle(struct kafka_request *request)
 {
     size_t count;
@@ -341,6 +379,7 @@ void kafka_produce_handle(struct kafka_request *request)
                               ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_WRITE, topic)
                               : kafka_authorizer_topic(request, SECURITY_ACL_WRITE, asked->name);
         for (size_t j = 0; j < asked->partition_data_count; j++, part++) {
+            parts_prefetch(request, topic, asked, j, part);
             part_init(part);
             part->out = &state->response.responses[i].partition_responses[j];
             if (refused)
