@@ -97,7 +97,7 @@ struct jetstream {
     struct list snapshots; /* snapshot.c */
     struct list windows;   /* read.c */
     struct list orphans;   /* struct jetstream_source whose origin does not exist */
-    struct list unread; /* struct jetstream_stream: those that began loading, then the cold ones */
+    struct list unread;    /* struct jetstream_stream: loading streams first, then cold streams */
     size_t window_count;
     struct map zones;                            /* time zones used by schedules: zones.h */
     struct text scratch;                         /* backs the message that was read last */

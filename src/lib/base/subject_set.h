@@ -1,4 +1,4 @@
-// An intrusive ordered set of NATS subjects, in which to find those that overlap a filter.
+// An intrusive ordered set of NATS subjects that finds the members overlapping a filter.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
