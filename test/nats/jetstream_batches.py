@@ -88,6 +88,18 @@ class FastBatches(jetstream.StreamCase):
         self.put("d", 1, START, {"error": {"code": 400, "err_code": 10206}, "stream": "F",
                                  "seq": 0}, gaps="maybe")
 
+    @unittest.skipIf(jetstream.IS_ORIGINAL, "the limit is a Kafka setting")
+    def test_a_message_too_large_for_the_topic(self):
+        self.assertEqual(self.raw().alter_topic("F", "max.message.bytes", "2000")[0], 0)
+        large = (("Filler", "x" * 3000),)
+        error = {"type": "err", "seq": 3, "error": {"code": 400, "err_code": 10054}}
+        for batch, gaps in (("a", "fail"), ("b", "ok")):
+            self.put(batch, 1, START, ack(0), gaps=gaps)
+            self.put(batch, 2, APPEND, ack(2), gaps=gaps)
+            ending = [self.end("a", 2, 2)] if gaps == "fail" else []
+            self.put(batch, 3, APPEND, error, *ending, gaps=gaps, headers=large)
+        self.put("b", 4, COMMIT, self.end("b", 5, 4), gaps="ok")
+
     def test_repeats(self):
         same = (("Nats-Msg-Id", "same"),)
         self.put("a", 1, COMMIT, self.end("a", 1, 1), headers=same)

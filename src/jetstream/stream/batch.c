@@ -68,7 +68,10 @@ void jetstream_batch_fail(struct jetstream_stream *stream, const struct jetstrea
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_MESSAGE_EXCEEDS_MAXIMUM);
     else
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
-    jetstream_batch_refuse(stream, item->reply, &api_error);
+    if (item->is_fast)
+        jetstream_fast_batch_refuse(stream, item->reply, &api_error);
+    else
+        jetstream_batch_refuse(stream, item->reply, &api_error);
 }
 
 const struct jetstream_publish_headers *
