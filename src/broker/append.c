@@ -224,13 +224,22 @@ static enum err append_try(struct core *core, struct broker_partition *partition
     return err;
 }
 
+/* The hook may hold other batches back until its own, which is being compressed, has arrived. */
+static bool append_goes_first(const struct broker_append *append)
+{
+    return append->is_from_hook && !append->is_placed;
+}
+
 static void append_wait(struct core *core, struct broker_partition *partition,
                         struct broker_append *append)
 {
     struct broker_core *here = broker_core(core);
     partition->queue_size_bytes += append->store.batch.size;
-    list_push_back(append->store.lacks_room ? &partition->newcomers : &partition->queue,
-                   &append->call.node);
+    if (append_goes_first(append))
+        list_push_front(&partition->queue, &append->call.node);
+    else
+        list_push_back(append->store.lacks_room ? &partition->newcomers : &partition->queue,
+                       &append->call.node);
     if (list_empty(&partition->blocked))
         list_push_back(&here->blocked, &partition->blocked);
     if (!core_timer_is_set(&here->blocked_timer))
@@ -247,7 +256,7 @@ static void append_serve(struct core *core, struct broker_call *call)
         return;
     }
     append->deadline_ns = core_now_ns(core) + APPEND_WAIT_NS_MAX;
-    bool must_wait = !list_empty(&partition->queue);
+    bool must_wait = !list_empty(&partition->queue) && !append_goes_first(append);
     append->store.lacks_room = false;
     enum err err = must_wait ? ERR_BUSY : append_try(core, partition, append);
     bool has_room =

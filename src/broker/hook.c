@@ -82,6 +82,11 @@ bool broker_hook_is_ready(const struct broker_partition *partition)
     return list_empty(&partition->queue) && list_empty(&partition->newcomers);
 }
 
+void broker_hook_retry(struct core *core)
+{
+    broker_append_retry(core);
+}
+
 int64_t broker_hook_end(const struct broker_partition *partition)
 {
     return store_log_end(partition->log);

@@ -16,8 +16,8 @@ struct broker_hook {
 
 struct broker_hook_ops {
     /* Decides whether the batch may be appended; not called for batches with is_from_hook. ERR_BUSY
-     * queues this batch and all later ones. Any other error rejects it, with a message in
-     * append->call.diag. */
+     * queues this batch and all later ones, except the hook's own without is_placed, of which it
+     * sends one at a time. Any other error rejects it, with a message in append->call.diag. */
     enum err (*admit)(struct broker_hook *hook, struct broker_append *append);
     /* The batch has been assigned offsets (append->store.header) but is not yet durable. */
     void (*appended)(struct broker_hook *hook, const struct broker_append *append);
@@ -46,5 +46,7 @@ void broker_hook_set(struct core *core, struct broker_partition *partition,
 void broker_hook_unset(struct core *core, struct broker_partition *partition);
 /* Whether a batch would be appended immediately because none is queued. Core 0 only. */
 bool broker_hook_is_ready(const struct broker_partition *partition);
+/* Retries the queued batches later in this turn, because admit may now accept them. Core 0 only. */
+void broker_hook_retry(struct core *core);
 /* Returns the offset of the next batch. Core 0 only. */
 int64_t broker_hook_end(const struct broker_partition *partition);

@@ -8,10 +8,12 @@ import json
 import os
 import random
 import re
+import time
 import unittest
 
 from lib import batch
 from lib import jetstream
+from lib import raw
 
 SEED = int(os.environ.get("LEAT_SEED") or 0) or random.SystemRandom().randrange(1, 2**31)
 ROUNDS = int(os.environ.get("LEAT_ROUNDS", "60"))
@@ -244,6 +246,26 @@ class Batches(jetstream.StreamCase):
         self.assertEqual([json.loads(answer)["seq"] for answer in client.burst(sent)],
                          list(range(1, COUNT + 1)))
         self.assertTrue(client.request("packed", "", [("Nats-Msg-Id", 0)]).json()["duplicate"])
+
+    def test_no_producer_overtakes_a_batch_that_is_being_compressed(self):
+        client, producer = self.client(), self.raw()
+        client.must("STREAM.CREATE.mixed", {"name": "mixed"})
+        self.assertEqual(producer.alter_topic("mixed", "compression.type", "gzip")[0], 0)
+        slow = random.Random(SEED).randbytes(200000).hex().encode()
+        records = batch.build([(None, slow, ())], int(time.time() * 1000))
+        for n in range(20):
+            headers = [("Nats-Msg-Id", n)]
+            last = client.must("STREAM.INFO.mixed")["state"]["last_seq"]
+            producer.send(raw.PRODUCE, 7, producer.produce_body("mixed", 0, records))
+            client.settle()
+            answer = client.request("mixed", slow, [*headers, (OF_STREAM, last)]).json()
+            self.assertEqual(producer.produce_answer(producer.receive()[1])[0], 0)
+            if "error" in answer:  # the producer came before the check
+                self.assertEqual(answer["error"]["err_code"], 10071)
+                continue
+            self.assertEqual(answer["seq"], last + 1)
+            self.assertEqual(client.request("mixed", "", headers).json(),
+                             {**answer, "duplicate": True})
 
     def test_none_exceeds_the_limit_of_the_topic(self):
         client = self.client()

@@ -253,6 +253,14 @@ struct jetstream_batch *jetstream_batch_new(struct jetstream_stream *stream, siz
     return batch;
 }
 
+/* Lets the batches of Kafka producers follow. They wait while a batch is queued. */
+static void queued_clear(struct jetstream_stream *stream)
+{
+    if (stream->queued)
+        broker_hook_retry(stream->js->core);
+    stream->queued = NULL;
+}
+
 /* Rolls back the message ids and counter values of a batch that the log did not accept. */
 static void batch_undo(struct jetstream_batch *batch)
 {
@@ -262,14 +270,14 @@ static void batch_undo(struct jetstream_batch *batch)
     }
     batch->is_undone = true;
     if (batch->stream->queued == batch)
-        batch->stream->queued = NULL;
+        queued_clear(batch->stream);
 }
 
 void jetstream_batch_dequeue(struct jetstream_stream *stream, const struct broker_append *append)
 {
     if (stream->queued && &stream->queued->append != append)
         batch_undo(stream->queued);
-    stream->queued = NULL;
+    queued_clear(stream);
 }
 
 void jetstream_batch_drop(struct jetstream_batch *batch)

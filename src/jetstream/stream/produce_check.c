@@ -104,7 +104,8 @@ enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_
     const struct jetstream_stream_config *config = stream->config;
     struct diag *diag = &append->call.diag;
     const char *why = NULL;
-    if (stream->stage != JETSTREAM_STAGE_OPEN ||
+    /* A queued batch was checked against the messages that the stream has now. */
+    if (stream->stage != JETSTREAM_STAGE_OPEN || stream->queued ||
         (jetstream_prune_is_busy(stream) && jetstream_limits_may_refuse(config)))
         return ERR_BUSY;
     if (append->store.header.attributes & BATCH_CONTROL)

@@ -166,7 +166,7 @@ static enum err begin(struct jetstream_source *source)
 
 static bool has_room(const struct jetstream_stream *stream)
 {
-    return stream->stage != JETSTREAM_STAGE_STALE &&
+    return stream->stage != JETSTREAM_STAGE_STALE && !stream->queued &&
            stream->in_flight_size <= JETSTREAM_PUBLISH_FULL_SIZE &&
            broker_hook_is_ready(broker_partition_at(stream->topic, 0)) && !stream->js->drained;
 }
