@@ -73,6 +73,38 @@ static void requests_take_turns_in_a_run(void **state)
     fixture_close(&f);
 }
 
+/* Runs pause only until the unacknowledged messages that a trim removed are dropped. */
+static void runs_resume_after_a_trim(void **state)
+{
+    struct consumer_fixture f;
+    struct jetstream_delivery_run run;
+    struct text order;
+    open_consumer(&f, 8, &(struct jetstream_consumer_config){.ack = JETSTREAM_ACK_EXPLICIT});
+    text_init(&order);
+    fixture_pull(&f, "a", "3");
+    pass_run(&f, 8, 2, &order);
+    assert_int_equal(jetstream_index_trim(f.index, 2), 1);
+    assert_true(jetstream_consumer_trimmed(f.consumer, 2));
+    assert_false(jetstream_consumer_run_next(f.consumer, 8, f.now_ns, &run));
+    assert_non_null(strstr(fixture_run(&f), "a 3"));
+    fixture_pull(&f, "b", "9");
+    pass_run(&f, 8, 1, &order);
+    for (uint64_t seq = 2; seq <= 4; seq++)
+        jetstream_consumer_ack(f.consumer, &(struct jetstream_delivery){.stream_seq = seq},
+                               SLICE_LITERAL("+ACK"), SLICE_NULL, f.now_ns);
+    assert_int_equal(jetstream_index_trim(f.index, 4), 2);
+    assert_false(jetstream_consumer_trimmed(f.consumer, 4));
+    pass_run(&f, 8, 1, &order);
+    assert_string_equal(order.data, "a1 a2 b4 b5 ");
+    /* The rest of the cached run is not delivered once it is trimmed. */
+    assert_int_equal(jetstream_index_trim(f.index, 9), 5);
+    (void)jetstream_consumer_trimmed(f.consumer, 9);
+    assert_true(jetstream_consumer_removed(f.consumer, 5));
+    assert_false(jetstream_consumer_run_next(f.consumer, 8, f.now_ns, &run));
+    text_deinit(&order);
+    fixture_close(&f);
+}
+
 static void statuses_are_exact(void **state)
 {
     struct consumer_fixture f;
@@ -427,6 +459,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_take_turns),
         cmocka_unit_test(requests_take_turns_in_a_run),
+        cmocka_unit_test(runs_resume_after_a_trim),
         cmocka_unit_test(statuses_are_exact),
         cmocka_unit_test(requests_expire),
         cmocka_unit_test(some_requests_do_not_wait),

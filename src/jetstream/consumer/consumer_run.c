@@ -13,11 +13,17 @@ static bool is_special(const struct jetstream_consumer *consumer)
            config->priority != JETSTREAM_PRIORITY_NONE || reports_finished;
 }
 
+static bool holds_trimmed(const struct jetstream_consumer *consumer)
+{
+    const struct jetstream_unacked_message *first = jetstream_unacked_first(&consumer->unacked);
+    return first && first->seq < consumer->trimmed_seq;
+}
+
 /* Returns true if jetstream_consumer_next() has other work to do first. */
 static bool has_other_steps(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     return !list_empty(&consumer->events) || consumer->finished.at < consumer->finished.count ||
-           consumer->unacked.queued > 0 || consumer->heads.until > 0 || consumer->trimmed_seq > 0 ||
+           consumer->unacked.queued > 0 || consumer->heads.until > 0 || holds_trimmed(consumer) ||
            consumer->pause_until_ns > 0 || consumer->has_pause_advisory ||
            jetstream_unacked_deadline(&consumer->unacked) <= now_ns;
 }
