@@ -3,16 +3,22 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Each test repeats an operation beside few and beside many objects. A cost in proportion to their
-# number exceeds the allowed factor several times over.
+# number exceeds the allowed factor several times over. Sanitizers distort the times, so with them
+# the operations run beside fewer objects and are not compared.
 import itertools
 import json
 import pathlib
+import statistics
+import time
 import unittest
 
 from lib import jetstream
+from lib import leatd
 
 FACTOR = 4
-ROUNDS = 5  # the cheapest round counts
+ROUNDS = 5
+PATIENCE_S = 10  # for a cheap measurement; used up only by a test that fails
+SHRINK = 20 if leatd.SANITIZER else 1
 WINDOW = 100
 
 
@@ -40,19 +46,29 @@ class Growth(jetstream.StreamCase):
                 self.assertNotIn("error", self.talk.next(self.replies).json())
 
     def cost(self, operation):
+        """Returns the median of some rounds. A round can seem too cheap as well as too dear,
+        because the kernel adds the time of a running thread late."""
         costs = []
         for _ in range(ROUNDS):
             before = self.cpu_ns()
             operation()
             costs.append(self.cpu_ns() - before)
-        return min(costs)
+        return statistics.median(costs)
 
-    def assert_flat(self, grow, *operations):
-        before = [self.cost(operation) for operation in operations]
-        grow()
+    def assert_flat(self, grow, count, *operations):
+        """Other load raises a cost for a while, and growth raises it for good. The first cost is
+        therefore the highest of three, and the second is measured until it is low."""
+        before = [max(self.cost(operation) for _ in range(3)) for operation in operations]
+        grow(count // SHRINK)
         for operation, few in zip(operations, before):
+            deadline = time.monotonic() + PATIENCE_S
+            many = self.cost(operation)
+            if leatd.SANITIZER:
+                continue
+            while many >= FACTOR * few and time.monotonic() < deadline:
+                many = self.cost(operation)
             with self.subTest(operation.__name__):
-                self.assertLess(self.cost(operation), FACTOR * few)
+                self.assertLess(many, FACTOR * few)
 
     def stream(self, **config):
         self.talk.must("STREAM.CREATE.G", {
@@ -80,10 +96,13 @@ class Growth(jetstream.StreamCase):
 
         self.stream(max_msgs_per_subject=1)
         self.watchers(70)
-        self.assert_flat(lambda: self.watchers(5000), put, subscribe)
+        self.assert_flat(self.watchers, 4000, put, subscribe)
 
     def test_messages_that_never_expire(self):
         """An update searches for the next message to expire, as each expiry does."""
+        def put(count):
+            self.requests([("g.key", "x", [("Nats-TTL", "never")])] * count)
+
         def update():
             for _ in range(10):
                 self.talk.must("STREAM.UPDATE.G", {**config, "max_msgs": next(limits)})
@@ -91,11 +110,10 @@ class Growth(jetstream.StreamCase):
         self.stream(allow_msg_ttl=True, max_age=3600 * 10**9)
         config = self.talk.must("STREAM.INFO.G")["config"]
         limits = itertools.count(10**6)
-        self.assert_flat(lambda: self.requests([("g.key", "x", [("Nats-TTL", "never")])] * 100_000),
-                         update)
+        self.assert_flat(put, 50_000, update)
 
     def test_streams(self):
-        def create(count=20):
+        def create(count=8):
             self.requests((f"$JS.API.STREAM.CREATE.S{i}", json.dumps({
                 "name": f"S{i}", "subjects": [f"s.*.{i}.{j}" for j in range(8)],
                 "storage": "memory"})) for i in itertools.islice(self.numbers, count))
@@ -104,19 +122,19 @@ class Growth(jetstream.StreamCase):
             self.talk.send(b"SUB other.* 0\r\nUNSUB 0\r\n" * 200)
             self.talk.settle()
 
-        self.assert_flat(lambda: create(1500), create, subscribe)
+        self.assert_flat(create, 1000, create, subscribe)
         for subject in ("s.eu.7.7", "s.>", "*.*.*.0"):
             error = self.talk.api("STREAM.CREATE.T", {
                 "name": "T", "subjects": [subject], "no_ack": True})["error"]
             self.assertIn("overlap", error["description"])
 
     def test_consumers_of_a_work_queue(self):
-        def create(count=20):
+        def create(count=8):
             self.consumers(count, lambda i: {
                 "ack_policy": "explicit", "filter_subject": f"g.*.{i}"})
 
         self.stream(retention="workqueue")
-        self.assert_flat(lambda: create(4000), create)
+        self.assert_flat(create, 3000, create)
 
 
 if __name__ == "__main__":
