@@ -185,7 +185,7 @@ static void core_run_timers(struct core *core)
     core->timers_running = false;
 }
 
-/* Only what was posted before: what these post waits for the next pass. */
+/* Only what was posted before: what these post waits for the next turn. */
 static void core_run_tasks(struct core *core)
 {
     struct list batch;
@@ -196,16 +196,6 @@ static void core_run_tasks(struct core *core)
         struct core_task *task = LIST_ENTRY(node, struct core_task, node);
         task->run(core, task);
     }
-}
-
-/* A call that a task completes on its own core returns as a message. Handling it now puts the
- * response into this turn's output, and saves a poll. */
-static void core_run_results(struct core *core)
-{
-    if (!core->self.first || core_time_is_up(core))
-        return;
-    core_message_drain_self(core);
-    core_run_tasks(core);
 }
 
 static void core_run_long(struct core *core)
@@ -241,7 +231,6 @@ static void core_turn(struct core *core, int64_t timeout_ns)
     core_run_timers(core);
     core_message_drain(core);
     core_run_tasks(core);
-    core_run_results(core);
     conn_core_late(core);
     core_run_long(core);
     core_message_notify(core);

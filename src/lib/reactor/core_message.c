@@ -207,17 +207,6 @@ static void inbox_drain(struct core *core)
     }
 }
 
-void core_message_drain_self(struct core *core)
-{
-    struct core_queue self = core->self;
-    core->self = (struct core_queue){NULL, NULL};
-    struct core_message *message;
-    while ((message = queue_pop(&self))) {
-        metric_add(&core->metrics.messages, 1);
-        message->run(core, message);
-    }
-}
-
 void core_message_drain(struct core *core)
 {
     for (unsigned i = 0; i < core->reactor->options.core_count; i++) {
@@ -226,5 +215,11 @@ void core_message_drain(struct core *core)
             pipe_drain(core, i, pipe);
     }
     inbox_drain(core);
-    core_message_drain_self(core);
+    struct core_queue self = core->self;
+    core->self = (struct core_queue){NULL, NULL};
+    struct core_message *message;
+    while ((message = queue_pop(&self))) {
+        metric_add(&core->metrics.messages, 1);
+        message->run(core, message);
+    }
 }

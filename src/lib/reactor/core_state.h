@@ -177,8 +177,6 @@ void core_slice_begin(struct core *core);
 
 /* core_message.c */
 void core_message_drain(struct core *core);
-/* Runs only the messages that the core has sent to itself so far. */
-void core_message_drain_self(struct core *core);
 /* Whether a message has arrived. */
 bool core_message_waiting(const struct core *core);
 /* Whether the core must not sleep: a message has arrived, an overflow list can be sent, or the

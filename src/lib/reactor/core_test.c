@@ -272,39 +272,6 @@ static void work_runs_inline_at_the_next_turn(void **state)
     fixture_free(f);
 }
 
-/* A task that sends a message to its own core, which posts the task again. */
-static void call_task_run(struct core *core, struct core_task *task)
-{
-    struct mark_task *m = CONTAINER_OF(task, struct mark_task, task);
-    mark(m);
-    m->f->fake.now_ns += m->letter == 'b' ? 2000000 : 0;
-    core_send(core, 0, &m->message);
-}
-
-static void call_message_run(struct core *core, struct core_message *message)
-{
-    struct mark_task *m = CONTAINER_OF(message, struct mark_task, message);
-    if (strlen(m->f->log) < 5)
-        core_task_post(core, &m->task);
-}
-
-static void results_of_tasks_run_once_in_the_same_turn(void **state)
-{
-    struct fixture *f = fixture_new(1, 0, true);
-    struct mark_task m[3];
-    marks_init(f, m, 3);
-    m[0].task.run = call_task_run;
-    m[0].message.run = call_message_run;
-    core_task_post(f->core, &m[0].task);
-    core_task_post_end(f->core, &m[2].task, 1);
-    core_run_once(f->core, 0);
-    assert_string_equal(f->log, "aac");
-    m[0].letter = 'b'; /* now it uses up the turn's time */
-    core_run_once(f->core, 0);
-    assert_string_equal(f->log, "aacb");
-    fixture_free(f);
-}
-
 static void load_follows_the_work(void **state)
 {
     struct fixture *f = fixture_new(1, 0, true);
@@ -616,7 +583,6 @@ int main(void)
         cmocka_unit_test(timers_fire_in_order),
         cmocka_unit_test(work_runs_inline_at_the_next_turn),
         cmocka_unit_test(a_core_runs_on_the_fake_os),
-        cmocka_unit_test(results_of_tasks_run_once_in_the_same_turn),
         cmocka_unit_test(load_follows_the_work),
         cmocka_unit_test(stale_events_find_nobody),
         cmocka_unit_test(messages_keep_order_between_cores),
