@@ -322,7 +322,7 @@ class ImageTest(LifeTest):
     def test_started_alone(self):
         _, lines = self.start()
         self.wait_for("ready in .* NATS on 0.0.0.0:4222", lines)
-        self.assertIn("advertises localhost:9092, which answers",
+        self.assertIn("advertises localhost:9092, which is reachable",
                       self.host.run("leat", "doctor").stdout)
 
     def test_every_capability(self):
