@@ -130,6 +130,7 @@ class Prompt:
         self.case, self.text = case, b""
         self.child, self.terminal = pty.fork()
         if self.child == 0:
+            signal.signal(signal.SIGINT, signal.SIG_DFL)  # A background job inherits SIG_IGN.
             os.execve(command.BINARY, ["leat", "sql", "--http", f"127.0.0.1:{case.http_port}"],
                       {"HOME": case.home, "TERM": "xterm"} | environment)
         case.addCleanup(os.close, self.terminal)
