@@ -120,7 +120,10 @@ class CompactTest(case.ServerCase):
         self.assertEqual(code, 0)
         self.assertTrue(data)
         wanted = self.kcat(topic, "-o", str(again[at][0] + 1), "-c", "1")
-        self.assertEqual(wanted[0], again[at + 1])
+        # The cleaner may remove records between the reads, but none that a later read still finds.
+        later = next(each for each in self.kcat(topic) if each[0] > again[at][0])
+        self.assertIn(wanted[0], again[at + 1:])
+        self.assertLessEqual(wanted[0][0], later[0])
 
     def test_every_codec(self):
         for codec in ("lz4", "zstd"):
