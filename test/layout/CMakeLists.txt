@@ -5,5 +5,6 @@ add_test(NAME layout COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/lay
 add_test(NAME layout_settings COMMAND ${Python3_EXECUTABLE}
                                       ${CMAKE_CURRENT_SOURCE_DIR}/settings.py ${CMAKE_SOURCE_DIR})
 add_test(NAME layout_ci COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/ci_test.py)
-set_tests_properties(layout layout_self layout_settings layout_ci
+add_test(NAME layout_bench COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/bench/report_test.py)
+set_tests_properties(layout layout_self layout_settings layout_ci layout_bench
                      PROPERTIES LABELS layout TIMEOUT 300)

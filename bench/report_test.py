@@ -1,0 +1,119 @@
+"""Tests the report tool and the warm-up criterion, and that the published figures are current."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+from typing import Any
+from xml.etree import ElementTree
+
+sys.dont_write_bytecode = True
+import report
+import results
+import warm
+
+METRICS = [["records_s", "messages/s", 0], ["cpu_s_m", "CPU us/message", 2]]
+
+
+def markers(*names: str) -> str:
+    return "".join(f"before\n<!-- generated: {name} -->\nold\n<!-- end: {name} -->\nafter\n"
+                   for name in names)
+
+
+def run_of(name: str, *repetitions: dict[str, Any], **more: Any) -> results.Run:
+    return {"commit": "abc", "date": "2026-01-01", "machine": "2 CPUs", "versions": ["peer 1"],
+            "repeat": len(repetitions), "warnings": [], "failures": {}, **more,
+            "rows": {name: {"text": "a <load>", "metrics": METRICS, "repetitions": repetitions}}}
+
+
+def sides(rate: float, cpu: float, **more: Any) -> dict[str, Any]:
+    return {"leatd": {"records_s": rate, "cpu_s_m": cpu},
+            "nats-server": {"records_s": 1000, "cpu_s_m": 10, **more}}
+
+
+def tool(*arguments: object) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([sys.executable, report.__file__, *map(str, arguments)],
+                          capture_output=True, text=True, check=False)
+
+
+class ReportTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.root / "bench").mkdir()
+        self.readme = self.root / "bench/README.md"
+        self.readme.write_text(markers("figures", "losses"))
+        (self.root / "README.md").write_text(markers("ratios"))
+
+    def publish(self, *runs: results.Run) -> subprocess.CompletedProcess[str]:
+        files = [self.root / f"{index}.json" for index in range(len(runs))]
+        for file, run in zip(files, runs):
+            file.write_text(json.dumps(run))
+        return tool("--root", self.root, *files)
+
+    def test_table_and_chart_show_the_medians(self) -> None:
+        self.publish(run_of("natsbench-async", sides(100, 9), sides(500, 2), sides(600, 1)))
+        content = self.readme.read_text()
+        self.assertIn(" a <load> | nats-server | 500 | 1,000 | **0.50** | 2.00 | 10.0 | 0.20 |",
+                      content)
+        self.assertIn("- nats bench a <load>: 0.50 times the rate of nats-server.", content)
+        self.assertEqual([content.count(f"{word}\n") for word in ("before", "old", "after")],
+                         [2, 0, 2])
+        self.assertIn("| 0.50 times | 0.20 times |", (self.root / "README.md").read_text())
+        bars = ElementTree.parse(self.root / "bench/chart.svg").findall("{*}rect")[1:]
+        self.assertEqual([(float(bar.get("width")) / report.BAR_PX, bar.get("fill"))
+                          for bar in bars], [(0.2, report.WIN_COLOR), (0.5, report.LOSS_COLOR)])
+
+    def test_doubts_are_published(self) -> None:
+        self.publish(run_of("natsbench-async", sides(1, 1, is_stable=False), warnings=["BUSY"]))
+        self.assertIn("| nats-server (not stable) |", self.readme.read_text())
+        self.assertIn("BUSY", self.readme.read_text())
+        self.assertIn("not stable", (self.root / "bench/chart.svg").read_text())
+
+    def test_check_finds_an_edit_in_each_file(self) -> None:
+        self.publish(run_of("natsbench-async", sides(500, 2)))
+        self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
+        for name in ("README.md", "bench/README.md", "bench/chart.svg"):
+            path = self.root / name
+            content = path.read_text()
+            path.write_text(content.replace("0.20", "0.10"))
+            done = tool("--root", self.root, "--check")
+            self.assertEqual((done.returncode, f"{path} is out" in done.stderr), (1, True))
+            path.write_text(content)
+
+    def test_refusals_write_nothing(self) -> None:
+        good = run_of("a", sides(1, 1))
+        failed = run_of("a", failures={"a": "timed out"})
+        self.assertIn("commit", self.publish(good, {**good, "commit": "def"}).stderr)
+        self.assertIn("rows failed: a", self.publish(good, failed).stderr)
+        self.readme.write_text(markers("figures"))
+        self.assertIn("lacks the lines", self.publish(good).stderr)
+        self.assertFalse((self.root / "bench/results.json").exists())
+
+    def test_a_later_run_replaces_a_failed_row(self) -> None:
+        failed = run_of("a", failures={"a": "timed out"})
+        self.assertEqual(self.publish(failed, run_of("a", sides(1, 1))).returncode, 0)
+
+
+class WarmTest(unittest.TestCase):
+    def test_criterion(self) -> None:
+        for costs, share, wanted in (([7, 2, 2.1, 2], 0.01, True), ([2, 2], 0, False),
+                                     ([7, 2, 2], 0, False), ([7, 3, 3, 2.5], 0, False),
+                                     ([7, 7, 7, 7], 0.3, False)):
+            rounds = [{"cpu_s_m": cost, "compiler_share": share} for cost in costs]
+            self.assertEqual(warm.is_stable(rounds), wanted, costs)
+
+
+class PublishedTest(unittest.TestCase):
+    def test_readmes_and_chart_match_the_results(self) -> None:
+        done = tool("--check")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_the_report_is_short(self) -> None:
+        lines = (results.ROOT / "bench/README.md").read_text(encoding="utf-8").splitlines()
+        self.assertLessEqual(len(lines), 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
