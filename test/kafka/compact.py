@@ -119,11 +119,11 @@ class CompactTest(case.ServerCase):
         code, _, data = client.fetch(topic, 0, again[at][0] + 1)
         self.assertEqual(code, 0)
         self.assertTrue(data)
-        wanted = self.kcat(topic, "-o", str(again[at][0] + 1), "-c", "1")
-        # The cleaner may remove records between the reads, but none that a later read still finds.
-        later = next(each for each in self.kcat(topic) if each[0] > again[at][0])
-        self.assertIn(wanted[0], again[at + 1:])
-        self.assertLessEqual(wanted[0][0], later[0])
+        start, before = again[at][0] + 1, None
+        while again != before:  # The cleaner may remove records between the reads.
+            wanted = self.kcat(topic, "-o", str(start), "-c", "1")
+            before, again = again, self.kcat(topic)
+        self.assertEqual(wanted[0], next(each for each in again if each[0] >= start))
 
     def test_every_codec(self):
         for codec in ("lz4", "zstd"):
