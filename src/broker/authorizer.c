@@ -105,7 +105,7 @@ struct authorizer_set {
 };
 
 struct authorizer_sets {
-    const struct authorizer_sets *base; /* those of the table's base, or NULL */
+    const struct authorizer_sets *base; /* the sets of the base table, or NULL */
     struct security_acl_set *global;
     struct security_acl_set *none; /* the empty set, for accounts without ACLs */
     struct map accounts;           /* account -> struct authorizer_set */

@@ -38,7 +38,7 @@ struct broker_table {
     uint32_t flags;
     uint64_t generation;       /* random, not 0; identifies the table */
     struct broker_table *base; /* a reference, or NULL; has other keys, and no base itself */
-    struct map entries;        /* without those of the base */
+    struct map entries;        /* excludes the base's entries */
     void *compiled;            /* see broker_table_kind.compile */
     void (*release)(void *compiled);
 };

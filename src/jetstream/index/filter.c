@@ -351,15 +351,16 @@ static size_t narrow_collect(const struct jetstream_filter *filter, struct narro
     return lookups;
 }
 
-/* Returns true if looking up the filter's subjects may be faster than a scan of so many rows. */
+/* Returns true if looking up the filter's subjects may be faster than a scan of that many rows. */
 static bool may_be_narrow(const struct jetstream_filter *filter, uint64_t rows)
 {
     return rows > (filter->lookups + 1) * ROWS_PER_LOOKUP && filter->count > 0 &&
            !filter->is_literal && filter->index->next_seq >= filter->wide_until;
 }
 
-/* Returns true, with the filter's subjects, if they are to replace a scan of so many rows. A reader
- * looks them up for each of its messages, which must take less time than one scan of the stream. */
+/* Returns true, with the filter's subjects, if they are to replace a scan of that many rows. A
+ * reader looks them up for each of its messages, which must take less time than one scan of the
+ * stream. */
 static bool is_narrow(struct jetstream_filter *filter, uint64_t rows, struct narrow *out)
 {
     const struct jetstream_index *index = filter->index;
