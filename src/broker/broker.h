@@ -167,7 +167,8 @@ struct broker_topic_create {
     size_t setting_count;
     bool validate_only;
     bool internal;
-    bool is_from_hook; /* by the future hook (hook.h): nats.stream may be set */
+    bool is_from_hook;     /* by the future hook (hook.h): nats.stream may be set */
+    const struct uuid *id; /* an id that no topic has ever had; NULL: a random one */
     struct uuid out_id;
     int32_t out_partition_count;
     bool out_is_back; /* a topic of this name was deleted less than a minute ago */

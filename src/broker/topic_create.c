@@ -275,7 +275,7 @@ static enum err create_locked(struct core *core, struct broker_topic_create *cre
     struct os *os = broker_core(core)->broker->os;
     uint8_t random[16];
     os->ops->random(os, random, sizeof(random));
-    create->out_id = uuid_from_random(random);
+    create->out_id = create->id ? *create->id : uuid_from_random(random);
     struct broker_binding *binding = settings->binding;
     err = create->validate_only
               ? broker_binding_check(core, &create->out_id, binding, &create->call.diag)
