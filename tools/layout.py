@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+import layout_links
 import layout_seams
 import layout_wording
 
@@ -21,6 +22,7 @@ PARAMETERS_MAX = 5
 NESTING_MAX = 4
 INDENT = 4
 
+SEAMS = pathlib.Path("test/SEAMS.md")
 SPDX = "SPDX-License-Identifier: Apache-2.0"
 MARKERS = ("TO" + "DO", "FIX" + "ME", "XX" + "X")
 SKIPPED_FOLDERS = {"build", ".git", "node_modules", "__pycache__", "leat-data", "corpus"}
@@ -511,6 +513,15 @@ def check_names(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
 
 
 def check_documents(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
+    """Markdown files have no broken links, and ARCHITECTURE.md matches the sources."""
+    for path in tree.files:
+        if path.suffix == ".md" and path != SEAMS:  # check_seams() covers its links.
+            for number, problem in layout_links.problems(tree.root / path):
+                yield Finding(path, number, "link", problem)
+    yield from check_architecture(tree, functions)
+
+
+def check_architecture(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
     """The functions and files that ARCHITECTURE.md names exist, and it links to every room."""
     path = pathlib.Path("ARCHITECTURE.md")
     if not (tree.root / path).exists():
@@ -538,10 +549,9 @@ def check_documents(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
 
 
 def check_seams(tree: Tree) -> Iterator[Finding]:
-    path = pathlib.Path("test/SEAMS.md")
-    if (tree.root / path).exists():
-        for number, problem in layout_seams.problems(tree.root / path):
-            yield Finding(path, number, "seams", problem)
+    if (tree.root / SEAMS).exists():
+        for number, problem in layout_seams.problems(tree.root / SEAMS):
+            yield Finding(SEAMS, number, "seams", problem)
 
 
 def check_wording(tree: Tree) -> Iterator[Finding]:

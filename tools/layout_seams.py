@@ -4,14 +4,11 @@ import pathlib
 import re
 from collections.abc import Iterator
 
+import layout_links
+
 LINK = re.compile(r"\[([^\]]+)\]")
 DEFINITION = re.compile(r"\[([^\]]+)\]: (\S+?)#(\S+)$")
 CELL = re.compile(r"n/a: \S.{9,}|(limit: )?\[[^\]]+\]([,;] (limit: )?\[[^\]]+\])*")
-
-
-def anchors_of(text: str) -> set[str]:
-    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-")
-            for title in re.findall(r"^#+ (.*)", text, re.MULTILINE)}
 
 
 def exists(file: pathlib.Path, name: str) -> bool:
@@ -20,7 +17,7 @@ def exists(file: pathlib.Path, name: str) -> bool:
         return False
     text = file.read_text(encoding="utf-8")
     if file.suffix == ".md":
-        return name in anchors_of(text)
+        return name in layout_links.anchors_of(text)
     word = re.escape(name)
     return bool(re.search(rf"def (?=test){word}\(|void {word}\(void \*\*", text))
 

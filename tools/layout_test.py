@@ -82,6 +82,16 @@ class Rules(unittest.TestCase):
         self.fires("document", twice | {"ARCHITECTURE.md": links + "`done()` in `base/slice.c`\n"})
         self.silent(twice | {"ARCHITECTURE.md": links + "`done()` in\n`store/x.c`\n"})
 
+    def test_links(self):
+        page = {"docs/a.md": "# A\n## Use `x`, now\n## A\n```sh\n# comment\n```\n"}
+        for text in ("[a](docs/a.md)", "[a](docs/a.md#use-x-now)", "[a](docs/a.md#a-1)",
+                     "[a](docs)", "# Top\n[a](#top)", "[a](https://example.org/b.md#c)",
+                     "`[a](b.md)`", "```\n[a](b.md)\n```"):
+            self.silent(page | {"README.md": text + "\n"})
+        for text in ("[a](a.md)", "![a](docs/a.png)", "[`a`](docs/a.md#use)", "[a](#a)",
+                     "[a](docs/a.md#comment)", "[a]: docs/b.md"):
+            self.fires("link", page | {"README.md": text + "\n"})
+
     def test_wording(self):
         for path, text in {
                 "src/store/x.c": HEAD + "/* Who waits\n * cannot lose. */\n",

@@ -81,7 +81,7 @@ class DamageTest(contexts.ContextCase):
             return len(failed) <= (is_reported and name.parts[0] == "logs")
         self.assertTrue(case.eventually(is_local_and_reported, capabilities.TIMEOUT_S), failed)
         self.assertEqual(server.stop(), 0)
-        # The group coordinator continues without damaged offsets, as docs/operation.md describes.
+        # The group coordinator continues without damaged offsets (docs/troubleshooting.md).
         if failed and failed != ["Groups"]:
             (server.data / name).write_bytes(data)
             self.each(server.start(), "check")
