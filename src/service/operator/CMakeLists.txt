@@ -1,0 +1,1 @@
+leat_room(operator LIBS sqlite3 m)

@@ -1,0 +1,246 @@
+// Plans continuous queries and evaluates them in steps, without I/O other than the state file.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/record/build.h"
+#include "service/query/fields.h"
+#include "service/query/meter.h"
+#include "service/syntax/syntax.h"
+
+#define OPERATOR_NO_TIME INT64_MIN /* a watermark that is not known yet */
+#define OPERATOR_NEVER   INT64_MAX
+
+enum operator_limit {
+    OPERATOR_INPUTS_MAX = 32,
+    OPERATOR_SELECT_SIZE_MAX = 64 << 10,
+    OPERATOR_PLACES_MAX = 10000, /* the N of a top-N query */
+    /* A record whose rows are larger than this together is a dead letter. No changelog record and
+     * no record of the by-key topic is larger than twice this size. */
+    OPERATOR_ROWS_SIZE_MAX = 16 << 20,
+};
+
+/* --- Plans --- */
+
+struct operator_plan; /* immutable; any number of threads may use it */
+
+/* What is known about a topic when a query is created. It is borrowed until planning ends. */
+struct operator_topic {
+    struct slice name;                     /* the topic's exact name; null: as in the query */
+    const struct syntax_statement *source; /* its CREATE SOURCE, or NULL */
+    const struct operator_plan *view;      /* the view that writes it, or NULL */
+    const struct query_fields *sample;     /* the fields of its newest records, or NULL */
+};
+
+struct operator_plan_request {
+    const struct syntax_statement *statement; /* CREATE MATERIALIZED VIEW or CREATE SINK */
+    /* Called for each use of a topic. An error, with its message in diag, ends the planning. */
+    enum err (*describe)(void *arg, struct slice name, struct operator_topic *out,
+                         struct diag *diag);
+    void *arg;
+    struct query_meter *meter;
+};
+/* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
+ * a query that is wrong or refused, ERR_NO_MEMORY, and those of describe and of the meter. */
+NODISCARD enum err operator_plan_new(const struct operator_plan_request *request,
+                                     struct operator_plan **out, struct syntax_error *error);
+/* Returns bytes from which operator_plan_load() makes the same plan on any node: the statement, and
+ * the columns and times of its topics as they were at CREATE. */
+struct slice operator_plan_saved(const struct operator_plan *plan);
+/* Errors: those of operator_plan_new(), and ERR_CORRUPT. */
+NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *meter,
+                                      struct operator_plan **out, struct syntax_error *error);
+void operator_plan_free(struct operator_plan *plan); /* NULL is allowed */
+
+/* A topic that the query reads. A topic that is used both as a stream and through LATEST is two
+ * inputs. */
+struct operator_input {
+    struct slice name;
+    bool is_table; /* LATEST: every task reads all of it, from its beginning */
+    /* Its view supplies the watermark; see operator_read.watermark_ms. */
+    bool is_watermark_given;
+    /* The members of struct operator_record that the query uses. The others may be left null. */
+    bool uses_key;
+    bool uses_value;
+    bool uses_subject;
+    bool uses_time_types;
+};
+
+struct operator_summary {
+    const struct syntax_statement *statement;
+    const char *kind; /* "pass", "fold", "hold" or "rank" */
+    struct operator_input inputs[OPERATOR_INPUTS_MAX];
+    size_t input_count;
+    bool is_changing; /* later output replaces earlier output of its key: compact the topic */
+    bool is_split;    /* parallelism needs the stages OPERATOR_SPLIT and OPERATOR_KEYED */
+    bool waits;       /* output waits for the watermark */
+    /* OR REPLACE may keep positions and state if the signatures of both plans are equal. */
+    struct slice signature;
+    const char *note; /* a warning for the creator, or NULL */
+    /* The rows of EXPLAIN. */
+    struct operator_property {
+        const char *name;
+        const char *value;
+    } * properties;
+    size_t property_count;
+};
+const struct operator_summary *operator_plan_summary(const struct operator_plan *plan);
+
+/* --- Tasks --- */
+
+struct operator_task; /* one thread at a time may use it */
+
+enum operator_stage {
+    OPERATOR_WHOLE, /* reads the inputs and writes the target */
+    /* Reads the inputs and writes the by-key topic, which has one partition for each task. */
+    OPERATOR_SPLIT,
+    /* Reads its partition of the by-key topic as the input number summary.input_count, and tables
+     * if it needs them. Writes the target. */
+    OPERATOR_KEYED,
+};
+
+struct operator_options {
+    const struct operator_plan *plan; /* must outlive the task */
+    const char *path;                 /* of the state file, whose directory exists */
+    const char *vfs;                  /* the name of a SQLite VFS; NULL: the default */
+    struct query_meter *meter;        /* for cancellation; a failed call clears its err */
+    enum operator_stage stage;
+    uint32_t task_index;    /* below the option parallelism */
+    size_t cache_size;      /* SQLite's page cache, in bytes */
+    size_t step_size;       /* a step stops when it has produced about this many bytes */
+    size_t record_size_max; /* of an output record's key, value and headers together */
+    uint64_t seed;          /* for hash tables */
+};
+
+/* All functions below that can fail describe the error in operator_message() and roll back.
+ *   ERR_NO_MEMORY, ERR_DISK_FULL, ERR_IO, ERR_CANCELLED, ERR_TIMEOUT: try again later.
+ *   ERR_CORRUPT: the file is damaged. Call operator_reset() and restore it.
+ *   ERR_INVALID: an error that belongs to no single record. Pause the query. */
+
+/* Opens the file. One that is missing, damaged or made for another plan is replaced by an empty
+ * one. Time before this call does not count as idle time, so close the task of a paused query. */
+NODISCARD enum err operator_open(const struct operator_options *options, struct operator_task **out,
+                                 struct diag *diag);
+void operator_close(struct operator_task *task); /* rolls back; NULL is allowed */
+const char *operator_message(const struct operator_task *task);
+/* Replaces the file with an empty one. After an error the task can only be closed. */
+NODISCARD enum err operator_reset(struct operator_task *task);
+
+/* Returns the values of the last operator_commit(), or 0 for an empty file. */
+struct operator_mark {
+    int64_t offset;  /* the file contains the changelog below this offset */
+    int64_t time_ms; /* for the caller, to recognize a file that is older than the tombstones */
+};
+struct operator_mark operator_mark(const struct operator_task *task);
+/* Applies a committed changelog record; a null value is a tombstone. Keys that do not begin with
+ * 'p', 'g' or 'h' are ignored. Call operator_commit() at the end, and at will in between. */
+NODISCARD enum err operator_restore(struct operator_task *task, struct slice key,
+                                    struct slice value);
+/* Makes the step or the restored records permanent. A step without changelog records needs no Kafka
+ * transaction, but it must be committed here too. */
+NODISCARD enum err operator_commit(struct operator_task *task, struct operator_mark mark);
+/* Undoes everything since the last commit. After an error the task can only be closed. */
+NODISCARD enum err operator_rollback(struct operator_task *task);
+
+/* Sets the number of an input's partitions. Call it for each input before the first step, and
+ * between steps when a topic grows. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err operator_set_partitions(struct operator_task *task, size_t input,
+                                           uint32_t count);
+struct operator_position {
+    bool is_read;         /* this task reads the partition */
+    bool is_idle;         /* as of the last step */
+    int64_t offset_next;  /* -1: nothing was read yet, and the caller chooses the start */
+    int64_t watermark_ms; /* read the partitions with the lowest first */
+};
+struct operator_position operator_position(const struct operator_task *task, size_t input,
+                                           uint32_t partition);
+/* Returns the last operator_step.attachment; it is valid until the next call that can fail. */
+struct slice operator_attachment(const struct operator_task *task);
+uint64_t operator_state_size(const struct operator_task *task); /* in bytes, at the last commit */
+
+/* --- Steps --- */
+
+struct operator_record {
+    int64_t offset;
+    int64_t timestamp_ms;
+    struct slice whole; /* as stored, with its length prefix */
+    struct slice raw_key;
+    struct slice raw_value;
+    struct slice key; /* the raw bytes, or what a schema decodes them to */
+    struct slice value;
+    struct slice subject;
+    struct slice time_types;
+    bool has_unknown_schema; /* makes it a dead letter */
+};
+
+/* Consecutive committed records of one partition, from its position on. */
+struct operator_read {
+    size_t input;
+    uint32_t partition;
+    const struct operator_record *records;
+    size_t count;        /* may be 0 */
+    int64_t offset_next; /* after the records, and after any markers and gaps that follow */
+    /* Nothing follows, and no transaction is open. A partition without a read in a step is not at
+     * its end. For an input with is_watermark_given, set it only while the view has no pending
+     * output (operator_result.has_pending), because it allows the partition to become idle. */
+    bool is_at_end;
+    /* For an input with is_watermark_given: the least operator_result.watermark_ms of the view's
+     * tasks whose output up to then is below offset_next, or OPERATOR_NO_TIME. */
+    int64_t watermark_ms;
+};
+
+/* A step may take only some of the records; operator_position() tells where to go on. It takes
+ * records of streams only if every partition of every table has a read with is_at_end. */
+struct operator_step {
+    const struct operator_read *reads;
+    size_t read_count;
+    int64_t wall_ms;         /* since 1970 */
+    int64_t monotonic_ms;    /* measures idle time */
+    struct slice attachment; /* the caller's own state, stored with the positions; null: keep */
+};
+
+struct operator_output {
+    struct build_record record;
+    /* The input's partition, to be taken modulo the target's count; -1: choose by the key. */
+    int32_t partition;
+    struct slice subject; /* the column _subject, or null */
+};
+
+struct operator_dead_letter {
+    struct build_record record; /* with the headers that give its origin and reason */
+    /* "late", "no_time", "not_json", "unknown_schema", "sql_error" or "too_large" */
+    const char *reason;
+    const char *message;
+    size_t input;
+    uint32_t partition;
+    int64_t offset;
+};
+
+struct operator_change {
+    struct slice key;
+    struct slice value; /* null: a tombstone */
+};
+
+/* Valid until the next step. It may point into the records of the step. */
+struct operator_result {
+    const struct operator_output *outputs;
+    size_t output_count;
+    const struct operator_dead_letter *dead_letters; /* whatever on_error says */
+    size_t dead_letter_count;
+    const struct operator_change *changes; /* in order; none if the step changed nothing */
+    size_t change_count;
+    uint64_t record_count; /* records taken from streams */
+    uint64_t late_count;
+    int64_t input_watermark_ms; /* the query's watermark */
+    /* The partition that holds it back; behind_partition is -1 if there is none. */
+    size_t behind_input;
+    int32_t behind_partition;
+    int64_t watermark_ms; /* of the output, for views that read it */
+    bool has_pending;     /* state is waiting for the watermark */
+    bool has_more;        /* the next step is due at once, and takes no records */
+    /* The monotonic time at which a step is due even without new records, or OPERATOR_NEVER. */
+    int64_t due_ms;
+};
+
+/* Evaluates one step, which the caller then commits or rolls back. */
+NODISCARD enum err operator_step(struct operator_task *task, const struct operator_step *step,
+                                 struct operator_result *out);
