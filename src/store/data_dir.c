@@ -29,6 +29,7 @@ struct foreign {
     struct store *store;
     bool is_ours;
     bool is_kafka;
+    bool has_nats_streams;
     char sign[260]; /* the entry that identifies a Kafka directory */
     char candidate[256];
 };
@@ -59,6 +60,7 @@ static void foreign_found(void *arg, const char *name, bool is_directory)
     folder->has_journal |= strcmp(name, "journal") == 0;
     folder->has_manifest |= strcmp(name, "running") == 0 || strcmp(name, "stopped") == 0;
     foreign->is_ours |= strcmp(name, "catalogue") == 0;
+    foreign->has_nats_streams |= is_directory && strcmp(name, "jetstream") == 0;
     if (is_one_of(name, signs, COUNT_OF(signs))) {
         foreign->is_kafka = true;
         (void)snprintf(foreign->sign, sizeof(foreign->sign), "%s", name);
@@ -80,8 +82,15 @@ static enum err foreign_refuse(struct store *store, struct diag *diag)
 {
     struct foreign foreign = {.store = store};
     struct os *os = store->os;
-    if (os->ops->list(os, store->dir, foreign_found, &foreign) < 0 || foreign.is_ours)
+    if (os->ops->list(os, store->dir, foreign_found, &foreign) < 0)
         return ERR_OK; /* a listing error is reported when the directory is created */
+    if (foreign.has_nats_streams)
+        log_warn(store->logger, "store",
+                 "%s/jetstream belongs to nats-server, and its streams are not served: move them "
+                 "with 'nats backup' (docs/migrate-nats.md)",
+                 store->dir);
+    if (foreign.is_ours)
+        return ERR_OK;
     if (!foreign.is_kafka && foreign.candidate[0]) {
         char path[LOG_PATH_SIZE];
         (void)snprintf(path, sizeof(path), "%s/%s", store->dir, foreign.candidate);

@@ -306,6 +306,19 @@ class MissingTest(unittest.TestCase):
                 self.assertIn("leatd import", server.tail())
                 self.assertEqual(tree(server.data), before)
 
+    def test_the_store_directory_of_nats_server(self):
+        """Its streams are not served, so each start warns about them and leaves them unchanged."""
+        server = leatd.Server()
+        self.addCleanup(server.close)
+        stream = server.data / "jetstream/$G/streams/ORDERS"
+        stream.mkdir(parents=True)
+        for _ in range(2):
+            server.lines.clear()
+            server.start()
+            self.assertEqual(server.stop(), 0)
+            self.assertIn("jetstream belongs to nats-server", server.tail())
+        self.assertTrue(stream.is_dir())
+
     def test_a_deletion_that_was_killed(self):
         """Files that a kill leaves of a deleted topic are removed at the next start."""
         server = self.filled(False, ("t", "dead"))
