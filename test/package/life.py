@@ -14,6 +14,8 @@ import threading
 import time
 import unittest
 
+import yaml
+
 sys.dont_write_bytecode = True
 import machine
 
@@ -324,6 +326,19 @@ class ImageTest(LifeTest):
         self.wait_for("ready in .* NATS on 0.0.0.0:4222", lines)
         self.assertIn("advertises localhost:9092, which is reachable",
                       self.host.run("leat", "doctor").stdout)
+
+    def test_compose_file(self):
+        compose = yaml.safe_load((files.clone / "etc/compose.yaml").read_text(encoding="utf-8"))
+        service = compose["services"]["leat"]
+        # Compose resolves the name of a service.
+        self.host.path("etc/hosts").write_text("127.0.0.1 localhost leat\n")
+        _, lines = self.start(*service["command"], **service["environment"])
+        self.wait_for("ready in .* NATS on 0.0.0.0:4222", lines)
+        self.assertIn("ok", self.host.run(*service["healthcheck"]["test"][1:], user=USER).stdout)
+        self.host.run("leat", "produce", "orders", "hello", "-b", "localhost:9092")
+        self.assertEqual(
+            self.host.run("leat", "consume", "orders", "-e", "-q", "-b", "leat:29092").stdout,
+            "hello\n")
 
     def test_every_capability(self):
         self.host.path("tmp/leat.conf").write_text(

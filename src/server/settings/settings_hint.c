@@ -13,11 +13,13 @@
 
 /* What the top level takes; settings.c and settings_nats.c apply it. */
 static const char *const top_names[] = {
-    "data",     "cores",           "memory",      "scrub_rate",    "log_level",
-    "kafka",    "leat_view",       "listen",      "host",          "port",
-    "http",     "http_port",       "server_name", "authorization", "no_auth_user",
-    "pid_file", "log_file",        "debug",       "jetstream",     "ports_file_dir",
-    "console",  "schema_registry", "monitoring",
+#define SECTION(title, introduction)
+#define KEY(name, type, value, doc)
+#define TOP(name, type, value, doc) name,
+#include "server/settings/keys.def"
+#undef SECTION
+#undef KEY
+#undef TOP
 #define NATS_NUMBER(key, kind, field, min, max) key,
 #include "server/settings/nats_settings_known.def"
 #undef NATS_NUMBER

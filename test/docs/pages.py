@@ -1,0 +1,130 @@
+"""The commands and programs of the quick start and the task pages work as they are written."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import pathlib
+import shlex
+import subprocess
+import tempfile
+import unittest
+
+import runner
+import yaml
+
+from lib import leatd
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+# ./dev docs-test sets both: the directory with nats and nats-server, and that of Kafka's jars.
+NATS_TOOLS = os.environ.get("LEAT_NATS_TOOLS")
+KAFKA_JARS = os.environ.get("KAFKA_JARS")
+KAFKA_SCRIPTS = {"kafka-server-start.sh": "kafka.Kafka",
+                 "kafka-storage.sh": "kafka.tools.StorageTool"}
+# The suite does not run `npm install`; it provides the modules of its own lock files.
+NODE_MODULES = ("kafka/js/node_modules/kafkajs", "nats/js/node_modules/@nats-io")
+
+
+def install_programs(folder):
+    """Provides the programs that the pages expect, and returns the environment that finds them."""
+    programs = {"leatd": leatd.confined([leatd.BINARY]),
+                "leat": [os.path.abspath(os.environ["LEAT"])]}
+    if NATS_TOOLS:
+        programs |= {name: [f"{NATS_TOOLS}/{name}"] for name in ("nats", "nats-server")}
+        programs |= {name: ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{KAFKA_JARS}/*", main]
+                     for name, main in KAFKA_SCRIPTS.items()}
+    programs["python3"] = ["/usr/bin/python3"]
+    for name in ("bin", "node_modules"):
+        (folder / name).mkdir()
+    for name, command in programs.items():
+        (folder / "bin" / name).write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
+        (folder / "bin" / name).chmod(0o755)
+    for module in () if NATS_TOOLS else NODE_MODULES:
+        (folder / "node_modules" / os.path.basename(module)).symlink_to(ROOT / "test" / module)
+    inherited = {name: value for name, value in os.environ.items()
+                 if not name.startswith(("LEAT", "KAFKA_", "NATS_", "PYTHONPATH"))}
+    return inherited | {"PATH": f"{folder}/bin:{os.environ['PATH']}",
+                        "XDG_CONFIG_HOME": str(folder / "config"),
+                        "GOENV": os.environ.get("GOENV", os.path.expanduser("~/.config/go/env"))}
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory("-leat-docs")))
+
+    def follow(self, page):
+        session = runner.Session(self.folder, install_programs(self.folder))
+        self.addCleanup(session.close)
+        for line in session.follow(ROOT / "docs" / page, is_complete=bool(NATS_TOOLS)):
+            print("not run:", line)
+
+
+class PagesTest(Case):
+    """The suite runs the blocks of these pages that need only Debian packages and npm."""
+
+    def test_quickstart(self):
+        self.follow("quickstart.md")
+
+    def test_secure_server(self):
+        self.follow("secure-server.md")
+
+    def test_sizing(self):
+        self.follow("sizing.md")
+
+    def test_compose_file(self):
+        """test/package/life.py runs the file's command and health check in the image."""
+        text = (ROOT / "etc/compose.yaml").read_text(encoding="utf-8")
+        compose = yaml.safe_load(text)
+        service = compose["services"]["leat"]
+        self.assertLessEqual(service.keys(), {"image", "command", "environment", "ports", "volumes",
+                                              "healthcheck", "restart"})
+        self.assertEqual([volume.split(":") for volume in service["volumes"]],
+                         [[*compose["volumes"], "/var/lib/leat"]])
+        program, *arguments = service["command"]
+        self.assertEqual(program, "leatd")
+        settings = subprocess.run(
+            [leatd.BINARY, *arguments, "--check"], env=service["environment"], check=True,
+            capture_output=True, text=True).stdout
+        self.assertNotRegex(settings, "without effect|unknown")
+        self.assertRegex(settings, r"(?m)^data +/var/lib/leat ")
+        self.assertEqual(len(service["ports"]), 2)
+        for mapping in service["ports"]:
+            host, published, port = mapping.split(":")
+            self.assertEqual((host, published), ("127.0.0.1", port))
+            self.assertRegex(settings, rf"(?m)^listen(ers)? +\S*(0\.0\.0\.0|\[::\]):{port}\b")
+
+
+class MigrationTest(Case):
+    """Only ./dev docs-test runs these, because every block needs Kafka or nats-server."""
+
+    def test_from_kafka(self):
+        self.follow("migrate-kafka.md")
+
+    def test_from_nats(self):
+        self.follow("migrate-nats.md")
+
+
+class RunnerTest(Case):
+    def follow_text(self, text):
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        (folder / "page.md").write_text(text)
+        session = runner.Session(folder, dict(os.environ))
+        self.addCleanup(session.close)
+        return session.follow(folder / "page.md", is_complete=False)
+
+    def test_correct_page(self):
+        left_out = self.follow_text(
+            "```text file=a/b\none\n```\n```sh\nword=two\n```\n"
+            "```console\n$ cat a/b; echo \\\n  $word three\none\n... three\n"
+            "$ { echo ready; tail -f /dev/null; } &\nready\n```\n"
+            "```console retry\n$ echo >>count; wc -l <count\n3\n```\n"
+            '```sh fails\nfalse\n```\n```sh skip="a reason"\nfalse\n```\n')
+        self.assertEqual(left_out, ["page.md:22: a reason"])
+
+    def test_wrong_pages(self):
+        for block in ("sh\nfalse | cat", "sh\nexit", "sh fails\ntrue", "console\n$ echo a\nb",
+                      "console\n$ echo a", "sh skip\ntrue", "sh need=go\ntrue", "python\npass",
+                      "\ntrue", "sh\necho 'a.c:1: check failed'"):
+            with self.subTest(block), self.assertRaises(AssertionError):
+                self.follow_text(f"```{block}\n```\n")
+
+
+if __name__ == "__main__":
+    unittest.main(defaultTest=["PagesTest", "MigrationTest" if NATS_TOOLS else "RunnerTest"])
