@@ -23,7 +23,7 @@ enum operator_limit {
 
 struct operator_plan; /* immutable; any number of threads may use it */
 
-/* What is known about a topic when a query is created. It is borrowed until planning ends. */
+/* The description of a topic when a query is created. It is borrowed until planning ends. */
 struct operator_topic {
     struct slice name;                     /* the topic's exact name; null: as in the query */
     const struct syntax_statement *source; /* its CREATE SOURCE, or NULL */
