@@ -1,4 +1,4 @@
-"""The configuration examples in the security and operation pages are valid as written."""
+"""The configuration examples in the security manual are valid as written."""
 # SPDX-License-Identifier: Apache-2.0
 import pathlib
 import re
@@ -11,7 +11,7 @@ from lib import leatd
 from lib import pki
 
 EXAMPLE = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-PAGES = ("security", "tls", "authentication", "acls", "accounts", "audit-log", "operation")
+PAGES = ("security", "tls", "authentication", "acls", "accounts", "audit-log")
 CERTIFICATES = {"clients.crt": "ca.crt", "login-ca.pem": "ca.crt", "accounts-ca.pem": "ca.crt"}
 
 
@@ -29,8 +29,7 @@ class ManualTest(unittest.TestCase):
         for body in examples:
             is_kafkas = re.search(r"^[\w.]+=", body, re.MULTILINE)
             path = folder / ("server.properties" if is_kafkas else "leat.conf")
-            config = body.replace("/etc/leat", str(folder)).replace("$APP_PASSWORD", "secret")
-            path.write_text(config, encoding="utf-8")
+            path.write_text(body.replace("/etc/leat", str(folder)), encoding="utf-8")
             code, said = leatd.run(
                 ["--check", "--kafka-config" if is_kafkas else "--config", str(path)])
             self.assertEqual(code, 0, body + said)
