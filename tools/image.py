@@ -91,6 +91,8 @@ class Builder:
         programs = [self.stage / "usr/bin" / name for name in ("leatd", "leat")]
         for path in self.sysroot.libraries(self.triplet, programs):
             self.copy(layer, path, 0o755)
+        # OpenSSL loads this module for key stores with outdated ciphers.
+        self.copy(layer, f"usr/lib/{self.triplet}/ossl-modules/legacy.so", 0o755)
         self.copy(layer, "usr/bin/busybox", 0o755)
         for tool in TOOLS:
             layer.link(f"usr/bin/{tool}", "busybox")

@@ -190,15 +190,15 @@ static enum err sort_ciphers(const char *names, struct text *old, struct text *n
                              struct diag *diag)
 {
     char name[80];
-    while (*names) {
-        size_t size = strcspn(names, ",");
+    while (*(names += strspn(names, ", "))) {
+        size_t size = strcspn(names, ", ");
         if (size >= sizeof(name)) {
             diag_set(diag, "unrecognized cipher %.60s", names);
             return ERR_INVALID;
         }
         memcpy(name, names, size);
         name[size] = 0;
-        names += size + (names[size] == ',');
+        names += size;
         const char *own = OPENSSL_cipher_name(name);
         if (strcmp(own, "(NONE)") == 0) {
             diag_set(diag, "unrecognized cipher %s", name);

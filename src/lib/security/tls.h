@@ -32,12 +32,13 @@ struct security_tls_peer {
     unsigned life_s;         /* lifetime of a response without nextUpdate */
 };
 
-/* PEM data, or certificates and key together in PKCS#12. */
+/* PEM data, or certificates and key together in PKCS#12 or JKS. */
 struct security_tls_key {
     const char *name;          /* file or setting name, for messages */
     struct slice certificates; /* the server's certificate first, then its issuers */
     struct slice key;          /* null if the key is included in certificates */
     const char *password;      /* may be NULL */
+    const char *key_password; /* tried for a private key that password does not open; may be NULL */
 };
 
 struct security_tls_options {

@@ -1,22 +1,30 @@
-// Parses PEM (also on one line) and PKCS#12; rejects JKS with instructions for converting it.
+// Parses PEM (also on one line) and PKCS#12, including their outdated ciphers.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/security/tls_keys.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
+#include <openssl/provider.h>
 #include <string.h>
 
+#include "lib/security/jks.h"
 #include "lib/security/pem.h"
 
 #define ASN1_SEQUENCE 0x30
-
-static const uint8_t jks_magic[] = {0xfe, 0xed, 0xfe, 0xed};
 
 static enum err invalid(const struct security_tls_key *from, struct diag *diag, const char *reason)
 {
     diag_set(diag, "%s: %s", from->name, reason);
     return ERR_INVALID;
+}
+
+/* For data that cannot be decrypted: either the password is wrong or the cipher is outdated. */
+static enum err undecrypted(const struct security_tls_key *from, struct diag *diag,
+                            const char *reason)
+{
+    (void)invalid(from, diag, reason);
+    return ERR_UNSUPPORTED;
 }
 
 /* Password callback, so that OpenSSL does not prompt on the terminal. */
@@ -35,23 +43,27 @@ static int give_password(char *out, int size, int is_writing, void *arg)
 static enum err read_key(const struct security_tls_key *from, struct slice text,
                          struct tls_keys *out, struct diag *diag)
 {
-    char *password = (char *)(uintptr_t)from->password;
-    BIO *bio = BIO_new_mem_buf(text.data, (int)text.size);
-    if (!bio)
-        return ERR_NO_MEMORY;
-    ERR_clear_error();
-    out->key = PEM_read_bio_PrivateKey(bio, NULL, give_password, password);
-    BIO_free(bio);
+    const char *const passwords[] = {from->password, from->key_password};
+    for (size_t i = 0; i < COUNT_OF(passwords) && !out->key; i++) {
+        BIO *bio = BIO_new_mem_buf(text.data, (int)text.size);
+        if (!bio)
+            return ERR_NO_MEMORY;
+        ERR_clear_error();
+        out->key =
+            PEM_read_bio_PrivateKey(bio, NULL, give_password, (char *)(uintptr_t)passwords[i]);
+        BIO_free(bio);
+    }
     if (out->key)
         return ERR_OK;
+    bool is_encrypted = memmem(text.data, text.size, "ENCRYPTED", 9) != NULL;
+    if (is_encrypted && (from->password || from->key_password))
+        return undecrypted(from, diag, "wrong password for the private key");
     if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE)
         return invalid(from, diag, "no private key in PEM (-----BEGIN PRIVATE KEY-----)");
     return invalid(from, diag,
-                   memmem(text.data, text.size, "ENCRYPTED", 9)
-                       ? (password ? "wrong password for the private key"
-                                   : "the private key is encrypted and no password is given "
-                                     "(ssl.key.password)")
-                       : "the private key is damaged");
+                   is_encrypted ? "the private key is encrypted and no password is given "
+                                  "(ssl.key.password)"
+                                : "the private key is damaged");
 }
 
 static enum err read_certificates(const struct security_tls_key *from, struct slice text,
@@ -116,11 +128,10 @@ static enum err take_bag(PKCS12 *store, const struct security_tls_key *from, str
     if (!has_password && !PKCS12_verify_mac(store, NULL, 0))
         return invalid(from, diag, locked);
     if (!PKCS12_parse(store, from->password, &out->key, &own, &others))
-        return invalid(
-            from, diag,
-            !has_mac ? locked
-                     : "its encryption is too old for OpenSSL 3: write it again with 'keytool "
-                       "-importkeystore' of Java 17 or later, or convert it to PEM");
+        return undecrypted(from, diag,
+                           !has_mac ? locked
+                                    : "its contents are damaged, or the private key has another "
+                                      "password than the store");
     bool is_kept = !own || sk_X509_push(out->certificates, own) > 0;
     if (!is_kept)
         X509_free(own);
@@ -140,7 +151,7 @@ static enum err read_pkcs12(const struct security_tls_key *from, bool wants_key,
     const uint8_t *at = from->certificates.data;
     PKCS12 *store = d2i_PKCS12(NULL, &at, (long)from->certificates.size);
     if (!store)
-        return invalid(from, diag, "it is neither PEM nor PKCS#12");
+        return invalid(from, diag, "it is neither PEM nor PKCS#12 nor JKS");
     enum err err = take_bag(store, from, out, diag);
     PKCS12_free(store);
     if (err)
@@ -150,25 +161,92 @@ static enum err read_pkcs12(const struct security_tls_key *from, bool wants_key,
     return wants_key && !out->key ? invalid(from, diag, "it holds no private key") : ERR_OK;
 }
 
+static enum err read_standard(const struct security_tls_key *from, bool wants_key,
+                              struct tls_keys *out, struct diag *diag)
+{
+    struct slice bytes = from->certificates;
+    return bytes.size > 0 && bytes.data[0] == ASN1_SEQUENCE
+               ? read_pkcs12(from, wants_key, out, diag)
+               : read_pem(from, wants_key, out, diag);
+}
+
+/* --- outdated ciphers ------------------------------------------------------------------------- */
+
+/* Writes the contents of from to pem without encryption. */
+static enum err decrypt(const struct security_tls_key *from, bool wants_key, BIO *pem,
+                        struct diag *diag)
+{
+    struct tls_keys keys = {.certificates = sk_X509_new_null()};
+    enum err err = keys.certificates ? read_standard(from, wants_key, &keys, diag) : ERR_NO_MEMORY;
+    if (!err && wants_key && !PEM_write_bio_PrivateKey(pem, keys.key, NULL, NULL, 0, NULL, NULL))
+        err = ERR_NO_MEMORY;
+    for (int i = 0; !err && i < sk_X509_num(keys.certificates); i++)
+        if (!PEM_write_bio_X509(pem, sk_X509_value(keys.certificates, i)))
+            err = ERR_NO_MEMORY;
+    security_tls_keys_free(&keys);
+    return err;
+}
+
+/* RC2, RC4 and DES are in OpenSSL's legacy provider. It is loaded into a temporary library context
+ * that only this thread uses, so that TLS connections never get these ciphers. */
+static enum err decrypt_legacy(const struct security_tls_key *from, bool wants_key, BIO *pem,
+                               struct diag *diag)
+{
+    OSSL_LIB_CTX *context = OSSL_LIB_CTX_new();
+    if (!context)
+        return ERR_NO_MEMORY;
+    OSSL_PROVIDER *standard = OSSL_PROVIDER_load(context, "default");
+    OSSL_PROVIDER *legacy = OSSL_PROVIDER_load(context, "legacy");
+    OSSL_LIB_CTX *before = standard && legacy ? OSSL_LIB_CTX_set0_default(context) : NULL;
+    enum err err = ERR_INVALID;
+    if (before) {
+        err = decrypt(from, wants_key, pem, diag);
+        (void)OSSL_LIB_CTX_set0_default(before);
+    } else {
+        (void)invalid(from, diag,
+                      "wrong password, or an outdated cipher that needs OpenSSL's legacy provider "
+                      "(legacy.so), which is not installed");
+    }
+    if (legacy)
+        (void)OSSL_PROVIDER_unload(legacy);
+    if (standard)
+        (void)OSSL_PROVIDER_unload(standard);
+    OSSL_LIB_CTX_free(context);
+    return err == ERR_UNSUPPORTED ? ERR_INVALID : err;
+}
+
+static enum err read_legacy(const struct security_tls_key *from, bool wants_key,
+                            struct tls_keys *out, struct diag *diag)
+{
+    BIO *pem = BIO_new(BIO_s_secmem());
+    security_tls_keys_free(out);
+    out->certificates = sk_X509_new_null();
+    enum err err =
+        pem && out->certificates ? decrypt_legacy(from, wants_key, pem, diag) : ERR_NO_MEMORY;
+    if (!err) {
+        char *data = NULL;
+        long size = BIO_get_mem_data(pem, &data);
+        struct security_tls_key plain = {.name = from->name,
+                                         .certificates = slice_make(data, (size_t)size)};
+        err = read_pem(&plain, wants_key, out, diag);
+    }
+    BIO_free(pem);
+    return err;
+}
+
 /* ---------------------------------------------------------------------------------------------- */
 
 enum err security_tls_keys_read(const struct security_tls_key *from, bool wants_key,
                                 struct tls_keys *out, struct diag *diag)
 {
-    struct slice bytes = from->certificates;
     *out = (struct tls_keys){.certificates = sk_X509_new_null()};
     if (!out->certificates)
         return ERR_NO_MEMORY;
-    if (bytes.size >= sizeof(jks_magic) && memcmp(bytes.data, jks_magic, sizeof(jks_magic)) == 0) {
-        diag_set(diag,
-                 "%s: the JKS format is not supported, convert it with: keytool -importkeystore "
-                 "-srckeystore %.120s -destkeystore new.p12 -deststoretype PKCS12",
-                 from->name, from->name);
-        return ERR_INVALID;
-    }
-    enum err err = bytes.size > 0 && bytes.data[0] == ASN1_SEQUENCE
-                       ? read_pkcs12(from, wants_key, out, diag)
-                       : read_pem(from, wants_key, out, diag);
+    enum err err = security_jks_is(from->certificates)
+                       ? security_jks_read(from, wants_key, out, diag)
+                       : read_standard(from, wants_key, out, diag);
+    if (err == ERR_UNSUPPORTED)
+        err = read_legacy(from, wants_key, out, diag);
     if (err || !wants_key || X509_check_private_key(sk_X509_value(out->certificates, 0), out->key))
         return err;
     return invalid(from, diag, "the private key does not match the first certificate");

@@ -1,4 +1,4 @@
-// Loads certificates and private keys from PEM and PKCS#12.
+// Loads certificates and private keys from PEM, PKCS#12 and JKS.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

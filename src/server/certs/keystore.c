@@ -138,19 +138,26 @@ static bool change_key(const struct view *view, const char *kind, struct arena *
     const char *chain = value_of(
         view, is_trust ? "ssl.truststore.certificates" : "ssl.keystore.certificate.chain", arena);
     const char *text = is_trust ? NULL : value_of(view, "ssl.keystore.key", arena);
-    if (!password && !is_trust)
-        password = value_of(view, "ssl.key.password", arena);
+    const char *key_password = is_trust ? NULL : value_of(view, "ssl.key.password", arena);
+    /* A new key password alone must not replace the password of a JKS store. */
+    bool has_two =
+        key->key_password && key->password && strcmp(key->password, key->key_password) != 0;
+    if (!password && !has_two)
+        password = key_password;
     if (file || chain)
         *key = (struct server_tls_key){.certificates_file = file,
                                        .certificates = file ? NULL : chain,
-                                       .password = key->password};
+                                       .password = key->password,
+                                       .key_password = key->key_password};
     if (text && !file) {
         key->key = text;
         key->key_file = NULL;
     }
     if (password)
         key->password = password;
-    return file || chain || text || password;
+    if (key_password)
+        key->key_password = key_password;
+    return file || chain || text || password || key_password;
 }
 
 static enum err apply_overrides(const struct view *view, const struct server_tls *from,

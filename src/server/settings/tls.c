@@ -24,7 +24,7 @@ static bool copy_text(const char **text, struct arena *arena)
 static bool copy_key(struct server_tls_key *key, struct arena *arena)
 {
     const char **texts[] = {&key->certificates_file, &key->certificates, &key->key_file, &key->key,
-                            &key->password};
+                            &key->password,          &key->key_password};
     bool is_fine = true;
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         is_fine &= !*texts[i] || copy_text(texts[i], arena);
@@ -79,6 +79,7 @@ static enum err read_key(const struct reader *reader, const struct server_tls *t
     *out = (struct security_tls_key){
         .name = from->certificates_file ? from->certificates_file : tls->name,
         .password = from->password,
+        .key_password = from->key_password,
     };
     enum err err =
         read_text(reader, from->certificates_file, from->certificates, &out->certificates);

@@ -15,6 +15,7 @@ struct server_tls_key {
     const char *key_file;
     const char *key;
     const char *password;
+    const char *key_password; /* as in struct security_tls_key */
 };
 
 /* OCSP stapling modes, as in nats-server. */
