@@ -89,7 +89,7 @@ static enum err check_count(struct check *check, const struct broker_plan_topic 
     const struct broker_topic *now = existing(check, topic);
     int32_t before = now ? (int32_t)now->partition_count : 0;
     int32_t count = topic->partition_count;
-    if (count == -1)
+    if (count == -1 || (now && topic->is_initial))
         count = now ? before : settings->num_partitions;
     if (count < 1) {
         diag_set(check->diag, "a topic has at least one partition, not %d", count);
@@ -183,6 +183,8 @@ static enum err check_binding(struct check *check, const struct broker_plan_topi
 static enum err check_settings(struct check *check, const struct broker_plan_topic *topic)
 {
     struct topic_settings *settings = NULL;
+    if (topic->is_initial && existing(check, topic))
+        return ERR_OK;
     enum err err =
         broker_plan_settings(topic, existing(check, topic), check->base, &settings, check->diag);
     if (err) {

@@ -12,6 +12,7 @@ struct broker_plan_topic {
     int32_t partition_count;                    /* -1: the existing count, or the default */
     const struct broker_setting_pair *settings; /* settings not listed stay unchanged */
     size_t setting_count;
+    bool is_initial; /* applies only at creation; an existing topic stays as it is */
 };
 struct broker_plan {
     const struct broker_plan_topic *topics;

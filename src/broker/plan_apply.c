@@ -215,7 +215,7 @@ static void plan_topic(struct broker_plan_apply *apply)
         plan_create(apply, topic);
         return;
     }
-    enum err err = now ? plan_existing(apply, topic, now) : ERR_OK;
+    enum err err = now && !topic->is_initial ? plan_existing(apply, topic, now) : ERR_OK;
     if (err)
         plan_fail(apply, apply->next, err);
     else if (!apply->is_changing)

@@ -465,6 +465,7 @@ static void look_up(struct kafka_sasl *sasl, const struct core *core,
     sasl->is_configured = user != NULL;
     sasl->generation = sasl->generation_seen = kafka_users_generation(listener, core);
     out->account = user ? user->account : users_scram_account(core, name);
+    out->is_plaintext = user && user->is_plaintext;
     if (user)
         out->password = user->password;
     else if (sasl->mechanism != SECURITY_SASL_SCRAM_SHA_512)
@@ -529,6 +530,7 @@ void kafka_password_find(const struct core *core, struct slice name,
         user = kafka_users_find(each, core, name);
     *out = (struct security_credential){.account =
                                             user ? user->account : users_scram_account(core, name)};
+    out->is_plaintext = user && user->is_plaintext;
     if (user)
         out->password = user->password;
     else

@@ -16,6 +16,7 @@ enum kafka_sasl_limit {
 struct kafka_sasl_user {
     struct slice name;
     struct slice password; /* plain, or a bcrypt hash */
+    bool is_plaintext;     /* the password is no hash, even if it looks like one */
     struct slice account;  /* null: $G */
     /* The generation of the user set that introduced this password; see kafka/users.h. */
     uint64_t since;

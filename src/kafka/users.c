@@ -70,10 +70,12 @@ static bool add_user(const struct kafka_listener *listener, struct core *core,
     if (!copy)
         return false;
     bool is_same = before && slice_equal(before->password, user->password) &&
+                   before->is_plaintext == user->is_plaintext &&
                    slice_equal(before->account, user->account);
     *copy = (struct kafka_sasl_user){
         .name = arena_copy(&users->arena, user->name),
         .password = arena_copy(&users->arena, user->password),
+        .is_plaintext = user->is_plaintext,
         .account = arena_copy(&users->arena, user->account),
         .since = is_same ? before->since : users->generation,
     };

@@ -14,6 +14,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(err == ERR_OK || (err == ERR_INVALID && diag.text[0]));
     for (size_t i = 0; !err && i < jaas.option_count; i++)
         CHECK(jaas.options[i].key.size + jaas.options[i].value.size < size);
+    struct security_jaas_file file;
+    diag.text[0] = 0;
+    err = security_jaas_parse_file(slice_make(data, size), &arena, &file, &diag);
+    CHECK(err == ERR_OK || (err == ERR_INVALID && diag.text[0]));
+    for (size_t i = 0; !err && i < file.module_count; i++)
+        CHECK(file.modules[i].section.size + file.modules[i].class_name.size < size);
     arena_deinit(&arena);
     return 0;
 }

@@ -69,11 +69,45 @@ static void test_wrong(void **state)
     arena_deinit(&arena);
 }
 
+static void test_files(void **state)
+{
+    static const char good[] =
+        "// users\nKafkaServer {\n a.Plain required\n user_a=\"x}\"; /* } */\n"
+        " b.Scram optional;\n};\nEmpty {};\n\"ssl.KafkaServer\" { c required p=*; };";
+    static const char *const wrong[][2] = {
+        {"A { b required; }", "1: a semicolon is missing after the closing brace"},
+        {"A {\n b required;\n", "3: the closing brace is missing"},
+        {"A {\n b required c=\"d\"\n};", "3: invalid entry: it does not end with a semicolon"},
+        {"a.Plain required;", "1: expected a section"},
+        {"A { b required; };\nA { b required; };", "2: there is more than one section A"},
+        {"A { b required c=\"top\"secret\" d\"; };", "1: invalid entry: =\"value\" is missing"},
+    };
+    struct arena arena;
+    struct security_jaas_file file;
+    struct diag diag = {""};
+    arena_init(&arena, 0);
+    assert_int_equal(security_jaas_parse_file(slice_text(good), &arena, &file, &diag), ERR_OK);
+    assert_int_equal(file.module_count, 3);
+    assert_true(slice_equal_text(file.modules[0].options[0].value, "x}"));
+    assert_true(slice_equal_text(file.modules[1].section, "KafkaServer"));
+    assert_int_equal(file.modules[1].option_count, 0);
+    assert_true(slice_equal_text(file.modules[2].section, "ssl.KafkaServer"));
+    assert_true(slice_equal_text(file.modules[2].options[0].value, "*"));
+    for (size_t i = 0; i < COUNT_OF(wrong); i++) {
+        assert_int_equal(security_jaas_parse_file(slice_text(wrong[i][0]), &arena, &file, &diag),
+                         ERR_INVALID);
+        assert_memory_equal(diag.text, wrong[i][1], strlen(wrong[i][1]));
+        assert_null(strstr(diag.text, "secret"));
+    }
+    arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_users),
         cmocka_unit_test(test_wrong),
+        cmocka_unit_test(test_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

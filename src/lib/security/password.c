@@ -20,8 +20,13 @@ bool security_password_is_hash(struct slice stored)
            is_digit(text[5]) && text[6] == '$';
 }
 
+bool security_password_is_whole_hash(struct slice stored)
+{
+    return stored.size == HASH_SIZE && security_password_is_hash(stored);
+}
+
 /* Looks at every byte of given, wherever the first difference is. */
-static bool is_same(struct slice stored, struct slice given)
+bool security_password_is_same(struct slice stored, struct slice given)
 {
     volatile uint8_t difference = stored.size != given.size;
     for (size_t i = 0; i < given.size; i++)
@@ -46,7 +51,7 @@ static bool is_hashed_from(struct slice stored, struct slice given)
     if (!data)
         return false;
     const char *hash = crypt_rn(phrase, setting, data, (int)sizeof(*data));
-    bool is_right = hash && is_same(stored, slice_text(hash));
+    bool is_right = hash && security_password_is_same(stored, slice_text(hash));
     explicit_bzero(phrase, sizeof(phrase));
     explicit_bzero(data, sizeof(*data));
     free(data);
@@ -57,5 +62,5 @@ bool security_password_check(struct slice stored, struct slice given)
 {
     if (security_password_is_hash(stored))
         return is_hashed_from(stored, given);
-    return is_same(stored, given);
+    return security_password_is_same(stored, given);
 }

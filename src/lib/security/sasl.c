@@ -118,12 +118,19 @@ static enum security_sasl_next plain_end(struct security_sasl *sasl, bool is_rig
                     : fail(sasl, WRONG_PASSWORD);
 }
 
+static bool has_plaintext(const struct security_credential *credential)
+{
+    return credential->password.data &&
+           (credential->is_plaintext || !security_password_is_hash(credential->password));
+}
+
 static enum security_sasl_next plain_credential(struct security_sasl *sasl,
                                                 const struct security_credential *credential)
 {
     sasl->stored_password = credential->password;
-    if (credential->password.data && !security_password_is_hash(credential->password))
-        return plain_end(sasl, security_password_check(credential->password, sasl->given_password));
+    if (has_plaintext(credential))
+        return plain_end(sasl,
+                         security_password_is_same(credential->password, sasl->given_password));
     if (!credential->password.data && !credential->keys)
         return plain_end(sasl, false);
     if (credential->keys)
@@ -176,7 +183,7 @@ static enum security_sasl_next scram_credential(struct security_sasl *sasl,
         sasl->keys = *credential->keys;
     else if (!security_scram_salt(&sasl->keys, credential->secret, sasl->name))
         return fail_credentials(sasl);
-    else if (credential->password.data && !security_password_is_hash(credential->password)) {
+    else if (has_plaintext(credential)) {
         sasl->stored_password = credential->password;
         sasl->needs_keys = true;
         if (sasl->is_token && !keep_token(sasl, credential))

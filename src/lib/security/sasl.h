@@ -24,6 +24,7 @@ bool security_sasl_find(struct slice name, enum security_sasl_mechanism *out);
 /* A user's stored password or SCRAM keys. If neither is set, the user does not exist. */
 struct security_credential {
     struct slice password;                  /* plaintext or bcrypt hash; may be null */
+    bool is_plaintext;                      /* the password is no hash, even if it looks like one */
     const struct security_scram_keys *keys; /* may be NULL */
     struct slice account;                   /* the user's account; null means $G */
     struct slice secret; /* server secret from which the salt for unknown users is derived */

@@ -56,6 +56,21 @@ void server_diagnostics_ignored(struct server_diagnostics *report,
     (void)add(report, &report->ignored, note);
 }
 
+void server_diagnostics_ignored_once(struct server_diagnostics *report, const char *name,
+                                     const char *words, const struct conf_place *place)
+{
+    for (const struct server_diagnostics_note *at = report->ignored.first; at; at = at->next)
+        if (strcmp(at->name, name) == 0)
+            return;
+    struct server_diagnostics_note note = {
+        .name = (const char *)arena_copy(report->arena, slice_text(name)).data,
+        .words = (const char *)arena_copy(report->arena, slice_text(words)).data,
+        .place = *place,
+    };
+    if (note.name)
+        server_diagnostics_ignored(report, &note);
+}
+
 void server_diagnostics_unknown(struct server_diagnostics *report,
                                 const struct server_diagnostics_note *note)
 {

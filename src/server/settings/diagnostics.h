@@ -43,6 +43,10 @@ bool server_diagnostics_is_full(const struct server_diagnostics *report);
 /* The note's strings must live as long as the settings. */
 void server_diagnostics_ignored(struct server_diagnostics *report,
                                 const struct server_diagnostics_note *note);
+/* Records an ignored setting or part of one, unless a note of that name exists. Copies the strings.
+ */
+void server_diagnostics_ignored_once(struct server_diagnostics *report, const char *name,
+                                     const char *words, const struct conf_place *place);
 void server_diagnostics_unknown(struct server_diagnostics *report,
                                 const struct server_diagnostics_note *note);
 void server_diagnostics_origin(struct server_diagnostics *report, const char *name,

@@ -7,10 +7,12 @@
 #include "server/settings/settings_cluster.h"
 #include "server/settings/settings_console.h"
 #include "server/settings/settings_hint.h"
+#include "server/settings/settings_images.h"
 #include "server/settings/settings_kafka.h"
 #include "server/settings/settings_listeners.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_options.h"
+#include "server/settings/settings_providers.h"
 #include "server/settings/settings_topics.h"
 #include "server/settings/settings_unsupported.h"
 #include "server/settings/settings_variables.h"
@@ -103,9 +105,19 @@ static enum err apply_properties(struct server_settings_load *load,
     static const struct conf_place place = {.file = "Kafka's default"};
     struct server_settings *settings = load->settings;
     const char *name = settings->kafka_file ? settings->kafka_file : settings->file;
+    enum err err = ERR_OK;
+    settings->java.source = load->input->source;
+    if (settings->has_kafka_variables)
+        err = server_settings_images_apply(settings, properties, load->diag);
+    err =
+        err ? err : server_settings_providers_apply(properties, settings->java.source, load->diag);
+    if (err)
+        return err;
+    settings->java.inter_broker_listener =
+        conf_properties_get(properties, "inter.broker.listener.name");
     struct conf_value map = conf_properties_map(properties, name);
     struct server_kafka_source source = {.map = &map, .is_java = true};
-    enum err err = server_settings_kafka_apply(settings, &source, load->diag);
+    err = server_settings_kafka_apply(settings, &source, load->diag);
     if (err || !settings->kafka_is_default)
         return err;
     server_diagnostics_origin(&settings->report, "listeners", &place);
@@ -297,6 +309,8 @@ static enum err finish(struct server_settings_load *load)
         err = server_diagnostics_absorb(report, check_doors(settings, diag), diag);
     if (!err)
         err = server_settings_console_finish(settings, diag);
+    if (!err && settings->has_kafka_variables)
+        err = server_settings_topics_add_initial(settings);
     if (!err)
         err = server_diagnostics_absorb(report, server_settings_topics_check(settings, diag), diag);
     return err;

@@ -34,6 +34,7 @@ enum server_act {
 
 struct server_topic_places;
 struct server_settings_secret;
+struct server_settings_jaas;
 struct server_sasl;
 
 struct server_kafka_listener {
@@ -108,6 +109,14 @@ struct server_settings_cluster {
     size_t endpoint_count;
 };
 
+/* Inputs from the environment of a Java broker. They are valid only while the settings load. */
+struct server_settings_java {
+    const struct conf_source *source;   /* NULL without --kafka-env and server.properties */
+    bool is_bitnami;                    /* the variables are those of Bitnami's image */
+    struct slice inter_broker_listener; /* inter.broker.listener.name; may be null */
+    struct server_settings_jaas *jaas;  /* the JAAS file, once it has been read */
+};
+
 struct server_settings {
     struct arena arena;
     enum server_act act;
@@ -145,7 +154,9 @@ struct server_settings {
         *authorizer;                      /* NULL: no authorizer, everybody may do everything */
     const struct conf_value *kafka_users; /* the block users; NULL: not given */
     struct slice token_secret;            /* of delegation tokens; null: there are none */
-    bool kafka_anonymous; /* Kafka clients are not asked who they are although NATS's are */
+    bool kafka_anonymous;      /* Kafka clients are not asked who they are although NATS's are */
+    bool kafka_has_nats_users; /* the password users of `authorization` log in with SASL, too */
+    struct server_settings_java java;
     bool has_nats;
     struct server_settings_operator nats_operator;
     const struct conf_value *nats_callout; /* until the end of the reading; NULL: none */

@@ -12,6 +12,14 @@ static bool is_text(const struct conf_value *value)
     return value->type != CONF_MAP && value->type != CONF_ARRAY;
 }
 
+/* These predecessors of the standard authorizer decide by the same rules. */
+static bool is_for_zookeeper(const struct conf_value *value)
+{
+    return is_text(value) &&
+           (slice_equal_text(value->text, "kafka.security.authorizer.AclAuthorizer") ||
+            slice_equal_text(value->text, "kafka.security.auth.SimpleAclAuthorizer"));
+}
+
 enum err server_settings_authorizer_apply(struct server_settings *settings,
                                           const struct conf_pair *pair, struct diag *diag)
 {
@@ -23,13 +31,21 @@ enum err server_settings_authorizer_apply(struct server_settings *settings,
         input->allows_without = pair;
     } else if (conf_key_equal(pair->key, "authorizer.class.name")) {
         input->is_on = is_text(value) && slice_equal_text(value->text, AUTHORIZER);
+        if (is_for_zookeeper(value)) {
+            input->is_on = true;
+            server_diagnostics_ignored_once(&settings->report, "the ACLs in ZooKeeper",
+                                            "the authorizer uses the ACLs in Leat's data "
+                                            "directory; create them with kafka-acls.sh or leat acl",
+                                            &pair->place);
+        }
         if (input->is_on)
             return ERR_OK;
         if (value->type == CONF_STRING && value->text.size == 0)
             return ERR_NOT_FOUND; /* kafka_unsupported.def reports it as ignored */
-        return conf_complain(diag, &pair->place,
-                             "authorizer.class.name supports only " AUTHORIZER
-                             "; without the setting, every client may do everything");
+        return conf_complain(
+            diag, &pair->place,
+            "authorizer.class.name supports only " AUTHORIZER
+            " and AclAuthorizer; without the setting, every client may do everything");
     } else {
         return ERR_NOT_FOUND;
     }

@@ -36,6 +36,7 @@ static const char *const kafka_names[] = {
     "log.dir",
     "topics",
     "anonymous",
+    "nats_users",
     "leat.cluster.member",
     "leat.cluster.id",
 #define SETTING(kind, field, text, value, low, high, dynamic, doc) text,

@@ -10,10 +10,13 @@
 #include "server/settings/settings_authorizer.h"
 #include "server/settings/settings_cluster.h"
 #include "server/settings/settings_hint.h"
+#include "server/settings/settings_jaas.h"
 #include "server/settings/settings_listeners.h"
+#include "server/settings/settings_providers.h"
 #include "server/settings/settings_security.h"
 #include "server/settings/settings_topics.h"
 #include "server/settings/settings_unsupported.h"
+#include "server/settings/settings_users.h"
 
 enum kind { KIND_BOOL, KIND_INT, KIND_LONG, KIND_DOUBLE, KIND_TEXT, KIND_LIST };
 
@@ -316,13 +319,16 @@ static enum err apply_fixed(struct walk *walk, const struct fixed_name *fixed,
                          fixed->words, fixed->why);
 }
 
-static enum err apply_anonymous(struct walk *walk, const struct conf_value *value)
+static enum err apply_switch(struct walk *walk, const char *name, const struct conf_pair *pair,
+                             bool *out)
 {
+    const struct conf_value *value = &pair->value;
     bool truth = value->type == CONF_BOOL && value->boolean;
     if (value->type != CONF_BOOL &&
         (value->type != CONF_STRING || !text_parse_bool(value->text, &truth)))
-        return conf_complain(walk->diag, &value->place, "anonymous must be true or false");
-    walk->settings->kafka_anonymous = truth;
+        return conf_complain(walk->diag, &value->place, "%s must be true or false", name);
+    *out = truth;
+    server_diagnostics_origin(&walk->settings->report, name, &pair->place);
     return ERR_OK;
 }
 
@@ -411,7 +417,11 @@ static enum err apply_pair(struct walk *walk, const struct conf_pair *pair)
     if (!walk->is_java && conf_key_equal(pair->key, "users"))
         return apply_users(walk, value);
     if (!walk->is_java && conf_key_equal(pair->key, "anonymous"))
-        return apply_anonymous(walk, value);
+        return apply_switch(walk, "anonymous", pair, &walk->settings->kafka_anonymous);
+    if (!walk->is_java && conf_key_equal(pair->key, "nats_users"))
+        return apply_switch(walk, "nats_users", pair, &walk->settings->kafka_has_nats_users);
+    if (walk->is_java && server_settings_providers_owns(pair->key))
+        return ERR_OK;
     if (!walk->is_java && conf_key_equal(pair->key, "topics") &&
         !(is_scalar(value) && pair->is_used))
         return server_settings_topics_apply(walk->settings, value, walk->diag);
@@ -544,6 +554,11 @@ enum err server_settings_kafka_finish(struct server_settings *settings, struct d
     if (!err)
         err = server_settings_cluster_finish(settings, diag);
     server_settings_security_finish(settings);
+    if (!err)
+        err = server_settings_jaas_finish(settings);
+    if (!err)
+        err = server_diagnostics_absorb(&settings->report,
+                                        server_settings_users_finish(settings, diag), diag);
     if (!err)
         err = server_settings_authorizer_finish(settings, diag);
     return err ? err : keep_idle(settings);

@@ -27,6 +27,21 @@ struct slice server_settings_listeners_trim(struct slice text)
     return text;
 }
 
+struct slice server_settings_listeners_take(struct slice *list, const char *separators)
+{
+    while (list->size > 0) {
+        size_t size = 0;
+        while (size < list->size && !(list->data[size] && strchr(separators, list->data[size])))
+            size++;
+        struct slice item = server_settings_listeners_trim(slice_make(list->data, size));
+        size = MIN(size + 1, list->size);
+        *list = slice_make(list->data + size, list->size - size);
+        if (item.size > 0)
+            return item;
+    }
+    return SLICE_NULL;
+}
+
 static struct parts parts_of_text(struct slice text, const struct conf_place *place)
 {
     return (struct parts){.rest = text, .place = *place};

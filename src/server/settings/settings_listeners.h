@@ -27,3 +27,6 @@ void server_settings_listeners_controller(struct server_settings *settings, cons
                                           struct slice *out_protocol);
 /* Trims whitespace from both ends. */
 struct slice server_settings_listeners_trim(struct slice text);
+/* Removes and returns the next trimmed, non-empty item of a list, or null at its end. Each byte of
+ * separators ends an item. */
+struct slice server_settings_listeners_take(struct slice *list, const char *separators);

@@ -1,11 +1,11 @@
-// Reads the SASL mechanism, and the user name and password from sasl.jaas.config.
+// Reads the SASL mechanism, and the user name and password for logins to other nodes.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_login.h"
 
 #include <stdio.h>
 #include <strings.h>
 
-#include "lib/security/jaas.h"
+#include "server/settings/settings_jaas.h"
 #include "server/settings/settings_security.h"
 
 static const char example[] =
@@ -31,6 +31,34 @@ static const char *mechanism_find(struct slice name)
     return NULL;
 }
 
+/* Without sasl.jaas.config, the credentials are in the JAAS file or in Bitnami's variables. */
+static enum err read_elsewhere(struct server_settings *settings, const char *listener,
+                               bool is_controller, struct cluster_login *login, struct diag *diag)
+{
+    const char *class_end =
+        strcmp(login->mechanism, "PLAIN") == 0 ? ".PlainLoginModule" : ".ScramLoginModule";
+    const struct conf_pair *name = server_settings_security_get(
+        settings, listener, is_controller ? "controller.user" : "inter.broker.user");
+    const struct conf_pair *password = server_settings_security_get(
+        settings, listener, is_controller ? "controller.password" : "inter.broker.password");
+    struct server_jaas_entry entry;
+    enum err err = server_settings_jaas_find(settings, listener, class_end, &entry, diag);
+    if (err)
+        return err;
+    login->name = option_of(&entry.module, "username");
+    login->password = option_of(&entry.module, "password");
+    if (!entry.module.class_name.data && password) {
+        login->name =
+            name ? name->value.text : slice_text(is_controller ? "controller_user" : "user");
+        login->password = password->value.text;
+    }
+    if (login->name.size == 0 || login->password.size == 0)
+        return conf_complain(diag, &settings->cluster.place,
+                             "logging in to other nodes needs sasl.jaas.config=%s%s", example,
+                             server_settings_jaas_why(settings));
+    return ERR_OK;
+}
+
 enum err server_settings_login(struct server_settings *settings, const char *listener,
                                const char *mechanism, const struct cluster_login **out,
                                struct diag *diag)
@@ -52,9 +80,13 @@ enum err server_settings_login(struct server_settings *settings, const char *lis
     pair = server_settings_security_get(settings, listener, name);
     if (!pair)
         pair = server_settings_security_get(settings, listener, "sasl.jaas.config");
-    if (!pair)
-        return conf_complain(diag, &settings->cluster.place,
-                             "logging in to other nodes needs sasl.jaas.config=%s", example);
+    if (!pair) {
+        enum err err = read_elsewhere(settings, listener, strstr(mechanism, "controller") != NULL,
+                                      login, diag);
+        if (!err)
+            *out = login;
+        return err;
+    }
     enum err err = security_jaas_parse(pair->value.text, &settings->arena, &jaas, diag);
     if (err == ERR_NO_MEMORY)
         return err;

@@ -126,6 +126,7 @@ static void print_kafka(const struct server_settings *settings, struct text *out
     print_listeners(settings, out);
     print_cluster(settings, out);
     add(settings, "anonymous", settings->kafka_anonymous ? "true" : "false", out);
+    add(settings, "nats_users", settings->kafka_has_nats_users ? "true" : "false", out);
 #define SETTING(kind, field, name, init, min, max, dynamic, doc)                                   \
     text_clear(&value);                                                                            \
     ADD_##kind(settings->broker.field, &value);                                                    \

@@ -1,4 +1,4 @@
-// Reads sasl.* and the users block: mechanisms, users, tokens and sessions.
+// Reads sasl.*: mechanisms, JAAS entries, tokens and sessions.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_sasl.h"
 
@@ -6,16 +6,17 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "broker/account.h"
 #include "lib/http/url.h"
 #include "lib/security/jaas.h"
 #include "lib/security/kerberos_rules.h"
 #include "server/settings/sasl.h"
+#include "server/settings/settings_jaas.h"
 #include "server/settings/settings_kafka.h"
+#include "server/settings/settings_listeners.h"
 #include "server/settings/settings_security.h"
+#include "server/settings/settings_users.h"
 
 #define SHOWN              ((size_t)80)
-#define USERS_MAX          (2 * SECURITY_JAAS_OPTIONS_MAX)
 #define FRAME_SIZE_DEFAULT 524288
 #define SKEW_SECONDS       30
 #define FILE_URL           "file:"
@@ -32,7 +33,6 @@ struct walk {
     struct server_settings *settings;
     const struct server_kafka_listener *listener;
     struct server_sasl *sasl;
-    struct kafka_sasl_user *users;
     struct diag *diag;
 };
 
@@ -72,48 +72,6 @@ static enum err read_number(const struct walk *walk, const struct conf_pair *pai
     return ERR_OK;
 }
 
-/* Removes and returns the next trimmed item of a comma-separated list, or null at the end. */
-static struct slice take_word(struct slice *list)
-{
-    while (list->size > 0) {
-        const uint8_t *comma = memchr(list->data, ',', list->size);
-        struct slice word =
-            slice_make(list->data, comma ? (size_t)(comma - list->data) : list->size);
-        size_t used = word.size + (comma ? 1 : 0);
-        *list = slice_make(list->data + used, list->size - used);
-        while (word.size > 0 && isspace(word.data[0]))
-            word = slice_make(word.data + 1, word.size - 1);
-        while (word.size > 0 && isspace(word.data[word.size - 1]))
-            word.size--;
-        if (word.size > 0)
-            return word;
-    }
-    return SLICE_NULL;
-}
-
-/* --- users of accounts ------------------------------------------------------------------------ */
-
-/* Returns true if a NATS user may also log in to its account as a Kafka client. The user must have
- * a password, no permissions (they apply only to subjects), and need no auth callout. The system
- * account has no topics. */
-static bool is_account_user(const struct nats_config *config, const struct nats_user *user)
-{
-    return user->account && user->password.data && !user->is_nkey && !user->permissions &&
-           !(user->kept_out & NATS_KIND_STANDARD) && !config->callout &&
-           !slice_equal(user->account->name, config->system_account) &&
-           user->account->name.size <= BROKER_ACCOUNT_SIZE_MAX;
-}
-
-static size_t count_account_users(const struct walk *walk)
-{
-    const struct nats_config *config = walk->settings->nats;
-    const struct nats_user *user;
-    size_t position = 0, count = 0;
-    while ((user = map_next(&config->users, &position)))
-        count += is_account_user(config, user);
-    return count;
-}
-
 /* --- mechanisms ------------------------------------------------------------------------------- */
 
 static bool is_enabled(const struct server_sasl *sasl, enum security_sasl_mechanism mechanism)
@@ -129,14 +87,14 @@ static enum err read_mechanisms(const struct walk *walk)
     static const enum security_sasl_mechanism usual[] = {
         SECURITY_SASL_SCRAM_SHA_512, SECURITY_SASL_SCRAM_SHA_256, SECURITY_SASL_PLAIN};
     const struct conf_pair *pair = find(walk, NULL, "sasl.enabled.mechanisms");
-    bool has_users = walk->settings->kafka_users || count_account_users(walk) > 0;
+    bool has_users = server_settings_users_exist(walk->settings, walk->listener->name);
     struct server_sasl *sasl = walk->sasl;
     struct slice list = pair ? pair->value.text : SLICE_NULL, word;
     if (!pair && !has_users)
         sasl->mechanisms[sasl->mechanism_count++] = SECURITY_SASL_GSSAPI; /* Kafka's default */
     for (size_t i = 0; i < COUNT_OF(usual) && !pair && has_users; i++)
         sasl->mechanisms[sasl->mechanism_count++] = usual[i];
-    while ((word = take_word(&list)).data) {
+    while ((word = server_settings_listeners_take(&list, ",")).data) {
         enum security_sasl_mechanism mechanism;
         if (!security_sasl_find(word, &mechanism))
             return conf_complain(walk->diag, &pair->value.place,
@@ -169,66 +127,7 @@ static enum err read_sessions(const struct walk *walk)
     return err;
 }
 
-/* --- users ------------------------------------------------------------------------------------ */
-
-static enum err add_user(const struct walk *walk, struct slice name, struct slice password,
-                         const struct conf_place *place)
-{
-    struct server_sasl *sasl = walk->sasl;
-    const struct nats_user *other = nats_config_user(walk->settings->nats, name);
-    const char *why = NULL;
-    if (!security_principal_name_is_valid(name))
-        why = "not a valid user name: it is empty, '*', ANONYMOUS, or has control characters";
-    else if (password.size == 0)
-        why = "the password is empty";
-    else if (other && other->password.data && !slice_equal(other->password, password))
-        why = "NATS has a user of this name with another password: use one password per name";
-    for (size_t i = 0; i < sasl->user_count && !why; i++)
-        if (slice_equal(sasl->users[i].name, name)) {
-            if (slice_equal(sasl->users[i].password, password))
-                return ERR_OK;
-            why = "duplicate user with different passwords";
-        }
-    if (why)
-        return conf_complain(walk->diag, place, "user '%.*s': %s", (int)MIN(name.size, SHOWN),
-                             name.data ? (const char *)name.data : "", why);
-    walk->users[sasl->user_count++] = (struct kafka_sasl_user){.name = name, .password = password};
-    return ERR_OK;
-}
-
-static enum err add_block(const struct walk *walk)
-{
-    const struct conf_value *block = walk->settings->kafka_users;
-    enum err err = ERR_OK;
-    for (const struct conf_pair *pair = block ? block->pairs : NULL; pair && !err;
-         pair = pair->next)
-        err = add_user(walk, pair->key, pair->value.text, &pair->place);
-    return err;
-}
-
-/* Adds the users of accounts, except names that Kafka's own settings define: those belong to $G. */
-static enum err add_account_users(const struct walk *walk)
-{
-    const struct nats_config *config = walk->settings->nats;
-    struct arena *arena = &walk->settings->arena;
-    struct server_sasl *sasl = walk->sasl;
-    const struct nats_user *user;
-    size_t position = 0, named = sasl->user_count;
-    while ((user = map_next(&config->users, &position))) {
-        size_t i = 0;
-        while (i < named && !slice_equal(sasl->users[i].name, user->name))
-            i++;
-        if (i < named || !is_account_user(config, user))
-            continue;
-        struct kafka_sasl_user *out = &walk->users[sasl->user_count++];
-        *out = (struct kafka_sasl_user){.name = arena_copy(arena, user->name),
-                                        .password = arena_copy(arena, user->password),
-                                        .account = arena_copy(arena, user->account->name)};
-        if (!out->name.data || !out->password.data || !out->account.data)
-            return ERR_NO_MEMORY;
-    }
-    return ERR_OK;
-}
+/* --- JAAS entries and users ------------------------------------------------------------------- */
 
 static bool ends_with(struct slice text, const char *end)
 {
@@ -250,55 +149,36 @@ static enum err parse_jaas(const struct walk *walk, const struct conf_pair *pair
     return err;
 }
 
-/* Each option like user_alice="secret" defines a user. Other options are for Java's outgoing
- * logins. */
-static enum err add_jaas(const struct walk *walk)
+/* Finds the entry of a login module in sasl.jaas.config or, without that setting, in the JAAS file.
+ * The class name is null if there is no entry. */
+static enum err find_entry(const struct walk *walk, const char *mechanism, const char *class_end,
+                           struct server_jaas_entry *out)
 {
-    static const char prefix[] = "user_";
-    const struct conf_pair *pair = find(walk, "plain", "sasl.jaas.config");
-    struct security_jaas jaas;
-    if (!pair || !is_enabled(walk->sasl, SECURITY_SASL_PLAIN))
-        return ERR_OK;
-    enum err err = parse_jaas(walk, pair, &jaas);
-    if (err || !ends_with(jaas.class_name, ".PlainLoginModule"))
-        return err;
-    for (size_t i = 0; i < jaas.option_count && !err; i++) {
-        struct slice key = jaas.options[i].key;
-        if (key.size >= strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0)
-            err = add_user(walk, slice_make(key.data + strlen(prefix), key.size - strlen(prefix)),
-                           jaas.options[i].value, &pair->value.place);
-    }
-    return err;
+    const struct conf_pair *pair = find(walk, mechanism, "sasl.jaas.config");
+    if (!pair)
+        return server_settings_jaas_find(walk->settings, walk->listener->name, class_end, out,
+                                         walk->diag);
+    out->place = pair->value.place;
+    return parse_jaas(walk, pair, &out->module);
 }
 
-static enum err read_users(struct walk *walk)
+static enum err read_users(const struct walk *walk)
 {
     const struct server_sasl *sasl = walk->sasl;
-    size_t count = SECURITY_JAAS_OPTIONS_MAX;
-    const struct conf_value *block = walk->settings->kafka_users;
-    for (const struct conf_pair *pair = block ? block->pairs : NULL; pair; pair = pair->next)
-        count++;
-    if (count > USERS_MAX)
-        return conf_complain(walk->diag, &block->place, "more than %d users",
-                             USERS_MAX - SECURITY_JAAS_OPTIONS_MAX);
-    count += count_account_users(walk);
-    walk->users = arena_alloc_array(&walk->settings->arena, count, sizeof(*walk->users));
-    if (!walk->users)
-        return ERR_NO_MEMORY;
-    walk->sasl->users = walk->users;
-    enum err err = add_block(walk);
-    if (!err)
-        err = add_jaas(walk);
-    if (!err)
-        err = add_account_users(walk);
-    if (!err && sasl->user_count == 0 && sasl->mechanism_count == 1 &&
-        sasl->mechanisms[0] == SECURITY_SASL_PLAIN)
-        return conf_complain(
-            walk->diag, &walk->listener->place,
-            "the listener %.80s has no users: define them in the block kafka { users { alice: "
-            "\"secret\" } }, or in listener.name.<name>.plain.sasl.jaas.config",
-            walk->listener->name);
-    return err;
+    struct server_users_input input = {
+        .listener = walk->listener,
+        .has_plain = is_enabled(sasl, SECURITY_SASL_PLAIN),
+        .has_scram = is_enabled(sasl, SECURITY_SASL_SCRAM_SHA_256) ||
+                     is_enabled(sasl, SECURITY_SASL_SCRAM_SHA_512),
+        .allows_file = !find(walk, NULL, "plain.sasl.jaas.config"),
+    };
+    input.setting = input.has_plain ? find(walk, "plain", "sasl.jaas.config") : NULL;
+    enum err err = input.setting ? parse_jaas(walk, input.setting, &input.module) : ERR_OK;
+    if (err)
+        return err;
+    if (!ends_with(input.module.class_name, ".PlainLoginModule"))
+        input.setting = NULL;
+    return server_settings_users(walk->settings, &input, walk->sasl, walk->diag);
 }
 
 /* --- Kerberos --------------------------------------------------------------------------------- */
@@ -343,25 +223,25 @@ static enum err read_rules(const struct walk *walk)
 
 static enum err read_kerberos(const struct walk *walk)
 {
-    const struct conf_pair *pair = find(walk, "gssapi", "sasl.jaas.config");
     struct security_gssapi_options *gssapi = &walk->sasl->gssapi;
-    struct security_jaas jaas = {.option_count = 0};
+    struct server_jaas_entry entry;
     if (!is_enabled(walk->sasl, SECURITY_SASL_GSSAPI))
         return ERR_OK;
-    if (!pair)
+    enum err err = find_entry(walk, "gssapi", ".Krb5LoginModule", &entry);
+    if (err)
+        return err;
+    if (!entry.module.class_name.data)
         return conf_complain(
             walk->diag, &walk->listener->place,
             "the listener %.80s has no Kerberos key for GSSAPI, which is Kafka's default: set "
             "sasl.enabled.mechanisms to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or "
             "configure Kerberos with sasl.jaas.config=" KERBEROS_EXAMPLE,
             walk->listener->name);
-    enum err err = parse_jaas(walk, pair, &jaas);
-    if (err)
-        return err;
-    gssapi->keytab = jaas_option(walk, &jaas, "keyTab");
-    gssapi->principal = jaas_option(walk, &jaas, "principal");
-    if (!ends_with(jaas.class_name, ".Krb5LoginModule") || !gssapi->keytab || !gssapi->principal)
-        return conf_complain(walk->diag, &pair->value.place,
+    gssapi->keytab = jaas_option(walk, &entry.module, "keyTab");
+    gssapi->principal = jaas_option(walk, &entry.module, "principal");
+    if (!ends_with(entry.module.class_name, ".Krb5LoginModule") || !gssapi->keytab ||
+        !gssapi->principal)
+        return conf_complain(walk->diag, &entry.place,
                              "for GSSAPI, sasl.jaas.config must name a key: " KERBEROS_EXAMPLE);
     err = check_service(walk, gssapi->principal);
     return err ? err : read_rules(walk);
@@ -379,13 +259,13 @@ static enum err read_audiences(const struct walk *walk)
     if (!audiences)
         return ERR_NO_MEMORY;
     walk->sasl->audiences = audiences;
-    while ((word = take_word(&list)).data)
+    while ((word = server_settings_listeners_take(&list, ",")).data)
         audiences[walk->sasl->audience_count++] = word;
     return ERR_OK;
 }
 
 /* As in Kafka, the TLS settings for the JWKS endpoint are options of the JAAS entry. */
-static enum err apply_source_option(const struct walk *walk, const struct conf_pair *pair,
+static enum err apply_source_option(const struct walk *walk, const struct conf_place *place,
                                     const struct security_jaas_option *option,
                                     struct server_tls *tls)
 {
@@ -402,7 +282,7 @@ static enum err apply_source_option(const struct walk *walk, const struct conf_p
         {"ssl.keystore.certificate.chain", &tls->keys->certificates},
         {"ssl.keystore.key", &tls->keys->key},
         {"ssl.keystore.password", &tls->keys->password},
-        {"ssl.key.password", &tls->keys->password},
+        {"ssl.key.password", &tls->keys->key_password},
         {"ssl.keystore.type", NULL},
     };
     if (option->key.size < 4 || memcmp(option->key.data, "ssl.", 4) != 0 ||
@@ -415,26 +295,28 @@ static enum err apply_source_option(const struct walk *walk, const struct conf_p
             *known[i].place = (const char *)arena_copy(&walk->settings->arena, option->value).data;
         return known[i].place && !*known[i].place ? ERR_NO_MEMORY : ERR_OK;
     }
-    return conf_complain(walk->diag, &pair->value.place,
+    return conf_complain(walk->diag, place,
                          "the option %.*s of sasl.jaas.config is not implemented: remove it",
                          (int)MIN(option->key.size, SHOWN), (const char *)option->key.data);
 }
 
 static enum err read_source_tls(const struct walk *walk)
 {
-    const struct conf_pair *pair = find(walk, "oauthbearer", "sasl.jaas.config");
+    static const char class_end[] = ".OAuthBearerLoginModule";
     struct server_tls *tls = arena_alloc(&walk->settings->arena, sizeof(*tls));
-    struct security_jaas jaas = {.option_count = 0};
+    struct server_jaas_entry entry;
     if (!tls)
         return ERR_NO_MEMORY;
     server_tls_init(tls, KEYS_SETTING);
     tls->is_outgoing = true;
     tls->keys = arena_alloc_array(&walk->settings->arena, 1, sizeof(*tls->keys));
-    enum err err = !tls->keys ? ERR_NO_MEMORY : pair ? parse_jaas(walk, pair, &jaas) : ERR_OK;
-    if (!err && !ends_with(jaas.class_name, ".OAuthBearerLoginModule"))
-        jaas.option_count = 0; /* the entry is for another mechanism */
-    for (size_t i = 0; i < jaas.option_count && !err; i++)
-        err = apply_source_option(walk, pair, &jaas.options[i], tls);
+    enum err err = tls->keys ? find_entry(walk, "oauthbearer", class_end, &entry) : ERR_NO_MEMORY;
+    if (!err && !ends_with(entry.module.class_name, class_end))
+        entry.module.option_count = 0; /* the entry is for another mechanism */
+    for (size_t i = 0; !err && i < entry.module.option_count; i++)
+        err = apply_source_option(walk, &entry.place, &entry.module.options[i], tls);
+    if (!err && !tls->keys->password)
+        tls->keys->password = tls->keys->key_password;
     tls->key_count = !err && (tls->keys->certificates_file || tls->keys->certificates) ? 1 : 0;
     walk->sasl->key_set_tls = tls;
     return err;

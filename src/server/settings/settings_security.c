@@ -5,6 +5,8 @@
 #include <strings.h>
 
 #include "lib/security/sasl.h"
+#include "server/settings/settings_images.h"
+#include "server/settings/settings_listeners.h"
 
 #define LISTENER_PREFIX "listener.name."
 #define SHOWN           80
@@ -143,7 +145,7 @@ const struct conf_pair *server_settings_security_get(const struct server_setting
 /* --- TLS -------------------------------------------------------------------------------------- */
 
 struct walk {
-    const struct server_settings *settings;
+    struct server_settings *settings;
     const char *listener;
     struct diag *diag;
     bool has_login; /* SASL_SSL */
@@ -166,15 +168,14 @@ static enum err complain(const struct walk *walk, const char *setting, const cha
                          (const char *)pair->value.text.data);
 }
 
-/* Accepts JKS, Kafka's default, because current keytool writes PKCS#12 under that name. The reader
- * detects the actual format. */
+/* The reader detects the actual format: keytool also writes PKCS#12 under the name JKS. */
 static enum err check_type(const struct walk *walk, const char *setting)
 {
     const char *type = get(walk, setting);
     if (!type || strcasecmp(type, "JKS") == 0 || strcasecmp(type, "PKCS12") == 0 ||
         strcasecmp(type, "PEM") == 0)
         return ERR_OK;
-    return complain(walk, setting, "must be PEM or PKCS12");
+    return complain(walk, setting, "must be JKS, PEM or PKCS12");
 }
 
 static enum err read_clients(const struct walk *walk, struct server_tls *tls)
@@ -218,23 +219,39 @@ static enum err read_status(const struct walk *walk, struct server_tls *tls)
     return ERR_OK;
 }
 
+static bool is_outdated(struct slice version)
+{
+    static const char *const outdated[] = {"TLSv1.1", "TLSv1", "SSLv3", "SSLv2", "SSLv2Hello"};
+    for (size_t i = 0; i < COUNT_OF(outdated); i++)
+        if (conf_key_equal(version, outdated[i]))
+            return true;
+    return false;
+}
+
 static enum err read_versions(const struct walk *walk, struct server_tls *tls)
 {
+    static const char setting[] = "ssl.enabled.protocols";
     static const char words[] = "must be TLSv1.2, TLSv1.3 or both, separated by a comma";
-    const char *value = get(walk, "ssl.enabled.protocols");
-    bool has_old = false, has_new = false;
-    while (value && *value) {
-        value += strspn(value, ", ");
-        size_t size = strcspn(value, ", ");
-        struct slice word = slice_make(value, size);
+    const struct conf_pair *pair =
+        server_settings_security_get(walk->settings, walk->listener, setting);
+    struct slice list = pair ? pair->value.text : SLICE_NULL, word;
+    bool has_old = false, has_new = false, has_outdated = false;
+    while ((word = server_settings_listeners_take(&list, ", ")).data) {
         if (conf_key_equal(word, "TLSv1.2"))
             has_old = true;
         else if (conf_key_equal(word, "TLSv1.3"))
             has_new = true;
-        else if (size > 0)
-            return complain(walk, "ssl.enabled.protocols", words);
-        value += size;
+        else if (is_outdated(word))
+            has_outdated = true;
+        else
+            return complain(walk, setting, words);
     }
+    if (has_outdated && !has_old && !has_new)
+        return complain(walk, setting, words);
+    if (has_outdated)
+        server_diagnostics_ignored_once(
+            &walk->settings->report, "versions before TLSv1.2 in ssl.enabled.protocols",
+            "they are insecure, and Leat never offers them", &pair->place);
     if (has_old && !has_new)
         tls->version_max = SECURITY_TLS_1_2;
     if (has_new && !has_old)
@@ -251,40 +268,117 @@ static enum err read_allowed(const struct walk *walk, const char *setting, bool 
                : complain(walk, setting, "must be true or false");
 }
 
-static enum err read_all(const struct walk *walk, struct server_tls *tls)
+/* The Apache and Confluent images replace a setting with their variable if they see "SSL://" in the
+ * advertised listeners. They never replace the setting of a single listener. */
+static enum err get_of_image(const struct walk *walk, const char *setting, const char *variable,
+                             const char **out)
 {
-    struct server_tls_key trusted = {
-        .certificates_file = get(walk, "ssl.truststore.location"),
-        .certificates = get(walk, "ssl.truststore.certificates"),
-        .password = get(walk, "ssl.truststore.password"),
-    };
+    struct server_settings *settings = walk->settings;
+    const struct conf_value *advertised = settings->kafka_words.advertised;
+    const struct conf_pair *own = server_settings_security_get(settings, walk->listener, setting);
+    const struct conf_pair *image =
+        server_settings_security_get(settings, walk->listener, variable);
+    bool replaces = advertised && advertised->type == CONF_STRING &&
+                    strstr((const char *)advertised->text.data, "SSL://");
+    *out = own ? (const char *)own->value.text.data : NULL;
+    if (!image || (own && (!replaces || begins(own->key, LISTENER_PREFIX))))
+        return ERR_OK;
+    if (!settings->java.source)
+        return conf_complain(walk->diag, &image->place,
+                             "%s is a variable of Kafka's images (--kafka-env): use %s here",
+                             variable, setting);
+    return server_settings_images_secret(settings, image, strstr(setting, "password") != NULL, out,
+                                         walk->diag);
+}
+
+static bool is_pem(const struct walk *walk)
+{
+    const char *type = get(walk, "ssl.keystore.type");
+    return type && strcasecmp(type, "PEM") == 0;
+}
+
+static enum err read_trusted(const struct walk *walk, struct server_tls *tls)
+{
+    struct server_tls_key trusted = {.certificates = get(walk, "ssl.truststore.certificates")};
+    if (tls->clients == SECURITY_TLS_CLIENTS_ANY && !tls->is_outgoing) {
+        /* The images do not look at their variables then. */
+        trusted.certificates_file = get(walk, "ssl.truststore.location");
+        trusted.password = get(walk, "ssl.truststore.password");
+    } else {
+        enum err err = get_of_image(walk, "ssl.truststore.location", "ssl.truststore.filename",
+                                    &trusted.certificates_file);
+        err = err ? err
+                  : get_of_image(walk, "ssl.truststore.password", "ssl.truststore.credentials",
+                                 &trusted.password);
+        if (err)
+            return err;
+    }
     if (trusted.certificates_file || trusted.certificates)
         tls->trusted = trusted;
+    return ERR_OK;
+}
+
+static enum err read_all(const struct walk *walk, struct server_tls *tls)
+{
     tls->rules = get(walk, "ssl.principal.mapping.rules");
     if (get(walk, "ssl.cipher.suites"))
         tls->ciphers = get(walk, "ssl.cipher.suites");
     enum err err = check_type(walk, "ssl.keystore.type");
     err = err ? err : check_type(walk, "ssl.truststore.type");
     err = err ? err : read_clients(walk, tls);
+    err = err ? err : read_trusted(walk, tls);
     err = err ? err : read_status(walk, tls);
     err = err ? err : read_allowed(walk, "ssl.allow.dn.changes", &tls->allowed.subject);
     err = err ? err : read_allowed(walk, "ssl.allow.san.changes", &tls->allowed.hosts);
     return err ? err : read_versions(walk, tls);
 }
 
-/* Returns false if no certificate is configured. */
-static bool read_key(const struct walk *walk, struct server_tls_key *key)
+/* Bitnami's image has fixed file names, and requires client certificates by default. */
+static enum err read_bitnami(const struct walk *walk, struct server_tls *tls)
 {
-    *key = (struct server_tls_key){
-        .certificates_file = get(walk, "ssl.keystore.location"),
-        .certificates = get(walk, "ssl.keystore.certificate.chain"),
-        .key = get(walk, "ssl.keystore.key"),
-        .password = get(walk, "ssl.keystore.password"),
-    };
+    struct server_settings *settings = walk->settings;
+    bool has_pem = is_pem(walk);
+    enum err err = server_settings_images_file(
+        settings, has_pem ? "certs/kafka.keystore.pem" : "certs/kafka.keystore.jks",
+        &tls->keys->certificates_file);
+    if (err || !tls->keys->certificates_file)
+        return err;
+    if (has_pem)
+        err =
+            server_settings_images_file(settings, "certs/kafka.keystore.key", &tls->keys->key_file);
+    if (!walk->has_login)
+        tls->clients = SECURITY_TLS_CLIENTS_REQUIRED;
+    tls->trusted.password = get(walk, "ssl.truststore.password");
+    return err ? err
+               : server_settings_images_file(settings,
+                                             has_pem ? "certs/kafka.truststore.pem"
+                                                     : "certs/kafka.truststore.jks",
+                                             &tls->trusted.certificates_file);
+}
+
+/* Leaves key_count at 0 if no certificate is configured. */
+static enum err read_key(const struct walk *walk, struct server_tls *tls)
+{
+    struct server_tls_key *key = arena_alloc_array(&walk->settings->arena, 1, sizeof(*key));
+    if (!key)
+        return ERR_NO_MEMORY;
+    tls->keys = key;
+    key->certificates = get(walk, "ssl.keystore.certificate.chain");
+    key->key = get(walk, "ssl.keystore.key");
+    enum err err = get_of_image(walk, "ssl.keystore.location", "ssl.keystore.filename",
+                                &key->certificates_file);
+    err = err ? err
+              : get_of_image(walk, "ssl.keystore.password", "ssl.keystore.credentials",
+                             &key->password);
+    err = err ? err
+              : get_of_image(walk, "ssl.key.password", "ssl.key.credentials", &key->key_password);
+    if (!err && !key->certificates_file && !key->certificates && !walk->settings->tls)
+        err = read_bitnami(walk, tls);
     /* PKCS#12 uses the keystore password; PEM has only the key password */
     if (!key->password)
-        key->password = get(walk, "ssl.key.password");
-    return key->certificates_file || key->certificates;
+        key->password = key->key_password;
+    tls->key_count = key->certificates_file || key->certificates ? 1 : 0;
+    return err;
 }
 
 void server_settings_security_use(struct server_settings *settings, const char *listener,
@@ -321,18 +415,17 @@ enum err server_settings_security_tls(struct server_settings *settings,
     if (err)
         return err;
     struct server_tls *tls = arena_alloc(&settings->arena, sizeof(*tls));
-    struct server_tls_key *key = arena_alloc(&settings->arena, sizeof(*key));
-    if (!tls || !key)
+    if (!tls)
         return ERR_NO_MEMORY;
     server_tls_init(tls, listener->name);
-    if (read_key(&walk, key)) {
-        tls->keys = key;
-        tls->key_count = 1;
-    } else if (settings->tls) {
+    err = read_key(&walk, tls);
+    if (err)
+        return err;
+    if (tls->key_count == 0 && settings->tls) {
         *tls = *settings->tls;
         tls->name = listener->name;
         tls->staples = SERVER_TLS_STAPLES_NEVER; /* Kafka clients do not request OCSP staples */
-    } else {
+    } else if (tls->key_count == 0) {
         return conf_complain(
             diag, &listener->place,
             "the listener %.80s needs a certificate: name a PEM file with its private key and "
@@ -364,18 +457,14 @@ enum err server_settings_security_outgoing(struct server_settings *settings, con
 {
     struct walk walk = {settings, listener, diag, false};
     struct server_tls *tls = arena_alloc(&settings->arena, sizeof(*tls));
-    struct server_tls_key *key = arena_alloc(&settings->arena, sizeof(*key));
     server_settings_security_use(settings, listener, false);
-    enum err err = tls && key ? check_rejected(&walk) : ERR_NO_MEMORY;
+    enum err err = tls ? check_rejected(&walk) : ERR_NO_MEMORY;
     if (err)
         return err;
     server_tls_init(tls, listener);
-    if (read_key(&walk, key)) {
-        tls->keys = key;
-        tls->key_count = 1;
-    }
-    err = read_all(&walk, tls);
     tls->is_outgoing = true;
+    err = read_key(&walk, tls);
+    err = err ? err : read_all(&walk, tls);
     tls->skips_host_check = skips_host_check(settings, listener);
     tls->clients = SECURITY_TLS_CLIENTS_ANY; /* these apply only to incoming connections */
     tls->peer.is_on = false;

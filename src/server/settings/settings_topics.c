@@ -9,6 +9,8 @@
 #include "lib/base/text.h"
 #include "server/settings/settings_hint.h"
 #include "server/settings/settings_kafka.h"
+#include "server/settings/settings_listeners.h"
+#include "server/settings/settings_variables.h"
 
 #define NUMBER_SIZE 24
 #define NAME_SHOWN  249
@@ -200,14 +202,11 @@ static enum err apply_topic(struct reading *reading, const struct conf_pair *pai
 }
 
 /* Room for more topics behind those that are there. */
-static enum err make_room(struct server_settings *settings, const struct conf_value *map,
+static enum err make_room(struct server_settings *settings, size_t more,
                           struct broker_plan_topic **out_topics,
                           const struct server_topic_places ***out_places)
 {
-    size_t count = settings->plan.count;
-    size_t before = count;
-    for (const struct conf_pair *pair = map->pairs; pair; pair = pair->next)
-        count++;
+    size_t before = settings->plan.count, count = before + more;
     *out_topics = arena_alloc_array(&settings->arena, count, sizeof(**out_topics));
     *out_places = arena_alloc_array(&settings->arena, count, sizeof(const void *));
     if (!*out_topics || !*out_places)
@@ -228,7 +227,10 @@ enum err server_settings_topics_apply(struct server_settings *settings,
     const struct server_topic_places **places;
     if (map->type != CONF_MAP)
         return conf_complain(diag, &map->place, "topics must be a map: topics { name { ... } }");
-    enum err err = make_room(settings, map, &topics, &places);
+    size_t count = 0;
+    for (const struct conf_pair *pair = map->pairs; pair; pair = pair->next)
+        count++;
+    enum err err = make_room(settings, count, &topics, &places);
     for (const struct conf_pair *pair = map->pairs; pair && !err; pair = pair->next) {
         size_t at = settings->plan.count;
         struct reading reading = {.arena = &settings->arena, .diag = diag};
@@ -243,6 +245,86 @@ enum err server_settings_topics_apply(struct server_settings *settings,
         err = apply_topic(&reading, pair);
         places[at] = reading.places;
         settings->plan.count = at + 1;
+    }
+    return err;
+}
+
+/* --- KAFKA_CREATE_TOPICS ---------------------------------------------------------------------- */
+
+#define INITIAL "KAFKA_CREATE_TOPICS"
+
+static bool is_planned(const struct broker_plan *plan, struct slice name)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (slice_equal(plan->topics[i].name, name))
+            return true;
+    return false;
+}
+
+/* Parses and checks name[:partitions[:replicas[:cleanup.policy]]]. */
+static enum err read_initial(struct server_settings *settings, struct slice entry,
+                             struct broker_plan_topic *out, struct diag *diag)
+{
+    struct slice rest = arena_copy(&settings->arena, entry);
+    struct broker_setting_pair *policy = arena_alloc(&settings->arena, sizeof(*policy));
+    struct broker_plan_fault fault;
+    int64_t count = -1, replica_count = 1;
+    if (!rest.data || !policy)
+        return ERR_NO_MEMORY;
+    struct slice name = server_settings_listeners_take(&rest, ":");
+    struct slice partitions = server_settings_listeners_take(&rest, ":");
+    struct slice replicas = server_settings_listeners_take(&rest, ":");
+    *policy = (struct broker_setting_pair){SLICE_LITERAL("cleanup.policy"), rest};
+    if (!name.data || memmem(entry.data, entry.size, "::", 2) ||
+        (partitions.data &&
+         (!text_parse_i64(partitions, &count) || count < 1 || count > INT32_MAX)) ||
+        (replicas.data && !text_parse_i64(replicas, &replica_count))) {
+        diag_set(diag, "an entry must look like name:partitions:replicas[:cleanup.policy]");
+        return ERR_INVALID;
+    }
+    if (replica_count != 1 || settings->cluster.is_on) {
+        diag_set(diag, "only a standalone server creates these topics, and only with one replica");
+        return ERR_INVALID;
+    }
+    *out = (struct broker_plan_topic){.name = name,
+                                      .partition_count = (int32_t)count,
+                                      .settings = policy,
+                                      .setting_count = rest.size > 0,
+                                      .is_initial = true};
+    return broker_plan_check(&(struct broker_plan){.topics = out, .count = 1}, &settings->broker,
+                             settings->nats->view_prefix, &fault, diag);
+}
+
+enum err server_settings_topics_add_initial(struct server_settings *settings)
+{
+    static const struct conf_place origin = {.file = INITIAL};
+    const struct conf_source *source = settings->java.source;
+    const char *separators = server_settings_variables_get(source, INITIAL "_SEPARATOR");
+    struct slice list = slice_text(server_settings_variables_get(source, INITIAL)), entry;
+    struct broker_plan_topic *topics;
+    const struct server_topic_places **places;
+    if (!list.data)
+        return ERR_OK;
+    struct server_topic_places *place =
+        arena_alloc(&settings->arena, sizeof(*place) + sizeof(origin));
+    if (!place)
+        return ERR_NO_MEMORY;
+    place->topic = place->partitions = place->settings[0] = origin;
+    enum err err = make_room(settings, list.size / 2 + 1, &topics, &places);
+    while (!err &&
+           (entry = server_settings_listeners_take(&list, separators ? separators : ",")).data) {
+        struct broker_plan_topic topic;
+        struct diag name, why = {""};
+        err = read_initial(settings, entry, &topic, &why);
+        if (err == ERR_INVALID || err == ERR_LIMIT) {
+            diag_set(&name, "the topic %.*s", (int)MIN(entry.size, (size_t)NAME_SHOWN),
+                     (const char *)entry.data);
+            server_diagnostics_ignored_once(&settings->report, name.text, why.text, &origin);
+            err = ERR_OK;
+        } else if (!err && !is_planned(&settings->plan, topic.name)) {
+            topics[settings->plan.count] = topic;
+            places[settings->plan.count++] = place;
+        }
     }
     return err;
 }

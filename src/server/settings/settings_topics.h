@@ -8,6 +8,9 @@
  * something that is no topic, an unknown setting, a value of another kind; ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_topics_apply(struct server_settings *settings,
                                                 const struct conf_value *map, struct diag *diag);
+/* Adds the topics of KAFKA_CREATE_TOPICS that the plan does not have. As in the image that defines
+ * the variable, an invalid entry is only reported as ignored. May return ERR_NO_MEMORY. */
+NODISCARD enum err server_settings_topics_add_initial(struct server_settings *settings);
 /* The whole plan, when all settings are known: ERR_INVALID with file, line and words. */
 NODISCARD enum err server_settings_topics_check(const struct server_settings *settings,
                                                 struct diag *diag);

@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "lib/base/text.h"
+#include "server/settings/settings_images.h"
 
 #define PREFIX     "KAFKA_"
 #define CFG_PREFIX "CFG_" /* in Bitnami's images */
@@ -28,6 +29,8 @@ static const char *const others[] = {
     "TOOLS_LOG4J_LOGLEVEL",
     "LOG4J_CONFIG_FILE",
     "ZOOKEEPER_CLIENT_CNXN_SOCKET",
+    "CREATE_TOPICS", /* read by settings_topics.c */
+    "CREATE_TOPICS_SEPARATOR",
 };
 
 static bool is_other(struct slice name)
@@ -57,6 +60,17 @@ static struct slice name_of(struct arena *arena, struct slice name)
     return slice_make(out, size);
 }
 
+/* Bitnami's image keeps the underscore in the listener names SASL_SSL and SASL_PLAINTEXT. */
+static void keep_protocol_name(struct slice key)
+{
+    static const char *const starts[] = {"listener.name.sasl.ssl.",
+                                         "listener.name.sasl.plaintext."};
+    char *text = (char *)(uintptr_t)key.data;
+    for (size_t i = 0; i < COUNT_OF(starts); i++)
+        if (strncmp(text, starts[i], strlen(starts[i])) == 0)
+            text[strlen("listener.name.sasl")] = '_';
+}
+
 static enum err add(struct conf_properties *properties, const char *variable)
 {
     struct slice whole = slice_text(variable);
@@ -68,9 +82,10 @@ static enum err add(struct conf_properties *properties, const char *variable)
     if (name.size <= prefix.size)
         return ERR_OK;
     struct slice rest = slice_make(name.data + prefix.size, name.size - prefix.size);
-    if (rest.size > cfg.size && memcmp(rest.data, cfg.data, cfg.size) == 0)
+    bool is_bitnami = rest.size > cfg.size && memcmp(rest.data, cfg.data, cfg.size) == 0;
+    if (is_bitnami)
         rest = slice_make(rest.data + cfg.size, rest.size - cfg.size);
-    if (is_other(rest))
+    if (is_other(rest) || server_settings_images_owns(name))
         return ERR_OK;
     struct slice value = slice_make(equals + 1, whole.size - name.size - 1);
     while (value.size > 0 && value.data[0] <= ' ')
@@ -82,6 +97,8 @@ static enum err add(struct conf_properties *properties, const char *variable)
     struct slice source = arena_copy(properties->arena, name);
     if (!key.data || !copy.data || !source.data)
         return ERR_NO_MEMORY;
+    if (is_bitnami)
+        keep_protocol_name(key);
     struct conf_place place = {.file = (const char *)source.data};
     return conf_properties_set(properties, key, copy, &place);
 }
@@ -148,4 +165,19 @@ bool server_settings_variables_cluster(const char *const *variables,
         return true;
     server_diagnostics_ignored(report, &note);
     return false;
+}
+
+const char *server_settings_variables_find(const struct conf_source *source, const char *name)
+{
+    size_t size = strlen(name);
+    for (const char *const *at = source ? source->variables : NULL; at && *at; at++)
+        if (strncmp(*at, name, size) == 0 && (*at)[size] == '=')
+            return *at + size + 1;
+    return NULL;
+}
+
+const char *server_settings_variables_get(const struct conf_source *source, const char *name)
+{
+    const char *value = server_settings_variables_find(source, name);
+    return value && *value ? value : NULL;
 }

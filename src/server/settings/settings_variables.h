@@ -16,3 +16,7 @@ NODISCARD enum err server_settings_variables(struct conf_properties *properties,
  * latter is reported as ignored. */
 bool server_settings_variables_cluster(const char *const *variables,
                                        struct server_diagnostics *report, struct uuid *out);
+/* Returns the value of an environment variable, or NULL if it is not set. source may be NULL. */
+const char *server_settings_variables_find(const struct conf_source *source, const char *name);
+/* The same, but an empty variable counts as not set, as in the images' scripts. */
+const char *server_settings_variables_get(const struct conf_source *source, const char *name);
