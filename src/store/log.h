@@ -153,7 +153,7 @@ struct log_core {
     struct store_compaction compaction;
     struct compact_run *compact; /* one at a time */
     unsigned job_count;
-    bool has_huge_write; /* a write-behind has the huge page: others get less memory */
+    bool has_huge_write; /* a write-behind has the huge page: others use the stack */
     unsigned open_max;
     struct core_message drain_message;
     struct core_message backup_message;

@@ -15,7 +15,7 @@
 
 static void write_free(struct tail_write *write)
 {
-    if (write->is_huge)
+    if (write->buffer)
         write->job.log->home->has_huge_write = false;
     for (uint32_t i = 0; i < write->item_count; i++)
         buf_unref(write->items[i].bytes.buf);
@@ -55,15 +55,19 @@ static uint32_t run_count(const struct tail_write *write, uint32_t first, uint64
     return count;
 }
 
+/* A commit can start the writes of many logs, but only a few run at a time. Those without the huge
+ * page therefore copy through the worker thread's stack, and hold no buffer while they wait. */
 static enum err run_write_uncached(struct tail_write *write, const struct write_item *items,
                                    uint32_t count)
 {
     const struct job_segment *segment = &write->job.segments[items->segment];
+    _Alignas(OS_UNCACHED_BLOCK_SIZE) uint8_t bytes[UNCACHED_CALM_SIZE];
+    struct buf on_stack = {.data = bytes, .capacity = sizeof(bytes)};
     struct uncached out = {.os = write->job.os,
                            .fd = segment->file->file.fd,
                            .fd_uncached = segment->uncached_fd,
-                           .buffer = write->buffer,
-                           .piece = write->piece,
+                           .buffer = write->buffer ? write->buffer : &on_stack,
+                           .piece = write->buffer ? write->piece : on_stack.capacity,
                            .speed = &write->written};
     enum err err = ERR_OK;
     uncached_begin(&out, items->position);
@@ -126,7 +130,7 @@ static enum err items_write(struct tail_write *write)
         const struct write_item *items = write->items + i;
         uint64_t size;
         uint32_t count = run_count(write, i, &size);
-        bool is_uncached = write->buffer && size >= UNCACHED_SIZE_MIN &&
+        bool is_uncached = write->is_uncached && size >= UNCACHED_SIZE_MIN &&
                            write->job.segments[items->segment].uncached_fd >= 0;
         err =
             is_uncached ? run_write_uncached(write, items, count) : run_write(write, items, count);
@@ -278,7 +282,7 @@ static enum err items_add(struct tail_write *write)
     for (uint64_t i = tail->written; i < tail->committed; i++) {
         if (tail_at(tail, i)->is_written)
             continue;
-        tail_at(tail, i)->is_uncached = write->buffer != NULL;
+        tail_at(tail, i)->is_uncached = write->is_uncached;
         item_add(write, tail_at(tail, i));
     }
     return ERR_OK;
@@ -341,15 +345,12 @@ bool tail_write_start(struct store_log *log, bool for_checkpoint)
 {
     if (!may_start(log, for_checkpoint))
         return false;
-    bool is_uncached = log_is_read_from_memory(log);
-    uint32_t piece = piece_size(log);
+    bool is_read_from_memory = log_is_read_from_memory(log);
+    bool is_uncached = is_read_from_memory && !log->home->is_short &&
+                       log->tail.unwritten_bytes >= LOG_WRITE_SIZE_MIN;
     struct buf *buffer = NULL;
-    if (is_uncached && !log->home->is_short && log->tail.unwritten_bytes >= LOG_WRITE_SIZE_MIN)
-        buffer = buf_pool_get(core_buffers(log->home->core),
-                              log->home->has_huge_write ? piece : BUF_HUGE_SIZE);
-    if (is_uncached && !buffer && !log->home->is_short &&
-        log->tail.unwritten_bytes >= LOG_WRITE_SIZE_MIN)
-        buffer = buf_pool_get(core_buffers(log->home->core), piece);
+    if (is_uncached && !log->home->has_huge_write)
+        buffer = buf_pool_get(core_buffers(log->home->core), BUF_HUGE_SIZE);
     /* for lack of memory it may have been started meanwhile */
     struct segment_job *job =
         may_start(log, for_checkpoint) ? segment_job_new(log, sizeof(struct tail_write)) : NULL;
@@ -360,10 +361,10 @@ bool tail_write_start(struct store_log *log, bool for_checkpoint)
     struct tail_write *write = CONTAINER_OF(job, struct tail_write, job);
     write->is_checkpoint = for_checkpoint;
     write->buffer = buffer;
-    write->piece = piece;
-    write->is_huge = buffer && buffer->capacity == BUF_HUGE_SIZE;
-    log->home->has_huge_write = log->home->has_huge_write || write->is_huge;
-    write->job.is_uncached = is_uncached && (buffer || log->is_direct_wanted);
+    write->piece = piece_size(log);
+    write->is_uncached = is_uncached;
+    log->home->has_huge_write = log->home->has_huge_write || buffer;
+    write->job.is_uncached = is_uncached || (is_read_from_memory && log->is_direct_wanted);
     if (items_add(write) != ERR_OK) {
         write_free(write);
         return false;

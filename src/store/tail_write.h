@@ -19,9 +19,9 @@ struct tail_write {
     uint64_t number; /* batches below will be written */
     struct write_item *items;
     uint32_t item_count;
-    struct buf *buffer;        /* for writes past the page cache; one reference; NULL: through it */
+    struct buf *buffer;        /* the core's huge page for write-behind, or NULL; one reference */
     uint32_t piece;            /* bytes of the buffer that are written at a time */
-    bool is_huge;              /* the buffer is the core's one huge page for write-behind */
+    bool is_uncached;          /* large runs bypass the page cache */
     struct disk_speed written; /* past the page cache */
 };
 

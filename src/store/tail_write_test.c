@@ -5,6 +5,18 @@
 #include "store/log_fixture.h"
 
 #define BATCH_COUNT 600
+#define LARGE_COUNT 50
+#define LARGE_SIZE  12000
+
+static void assert_in_file(struct log_fixture *f, const struct store_log *log, uint64_t number)
+{
+    const struct tail_batch *batch = tail_at(&log->tail, number);
+    uint8_t bytes[2 * LARGE_SIZE];
+    assert_int_equal(f->os->ops->pread(f->os, log->segments.items[0]->file->file.fd, bytes,
+                                       batch->bytes.size, batch->position),
+                     batch->bytes.size);
+    assert_memory_equal(bytes, buf_range_slice(batch->bytes).data, batch->bytes.size);
+}
 
 /* Writes batches of the two value sizes behind, and returns the number of disk operations. Every
  * period-th batch has other_size. */
@@ -30,14 +42,8 @@ static uint64_t write_behind(size_t size, size_t other_size, unsigned period)
     log_fixture_turns(f, 5);
     uint64_t count = os_fake_operation_count(f->fake) - before;
     assert_int_equal(log->tail.unwritten_bytes, 0);
-    for (unsigned i = 0; i <= BATCH_COUNT; i++) {
-        const struct tail_batch *batch = tail_at(&log->tail, i);
-        uint8_t bytes[1024];
-        assert_int_equal(f->os->ops->pread(f->os, log->segments.items[0]->file->file.fd, bytes,
-                                           batch->bytes.size, batch->position),
-                         batch->bytes.size);
-        assert_memory_equal(bytes, buf_range_slice(batch->bytes).data, batch->bytes.size);
-    }
+    for (unsigned i = 0; i <= BATCH_COUNT; i++)
+        assert_in_file(f, log, i);
     log_fixture_free(f);
     return count;
 }
@@ -55,11 +61,40 @@ static void small_and_large_batches_stay_in_order(void **state)
     (void)write_behind(250, 600, 9); /* the gather buffer does */
 }
 
+static void concurrent_writes_share_the_memory_for_copies(void **state)
+{
+    struct log_fixture *f = log_fixture_new(1);
+    f->options.journal_size_max_bytes = 16 << 20;
+    f->options.journal_piece_bytes = 4 << 20;
+    f->options.cache_size_max_bytes = 64 << 20; /* a write is due at LOG_WRITE_SIZE_CALM */
+    f->options.direct_size_min_bytes = 1 << 20;
+    f->config.segment_size_bytes = 4 << 20;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    for (unsigned i = 0; i < 2 * LARGE_COUNT; i++) {
+        struct log_fixture_batch batch = {.count = 1, .size = LARGE_SIZE, .seed = i};
+        (void)log_fixture_put(f, i % 2, &batch);
+    }
+    log_fixture_turns(f, 50);
+    assert_true(tail_write_start(f->logs[0], false));
+    size_t used = budget_used(&f->budget);
+    assert_true(tail_write_start(f->logs[1], false));
+    assert_int_equal(budget_used(&f->budget), used);
+    log_fixture_turns(f, 5);
+    const struct store_log *log = f->logs[1];
+    assert_int_equal(log->tail.unwritten_bytes, 0);
+    for (unsigned i = 0; i < LARGE_COUNT; i++) {
+        assert_true(tail_at(&log->tail, i)->is_uncached);
+        assert_in_file(f, log, i);
+    }
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_batches_share_a_part),
         cmocka_unit_test(small_and_large_batches_stay_in_order),
+        cmocka_unit_test(concurrent_writes_share_the_memory_for_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
