@@ -11,6 +11,7 @@
 
 #define READ_BUFFER_MIN (64u << 10)
 #define READ_BUFFER_MAX (8u << 20)
+#define READ_SEEK_SIZE  (8u << 10) /* holds all headers between two default index entries */
 
 struct read_job {
     struct core_work work;
@@ -314,7 +315,9 @@ static void gather(struct read_job *job, uint32_t have)
         struct batch_header header;
         if (batch_header_read(rest, &header) != ERR_OK)
             return;
-        job->is_full = header.size > rest.size && have == job->buffer->capacity;
+        job->is_full =
+            header.size > rest.size &&
+            (have == job->buffer->capacity || (uint64_t)job->size + header.size > job->size_max);
         if (header.size > rest.size || header.base_offset != job->step.expected ||
             batch_last_offset(&header) >= job->scope.offset_end ||
             !read_file_check(&job->scope, slice_make(rest.data, header.size)))
@@ -344,7 +347,9 @@ static enum err read_batches(struct read_job *job, const struct batch_header *he
     job->position = job->step.position;
     job->step.expected = header->base_offset;
     uint32_t size = MIN(job->buffer->capacity, job->scope.limit - job->position);
-    ssize_t have = buffer_fill(job, size);
+    /* The header after the last batch that fits shows whether more follow. */
+    uint64_t needed = (uint64_t)MAX(header->size, job->size_max) + BATCH_HEADER_SIZE;
+    ssize_t have = buffer_fill(job, (uint32_t)MIN(size, needed));
     if (have >= 0)
         gather(job, (uint32_t)have);
     if (job->size > 0)
@@ -368,6 +373,7 @@ static void segment_run(struct core_work *work)
             job->step.position = index_position(&job->index, job->scope.base, job->offset);
         job->step.expected = job->step.position == 0 ? job->scope.base : -1;
     }
+    read_file_widen(&job->window, READ_SEEK_SIZE);
     while (err == ERR_OK || err == ERR_AGAIN) {
         err = seek(job, &header);
         if (err == ERR_OK)

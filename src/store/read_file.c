@@ -17,15 +17,20 @@
 #define INDEX_GAP_MAX (16u << 20) /* between two entries; what is missing there is worth a walk */
 #define WALK_AHEAD    (8u << 20)
 
+void read_file_widen(struct read_window *window, uint32_t size)
+{
+    uint8_t *grown = size > window->capacity ? realloc(window->data, size) : NULL;
+    if (!grown)
+        return;
+    window->data = grown;
+    window->capacity = size;
+}
+
 static ssize_t window_fill(struct read_window *window, uint64_t position, uint32_t size)
 {
-    if (size > window->capacity) {
-        uint8_t *grown = realloc(window->data, size);
-        if (!grown)
-            return -ENOMEM;
-        window->data = grown;
-        window->capacity = size;
-    }
+    read_file_widen(window, size);
+    if (size > window->capacity)
+        return -ENOMEM;
     window->at = position;
     window->size = 0;
     while (window->size < window->capacity) {

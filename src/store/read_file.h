@@ -28,6 +28,8 @@ struct read_step {
     int64_t expected; /* base offset of the batch at position; -1: not known */
 };
 
+/* Makes later reads of the file take at least size bytes at a time, unless memory is short. */
+void read_file_widen(struct read_window *window, uint32_t size);
 /* Bytes [position, position + size) in memory; short at the end of the file. Negative errno. */
 ssize_t read_file_get(struct read_window *window, uint64_t position, uint32_t size,
                       const uint8_t **out);
