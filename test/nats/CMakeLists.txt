@@ -43,6 +43,11 @@ leat_talk(NAME talk_nats_jetstream_many SCRIPT jetstream_many.py LABEL talk TIME
 leat_talk(NAME talk_nats_jetstream_growth SCRIPT jetstream_growth.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_large SCRIPT jetstream_large.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_runs SCRIPT jetstream_runs.py LABEL talk TIMEOUT 240)
+if(NOT LEAT_SANITIZE) # sanitizers have their own allocator
+  add_library(talk_allocations MODULE allocations.c)
+  leat_talk(NAME talk_nats_jetstream_allocations SCRIPT jetstream_allocations.py LABEL talk
+            TIMEOUT 240 ENV LEAT_ALLOCATIONS_LIBRARY=$<TARGET_FILE:talk_allocations>)
+endif()
 if(TARGET leat)
   leat_talk(NAME talk_nats_jetstream_kafka SCRIPT jetstream_kafka.py LABEL talk TIMEOUT 240
             ENV LEAT=$<TARGET_FILE:leat>)
