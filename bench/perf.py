@@ -3,7 +3,7 @@
 #
 # The three loads of a row run in order on the same brokers, each after its own warm-up. Every round
 # starts the tool again, so the rate that it reports includes the warm-up of the client's JVM. CPU
-# is that of the brokers, from the tool's start to its exit.
+# is that of the brokers, from the tool's start to its exit, without their JIT compilers.
 import functools
 import re
 import subprocess
@@ -19,6 +19,7 @@ import warm
 TIMEOUT_S = 600
 READY_S = 120
 RECORD_BYTES = 100
+WARM_LIMITS = 4  # the warm-ups of a row together may take this many times --warm-limit
 METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3))
 # The options of bin/kafka-producer-perf-test.sh and bin/kafka-consumer-perf-test.sh.
 JAVA = ["java", "-Xmx512m", *kafka.JAVA_OPTIONS]
@@ -70,7 +71,7 @@ class Brokers:
         command = [*JAVA, "-cp", f"{kafka.jars_path(self.bench.arguments.build)}/*",
                    f"org.apache.kafka.tools.{tool}", "--bootstrap-server", self.address,
                    *arguments.split()]
-        before_s = warm.cpu_s(self.servers)
+        before_s, compilers = warm.cpu_s(self.servers), warm.compiler_s(self.servers)
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S,
                                   check=False)
@@ -78,14 +79,16 @@ class Brokers:
             raise self.bench.failed(f"{tool} timed out") from error
         if done.returncode != 0:
             raise self.bench.failed(f"{tool}: {(done.stdout + done.stderr).strip()[-300:]}")
-        return done.stdout, warm.cpu_s(self.servers) - before_s
+        compiled_s = warm.compiled_s(self.servers, compilers)
+        return done.stdout, warm.cpu_s(self.servers) - before_s - compiled_s
 
-    def produce(self, topic: str, partitions: int, count: int) -> warm.Measurement:
+    def produce(self, topic: str, partitions: int, count: int,
+                properties: str = "") -> warm.Measurement:
         """The high watermarks must advance by exactly `count`."""
         before = self.stored(topic, partitions)
         out, cpu_s = self.run("ProducerPerformance", f"--topic {topic} --num-records {count} "
                               f"--record-size {RECORD_BYTES} --throughput -1 "
-                              "--command-property acks=all")
+                              f"--command-property acks=all {properties}")
         total = re.search(rf"^{count} records sent, ([\d.]+) records/sec.*99\.9th", out, re.M)
         stored = self.stored(topic, partitions) - before
         if not total or stored != count:
@@ -132,10 +135,13 @@ class Perf:
         loads = {"produce, 1 partition": functools.partial(brokers.produce, "one", 1, count),
                  "produce, 48 partitions": functools.partial(brokers.produce, "many", 48, count),
                  "consume": functools.partial(brokers.consume, "one", 2 * count)}
-        primes = {"consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
+        primes = {"produce, 48 partitions": functools.partial(brokers.produce, "many", 48, count,
+                                                              "max.request.size=16384"),
+                  "consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
+        until_s = time.monotonic() + WARM_LIMITS * bench.arguments.warm_limit
         for part, load in loads.items():
             print(f"bench: {side}: {part}", file=sys.stderr)
-            facts = warm.up(bench, side, brokers.servers, load, primes.get(part))
+            facts = warm.up(bench, side, brokers.servers, load, primes.get(part), until_s=until_s)
             out[f"{side}/{part}"] = {**load(), **facts}
         return out
 

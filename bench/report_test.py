@@ -101,8 +101,16 @@ class WarmTest(unittest.TestCase):
         for costs, share, wanted in (([7, 2, 2.1, 2], 0.01, True), ([2, 2], 0, False),
                                      ([7, 2, 2], 0, False), ([7, 3, 3, 2.5], 0, False),
                                      ([7, 7, 7, 7], 0.3, False)):
-            rounds = [{"cpu_s_m": cost, "compiler_share": share} for cost in costs]
+            rounds = [{"cpu_s_m": cost, "compiler_share": share, "compiler_busy": 0.1}
+                      for cost in costs]
             self.assertEqual(warm.is_stable(rounds), wanted, costs)
+
+    def test_a_cheap_load_is_stable_when_the_compiler_is_nearly_idle(self) -> None:
+        for costs, busy, wanted in (([2, 2, 2], 0.01, True), ([2, 2, 2], 0.03, False),
+                                    ([2, 2, 1], 0.01, False)):
+            rounds = [{"cpu_s_m": cost, "compiler_share": 0.12, "compiler_busy": busy}
+                      for cost in costs]
+            self.assertEqual(warm.is_stable(rounds), wanted, (costs, busy))
 
 
 class PublishedTest(unittest.TestCase):
