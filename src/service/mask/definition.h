@@ -1,0 +1,36 @@
+// The definition of a mask: its topics, its users and its rules, read from JSON.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/arena.h"
+#include "lib/base/text.h"
+
+/* Kafka's controllers accept no longer value for a setting. */
+#define MASK_DEFINITION_SIZE_MAX 32767
+
+enum mask_method { MASK_KEEP, MASK_NULL, MASK_CONST, MASK_LAST, MASK_HASH };
+
+struct mask_rules;
+
+/* Immutable once parsed, so that any thread may read it. */
+struct mask_definition {
+    struct slice topic; /* the name within the account, or the start of such names */
+    bool is_prefix;
+    const struct slice *users; /* without "User:"; no duplicates */
+    size_t user_count;
+    enum mask_method key_method; /* MASK_KEEP if keys stay as they are */
+    bool needs_hash_key;
+    bool stops; /* an unparsable record fails the read instead of being omitted */
+    /* Each rule as the user wrote it, such as "card=last:4". */
+    const struct slice *rule_texts;
+    size_t rule_count;
+    const struct mask_rules *rules; /* compiled for rewrite.h */
+};
+
+/* Parses and validates a definition. The result and its strings are allocated in the arena. Errors:
+ * ERR_INVALID with a message in diag, also for an unknown member; ERR_NO_MEMORY. */
+NODISCARD enum err mask_definition_parse(struct slice json, struct arena *arena,
+                                         struct mask_definition *out, struct diag *diag);
+/* Appends the definition as a JSON object, which mask_definition_parse() accepts. The caller may
+ * pass a copy of a parsed definition with other users. */
+void mask_definition_write(const struct mask_definition *definition, struct text *out);
