@@ -112,9 +112,9 @@ class UsersTest(SetupCase):
     """Users from JAAS files, variables and providers."""
 
     def jaas(self, text, encoding="utf-8"):
-        path = self.write("jaas.conf", text, encoding)
+        path = self.write("my jaas.conf", text, encoding)
         return {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
-                "KAFKA_OPTS": f"-Xmx1g -Dbob=b-secret -Djava.security.auth.login.config={path}"}
+                "KAFKA_OPTS": f"-Xmx1g -Dbob=b-secret -Djava.security.auth.login.config='{path}'"}
 
     def test_a_jaas_file_defines_users_and_is_reloaded(self):
         text = f"""KafkaServer {{ {PLAIN} user_other="o-secret"; }};\r
@@ -141,7 +141,7 @@ class UsersTest(SetupCase):
                 (f'KafkaServer {{ {PLAIN} user_a="${{a-secret}}"; }};', "user_a has a reference")):
             self.assert_refused(words, "SASL_PLAINTEXT", **self.jaas(text))
         variables = self.jaas("")
-        (self.folder / "jaas.conf").unlink()
+        (self.folder / "my jaas.conf").unlink()
         self.assert_refused("jaas.conf does not exist", "SASL_PLAINTEXT", **variables)
         code, output = self.check("PLAINTEXT", **variables)
         self.assertEqual(code, 0, output)
@@ -162,6 +162,14 @@ class UsersTest(SetupCase):
         self.assertTrue(self.logs_in("y", "U*U"))
         self.assertFalse(self.logs_in("y", HASH))
         self.assertFalse(self.logs_in("f", "f-secret"))
+
+    def test_a_jaas_variable_may_have_the_escapes_of_a_properties_file(self):
+        for entry, password in ((f'\\\n{PLAIN} \\\n  user_a="a-secret" \\\n;', "a-secret"),
+                                (f'{PLAIN} \\ user_a=\\"a-secret\\";', "a-secret"),
+                                (f'{PLAIN} user_a="a-secret\\"\\\\n";', 'a-secret"\\n')):
+            self.start("SASL_PLAINTEXT", KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
+                       KAFKA_LISTENER_NAME_SASL__PLAINTEXT_PLAIN_SASL_JAAS_CONFIG=entry)
+            self.assertTrue(self.logs_in("a", password), entry)
 
     def test_bitnami_users(self):
         passwords = self.write("passwords", "a-secret;b-secret\n")
@@ -316,6 +324,13 @@ class StoresTest(SetupCase):
         variables["KAFKA_SSL_KEY_CREDENTIALS"] = "key-secret"
         self.assert_refused("ssl.key.credentials must name a readable file", "SSL", **variables)
         self.assertEqual(self.check("PLAINTEXT", **variables)[0], 0)
+
+    def test_pem_in_a_variable_may_have_escaped_line_ends(self):
+        key, chain = ((STORES / name).read_text(encoding="ascii").strip()
+                      for name in ("server.key", "server.crt"))
+        self.start("SSL", KAFKA_SSL_KEYSTORE_KEY=key.replace("\n", "\\n"),
+                   KAFKA_SSL_KEYSTORE_CERTIFICATE_CHAIN=chain.replace("\n", " \\\n"))
+        self.assertTrue(self.connects(False))
 
     def test_bitnami_certificates(self):
         certs = self.folder / "certs"

@@ -38,8 +38,9 @@ static struct slice property_find(const struct conf_source *source, struct slice
             if (size > name.size + 2 && memcmp(at, "-D", 2) == 0 &&
                 memcmp(at + 2, name.data, name.size) == 0 && at[name.size + 2] == '=') {
                 const char *value = at + name.size + 3;
-                value += strspn(value, "\"'");
-                found = slice_make(value, strcspn(value, separators));
+                bool is_quoted = *value == '"' || *value == '\'';
+                value += is_quoted;
+                found = slice_make(value, strcspn(value, is_quoted ? "\"'" : separators));
                 out_origin->file = variables[i];
             }
             at += size;

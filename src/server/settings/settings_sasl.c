@@ -233,10 +233,10 @@ static enum err read_kerberos(const struct walk *walk)
     if (!entry.module.class_name.data)
         return conf_complain(
             walk->diag, &walk->listener->place,
-            "the listener %.80s has no Kerberos key for GSSAPI, which is Kafka's default: set "
+            "the listener %.80s has no Kerberos key for GSSAPI, which is Kafka's default%s: set "
             "sasl.enabled.mechanisms to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or "
             "configure Kerberos with sasl.jaas.config=" KERBEROS_EXAMPLE,
-            walk->listener->name);
+            walk->listener->name, server_settings_jaas_why(walk->settings));
     gssapi->keytab = jaas_option(walk, &entry.module, "keyTab");
     gssapi->principal = jaas_option(walk, &entry.module, "principal");
     if (!ends_with(entry.module.class_name, ".Krb5LoginModule") || !gssapi->keytab ||

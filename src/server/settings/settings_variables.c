@@ -71,6 +71,46 @@ static void keep_protocol_name(struct slice key)
             text[strlen("listener.name.sasl")] = '_';
 }
 
+/* The images copy each value into a properties file, so long values often have its escapes and line
+ * continuations. They are recognized in PEM and between the options of a JAAS entry, where a
+ * backslash can mean nothing else. */
+static bool has_escapes(struct slice key, struct slice value)
+{
+    uint8_t quote = 0;
+    if (!strstr((const char *)key.data, "sasl.jaas.config"))
+        return strstr((const char *)value.data, "-----BEGIN ") != NULL;
+    for (size_t i = 0; i < value.size; i++) {
+        uint8_t byte = value.data[i];
+        if (byte == '\\' && !quote)
+            return true;
+        if (byte == '\\')
+            i++;
+        else if (byte == quote)
+            quote = 0;
+        else if (!quote && (byte == '"' || byte == '\''))
+            quote = byte;
+    }
+    return false;
+}
+
+/* Resolves the escapes of a NUL-terminated value in place. */
+static void unescape(struct slice *value)
+{
+    char *start = (char *)(uintptr_t)value->data, *out = start;
+    for (const char *at = start; *at; at++) {
+        bool is_escape = *at == '\\' && at[1];
+        at += is_escape;
+        if (is_escape && (*at == '\n' || *at == '\r'))
+            at += strspn(at, " \t\r\n") - 1;
+        else if (is_escape && strchr("nrt", *at))
+            *out++ = *at == 't' ? '\t' : '\n';
+        else
+            *out++ = *at;
+    }
+    *out = 0;
+    value->size = (size_t)(out - start);
+}
+
 static enum err add(struct conf_properties *properties, const char *variable)
 {
     struct slice whole = slice_text(variable);
@@ -99,6 +139,8 @@ static enum err add(struct conf_properties *properties, const char *variable)
         return ERR_NO_MEMORY;
     if (is_bitnami)
         keep_protocol_name(key);
+    if (has_escapes(key, copy))
+        unescape(&copy);
     struct conf_place place = {.file = (const char *)source.data};
     return conf_properties_set(properties, key, copy, &place);
 }
