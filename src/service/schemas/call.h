@@ -99,6 +99,7 @@ void schemas_routes_version(struct schemas_call *call);
 void schemas_routes_version_with_metadata(struct schemas_call *call);
 void schemas_routes_version_text(struct schemas_call *call);
 void schemas_routes_version_referenced_by(struct schemas_call *call);
+void schemas_routes_version_encode(struct schemas_call *call);
 void schemas_routes_subject_delete(struct schemas_call *call);
 void schemas_routes_version_delete(struct schemas_call *call);
 /* Lists all subjects, sorted by name. Returns false after failing the call. */

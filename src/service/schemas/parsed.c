@@ -4,8 +4,14 @@
 
 #include "service/schemas/avro.h"
 #include "service/schemas/decode.h"
+#include "service/schemas/encode.h"
 #include "service/schemas/jsonschema.h"
 #include "service/schemas/protobuf.h"
+
+/* Limits on the memory and the work of encoding one value. */
+#define ENCODE_MEMORY_MAX     ((size_t)512 << 20)
+#define ENCODE_STEPS_BASE     1000000
+#define ENCODE_STEPS_PER_BYTE 50
 
 struct schemas_parsed {
     enum schemas_type type;
@@ -116,4 +122,52 @@ bool schemas_parsed_decode(const struct schemas_parsed *parsed,
     default:
         return schemas_avro_decode(&parsed->avro, input, out);
     }
+}
+
+static bool serialize(const struct schemas_parsed *parsed, const struct schemas_encode_input *input,
+                      struct schemas_encoder *encoder, const struct json_node *value)
+{
+    switch (parsed->type) {
+    case SCHEMAS_JSON:
+        return schemas_jsonschema_serialize(&parsed->json, encoder, value);
+    case SCHEMAS_PROTOBUF:
+        return schemas_protobuf_serialize(&parsed->protobuf, input->message, encoder, value);
+    default:
+        return schemas_avro_serialize(&parsed->avro, encoder, value);
+    }
+}
+
+bool schemas_parsed_encode(const struct schemas_parsed *parsed,
+                           const struct schemas_encode_input *input, struct text *out,
+                           struct diag *diag)
+{
+    struct schemas_encoder encoder = {
+        .out = out,
+        .diag = diag,
+        .steps_left = ENCODE_STEPS_BASE + ENCODE_STEPS_PER_BYTE * input->json.size,
+        .has_cells = input->has_cells,
+    };
+    const struct json_node bare = {.kind = JSON_STRING, .text = input->json};
+    struct json_node *value;
+    uint8_t head[5] = {0};
+    be32_put(head + 1, (uint32_t)input->id);
+    text_add(out, slice_make(head, sizeof(head)));
+    size_t start = out->size;
+    arena_init(&encoder.arena, ENCODE_MEMORY_MAX);
+    bool is_text = text_is_utf8(input->json);
+    bool is_json = is_text && !json_parse(input->json, JSON_TREE_UNIQUE, &encoder.arena, &value);
+    bool is_encoded = is_json && serialize(parsed, input, &encoder, value);
+    bool is_nested = input->json.size > 0 && memchr("{[", input->json.data[0], 2);
+    if (!is_json)
+        diag_set(diag, is_text ? "the text is not valid JSON" : "the text is not valid UTF-8");
+    if (!is_encoded && is_text && !is_nested) {
+        out->size = start;
+        encoder.diag = NULL;
+        is_encoded = serialize(parsed, input, &encoder, &bare);
+    }
+    if (encoder.steps_left == 0 || out->failed)
+        diag_set(diag, "the value is too large or too complex to encode");
+    text_deinit(&encoder.path);
+    arena_deinit(&encoder.arena);
+    return is_encoded && encoder.steps_left > 0 && !out->failed;
 }

@@ -66,6 +66,20 @@ struct schemas_decode_input {
 NODISCARD bool schemas_parsed_decode(const struct schemas_parsed *parsed,
                                      const struct schemas_decode_input *input, struct text *out);
 
+/* A record key or value to encode. */
+struct schemas_encode_input {
+    int32_t id;           /* of the schema */
+    struct slice json;    /* in the form that decoding writes; a lone string needs no quotes */
+    struct slice message; /* Protobuf: the name of the message, or null for the first */
+    /* The strings are cells of a table, and are converted to the types that the schema expects. */
+    bool has_cells;
+};
+/* Appends what Confluent's serializers write: a zero byte, the id and the payload. Returns false,
+ * leaving partial output, if the value does not match the schema; `diag` then names the field. */
+NODISCARD bool schemas_parsed_encode(const struct schemas_parsed *parsed,
+                                     const struct schemas_encode_input *input, struct text *out,
+                                     struct diag *diag);
+
 struct schemas_diffs;
 /* Checks whether the reader's schema can read data written with the writer's. Both must have the
  * same type. allows_properties is compatibilityPolicy LENIENT, for JSON schemas. */

@@ -162,6 +162,10 @@ NODISCARD enum err schemas_protobuf_resolve(struct schemas_protobuf *file,
 const struct schemas_protobuf_block *schemas_protobuf_find(const struct schemas_protobuf *file,
                                                            struct slice full);
 
+/* --- protobuf_decode.c --- */
+/* Returns true for a well-known type whose JSON is not an object of its fields. */
+bool schemas_protobuf_decode_is_mapped(const struct schemas_protobuf_block *block);
+
 /* --- protobuf_text.c --- */
 void schemas_protobuf_write(const struct schemas_protobuf *file, enum schemas_form form,
                             struct arena *arena, struct text *out);

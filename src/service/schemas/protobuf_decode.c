@@ -547,6 +547,11 @@ static mapping_fn mapping_of(const struct schemas_protobuf_block *block)
     return NULL;
 }
 
+bool schemas_protobuf_decode_is_mapped(const struct schemas_protobuf_block *block)
+{
+    return mapping_of(block) != NULL;
+}
+
 /* --- messages --------------------------------------------------------------------------------- */
 
 static bool message_write(struct reader *reader, const struct schemas_protobuf_block *block,

@@ -60,6 +60,7 @@ static const struct route {
     {"GET", "/subjects/*/versions/*", schemas_routes_version, false},
     {"GET", "/subjects/*/versions/*/schema", schemas_routes_version_text, false},
     {"GET", "/subjects/*/versions/*/referencedby", schemas_routes_version_referenced_by, false},
+    {"POST", "/subjects/*/versions/*/encode", schemas_routes_version_encode, false},
     {"GET", "/subjects/*/metadata", schemas_routes_version_with_metadata, false},
     {"POST", "/subjects/*/versions", schemas_routes_register, true},
     {"POST", "/subjects/*", schemas_routes_lookup, false},

@@ -2,7 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "service/schemas/call.h"
+#include "service/schemas/candidate.h"
+#include "service/schemas/decode.h"
+
+#define ENCODE_RECORDS_MAX 100
 
 /* --- lists ------------------------------------------------------------------------------------ */
 
@@ -218,6 +221,61 @@ void schemas_routes_version_text(struct schemas_call *call)
         version_find(call, schemas_call_flag(call, "deleted"), &subject);
     if (version)
         text_add(call->out, version->schema->text);
+}
+
+/* --- encoding --------------------------------------------------------------------------------- */
+
+/* Stops at the first record that does not match the schema, and adds the reason. */
+static void records_encode(struct schemas_call *call, const struct schemas_parsed *parsed,
+                           int32_t id, const struct json_node *record)
+{
+    struct schemas_encode_input input = {.id = id, .message = schemas_call_query(call, "message")};
+    struct diag diag = {""};
+    struct text bytes;
+    text_init(&bytes);
+    json_object(call->json, NULL);
+    json_int(call->json, "id", id);
+    json_array(call->json, "records");
+    for (; record; record = record->next) {
+        input.json = slice_or_empty(record->text);
+        text_clear(&bytes);
+        diag_set(&diag, record->kind != JSON_STRING ? "a record must be a string that holds JSON"
+                                                    : "the encoded records are too large");
+        if (record->kind != JSON_STRING || call->out->size > SCHEMAS_DECODE_SIZE_MAX ||
+            !schemas_parsed_encode(parsed, &input, &bytes, &diag))
+            break;
+        json_base64(call->json, NULL, text_slice(&bytes));
+    }
+    json_end(call->json);
+    if (record) /* this style repairs a character that the size of the message has cut */
+        json_text(JSON_WRITER(call->out, JSON_PLAIN), "error", diag.text);
+    json_end(call->json);
+    text_deinit(&bytes);
+}
+
+void schemas_routes_version_encode(struct schemas_call *call)
+{
+    const struct schemas_subject *subject;
+    const struct schemas_version *version = version_find(call, false, &subject);
+    const struct json_node *body = version ? schemas_call_body(call) : NULL;
+    if (!body)
+        return;
+    const struct json_node *records = json_get(body, "records");
+    const struct schemas_schema *schema = version->schema;
+    struct schemas_source source = {
+        .type = schema->type, .text = schema->text, .seed = call->state->seed};
+    struct schemas_parsed *parsed;
+    if (!json_is(records, JSON_ARRAY) || records->count > ENCODE_RECORDS_MAX)
+        schemas_call_fail(call, SCHEMAS_CODE_BAD_REQUEST,
+                          "The body must have \"records\", an array of at most 100 strings",
+                          SLICE_NULL);
+    else if (schemas_candidate_imports(call->state, schema->references, call->arena, &source,
+                                       NULL) ||
+             schemas_parsed_create(&source, true, call->arena, &parsed, NULL))
+        schemas_call_fail(call, SCHEMAS_CODE_INVALID_SCHEMA, "The schema of '%' cannot be parsed",
+                          subject->name);
+    else
+        records_encode(call, parsed, schema->id, records->first);
 }
 
 /* --- references ------------------------------------------------------------------------------- */
