@@ -5,10 +5,12 @@
 #include "cli/acl.h"
 #include "cli/backup.h"
 #include "cli/cert.h"
+#include "cli/client/profiles.h"
 #include "cli/completion.h"
 #include "cli/config.h"
 #include "cli/consume.h"
 #include "cli/consumer.h"
+#include "cli/demo.h"
 #include "cli/doctor.h"
 #include "cli/generate.h"
 #include "cli/group.h"
@@ -16,8 +18,12 @@
 #include "cli/join.h"
 #include "cli/overview.h"
 #include "cli/produce.h"
+#include "cli/profile.h"
+#include "cli/query.h"
+#include "cli/quota.h"
 #include "cli/reassign.h"
 #include "cli/replicas.h"
+#include "cli/schema.h"
 #include "cli/sql.h"
 #include "cli/term/stamp.h"
 #include "cli/token.h"
@@ -80,13 +86,28 @@ static struct slice nearest_word(const char *noun, const char *word)
     return nearest.best;
 }
 
+/* Returns where to find a command that users know from another tool, or NULL. */
+static const char *find_elsewhere(const char *noun, const char *word)
+{
+    if (*noun ? strcmp(noun, "consumer") == 0 && !nearest_word(noun, word).data
+              : is_listed("stream streams kv object obj bucket buckets request", word))
+        return "use the nats tool for streams, consumers and buckets: nats stream ls, nats kv ls";
+    if (!*noun && is_listed("registry subject", word))
+        return "leat schema manages the schema registry";
+    return !*noun && strcmp(word, "context") == 0 ? "leat profile manages addresses and credentials"
+                                                  : NULL;
+}
+
 static enum cli_exit unknown(struct cli *cli, const char *noun, const char *word)
 {
     struct slice best = nearest_word(noun, word);
+    const char *elsewhere = find_elsewhere(noun, word);
     const char *blank = *noun ? " " : "";
-    const char *fix = best.data ? cli_words(cli, "did you mean: leat %s%s%.*s", noun, blank,
-                                            (int)best.size, (const char *)best.data)
-                                : cli_words(cli, "leat %s%s--help lists the commands", noun, blank);
+    const char *fix = elsewhere ? elsewhere
+                      : best.data
+                          ? cli_words(cli, "did you mean: leat %s%s%.*s", noun, blank,
+                                      (int)best.size, (const char *)best.data)
+                          : cli_words(cli, "leat %s%s--help lists the commands", noun, blank);
     return cli_fail(cli, CLI_USAGE, fix, "unknown command '%s%s%s'", noun, blank, word);
 }
 
@@ -154,7 +175,10 @@ static enum cli_exit run_row(struct cli *cli, char **argv, size_t count)
         cli->argument_count > cli->command->argument_count_max)
         return cli_fail(cli, CLI_USAGE, help, "usage: %s %s%s[FLAGS]", name_of(cli),
                         cli->command->arguments, *cli->command->arguments ? " " : "");
-    return cli->command->run(cli);
+    const char *first = *cli->command->noun ? cli->command->noun : cli->command->verb;
+    if (!is_listed("profile help version completion generate cert backup", first))
+        result = cli_profiles_apply(cli);
+    return result ? result : cli->command->run(cli);
 }
 
 static enum cli_exit find_and_run(struct cli *cli, char **argv, size_t count)
@@ -163,8 +187,9 @@ static enum cli_exit find_and_run(struct cli *cli, char **argv, size_t count)
     if (word[0] == '-')
         return cli_fail(cli, CLI_USAGE, "usage: leat COMMAND [FLAGS]; leat --help lists commands",
                         "flag %s is unknown, or must follow the command", word);
+    /* "query" is a noun, and before anything but its verbs an alias of "sql". */
     cli->command = cli_command_find("", word);
-    if (cli->command)
+    if (cli->command && (count == 1 || !cli_command_find(word, argv[1])))
         return run_row(cli, argv + 1, count - 1);
     if (!cli_command_is_noun(word))
         return unknown(cli, "", word);
@@ -198,7 +223,8 @@ enum cli_exit cli_command_run(struct cli *cli, char **argv, size_t count)
         return cli_help_all(cli, asks_for_help(argv, count));
     char **moved = cli_alloc(cli, count, sizeof(*moved));
     memcpy(moved, argv + leading, (count - leading) * sizeof(*moved));
-    size_t words = cli_command_is_noun(moved[0]) && count - leading > 1 ? 2 : 1;
+    size_t words =
+        cli_command_is_noun(moved[0]) && count - leading > 1 && moved[1][0] != '-' ? 2 : 1;
     memmove(moved + words + leading, moved + words, (count - leading - words) * sizeof(*moved));
     memcpy(moved + words, argv, leading * sizeof(*moved));
     return find_and_run(cli, moved, count);

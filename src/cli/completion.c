@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cli/client/cluster.h"
+#include "cli/client/profiles.h"
 #include "cli/command.h"
 #include "lib/wire/kafka_list_groups.h"
 
@@ -188,12 +189,20 @@ static void offer_first(const char *noun, const char *start)
     }
 }
 
-/* -b before the word decides whom to ask. */
+/* -b and --profile before the word decide which server is asked. */
 static void find_bootstrap(struct cli *cli, char **words, size_t count)
 {
-    for (size_t i = 0; i + 1 < count; i++)
-        if (strcmp(words[i], "-b") == 0 || strcmp(words[i], "--bootstrap") == 0)
-            cli->bootstrap = words[i + 1];
+    cli->flags.given = cli_alloc(cli, count + 1, sizeof(*cli->flags.given));
+    for (size_t i = 0; i + 2 < count; i++) {
+        bool is_profile = strcmp(words[i], "--profile") == 0;
+        if (!is_profile && strcmp(words[i], "-b") != 0 && strcmp(words[i], "--bootstrap") != 0)
+            continue;
+        cli->flags.given[cli->flags.count].flag =
+            is_profile ? CLI_FLAG_PROFILE : CLI_FLAG_BOOTSTRAP;
+        cli->flags.given[cli->flags.count++].value = words[i + 1];
+    }
+    cli->bootstrap = cli_flags_text(&cli->flags, CLI_FLAG_BOOTSTRAP, cli->bootstrap);
+    (void)cli_profiles_apply(cli);
 }
 
 enum cli_exit cli_completion_words(struct cli *cli, char **words, size_t count)

@@ -8,6 +8,7 @@
 
 #include "cli/client/client.h"
 #include "cli/client/topics.h"
+#include "cli/registry.h"
 #include "cli/term/escape.h"
 #include "cli/term/template.h"
 
@@ -33,6 +34,7 @@ const char cli_consume_details[] =
     "  %% \\n \\t \\x00   a percent sign, escapes\n"
     "  json            one line of JSON per record\n"
     "With --kcat, %s is the value, %S its size, %R the size as 4 bytes, %T the timestamp.\n\n"
+    "With --decode, keys and values that name a schema of the registry are printed as JSON.\n\n"
     "Examples:\n"
     "  leat consume orders\n"
     "  leat consume orders -o -10 -e -f '%p:%o %k = %v\\n'\n"
@@ -51,6 +53,8 @@ struct consuming {
     size_t over_count;
     int64_t count;
     int64_t count_max; /* 0: no limit */
+    bool decodes;
+    struct cli_registry registry;
     bool group;
     bool until_end;
     int64_t progress_ms;
@@ -148,6 +152,8 @@ static enum cli_exit make_client(struct consuming *c, const struct cli_span *spa
         result = cli_client_set(cli, &conf, "group.id", group);
     if (!result)
         result = cli_client_set(cli, &conf, "enable.auto.commit", c->group ? "true" : "false");
+    if (!result && c->decodes) /* a record that was not printed must not be committed */
+        result = cli_client_set(cli, &conf, "enable.auto.offset.store", "false");
     if (!result)
         result = cli_client_set(cli, &conf, "auto.offset.reset", at_end ? "latest" : "earliest");
     if (!result)
@@ -201,6 +207,15 @@ static void print(struct consuming *c, const rd_kafka_message_t *message)
                                 .timestamp_ms = rd_kafka_message_timestamp(message, &type),
                                 .counter = ++c->count};
     bool has_all = copy_headers(c, message, &record);
+    if (c->decodes && (c->result = cli_registry_decode(&c->registry, &record, c->headers))) {
+        c->stop = true;
+        return;
+    }
+    if (c->decodes && c->group)
+        (void)rd_kafka_offset_store(message->rkt, message->partition, message->offset);
+    if (!c->decodes && c->count == 1 && c->cli->out_is_terminal && record.value.size > 5 &&
+        be16_get(record.value.data) == 0)
+        cli_note(c->cli, "The value may have a schema; --decode prints such values as JSON.");
     (void)rd_kafka_get_watermark_offsets(c->client, rd_kafka_topic_name(message->rkt),
                                          message->partition, &record.log_start, &record.log_end);
     struct text out, safe;
@@ -366,6 +381,7 @@ static enum cli_exit take_flags(struct consuming *c)
         return cli_fail(cli, CLI_USAGE, "leat consume --help explains formats", "-f %s: %s", format,
                         diag.text);
     c->group = cli_flags_has(&cli->flags, CLI_FLAG_GROUP);
+    c->decodes = cli_flags_has(&cli->flags, CLI_FLAG_DECODE);
     c->until_end = cli_flags_has(&cli->flags, CLI_FLAG_EXIT);
     if (c->group && cli_flags_has(&cli->flags, CLI_FLAG_PARTITION))
         return cli_fail(cli, CLI_USAGE, "a group assigns partitions automatically",
@@ -396,7 +412,10 @@ enum cli_exit cli_consume_run(struct cli *cli)
         return result;
     c.over = cli_alloc(cli, MAX(c.place_count, 1), sizeof(*c.over));
     cli_client_stop_watch();
-    result = make_client(&c, &span);
+    if (c.decodes)
+        result = cli_registry_open(cli, &c.registry);
+    if (!result)
+        result = make_client(&c, &span);
     if (result)
         return result;
     (void)rd_kafka_poll_set_consumer(c.client);
@@ -405,6 +424,10 @@ enum cli_exit cli_consume_run(struct cli *cli)
         run(&c);
         result = c.result;
     }
+    if (c.registry.failed_count > 1)
+        cli_note(cli, "leat: %" PRId64 " keys and values were printed undecoded",
+                 c.registry.failed_count);
+    cli_registry_close(&c.registry);
     free(c.headers);
     (void)rd_kafka_consumer_close(c.client);
     rd_kafka_destroy(c.client);

@@ -351,7 +351,10 @@ static void check_nats(struct checkup *c)
     struct cli_conn conn;
     char *line = cli_alloc(cli, NATS_LINE_SIZE_MAX, 1);
     if (!cli_nats_address_parse(cli, &place)) {
-        report(c, CLI_ADVICE_PROBLEM, cli_words(cli, "'%s' is not a NATS address", place.given),
+        report(c, CLI_ADVICE_PROBLEM,
+               cli_words(cli, "'%s' is not a NATS address",
+                         place.given && strchr(place.given, '@') ? strrchr(place.given, '@') + 1
+                                                                 : place.given),
                "use the form HOST:PORT");
         return;
     }

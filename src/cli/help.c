@@ -9,8 +9,10 @@
 static const char head[] = "leat: the command-line client for Leat and any other Kafka "
                            "server.\n\nusage: leat COMMAND [ARGUMENTS] [FLAGS]\n";
 
-static const char tail[] = "\nSpecify the server with -b HOST:PORT or LEAT_BOOTSTRAP; the default "
-                           "is 127.0.0.1:9092.\nleat COMMAND --help explains a command.\n";
+static const char tail[] =
+    "\nSpecify the server with -b HOST:PORT, LEAT_BOOTSTRAP or a profile; the default "
+    "is 127.0.0.1:9092.\nleat COMMAND --help explains a command. The nats tool manages streams and "
+    "buckets.\n";
 
 static const char exit_codes[] =
     "\n"
@@ -116,6 +118,17 @@ enum cli_exit cli_help_command(struct cli *cli, const struct cli_command *comman
     return print(cli, &out, true);
 }
 
+/* Commands without --dry-run that can change something. */
+static bool is_change(const char *verb)
+{
+    static const char *const verbs[] = {"produce", "create", "set",           "use",
+                                        "pause",   "resume", "compatibility", "sql"};
+    for (size_t i = 0; i < COUNT_OF(verbs); i++)
+        if (strcmp(verb, verbs[i]) == 0)
+            return true;
+    return false;
+}
+
 static struct cli_doc *describe_all(struct cli *cli)
 {
     struct cli_doc *list = cli_doc_list(cli);
@@ -130,8 +143,8 @@ static struct cli_doc *describe_all(struct cli *cli)
         cli_doc_add_text(cli, doc, "arguments", slice_text(row->arguments));
         cli_doc_add_text(cli, doc, "summary", slice_text(row->summary));
         bool destroys = cli_flags_listed(row->flags, CLI_FLAG_YES);
-        bool changes = destroys || cli_flags_listed(row->flags, CLI_FLAG_DRY_RUN) ||
-                       strcmp(row->verb, "produce") == 0 || strcmp(row->verb, "create") == 0;
+        bool changes =
+            destroys || cli_flags_listed(row->flags, CLI_FLAG_DRY_RUN) || is_change(row->verb);
         const char *impact = destroys ? "destroys" : changes ? "changes" : "reads";
         cli_doc_add_text(cli, doc, "impact", slice_text(impact));
         cli_doc_add_text(cli, doc, "details", slice_text(row->details))->hidden = true;

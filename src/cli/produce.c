@@ -2,14 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/produce.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "cli/client/client.h"
 #include "cli/client/topics.h"
-#include "cli/term/escape.h"
-#include "cli/term/template.h"
+#include "cli/produce_input.h"
 
 #define TXN_TIMEOUT_MS 60000
 #define QUEUE_KBYTES   "65536"
@@ -28,8 +26,13 @@ const char cli_produce_details[] =
     "  %k{hex}    encoded in hex; also {base64}\n"
     "  json       a line of JSON with key, value, headers, timestamp, partition, as\n"
     "             leat consume -f json writes it\n"
+    "  csv        a table with a header row; each row becomes a JSON object\n"
     "--report takes the formats of leat consume.\n\n"
+    "Schemas (--schema, --key-schema): JSON is encoded as Confluent's serializers do.\n"
+    "  topic      the latest version of TOPIC-value or TOPIC-key\n"
+    "  SUBJECT, SUBJECT:VERSION or ID\n\n"
     "Examples:\n"
+    "  leat produce orders -f csv -F orders.csv --key-column id --schema topic\n"
     "  echo hello | leat produce greetings\n"
     "  leat produce greetings hello world -k friend\n"
     "  leat produce orders -f '%k\\t%v\\n' -F orders.tsv -z zstd\n"
@@ -40,13 +43,12 @@ const char cli_produce_details[] =
 struct producing {
     struct cli *cli;
     rd_kafka_t *client;
+    const char *topic;
     rd_kafka_headers_t *headers; /* of every record; NULL: none */
     struct cli_record given;     /* what flags say of every record */
-    struct cli_template format;
     struct cli_template report;
     bool reports;
     bool null_values;
-    int64_t count;
     int64_t done;
     int64_t failed;
     enum cli_exit result;
@@ -54,7 +56,8 @@ struct producing {
     const char *trouble;
     int32_t missing_partition; /* of the first that failed; -1: that was not the reason */
     struct cli_client_trouble unreachable;
-    FILE *input;         /* NULL: the values are arguments */
+    bool has_file; /* the values are not arguments */
+    bool is_generated;
     int64_t moved_ms;    /* when a record was last written, or had no other before it */
     int64_t progress_ms; /* when progress was last shown */
 };
@@ -76,30 +79,36 @@ static void print_report(struct producing *p, const rd_kafka_message_t *message)
     text_deinit(&out);
 }
 
+/* Counts a record that was not written, and keeps the first reason. */
+static void note_failure(struct producing *p, rd_kafka_resp_err_t err, int32_t partition)
+{
+    p->failed++;
+    if (p->trouble)
+        return;
+    bool gave_up =
+        err == RD_KAFKA_RESP_ERR__PURGE_QUEUE || err == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT;
+    if (err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
+        p->missing_partition = partition;
+    p->trouble = !gave_up             ? cli_words(p->cli, "%s", rd_kafka_err2str(err))
+                 : p->unreachable.err ? p->unreachable.words
+                                      : cli_words(p->cli, "the server accepted no records for %d s",
+                                                  MAX(p->cli->timeout_ms, 1000) / 1000);
+    p->err = gave_up ? RD_KAFKA_RESP_ERR__TIMED_OUT : err;
+    p->result = cli_client_exit(gave_up && p->unreachable.err ? p->unreachable.err : p->err);
+}
+
 static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque)
 {
     (void)client;
     struct producing *p = opaque;
     p->moved_ms = cli_now_ms();
-    if (!message->err) {
-        p->done++;
-        if (p->reports)
-            print_report(p, message);
+    if (message->err) {
+        note_failure(p, message->err, message->partition);
         return;
     }
-    p->failed++;
-    if (p->trouble)
-        return;
-    bool gave_up = message->err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
-                   message->err == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT;
-    if (message->err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
-        p->missing_partition = message->partition;
-    p->trouble = !gave_up             ? cli_words(p->cli, "%s", rd_kafka_err2str(message->err))
-                 : p->unreachable.err ? p->unreachable.words
-                                      : cli_words(p->cli, "the server accepted no records for %d s",
-                                                  MAX(p->cli->timeout_ms, 1000) / 1000);
-    p->err = gave_up ? RD_KAFKA_RESP_ERR__TIMED_OUT : message->err;
-    p->result = cli_client_exit(gave_up && p->unreachable.err ? p->unreachable.err : p->err);
+    p->done++;
+    if (p->reports)
+        print_report(p, message);
 }
 
 static void complain(rd_kafka_t *client, int err, const char *words, void *opaque)
@@ -154,12 +163,7 @@ static enum cli_exit take_flags(struct producing *p)
     if (check_word(cli, CLI_FLAG_CODEC, "none, gzip, snappy, lz4, zstd") ||
         check_word(cli, CLI_FLAG_ACKS, "all, -1, 1, 0"))
         return CLI_USAGE;
-    const char *format = cli_flags_text(&cli->flags, CLI_FLAG_FMT, "%v\\n");
     const char *report = cli_flags_text(&cli->flags, CLI_FLAG_REPORT, NULL);
-    if (cli_template_parse(slice_text(format), kcat, &cli->arena, &p->format, &diag) ||
-        (!p->format.json && cli_template_check_read(&p->format, &diag)))
-        return cli_fail(cli, CLI_USAGE, "leat produce --help explains formats", "-f %s: %s", format,
-                        diag.text);
     if (report && cli_template_parse(slice_text(report), kcat, &cli->arena, &p->report, &diag))
         return cli_fail(cli, CLI_USAGE, "leat consume --help explains formats", "--report %s: %s",
                         report, diag.text);
@@ -274,7 +278,7 @@ static rd_kafka_headers_t *headers_of(struct producing *p, const struct cli_reco
 static void show_progress(struct producing *p, bool is_last)
 {
     int64_t now_ms = cli_now_ms();
-    bool is_shown = p->input && p->cli->error_is_terminal && !p->cli->in_is_terminal &&
+    bool is_shown = p->has_file && p->cli->error_is_terminal && !p->cli->in_is_terminal &&
                     !cli_flags_has(&p->cli->flags, CLI_FLAG_QUIET);
     if (!is_shown || now_ms - p->progress_ms < (is_last ? 0 : PROGRESS_MS))
         return;
@@ -316,7 +320,7 @@ static enum cli_exit send_record(struct producing *p, const struct cli_record *r
         p->moved_ms = cli_now_ms();
     do {
         err = rd_kafka_producev(
-            p->client, RD_KAFKA_V_TOPIC(p->cli->arguments[0]), RD_KAFKA_V_PARTITION(partition),
+            p->client, RD_KAFKA_V_TOPIC(p->topic), RD_KAFKA_V_PARTITION(partition),
             RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
             RD_KAFKA_V_KEY(record->key.data, record->key.size),
             RD_KAFKA_V_VALUE((void *)value.data, value.size),
@@ -327,74 +331,27 @@ static enum cli_exit send_record(struct producing *p, const struct cli_record *r
     if (err) {
         if (headers)
             rd_kafka_headers_destroy(headers);
-        return cli_fail(p->cli, cli_client_exit(err), NULL, "cannot write: %s",
-                        rd_kafka_err2str(err));
+        note_failure(p, err, partition);
+        return p->result;
     }
-    p->count++;
     if (p->cli->in_is_terminal)
         finish(p);
     return p->failed > 0 ? p->result : CLI_OK;
 }
 
-static enum cli_exit send_arguments(struct producing *p)
+static enum cli_exit send_all(struct producing *p, struct cli_produce_input *input)
 {
     enum cli_exit result = CLI_OK;
-    for (size_t i = 1; !result && i < p->cli->argument_count; i++) {
-        struct cli_record record = p->given;
-        record.value = slice_text(p->cli->arguments[i]);
-        result = send_record(p, &record);
-    }
-    return result;
-}
-
-static enum cli_exit send_input(struct producing *p)
-{
-    struct cli_template_input input;
-    struct arena arena;
-    enum cli_exit result = CLI_OK;
-    arena_init(&arena, 0);
-    cli_template_input_init(&input, p->input);
-    while (!result) {
-        struct cli_record record = p->given;
-        struct diag diag = {""};
-        arena_reset(&arena);
-        enum err err = cli_template_read(&p->format, &input, &arena, &record, &diag);
-        if (err == ERR_NOT_FOUND)
-            break;
-        result = err ? cli_fail(p->cli, CLI_FAILED, NULL, "record %" PRId64 ": %s", p->count + 1,
-                                diag.text)
-                     : send_record(p, &record);
-    }
-    cli_template_input_deinit(&input);
-    arena_deinit(&arena);
-    return result;
-}
-
-/* Before a topic is made for it. */
-static enum cli_exit open_input(struct producing *p)
-{
-    const char *path = cli_flags_text(&p->cli->flags, CLI_FLAG_FILE, NULL);
-    if (p->cli->argument_count > 1)
-        return CLI_OK;
-    p->input = stdin;
-    if (!path || strcmp(path, "-") == 0)
-        return CLI_OK;
-    p->cli->in_is_terminal = false;
-    p->input = fopen(path, "rb");
-    int c = p->input ? getc(p->input) : EOF;
-    if (!p->input || ferror(p->input))
-        return cli_fail(p->cli, CLI_NOT_FOUND, NULL, "cannot read %s: %s", path, strerror(errno));
-    (void)ungetc(c, p->input);
-    return CLI_OK;
-}
-
-static enum cli_exit send_all(struct producing *p)
-{
-    if (!p->input)
-        return send_arguments(p);
-    if (p->cli->in_is_terminal)
+    bool is_over = false;
+    if (input->file && p->cli->in_is_terminal && !input->is_csv)
         cli_note(p->cli, "Type one record per line; press Ctrl-D to finish.");
-    return send_input(p);
+    while (!result && !is_over) {
+        struct cli_record record = p->given;
+        result = cli_produce_input_next(input, &record, &is_over);
+        if (!result && !is_over)
+            result = send_record(p, &record);
+    }
+    return result;
 }
 
 static enum cli_exit say_result(struct producing *p)
@@ -407,20 +364,19 @@ static enum cli_exit say_result(struct producing *p)
         /* A user who may write to no topic is already denied a producer id, which is fatal. */
         if (fatal == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED ||
             p->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) {
-            p->trouble = cli_words(cli, "you are not authorized to write to %s", cli->arguments[0]);
+            p->trouble = cli_words(cli, "you are not authorized to write to %s", p->topic);
             fix = cli_words(cli, "an administrator can grant access: leat acl allow USER write %s",
-                            cli->arguments[0]);
+                            p->topic);
         } else if (fatal) {
             p->trouble = cli_words(cli, "%s", fatal_text);
         } else if (p->missing_partition >= 0) {
-            p->trouble =
-                cli_words(cli, "%s has no partition %d", cli->arguments[0], p->missing_partition);
+            p->trouble = cli_words(cli, "%s has no partition %d", p->topic, p->missing_partition);
             fix = cli_words(cli,
                             "leat topic grow %s COUNT adds partitions; -p N writes all records to "
                             "one partition",
-                            cli->arguments[0]);
+                            p->topic);
         } else if (p->result == CLI_NOT_FOUND)
-            fix = cli_words(cli, "leat topic create %s creates the topic", cli->arguments[0]);
+            fix = cli_words(cli, "leat topic create %s creates the topic", p->topic);
         else if (p->err == RD_KAFKA_RESP_ERR_INVALID_RECORD)
             fix = "a compacted topic needs keys: -k KEY, or -f '%k:%v\\n'; a JetStream stream "
                   "may be full or sealed";
@@ -428,10 +384,13 @@ static enum cli_exit say_result(struct producing *p)
             fix = cli_words(cli,
                             "leat topic config %s max.message.bytes=10mib raises the limit; for a "
                             "JetStream stream, use nats stream edit %s --max-msg-size",
-                            cli->arguments[0], cli->arguments[0]);
+                            p->topic, p->topic);
         else if (p->err == RD_KAFKA_RESP_ERR__TIMED_OUT)
             fix = "leat doctor checks for causes such as a full disk; --timeout 1m waits longer";
-        enum cli_exit result = p->done > 0 ? CLI_PARTIAL : p->result;
+        /* After a fatal error, the error of each record only says that it was purged. */
+        enum cli_exit result = p->done > 0 ? CLI_PARTIAL
+                               : fatal     ? cli_client_exit(fatal)
+                                           : p->result;
         if (p->failed + p->done == 1)
             return cli_fail(cli, result, fix, "the record was not written: %s", p->trouble);
         return cli_fail(cli, result, fix, "%" PRId64 " of %" PRId64 " records %s not written: %s",
@@ -439,45 +398,72 @@ static enum cli_exit say_result(struct producing *p)
                         p->trouble);
     }
     if (cli->error_is_terminal)
-        cli_note(cli, "%" PRId64 " record%s written to %s.", p->done, p->done == 1 ? "" : "s",
-                 cli->arguments[0]);
+        cli_note(cli, "%" PRId64 " record%s written%s%s.", p->done, p->done == 1 ? "" : "s",
+                 p->is_generated ? "" : " to ", p->is_generated ? "" : p->topic);
     return CLI_OK;
+}
+
+/* Waits for the records in flight, and reports the outcome. `result` is that of the input. */
+static enum cli_exit conclude(struct producing *p, enum cli_exit result)
+{
+    struct cli *cli = p->cli;
+    bool txn = cli_flags_has(&cli->flags, CLI_FLAG_TXN);
+    finish(p);
+    show_progress(p, true);
+    if (p->failed > 0 || !result)
+        result = say_result(p);
+    else if (!txn && p->done == 0)
+        cli_note(cli, "No records were written.");
+    else if (!txn)
+        cli_note(cli, "%" PRId64 " record%s before that %s written.", p->done,
+                 p->done == 1 ? "" : "s", p->done == 1 ? "was" : "were");
+    if (txn && result)
+        cli_note(cli, "No records were committed.");
+    enum cli_exit ended = txn ? end_txn(p, !result) : CLI_OK;
+    return result ? result : ended;
 }
 
 enum cli_exit cli_produce_run(struct cli *cli)
 {
-    struct producing p = {.cli = cli, .missing_partition = -1};
-    bool txn = cli_flags_has(&cli->flags, CLI_FLAG_TXN);
+    struct producing p = {.cli = cli, .topic = cli->arguments[0], .missing_partition = -1};
+    struct cli_produce_input input = {0};
     enum cli_exit result = take_flags(&p);
+    if (!result) /* before a topic is created for it */
+        result = cli_produce_input_open(cli, &input);
+    p.has_file = input.file != NULL;
     if (!result)
-        result = open_input(&p);
-    if (!result)
-        result = cli_topics_touch(cli, slice_text(cli->arguments[0]));
+        result = cli_topics_touch(cli, slice_text(p.topic));
     if (!result)
         result = make_client(&p);
-    if (!result && txn)
+    if (!result && cli_flags_has(&cli->flags, CLI_FLAG_TXN))
         result = begin_txn(&p);
-    if (!result) {
-        result = send_all(&p);
-        finish(&p);
-        show_progress(&p, true);
-        enum cli_exit said = p.failed > 0 || !result ? say_result(&p) : CLI_OK;
-        if (result && p.failed == 0 && !txn && p.done == 0)
-            cli_note(cli, "No records were written.");
-        else if (result && p.failed == 0 && !txn)
-            cli_note(cli, "%" PRId64 " record%s before that %s written.", p.done,
-                     p.done == 1 ? "" : "s", p.done == 1 ? "was" : "were");
-        result = result ? result : said;
-        if (txn) {
-            enum cli_exit ended = end_txn(&p, !result);
-            result = result ? result : ended;
-        }
-    }
-    if (p.input && p.input != stdin)
-        fclose(p.input);
+    if (!result)
+        result = conclude(&p, send_all(&p, &input));
+    cli_produce_input_close(&input);
     if (p.headers)
         rd_kafka_headers_destroy(p.headers);
     if (p.client)
         rd_kafka_destroy(p.client);
+    return result;
+}
+
+enum cli_exit cli_produce_generate(struct cli *cli, cli_produce_next_fn next, void *arg)
+{
+    struct producing p = {.cli = cli,
+                          .given.partition = -1,
+                          .missing_partition = -1,
+                          .has_file = true,
+                          .is_generated = true};
+    struct cli_record record = {.partition = -1, .timestamp_ms = -1};
+    cli->in_is_terminal = false; /* so that records are not written one at a time */
+    enum cli_exit result = make_client(&p);
+    if (result)
+        return result;
+    while (!result && next(arg, &record)) {
+        p.topic = (const char *)record.topic.data;
+        result = send_record(&p, &record);
+    }
+    result = conclude(&p, result);
+    rd_kafka_destroy(p.client);
     return result;
 }

@@ -9,6 +9,8 @@
 #include "cli/sql_complete.h"
 #include "cli/term/editor.h"
 #include "cli/term/escape.h"
+#include "cli/term/file.h"
+#include "cli/term/script.h"
 #include "cli/term/sql_table.h"
 #include "lib/json/json.h"
 
@@ -19,7 +21,9 @@ const char cli_sql_details[] =
     "_value, _headers, _subject and _size, plus the fields of JSON values. Server state is in\n"
     "sys.topics, sys.partitions, sys.settings, sys.groups, sys.lag, sys.connections,\n"
     "sys.users, sys.acls, sys.metrics, sys.history and sys.errors.\n"
-    "Without a QUERY, the command prompts for queries on a terminal, or reads one from stdin.\n\n"
+    "Without a QUERY, the command reads -F FILE or stdin, or prompts on a terminal.\n"
+    "Semicolons separate statements; the first one that fails ends the command.\n"
+    "leat query list, describe, why, pause and resume manage continuous queries.\n\n"
     "Text output truncates long values; --format wide does not. Credentials and certificates\n"
     "are given as for other commands (-X sasl.username=..., -X ssl.ca.location=...).\n\n"
     "Examples:\n"
@@ -37,6 +41,7 @@ struct session {
     bool has_reader; /* stdout still has a reader */
     bool is_interactive;
     bool is_continuous; /* EMIT CHANGES: print rows as they arrive */
+    bool is_change;     /* CREATE, ALTER or DROP: the result is a confirmation */
     uint64_t rows_max;  /* 0 if there is no limit */
     uint64_t bytes_max; /* 0 if there is no limit */
     struct diag error;  /* an error that arrived after some rows */
@@ -73,12 +78,8 @@ static enum cli_exit explain(struct session *session, struct slice query, struct
     struct slice message = cli_http_json_member(cli, body, "message");
     struct slice place = cli_http_json_member(cli, body, "offset");
     int status = session->http.status;
-    if (status == 401 && session->http.authorization)
-        return cli_fail(cli, CLI_DENIED, NULL, "the server rejected the user name or password");
     if (status == 401)
-        return cli_fail(cli, CLI_DENIED,
-                        "log in with -X sasl.username=NAME -X sasl.password=PASSWORD",
-                        "the server requires a login");
+        return cli_http_fail_login(&session->http);
     if (!message.data)
         return cli_fail(cli, CLI_FAILED, NULL, "the server responded with HTTP status %d%s", status,
                         status == 404 ? ": it does not support SQL" : "");
@@ -130,7 +131,7 @@ static void take_line(struct session *session, struct slice line)
         if (note.data)
             cli_note(session->cli, "%s", cli_string(session->cli, note));
         struct slice rows = cli_http_json_member(session->cli, line, "rows");
-        if (session->is_interactive)
+        if (session->is_interactive && !session->is_change)
             cli_note(
                 session->cli, "%s row%s in %s ms", cli_string(session->cli, rows),
                 slice_equal_text(rows, "1") ? "" : "s",
@@ -138,6 +139,11 @@ static void take_line(struct session *session, struct slice line)
     } else if (!session->is_table) {
         if (line.size <= sizeof(columns) || memcmp(line.data, columns, sizeof(columns) - 1) != 0)
             print_json(session, line);
+    } else if (session->is_change) {
+        struct json_token found;
+        if (json_find(line, "message", &found))
+            cli_note(session->cli, "%s",
+                     cli_string(session->cli, cli_http_json_member(session->cli, line, "message")));
     } else if (!cli_sql_table_add(&session->table, line)) {
         diag_set(&session->error, "the response contains an invalid row");
     } else if (session->table.count == CLI_SQL_TABLE_ROWS) {
@@ -218,6 +224,8 @@ static enum cli_exit run_query(struct session *session, struct slice query)
     session->is_table = cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE;
     session->error.text[0] = 0;
     session->is_continuous = strcasestr(cli_string(cli, query), "emit changes") != NULL;
+    session->is_change = cli_script_begins(query, "create") || cli_script_begins(query, "alter") ||
+                         cli_script_begins(query, "drop");
     text_init(&body);
     json_object(w, NULL);
     json_string(w, "sql", query);
@@ -242,19 +250,63 @@ static enum cli_exit run_query(struct session *session, struct slice query)
     return result;
 }
 
-static enum cli_exit run_stdin(struct session *session)
+/* Runs the statements until one fails. */
+static enum cli_exit run_script(struct session *session, struct slice script)
 {
-    struct text text;
-    char part[4096];
-    size_t got;
-    text_init(&text);
-    while (text.size <= QUERY_SIZE_MAX && (got = fread(part, 1, sizeof(part), stdin)) > 0)
-        text_add(&text, slice_make(part, got));
-    enum cli_exit result = text.size > QUERY_SIZE_MAX ? cli_fail(session->cli, CLI_USAGE, NULL,
-                                                                 "the query is larger than 1 MiB")
-                                                      : run_query(session, text_slice(&text));
-    text_deinit(&text);
+    struct cli *cli = session->cli;
+    struct cli_script_statement statement;
+    struct slice rest = script;
+    size_t count = 0;
+    enum cli_exit result = CLI_OK;
+    session->has_reader = true;
+    while (!result && session->has_reader && cli_script_next(&rest, &statement)) {
+        count++;
+        result = statement.text.size > QUERY_SIZE_MAX
+                     ? cli_fail(cli, CLI_USAGE, NULL, "the query is larger than 1 MiB")
+                     : run_query(session, statement.text);
+    }
+    if (count == 0 && !session->is_interactive)
+        return cli_fail(cli, CLI_FAILED, NULL, "the input has no SQL statement");
+    if (!result && !session->has_reader && cli_script_next(&rest, &statement))
+        return cli_fail(cli, CLI_PARTIAL, NULL,
+                        "stdout was closed; the statements after number %zu were not run", count);
+    struct cli_script_statement later;
+    if (result && (count > 1 || cli_script_next(&rest, &later))) {
+        struct slice before = slice_make(script.data, (size_t)(statement.text.data - script.data));
+        cli_note(cli,
+                 "Statement %zu, on line %zu, failed. %zu before it ran; those after it did not.",
+                 count, cli_file_line_count(before) + 1, count - 1);
+    }
     return result;
+}
+
+enum cli_exit cli_sql_rows(struct cli *cli, const char *statement,
+                           const struct json_node **out_first)
+{
+    struct session session = {.cli = cli};
+    struct text body = {0};
+    struct json_node head = {0}, *last = &head;
+    struct slice response;
+    text_add_text(&body, "{\"sql\":");
+    json_quote(&body, slice_text(statement), JSON_PLAIN);
+    text_add_text(&body, "}");
+    enum cli_exit result = cli_http_init(cli, &session.http);
+    if (!result)
+        result = cli_http_call(&session.http, "POST /api/v1/sql", text_slice(&body), &response);
+    text_deinit(&body);
+    if (result || session.http.status != 200)
+        return result ? result : explain(&session, slice_text(statement), response);
+    for (const char *line = (const char *)response.data; *line; line += *line == '\n') {
+        struct slice text = slice_make(line, strcspn(line, "\n"));
+        if (json_parse(text, JSON_TREE_UNIQUE, &cli->arena, &last->next))
+            return cli_fail(cli, CLI_FAILED, NULL, "the response contains an invalid row");
+        last = last->next;
+        if (json_get(last, "@error"))
+            return explain(&session, slice_text(statement), text);
+        line += text.size;
+    }
+    *out_first = head.next;
+    return CLI_OK;
 }
 
 /* --- interactive session ---------------------------------------------------------------------- */
@@ -271,7 +323,18 @@ static bool is_any(struct slice line, const char *const *words)
 static void note_help(struct cli *cli)
 {
     cli_note(cli, "SELECT name FROM sys.topics lists the topics; each is a table: SELECT * FROM "
-                  "orders LIMIT 5.\nEnter one query per line. Tab completes names; Ctrl-D exits.");
+                  "orders LIMIT 5.\nTab completes names; Ctrl-D exits. A statement continues on "
+                  "the next line if it is "
+                  "incomplete;\nCREATE continues until a semicolon or an empty line.");
+}
+
+static bool is_incomplete(struct slice script)
+{
+    struct cli_script_statement last = {.has_end = true};
+    struct cli_script_statement statement;
+    while (cli_script_next(&script, &statement))
+        last = statement;
+    return last.is_open || (!last.has_end && cli_script_begins(last.text, "create"));
 }
 
 static enum cli_exit run_interactive(struct session *session)
@@ -280,19 +343,28 @@ static enum cli_exit run_interactive(struct session *session)
     static const char *const help[] = {"help", "\\?", "\\dt", ".help", ".tables", NULL};
     struct cli_editor editor;
     struct cli_sql_complete words;
-    struct text line;
-    text_init(&line);
+    struct text line = {0};
+    struct text script = {0};
     cli_editor_open(&editor, "sql_history");
     cli_sql_complete_open(&words, &session->http, &editor);
     session->is_interactive = true;
     cli_note(session->cli,
              "Enter one query per line. Tab completes names. Type help for help, or exit to quit.");
-    while (cli_editor_read(&editor, "sql> ", &line) && !is_any(text_slice(&line), leave)) {
+    while (cli_editor_read(&editor, script.size > 0 ? "...> " : "sql> ", &line) &&
+           !is_any(text_slice(&line), leave)) {
+        text_add(&script, text_slice(&line));
+        text_add_text(&script, "\n");
+        if (script.failed)
+            cli_out_of_memory();
+        if (line.size > 0 && is_incomplete(text_slice(&script)))
+            continue;
         if (is_any(text_slice(&line), help))
             note_help(session->cli);
-        else if (line.size > 0)
-            (void)run_query(session, text_slice(&line));
+        else
+            (void)run_script(session, text_slice(&script));
+        text_clear(&script);
     }
+    text_deinit(&script);
     cli_editor_close(&editor);
     text_deinit(&line);
     return CLI_OK;
@@ -308,8 +380,13 @@ enum cli_exit cli_sql_run(struct cli *cli)
         result = cli_http_init(cli, &session.http);
     if (result)
         return result;
+    const char *path = cli_flags_text(&cli->flags, CLI_FLAG_FILE, NULL);
+    struct slice script;
     if (cli->argument_count > 0)
-        return run_query(&session, slice_text(cli->arguments[0]));
-    return cli->in_is_terminal && cli->out_is_terminal ? run_interactive(&session)
-                                                       : run_stdin(&session);
+        return path ? cli_fail(cli, CLI_USAGE, NULL, "a QUERY and --file cannot be combined")
+                    : run_script(&session, slice_text(cli->arguments[0]));
+    if (!path && cli->in_is_terminal && cli->out_is_terminal)
+        return run_interactive(&session);
+    result = cli_file_load(cli, path ? path : "-", &script);
+    return result ? result : run_script(&session, script);
 }

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/topic.h"
 
+#include <fnmatch.h>
+
 #include "cli/client/error.h"
 #include "cli/client/topics.h"
 #include "cli/config.h"
@@ -50,7 +52,9 @@ enum cli_exit cli_topic_list(struct cli *cli)
     size_t size_count;
     struct cli_topic_sizes *sizes = cli_topics_sizes(cli, &size_count);
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = "There are no topics yet. Create one with leat topic create NAME.";
+    list->no_rows = cli->argument_count > 0
+                        ? "No topic matches the pattern."
+                        : "There are no topics yet. Create one with leat topic create NAME.";
     size_t place = 0;
     for (size_t t = 0; t < topics.topics_count; t++) {
         const struct kafka_metadata_response_topic *topic = &topics.topics[t];
@@ -58,6 +62,8 @@ enum cli_exit cli_topic_list(struct cli *cli)
         for (size_t p = 0; p < topic->partitions_count; p++, place++)
             records += extents.ends[place].offset - extents.starts[place].offset;
         if (topic->is_internal && !cli_flags_has(&cli->flags, CLI_FLAG_INTERNAL))
+            continue;
+        if (cli->argument_count > 0 && fnmatch(cli->arguments[0], cli_string(cli, topic->name), 0))
             continue;
         struct cli_doc *row = cli_doc_row(cli, list);
         int64_t size = cli_topics_size_of(sizes, size_count, topic->name, -1);

@@ -109,6 +109,37 @@ static enum cli_exit say_created(struct cli *cli, const struct kafka_create_topi
     return sum_up(done, failed, last);
 }
 
+static enum cli_exit send_create(struct cli *cli, struct kafka_create_topics_request_topic *topics,
+                                 size_t count)
+{
+    struct kafka_create_topics_request request;
+    struct kafka_create_topics_response response;
+    kafka_create_topics_request_init(&request);
+    request.timeout_ms = MIN(cli->timeout_ms, ASK_ALLOWED_MS);
+    request.validate_only = cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN);
+    request.topics_count = count;
+    request.topics = topics;
+    struct cli_cluster_call call = {.node = CLI_CLUSTER_CONTROLLER,
+                                    .key = KAFKA_API_CREATE_TOPICS,
+                                    .request = &request,
+                                    .response = &response};
+    enum cli_exit result = cli_cluster_call(cli, &call);
+    return result ? result : say_created(cli, &request, &response);
+}
+
+enum cli_exit cli_topic_create_one(struct cli *cli, const char *name, int32_t partitions,
+                                   const char *retention_ms)
+{
+    struct kafka_create_topics_request_config retention = {.name = SLICE_LITERAL("retention.ms"),
+                                                           .value = slice_text(retention_ms)};
+    struct kafka_create_topics_request_topic topic = {.name = slice_text(name),
+                                                      .num_partitions = partitions,
+                                                      .replication_factor = -1,
+                                                      .configs = &retention,
+                                                      .configs_count = 1};
+    return send_create(cli, &topic, 1);
+}
+
 enum cli_exit cli_topic_create(struct cli *cli)
 {
     int64_t partitions, replicas;
@@ -117,15 +148,10 @@ enum cli_exit cli_topic_create(struct cli *cli)
         result = take_count(cli, CLI_FLAG_REPLICAS, &replicas);
     if (result)
         return result;
-    struct kafka_create_topics_request request;
-    struct kafka_create_topics_response response;
-    kafka_create_topics_request_init(&request);
-    request.timeout_ms = MIN(cli->timeout_ms, ASK_ALLOWED_MS);
-    request.validate_only = cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN);
-    request.topics_count = cli->argument_count;
-    request.topics = cli_alloc(cli, request.topics_count, sizeof(*request.topics));
-    for (size_t i = 0; i < request.topics_count; i++) {
-        struct kafka_create_topics_request_topic *topic = &request.topics[i];
+    struct kafka_create_topics_request_topic *topics =
+        cli_alloc(cli, cli->argument_count, sizeof(*topics));
+    for (size_t i = 0; i < cli->argument_count; i++) {
+        struct kafka_create_topics_request_topic *topic = &topics[i];
         kafka_create_topics_request_topic_init(topic);
         topic->name = slice_text(cli->arguments[i]);
         topic->num_partitions = (int32_t)partitions;
@@ -134,12 +160,7 @@ enum cli_exit cli_topic_create(struct cli *cli)
         if (result)
             return result;
     }
-    struct cli_cluster_call call = {.node = CLI_CLUSTER_CONTROLLER,
-                                    .key = KAFKA_API_CREATE_TOPICS,
-                                    .request = &request,
-                                    .response = &response};
-    result = cli_cluster_call(cli, &call);
-    return result ? result : say_created(cli, &request, &response);
+    return send_create(cli, topics, cli->argument_count);
 }
 
 /* --- delete --- */
@@ -263,6 +284,33 @@ enum cli_exit cli_topic_grow(struct cli *cli)
                         "topic %s already has %" PRId64 " partition%s", cli->arguments[0], now,
                         now == 1 ? "" : "s");
     return send_grow(cli, name, (int32_t)count);
+}
+
+enum cli_exit cli_topic_add_partitions(struct cli *cli)
+{
+    const char *count = cli_flags_text(&cli->flags, CLI_FLAG_COUNT, NULL);
+    if (!count)
+        return cli_fail(cli, CLI_USAGE, "-n 2 adds two partitions", "--num is required");
+    char **arguments = cli_alloc(cli, 2, sizeof(*arguments));
+    arguments[0] = cli->arguments[0];
+    arguments[1] = (char *)cli_words(cli, "+%s", count);
+    cli->arguments = arguments;
+    return cli_topic_grow(cli);
+}
+
+enum cli_exit cli_topic_alter_config(struct cli *cli)
+{
+    char **arguments = cli_alloc(cli, cli->flags.count + 1, sizeof(*arguments));
+    arguments[0] = cli->arguments[0];
+    cli->arguments = arguments;
+    for (size_t i = 0; i < cli->flags.count; i++) {
+        const char *value = cli->flags.given[i].value;
+        if (cli->flags.given[i].flag == CLI_FLAG_SET)
+            arguments[cli->argument_count++] = (char *)value;
+        else if (cli->flags.given[i].flag == CLI_FLAG_DELETE)
+            arguments[cli->argument_count++] = (char *)cli_words(cli, "%s=", value);
+    }
+    return cli_config_topic(cli);
 }
 
 /* --- trim --- */

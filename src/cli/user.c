@@ -16,8 +16,7 @@
 #include "lib/wire/kafka_apis.h"
 #include "lib/wire/kafka_describe_user_scram_credentials.h"
 
-#define PASSWORD_SIZE_MAX 1024
-#define HASH_COUNT        2
+#define HASH_COUNT 2
 
 static const enum security_scram_hash hashes[HASH_COUNT] = {SECURITY_SCRAM_SHA_256,
                                                             SECURITY_SCRAM_SHA_512};
@@ -84,8 +83,7 @@ static enum cli_exit alter(struct cli *cli,
     return result;
 }
 
-/* Reads one line from stdin, with echo disabled on a terminal. */
-static enum cli_exit read_password(struct cli *cli, char out[PASSWORD_SIZE_MAX])
+enum cli_exit cli_user_read_password(struct cli *cli, char out[CLI_USER_PASSWORD_SIZE_MAX])
 {
     struct termios before, hidden;
     bool is_hidden = cli->in_is_terminal && tcgetattr(STDIN_FILENO, &before) == 0;
@@ -95,7 +93,7 @@ static enum cli_exit read_password(struct cli *cli, char out[PASSWORD_SIZE_MAX])
         (void)fputs("Password: ", stderr);
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &hidden);
     }
-    bool is_read = fgets(out, PASSWORD_SIZE_MAX, stdin) != NULL;
+    bool is_read = fgets(out, CLI_USER_PASSWORD_SIZE_MAX, stdin) != NULL;
     if (is_hidden) {
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
         (void)fputc('\n', stderr);
@@ -103,10 +101,11 @@ static enum cli_exit read_password(struct cli *cli, char out[PASSWORD_SIZE_MAX])
     size_t size = is_read ? strcspn(out, "\r\n") : 0;
     if (is_read)
         out[size] = 0;
-    if (size > 0 && size < PASSWORD_SIZE_MAX - 1)
+    if (size > 0 && size < CLI_USER_PASSWORD_SIZE_MAX - 1)
         return CLI_OK;
-    return cli_fail(cli, CLI_USAGE, "leat user create NAME < FILE, or type it at the terminal",
-                    "expected a password of 1 to %d bytes on stdin", PASSWORD_SIZE_MAX - 2);
+    return cli_fail(cli, CLI_USAGE, "redirect a file to stdin, or type it at the terminal",
+                    "expected a password of 1 to %d bytes on stdin",
+                    CLI_USER_PASSWORD_SIZE_MAX - 2);
 }
 
 /* Salts the password, so that the server never receives it in clear text. */
@@ -134,10 +133,10 @@ enum cli_exit cli_user_create(struct cli *cli)
 {
     struct kafka_alter_user_scram_credentials_request request;
     struct kafka_alter_user_scram_credentials_request_upsertion both[HASH_COUNT];
-    char password[PASSWORD_SIZE_MAX];
+    char password[CLI_USER_PASSWORD_SIZE_MAX];
     enum cli_exit result = cli_cluster_open(cli);
     if (!result)
-        result = read_password(cli, password);
+        result = cli_user_read_password(cli, password);
     if (result)
         return result;
     kafka_alter_user_scram_credentials_request_init(&request);

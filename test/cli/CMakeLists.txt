@@ -21,3 +21,9 @@ leat_talk(NAME talk_cli_transactions SCRIPT transactions.py LABEL talk TIMEOUT 3
 leat_talk(NAME talk_cli_damage SCRIPT damage.py LABEL talk TIMEOUT 180
           ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_cli_sql SCRIPT sql.py LABEL talk TIMEOUT 120 ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_cli_inputs SCRIPT inputs.py LABEL talk TIMEOUT 180
+          ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_cli_profiles SCRIPT profiles.py LABEL talk TIMEOUT 180
+          ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_cli_schemas SCRIPT schemas.py LABEL talk TIMEOUT 180
+          ENV LEAT=$<TARGET_FILE:leat>)

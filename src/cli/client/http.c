@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/tls.h"
 #include "lib/base/base64.h"
@@ -32,9 +33,11 @@ static const char *basic(struct cli *cli, struct slice authorization)
     return cli_words(cli, "Basic %s", (const char *)text);
 }
 
-enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out)
+/* `given` is the address that the flag stands for, or NULL. */
+static enum cli_exit init(struct cli *cli, enum cli_flag flag, const char *given,
+                          struct cli_http *out)
 {
-    const char *given = cli_flags_text(&cli->flags, CLI_FLAG_HTTP, getenv("LEAT_HTTP"));
+    cli_profiles_guard(cli, flag, given);
     const char *protocol = cli_property_get(cli, "security.protocol", "plaintext");
     const char *name = cli_property_get(cli, "sasl.username", "");
     struct cli_ask_address address;
@@ -58,12 +61,26 @@ enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out)
         const char *password = cli_property_get(cli, "sasl.password", "");
         out->authorization = basic(cli, slice_text(cli_words(cli, "%s:%s", name, password)));
     }
-    if (!cli_ask_parse_address(text, "8222", &cli->arena, &address))
+    if (!cli_ask_parse_address(text, flag == CLI_FLAG_HTTP ? "8222" : "8081", &cli->arena,
+                               &address))
         return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT or https://USER:PASSWORD@HOST:PORT",
-                        "'%s' is not an HTTP address", given ? given : cli->bootstrap);
+                        "'%s' is not an HTTP address",
+                        given && strchr(given, '@') ? strrchr(given, '@') + 1
+                                                    : cli_string(cli, text));
     out->host = address.host;
     out->port = given && *given ? address.port : "8222";
     return CLI_OK;
+}
+
+enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out)
+{
+    return init(cli, CLI_FLAG_HTTP, cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP"), out);
+}
+
+enum cli_exit cli_http_init_registry(struct cli *cli, struct cli_http *out)
+{
+    const char *given = cli_profiles_address(cli, CLI_FLAG_REGISTRY, "LEAT_REGISTRY");
+    return given ? init(cli, CLI_FLAG_REGISTRY, given, out) : cli_http_init(cli, out);
 }
 
 /* --- request ---------------------------------------------------------------------------------- */
@@ -110,12 +127,12 @@ static enum cli_exit open_connection(struct cli_http *http)
     return result;
 }
 
-static enum cli_exit send_all(struct cli_http *http, const char *path, struct slice body)
+static enum cli_exit send_all(struct cli_http *http, const char *request, struct slice body)
 {
     struct text text;
     bool is_v6 = strchr(http->host, ':') != NULL;
     text_init(&text);
-    text_add_format(&text, "POST %s HTTP/1.1\r\nHost: %s%s%s:%s\r\n", path, is_v6 ? "[" : "",
+    text_add_format(&text, "%s HTTP/1.1\r\nHost: %s%s%s:%s\r\n", request, is_v6 ? "[" : "",
                     http->host, is_v6 ? "]" : "", http->port);
     if (http->authorization)
         text_add_format(&text, "Authorization: %s\r\n", http->authorization);
@@ -150,7 +167,8 @@ static enum cli_exit read_head(struct cli_http *http)
     return err ? fail_io(http, err) : CLI_OK;
 }
 
-enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body)
+static enum cli_exit start(struct cli_http *http, const char *request, struct slice body,
+                           bool has_deadline)
 {
     http->status = 0;
     http->left = 0;
@@ -158,12 +176,16 @@ enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slic
     http->error = SLICE_NULL;
     enum cli_exit result = open_connection(http);
     if (!result)
-        result = send_all(http, path, body);
-    /* A query may take a long time, so only an explicit --timeout applies. */
-    http->deadline_ms = cli_flags_has(&http->cli->flags, CLI_FLAG_TIMEOUT)
-                            ? cli_conn_now_ms() + http->cli->timeout_ms
-                            : INT64_MAX;
+        result = send_all(http, request, body);
+    http->deadline_ms = has_deadline ? cli_conn_now_ms() + http->cli->timeout_ms : INT64_MAX;
     return result ? result : read_head(http);
+}
+
+enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body)
+{
+    /* A query may take a long time, so only an explicit --timeout applies. */
+    return start(http, cli_words(http->cli, "POST %s", path), body,
+                 cli_flags_has(&http->cli->flags, CLI_FLAG_TIMEOUT));
 }
 
 /* --- response --------------------------------------------------------------------------------- */
@@ -224,6 +246,31 @@ enum cli_exit cli_http_read(struct cli_http *http, struct text *out, bool *out_i
     if (!result)
         err = cli_conn_read_line(&http->conn, http->deadline_ms, line, sizeof(line));
     return err ? fail_io(http, err) : result;
+}
+
+enum cli_exit cli_http_call(struct cli_http *http, const char *request, struct slice body,
+                            struct slice *out)
+{
+    struct text text = {0};
+    bool is_eof = false;
+    enum cli_exit result = start(http, request, body, true);
+    while (!result && !is_eof)
+        result = text.size > CHUNK_SIZE_MAX ? unreachable(http, "the response is too long")
+                                            : cli_http_read(http, &text, &is_eof);
+    cli_http_close(http);
+    *out = slice_text(cli_string(http->cli, text_slice(&text)));
+    text_deinit(&text);
+    return result;
+}
+
+enum cli_exit cli_http_fail_login(const struct cli_http *http)
+{
+    if (http->authorization)
+        return cli_fail(http->cli, CLI_DENIED, NULL,
+                        "the server rejected the user name or password");
+    return cli_fail(http->cli, CLI_DENIED,
+                    "log in with -X sasl.username=NAME -X sasl.password=PASSWORD",
+                    "the server requires a login");
 }
 
 void cli_http_close(struct cli_http *http)

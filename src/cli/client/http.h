@@ -5,7 +5,7 @@
 #include "cli/client/conn.h"
 #include "cli/term/cli.h"
 
-/* A client for the HTTP address from --http, LEAT_HTTP or the bootstrap host. */
+/* A client for the HTTP address from --http, LEAT_HTTP, the profile or the bootstrap host. */
 struct cli_http {
     struct cli *cli;
     const char *host;
@@ -22,6 +22,14 @@ struct cli_http {
 };
 
 enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out);
+/* The same for the schema registry, whose default is the HTTP address. */
+enum cli_exit cli_http_init_registry(struct cli *cli, struct cli_http *out);
+/* Sends a request, such as "GET /subjects", and reads the whole response into the arena within the
+ * timeout. Sets the status, and closes the connection. */
+enum cli_exit cli_http_call(struct cli_http *http, const char *request, struct slice body,
+                            struct slice *out);
+/* Reports a response with status 401. */
+enum cli_exit cli_http_fail_login(const struct cli_http *http);
 /* Connects and sends the JSON body. Returns after the response head, with the status set. */
 enum cli_exit cli_http_post(struct cli_http *http, const char *path, struct slice body);
 /* Appends the next part of the response body to out. Sets *out_is_eof at the end of the body. */

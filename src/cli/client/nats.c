@@ -6,6 +6,7 @@
 
 #include "cli/client/cluster.h"
 #include "cli/client/conn.h"
+#include "cli/client/profiles.h"
 #include "cli/client/tls.h"
 #include "lib/json/json.h"
 
@@ -40,7 +41,7 @@ static struct slice parse_credentials(struct cli *cli, struct slice text,
 
 bool cli_nats_address_parse(struct cli *cli, struct cli_nats_address *out)
 {
-    const char *given = cli_flags_text(&cli->flags, CLI_FLAG_NATS, getenv("NATS_URL"));
+    const char *given = cli_profiles_address(cli, CLI_FLAG_NATS, "NATS_URL");
     struct cli_ask_address address = {.port = "4222"};
     *out = (struct cli_nats_address){.given = given && *given ? given : NULL};
     struct slice first = slice_text(out->given ? out->given : cli->bootstrap);
@@ -96,6 +97,7 @@ static enum cli_exit open_connection(struct session *session)
                                                        : "the response is not from a NATS server");
     if (!info_has_flag(slice_text(session->line + 5), "tls_required"))
         return CLI_OK;
+    cli_profiles_guard(cli, CLI_FLAG_NATS, session->target.given);
     enum cli_exit result = cli_tls_open(cli, &tls);
     if (!result && !tls)
         result = cli_fail(cli, CLI_USAGE, "add -X security.protocol=ssl -X ssl.ca.location=FILE",

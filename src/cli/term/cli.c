@@ -113,6 +113,17 @@ bool cli_confirm(struct cli *cli, const char *what)
     return false;
 }
 
+bool cli_proceed(struct cli *cli, const char *what, enum cli_exit *out_exit)
+{
+    if (cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN))
+        cli_note(cli, "This would %s.", what);
+    else if (cli_confirm(cli, what))
+        return true;
+    else
+        *out_exit = CLI_USAGE;
+    return false;
+}
+
 int64_t cli_now_ms(void)
 {
     struct timespec now;

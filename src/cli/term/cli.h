@@ -8,6 +8,7 @@
 
 struct cli_cluster;
 struct cli_command;
+struct json_node;
 
 /* The exit codes of the program. Functions that return one have said what went wrong. */
 enum cli_exit {
@@ -38,9 +39,11 @@ struct cli {
     char **arguments; /* those that are no flags */
     size_t argument_count;
     enum cli_format format;
-    const char *bootstrap;  /* "HOST:PORT[,HOST:PORT...]" */
-    const char *properties; /* LEAT_PROPERTIES; NULL: none */
-    int timeout_ms;         /* for each question to a server */
+    const char *bootstrap;           /* "HOST:PORT[,HOST:PORT...]" */
+    const char *properties;          /* LEAT_PROPERTIES; NULL: none */
+    const struct json_node *profile; /* the profile in effect, or NULL */
+    bool withholds_credentials;      /* those of the profile */
+    int timeout_ms;                  /* for each question to a server */
     bool in_is_terminal;
     bool out_is_terminal;
     bool error_is_terminal;
@@ -67,6 +70,8 @@ void cli_note(struct cli *cli, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Before something is destroyed: true with --yes, or when a person at the terminal agrees. False
  * says why. what: "delete topic orders and its 12 records". */
 bool cli_confirm(struct cli *cli, const char *what);
+/* Like cli_confirm(), and only describes the change with --dry-run. Sets *out_exit if refused. */
+bool cli_proceed(struct cli *cli, const char *what, enum cli_exit *out_exit);
 /* The wall clock. */
 int64_t cli_now_ms(void);
 /* Waits. */

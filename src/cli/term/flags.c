@@ -10,6 +10,39 @@ static const struct cli_flag_row flag_rows[] = {
 #undef CLI_FLAG
 };
 
+/* The spellings of Kafka's scripts, rpk and the nats tool. */
+static const struct alias {
+    const char *name;
+    enum cli_flag flag;
+    const char *value; /* implied by the name; NULL: as for the flag */
+} aliases[] = {
+    {"bootstrap-server", CLI_FLAG_BOOTSTRAP, NULL},
+    {"brokers", CLI_FLAG_BOOTSTRAP, NULL},
+    {"broker-list", CLI_FLAG_BOOTSTRAP, NULL},
+    {"context", CLI_FLAG_PROFILE, NULL},
+    {"json", CLI_FLAG_FORMAT, "json"},
+    {"from-beginning", CLI_FLAG_OFFSET, "start"},
+    {"max-messages", CLI_FLAG_COUNT, NULL},
+    {"count", CLI_FLAG_COUNT, NULL},
+    {"replication-factor", CLI_FLAG_REPLICAS, NULL},
+    {"config", CLI_FLAG_SET, NULL},
+    {"topic-config", CLI_FLAG_SET, NULL},
+};
+
+/* Finds a flag by its name or an alias. *out_value is the value that an alias implies, or NULL. */
+static bool find_long(struct slice name, enum cli_flag *out, const char **out_value)
+{
+    *out_value = NULL;
+    for (size_t i = 0; i < COUNT_OF(aliases); i++) {
+        if (slice_equal_text(name, aliases[i].name)) {
+            *out = aliases[i].flag;
+            *out_value = aliases[i].value;
+            return true;
+        }
+    }
+    return cli_flags_find(name, out);
+}
+
 const struct cli_flag_row *cli_flags_row(enum cli_flag flag)
 {
     CHECK((size_t)flag < COUNT_OF(flag_rows));
@@ -109,16 +142,23 @@ static enum err parse_long(struct parsing *p, const char *argument)
     struct slice name =
         slice_make(argument, equals ? (size_t)(equals - argument) : strlen(argument));
     enum cli_flag flag;
-    if (!cli_flags_find(name, &flag) ||
+    const char *implied;
+    /* Kafka's scripts name the topic with a flag. */
+    if (slice_equal_text(name, "topic") && (equals || p->at + 1 < p->count)) {
+        p->flags->arguments[p->flags->argument_count++] =
+            equals ? p->argv[p->at] + strlen("--topic=") : p->argv[++p->at];
+        return ERR_OK;
+    }
+    if (!find_long(name, &flag, &implied) ||
         !(cli_flags_is_global(flag) || cli_flags_listed(p->names, flag)))
         return unknown(p, name);
-    if (flag_rows[flag].value)
+    if (flag_rows[flag].value && !implied)
         return take_value(p, flag, equals ? equals + 1 : NULL);
     if (equals) {
-        diag_set(p->diag, "--%s takes no value", flag_rows[flag].name);
+        diag_set(p->diag, "--%.*s takes no value", (int)name.size, argument);
         return ERR_INVALID;
     }
-    add(p, flag, NULL);
+    add(p, flag, implied);
     return ERR_OK;
 }
 
@@ -167,15 +207,16 @@ size_t cli_flags_leading(char **argv, size_t count)
         const char *name = argv[at] + 1;
         const char *equals = strchr(name, '=');
         enum cli_flag flag = CLI_FLAG_HELP;
+        const char *implied = NULL;
         bool is_long = *name == '-';
         if (is_long)
             name++;
         size_t size = equals ? (size_t)(equals - name) : strlen(name);
-        bool known = is_long ? cli_flags_find(slice_make(name, size), &flag)
+        bool known = is_long ? find_long(slice_make(name, size), &flag, &implied)
                              : cli_flags_find_letter(*name, "", &flag);
         if (!known || !cli_flags_is_global(flag))
             break;
-        bool attached = is_long ? equals != NULL : name[1] != '\0';
+        bool attached = is_long ? equals || implied : name[1] != '\0';
         at += flag_rows[flag].value && !attached ? 2 : 1;
     }
     return MIN(at, count);

@@ -97,6 +97,10 @@ struct cli_template_input {
     size_t end;
     bool is_begun; /* what an editor puts before a text is behind us */
     bool is_over;
+    /* Set by the caller. JSON and formats with several fields always skip blank lines. */
+    bool skips_blank_lines;
+    size_t line;       /* on which the last record began */
+    size_t line_count; /* of the consumed input */
 };
 void cli_template_input_init(struct cli_template_input *input, FILE *file);
 void cli_template_input_deinit(struct cli_template_input *input);
@@ -107,6 +111,7 @@ void cli_template_input_deinit(struct cli_template_input *input);
 NODISCARD enum err cli_template_read(const struct cli_template *format,
                                      struct cli_template_input *input, struct arena *arena,
                                      struct cli_record *record, struct diag *diag);
-/* One line of JSON, as _render_json writes it; a text is taken for its UTF-8 bytes. */
+/* One line of JSON, as _render_json writes it; a text is taken for its UTF-8 bytes. Other JSON as a
+ * key or value is taken as written. On an error, diag names the field. */
 NODISCARD enum err cli_template_read_json(struct slice line, struct arena *arena,
-                                          struct cli_record *record);
+                                          struct cli_record *record, struct diag *diag);

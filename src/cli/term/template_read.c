@@ -5,7 +5,6 @@
 #include "cli/term/base64.h"
 #include "cli/term/template.h"
 #include "lib/base/endian.h"
-#include "lib/json/json.h"
 
 #define READ_SIZE ((size_t)64 << 10)
 
@@ -319,6 +318,16 @@ static enum err take_literal(struct reading *r, size_t at)
     return memcmp(bytes.data, text.data, text.size) == 0 ? ERR_OK : ERR_INVALID;
 }
 
+static const char *field_name(enum cli_template_kind kind)
+{
+    return is_size(kind)                    ? "size"
+           : kind == CLI_TEMPLATE_KEY       ? "key"
+           : kind == CLI_TEMPLATE_VALUE     ? "value"
+           : kind == CLI_TEMPLATE_PARTITION ? "partition"
+           : kind == CLI_TEMPLATE_TIME      ? "timestamp"
+                                            : "topic";
+}
+
 static enum err read_pieces(struct reading *r)
 {
     enum err err = ERR_OK;
@@ -330,8 +339,11 @@ static enum err read_pieces(struct reading *r)
             continue;
         }
         err = take_bytes(r, i, &bytes);
-        if (!err)
-            err = put_field(r, piece, bytes);
+        if (!err && (err = put_field(r, piece, bytes)) == ERR_INVALID)
+            diag_set(r->diag, "the %s is not %s, which -f requires", field_name(piece->kind),
+                     piece->as == CLI_TEMPLATE_HEX     ? "valid hexadecimal"
+                     : piece->as == CLI_TEMPLATE_PLAIN ? "a number of at least 0"
+                                                       : "valid Base64");
     }
     return err;
 }
@@ -349,7 +361,7 @@ static enum err read_json(struct reading *r)
                           "value_base64 for binary data");
         return ERR_INVALID;
     }
-    return line.data ? cli_template_read_json(line, r->arena, r->record) : ERR_NO_MEMORY;
+    return line.data ? cli_template_read_json(line, r->arena, r->record, r->diag) : ERR_NO_MEMORY;
 }
 
 /* Editors put a mark before a text: that of UTF-8 is left out, UTF-16 is refused. */
@@ -370,12 +382,48 @@ static enum err skip_mark(struct cli_template_input *input, struct diag *diag)
     return ERR_INVALID;
 }
 
+static void consume(struct cli_template_input *input, size_t size)
+{
+    struct slice bytes = held(input, 0);
+    for (size_t i = 0; i < size && i < bytes.size; i++)
+        input->line_count += bytes.data[i] == '\n';
+    input->start += size;
+}
+
+/* Skips blank lines. If the input is one line with CRs in it, these are its line ends. */
+static enum err skip_blank_lines(const struct cli_template *format,
+                                 struct cli_template_input *input)
+{
+    /* In other formats, a space or a tab may be the separator of two empty fields. */
+    const char *blanks = format->json || format->count <= 2 ? " \t\r" : "\r";
+    for (;;) {
+        size_t size;
+        enum err err = find_mark(input, 0, SLICE_LITERAL("\n"), MARK_OR_END, &size);
+        struct slice bytes = held(input, 0);
+        if (err || bytes.size == 0)
+            return err;
+        if (input->line_count == 0 && size == bytes.size && memchr(bytes.data, '\r', size)) {
+            for (size_t i = input->start; i < input->end; i++)
+                input->data[i] = input->data[i] == '\r' ? '\n' : input->data[i];
+            continue;
+        }
+        for (size_t i = 0; i < size; i++)
+            if (!memchr(blanks, bytes.data[i], strlen(blanks)))
+                return ERR_OK;
+        consume(input, MIN(size + 1, bytes.size));
+    }
+}
+
 enum err cli_template_read(const struct cli_template *format, struct cli_template_input *input,
                            struct arena *arena, struct cli_record *record, struct diag *diag)
 {
     enum err err = ERR_OK;
     if (!input->is_begun && (format->json || is_lines(format)))
         err = skip_mark(input, diag);
+    if (!err &&
+        (format->json || (is_lines(format) && (format->count > 2 || input->skips_blank_lines))))
+        err = skip_blank_lines(format, input);
+    input->line = input->line_count + 1;
     if (!err)
         err = need(input, 0, 1);
     if (err == ERR_TRUNCATED)
@@ -383,7 +431,7 @@ enum err cli_template_read(const struct cli_template *format, struct cli_templat
     struct reading r = {format, input, arena, record, diag, 0, -1, -1, -1};
     if (!err)
         err = format->json ? read_json(&r) : read_pieces(&r);
-    input->start += r.used;
+    consume(input, r.used);
     if (err && diag->text[0])
         return err;
     if (err == ERR_TRUNCATED)
@@ -395,143 +443,4 @@ enum err cli_template_read(const struct cli_template *format, struct cli_templat
     else if (err)
         diag_set(diag, "%s", err_text(err));
     return err;
-}
-
-/* --- JSON --- */
-
-static enum err read_json_text(struct json_reader *json, struct arena *arena, bool base64,
-                               struct slice *out)
-{
-    struct json_token token;
-    enum err err = json_read(json, &token);
-    if (err)
-        return err;
-    if (token.kind == JSON_NULL) {
-        *out = SLICE_NULL;
-        return ERR_OK;
-    }
-    if (token.kind != JSON_STRING)
-        return ERR_INVALID;
-    struct slice text;
-    err = json_unescape(&token, arena, &text);
-    if (err)
-        return err;
-    if (!text.data)
-        text = slice_text("");
-    if (base64)
-        return cli_base64_decode(text, arena, out) ? ERR_OK : ERR_INVALID;
-    *out = text;
-    return ERR_OK;
-}
-
-static enum err read_json_number(struct json_reader *json, int64_t *out)
-{
-    struct json_token token;
-    enum err err = json_read(json, &token);
-    if (err || token.kind != JSON_NUMBER || !text_parse_i64(token.raw, out))
-        return err ? err : ERR_INVALID;
-    return ERR_OK;
-}
-
-static enum err read_json_header(struct json_reader *json, struct arena *arena,
-                                 struct cli_record_header *out)
-{
-    struct json_token token;
-    *out = (struct cli_record_header){slice_text(""), SLICE_NULL};
-    for (;;) {
-        enum err err = json_read(json, &token);
-        if (err || token.kind == JSON_END)
-            return err;
-        if (slice_equal_text(token.raw, "key"))
-            err = read_json_text(json, arena, false, &out->name);
-        else if (slice_equal_text(token.raw, "value"))
-            err = read_json_text(json, arena, false, &out->value);
-        else if (slice_equal_text(token.raw, "value_base64"))
-            err = read_json_text(json, arena, true, &out->value);
-        else
-            err = ERR_INVALID;
-        if (err)
-            return err;
-    }
-}
-
-static enum err read_json_headers(struct json_reader *json, struct arena *arena,
-                                  struct cli_record *record)
-{
-    struct json_token token;
-    enum err err = json_read(json, &token);
-    if (err || token.kind != JSON_ARRAY)
-        return err ? err : token.kind == JSON_NULL ? ERR_OK : ERR_INVALID;
-    struct cli_record_header *headers =
-        arena_alloc_array(arena, CLI_TEMPLATE_HEADER_MAX, sizeof(*headers));
-    size_t count = 0;
-    if (!headers)
-        return ERR_NO_MEMORY;
-    for (;;) {
-        err = json_read(json, &token);
-        if (err || token.kind == JSON_END)
-            break;
-        if (token.kind != JSON_OBJECT)
-            return ERR_INVALID;
-        if (count == CLI_TEMPLATE_HEADER_MAX)
-            return ERR_TOO_LARGE;
-        err = read_json_header(json, arena, &headers[count++]);
-        if (err)
-            return err;
-    }
-    record->headers = headers;
-    record->header_count = count;
-    return err;
-}
-
-static enum err read_json_member(struct json_reader *json, struct arena *arena, struct slice name,
-                                 struct cli_record *record)
-{
-    int64_t number = -1;
-    enum err err;
-    if (slice_equal_text(name, "key"))
-        return read_json_text(json, arena, false, &record->key);
-    if (slice_equal_text(name, "key_base64"))
-        return read_json_text(json, arena, true, &record->key);
-    if (slice_equal_text(name, "value"))
-        return read_json_text(json, arena, false, &record->value);
-    if (slice_equal_text(name, "value_base64"))
-        return read_json_text(json, arena, true, &record->value);
-    if (slice_equal_text(name, "headers"))
-        return read_json_headers(json, arena, record);
-    if (slice_equal_text(name, "topic")) {
-        struct slice ignored;
-        return read_json_text(json, arena, false, &ignored);
-    }
-    if (!slice_equal_text(name, "timestamp") && !slice_equal_text(name, "partition") &&
-        !slice_equal_text(name, "offset"))
-        return ERR_INVALID;
-    err = read_json_number(json, &number);
-    if (!err && slice_equal_text(name, "timestamp"))
-        record->timestamp_ms = number;
-    if (!err && slice_equal_text(name, "partition")) {
-        if (number < -1 || number > INT32_MAX)
-            return ERR_INVALID;
-        record->partition = (int32_t)number;
-    }
-    return err;
-}
-
-enum err cli_template_read_json(struct slice line, struct arena *arena, struct cli_record *record)
-{
-    struct json_reader json;
-    struct json_token token;
-    json_reader_init(&json, line);
-    enum err err = json_read(&json, &token);
-    if (err || token.kind != JSON_OBJECT)
-        return err ? err : ERR_INVALID;
-    while (!err) {
-        err = json_read(&json, &token);
-        if (err || token.kind == JSON_END)
-            break;
-        err = read_json_member(&json, arena, token.raw, record);
-    }
-    if (!err)
-        err = json_read(&json, &token);
-    return err || token.kind == JSON_DONE ? err : ERR_INVALID;
 }

@@ -211,7 +211,7 @@ static void test_json_there_and_back(void **state)
     cli_template_render_json(&sample, &line);
     struct cli_record back = {.partition = -1, .timestamp_ms = -1};
     struct slice bytes = slice_make(line.data, line.size - 1);
-    assert_int_equal(cli_template_read_json(bytes, *state, &back), ERR_OK);
+    assert_int_equal(cli_template_read_json(bytes, *state, &back, NULL), ERR_OK);
     assert_true(slice_equal(back.key, sample.key));
     assert_true(slice_equal(back.value, sample.value));
     assert_int_equal(back.timestamp_ms, sample.timestamp_ms);

@@ -156,13 +156,15 @@ bool schemas_parsed_encode(const struct schemas_parsed *parsed,
     arena_init(&encoder.arena, ENCODE_MEMORY_MAX);
     bool is_text = text_is_utf8(input->json);
     bool is_json = is_text && !json_parse(input->json, JSON_TREE_UNIQUE, &encoder.arena, &value);
+    /* A cell such as 123 is text, if the schema accepts text. */
+    is_json &= !input->has_cells || (is_json && value->kind == JSON_OBJECT);
     bool is_encoded = is_json && serialize(parsed, input, &encoder, value);
     bool is_nested = input->json.size > 0 && memchr("{[", input->json.data[0], 2);
     if (!is_json)
         diag_set(diag, is_text ? "the text is not valid JSON" : "the text is not valid UTF-8");
     if (!is_encoded && is_text && !is_nested) {
         out->size = start;
-        encoder.diag = NULL;
+        encoder.diag = input->has_cells ? diag : NULL;
         is_encoded = serialize(parsed, input, &encoder, &bare);
     }
     if (encoder.steps_left == 0 || out->failed)

@@ -1,0 +1,111 @@
+"""leat: CSV and JSON input, the spellings of other tools, quotas, SQL scripts and the demo."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+from lib import command
+from lib import sql
+
+TABLE = ('zip,card,name,total,paid\n'
+         '01234,4111111111111111111,"Zoë ""€""\nx",1.50,TRUE\n99,1,,-2,false\n')
+ROWS = ('01234 {"zip":"01234","card":"4111111111111111111","name":"Zoë \\"€\\"\\nx","total":1.50,'
+        '"paid":true}\n99 {"zip":"99","card":"1","name":null,"total":-2,"paid":false}\n')
+
+
+class InputsTest(sql.SqlCase, command.CommandCase):
+
+    def over_http(self, *args, **more):
+        return self.leat_both(*args, "--http", f"127.0.0.1:{self.http_port}", **more)
+
+    def test_csv_as_spreadsheets_save_it(self):
+        files = [TABLE, TABLE.encode("utf-8-sig"), TABLE.encode("cp1252"),
+                 TABLE.replace(",", "\t").encode("utf-16"), TABLE.encode("utf-16-be"),
+                 TABLE.replace(",", ";").replace(".", ",").replace("\n", "\r\n"),
+                 "sep=:\r" + TABLE.replace(",", ":").replace("\n", "\r"), f"\n{TABLE},,,,\n \n"]
+        for file in files:
+            self.leat("produce", "table", "-f", "csv", "--key-column", "zip", stdin=file)
+        self.assertEqual(self.leat("consume", "table", "-e", "-f", "%k %v\\n"), ROWS * len(files))
+
+    def test_a_column_of_doubtful_numbers_is_named(self):
+        done = self.leat_both("produce", "doubt", "-f", "csv", "--report", "%v",
+                              stdin='a, b, c\n1, x, "1,500"\nn/a, y, 2\n')
+        self.assertEqual(done.out, '{"a":"1","b":"x","c":"1,500"}{"a":"n/a","b":"y","c":"2"}')
+        self.assertRegex(done.err, "Column a .* line 3.\nColumn c .* line 2.\n")
+
+    def test_a_wrong_table_writes_nothing(self):
+        for file, words in (('a,b\n"1\n",2\n3\n', "line 4 has 1 field, but the header on line 1"),
+                            ('a,b\n1,"2\n', "line 2, field 2: the quote is never closed"),
+                            ("a,a\n", "two columns are named a"), ("a;b,c\n", "add --separator"),
+                            ("Title\na;b\n", "remove titles"), (b"PK\3\4\0\0", "binary file"),
+                            ("ä\n".encode() + b"\xe4\n", "line 2 is not UTF-8")):
+            done = self.leat_both("produce", "none", "-f", "csv", stdin=file, code=command.FAILED)
+            self.assertIn(words, done.err)
+        self.leat("topic", "describe", "none", code=command.NOT_FOUND)
+
+    def test_lines(self):
+        self.leat("produce", "lines", "-f", "json",
+                  stdin='\n{"key":7,"value":{"a": 1},"headers":{"h":"1"}}\r\n \n')
+        self.leat("produce", "lines", "-f", "%k,%v\\n", stdin="a,1\r\rb,2\r")
+        self.assertEqual(self.leat("consume", "lines", "-e", "-f", "%k|%v|%h\\n"),
+                         '7|{"a": 1}|h=1\na|1|\nb|2|\n')
+        for line, words in (('{"id":1}', "field id: -f json takes only"),
+                            ('{"vlaue":1}', "did you mean value?"), ("[]", "one object on each"),
+                            ('{"partition":"0"}', "field partition: "), ('{"key"', "invalid JSON")):
+            done = self.leat_both("produce", "lines", "-f", "json", stdin=f"{{}}\n\n{line}\n",
+                                  code=command.FAILED)
+            for part in ("line 3, record 2: ", words, "1 record before that was written"):
+                self.assertIn(part, done.err)
+
+    def test_spellings_of_other_tools(self):
+        address = self.server.address
+        for args in (("--brokers", address, "topic", "create", "alias", "--replication-factor=1"),
+                     ("topic", "produce", "--topic", "alias", "x", "--bootstrap-server", address)):
+            self.assertEqual(command.run("127.0.0.1:1", *args).code, command.OK)
+        read = self.leat("topic", "consume", "alias", "--from-beginning", "--max-messages", "1")
+        self.assertEqual(read, "x\n")
+        self.leat("topic", "add-partitions", "alias", "--num", "2")
+        self.leat("topic", "alter-config", "alias", "--set", "retention.ms=1h")
+        self.assertIn("3600000", self.leat("topic", "config", "alias", "retention.ms", "--json"))
+        rows = json.loads(self.leat("--json", "topic", "list", "ali*"))
+        self.assertEqual([(row["topic"], row["partitions"]) for row in rows], [("alias", 3)])
+        self.assertIn("nats tool", self.leat_both("stream", "ls", code=command.USAGE).err)
+
+    def test_quotas(self):
+        self.leat("quota", "set", "user:CN=a", "client:*", "producer_byte_rate=1mib")
+        self.assertEqual(self.leat_json("quota", "list"), [{
+            "user": "CN=a", "client": "*", "ip": None, "quota": "producer_byte_rate",
+            "value": "1048576"}])
+        self.leat("quota", "set", "a", "producer_byte_rate=1", code=command.USAGE)
+        self.leat("quota", "unset", "user:CN=a", "client:*", "producer_byte_rate")
+        self.assertEqual(self.leat_json("quota", "list"), [])
+
+    def test_sql_scripts(self):
+        script = "-- one;\rSELECT ';' AS a; /* ; */;\rSELECT 2 AS b;\r-- end"
+        self.assertEqual(self.over_http("sql", "--format", "jsonl", stdin=script).out,
+                         '{"a":";"}\n{"b":2}\n')
+        done = self.over_http("query", "SELECT 1 AS a;\nSELECT x; SELECT 3", code=command.FAILED)
+        self.assertEqual(done.out, "a\n1\n")
+        self.assertIn("Statement 2, on line 2, failed", done.err)
+
+    def test_demo(self):
+        self.leat("topic", "create", "mine")
+        done = self.leat_both("demo", "other", "mine", "-n", "1", code=command.USAGE)
+        self.assertIn("leat demo did not create it", done.err)
+        self.leat("topic", "describe", "other", code=command.NOT_FOUND)
+        for _ in range(2):
+            self.leat("demo", "-n", "200", "--rate", "10000")
+        orders, payments = ([json.loads(line) for line in self.leat("consume", name, "-e").split()]
+                            for name in ("orders", "payments"))
+        by_id = {order["id"]: order for order in orders}
+        self.assertEqual(sorted(by_id), list(range(1, 401)))
+        self.assertEqual(list(orders[0]), ["id", "shop", "customer", "total", "ts"])
+        self.assertTrue(any(by_id[i]["ts"] > by_id[i + 1]["ts"] for i in range(1, 200)))
+        self.assertTrue(340 < len(payments) < 400)
+        for payment in payments:
+            order = by_id.pop(payment["order_id"])
+            self.assertEqual(payment["amount"], order["total"])
+            self.assertGreaterEqual(payment["ts"], order["ts"])
+
+
+if __name__ == "__main__":
+    unittest.main()
