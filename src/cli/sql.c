@@ -325,7 +325,7 @@ static void note_help(struct cli *cli)
     cli_note(cli, "SELECT name FROM sys.topics lists the topics; each is a table: SELECT * FROM "
                   "orders LIMIT 5.\nTab completes names; Ctrl-D exits. A statement continues on "
                   "the next line if it is "
-                  "incomplete;\nCREATE continues until a semicolon or an empty line.");
+                  "incomplete;\nCREATE continues until a semicolon. An empty line discards it.");
 }
 
 static bool is_incomplete(struct slice script)
@@ -358,7 +358,9 @@ static enum cli_exit run_interactive(struct session *session)
             cli_out_of_memory();
         if (line.size > 0 && is_incomplete(text_slice(&script)))
             continue;
-        if (is_any(text_slice(&line), help))
+        if (line.size == 0 && script.size > 1)
+            cli_note(session->cli, "Discarded the incomplete statement.");
+        else if (is_any(text_slice(&line), help))
             note_help(session->cli);
         else
             (void)run_script(session, text_slice(&script));

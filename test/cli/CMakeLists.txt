@@ -27,3 +27,5 @@ leat_talk(NAME talk_cli_profiles SCRIPT profiles.py LABEL talk TIMEOUT 180
           ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_cli_schemas SCRIPT schemas.py LABEL talk TIMEOUT 180
           ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_cli_queries SCRIPT queries.py LABEL talk TIMEOUT 180
+          ENV LEAT=$<TARGET_FILE:leat>)

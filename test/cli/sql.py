@@ -185,6 +185,12 @@ class PromptTest(SqlCommandCase):
         self.assertEqual(self.history.read_text().splitlines(),
                          [f"SELECT {number} + 1 AS a" for number in (1, 20, 30, 40)])
 
+    def test_incomplete_statements_continue(self):
+        prompt = Prompt(self)
+        prompt.enter("SELECT (50 +\n1) AS a\n", "51\r\n")
+        prompt.enter("CREATE SINK s\n\n", "Discarded the incomplete statement")
+        prompt.leave()
+
     def test_pasted_lines_are_separate_queries(self):
         prompt = Prompt(self)
         prompt.enter("SELECT 10 + 1 AS a\nSELECT 20 + 1 AS a\n", "11\r\n")
