@@ -184,7 +184,10 @@ enum cli_exit cli_schema_create(struct cli *cli)
     if (result)
         return result;
     struct cli_doc *doc = cli_doc_record(cli);
-    version_add(cli, doc, found, json_get_int(found, "id"));
+    int64_t version = json_get_int(found, "version"); /* older registries omit it */
+    cli_doc_add_text(cli, doc, "subject", slice_text(cli->arguments[0]));
+    cli_doc_add(cli, doc, "version", version > 0 ? CLI_DOC_NUMBER : CLI_DOC_NULL, version);
+    cli_doc_add(cli, doc, "id", CLI_DOC_NUMBER, json_get_int(found, "id"));
     return cli_doc_print(cli, doc);
 }
 
