@@ -8,6 +8,7 @@
 #include "kafka/authorizer.h"
 #include "kafka/endpoint.h"
 #include "kafka/handlers.h"
+#include "kafka/internal.h"
 #include "kafka/quota.h"
 #include "kafka/routing.h"
 #include "kafka/share.h"
@@ -145,21 +146,39 @@ static void kafka_conn_mute(struct kafka_conn *conn, uint64_t delay_ms)
     core_timer_set(core, &conn->timer, core_now_ns(core) + open_ms * 1000000);
 }
 
-static void kafka_conn_open(struct conn *conn, void *arg)
+/* Returns NULL after aborting the connection. */
+static struct kafka_conn *kafka_conn_new(struct conn *conn, const struct kafka_listener *listener)
 {
     struct kafka_conn *state = calloc(1, sizeof(*state));
     if (!state) {
         conn_abort(conn, CONN_CLOSED_MEMORY);
-        return;
+        return NULL;
     }
     state->conn = conn;
-    state->listener = arg;
+    state->listener = listener;
     state->principal = &security_principal_anonymous;
     state->id = ++kafka_core(conn_core(conn))->conn_id_last;
     list_init(&state->requests);
     core_timer_init(&state->timer, kafka_conn_unmute);
     conn_set_state(conn, state);
     kafka_usage_open(&state->usage, state);
+    return state;
+}
+
+static void kafka_conn_open_internal(struct conn *conn, void *arg)
+{
+    static const struct kafka_listener none = {.name = "PLAINTEXT"};
+    const struct kafka_listener *first = kafka_core(conn_core(conn))->kafka->listeners;
+    struct kafka_conn *state = kafka_conn_new(conn, first ? first : &none);
+    if (state)
+        kafka_conn_set_principal(state, security_principal_ref(arg));
+}
+
+static void kafka_conn_open(struct conn *conn, void *arg)
+{
+    struct kafka_conn *state = kafka_conn_new(conn, arg);
+    if (!state)
+        return;
     if (state->listener->tls) {
         state->tls = security_tls_ref(state->listener->tls);
         conn_secure(conn, security_tls_context(state->tls), KAFKA_TLS_TIMEOUT_MS);
@@ -551,5 +570,13 @@ const struct conn_ops kafka_conn_ops = {
     .can_move = kafka_conn_can_move,
     .on_leave = kafka_conn_leave,
     .on_move = kafka_conn_moved,
+    .on_shutdown = kafka_conn_shutdown,
+};
+
+const struct conn_ops kafka_internal_ops = {
+    .on_open = kafka_conn_open_internal,
+    .on_input = kafka_conn_input,
+    .on_drain = kafka_conn_drained,
+    .on_close = kafka_conn_closed,
     .on_shutdown = kafka_conn_shutdown,
 };

@@ -10,6 +10,7 @@
 #include "nats/audit.h"
 #include "nats/closed.h"
 #include "nats/events.h"
+#include "nats/internal.h"
 #include "nats/move.h"
 #include "nats/view.h"
 #include "nats/websocket.h"
@@ -333,14 +334,15 @@ void nats_conn_set_limits(struct nats_conn *conn)
     };
 }
 
-static void nats_conn_opened(struct conn *conn, void *arg)
+/* Returns NULL if the connection is refused. */
+static struct nats_conn *nats_conn_new(struct conn *conn)
 {
-    struct nats *nats = arg;
     struct nats_core *home = nats_state_of(conn_core(conn));
+    struct nats *nats = home->nats;
     struct nats_conn *state = calloc(1, sizeof(*state));
     if (!state) {
         conn_abort(conn, CONN_CLOSED_MEMORY);
-        return;
+        return NULL;
     }
     unsigned count_max = home->config->connections_max;
     bool is_full = count_max > 0 && nats_conn_count(nats) >= count_max;
@@ -368,12 +370,32 @@ static void nats_conn_opened(struct conn *conn, void *arg)
     metric_add(&home->counters.here, 1);
     conn_set_state(conn, state);
     nats_info_make_nonce(state);
-    if (!is_full) {
-        nats_tls_open(state);
-        return;
-    }
+    if (!is_full)
+        return state;
     nats_info_send(state, false); /* without it clients take no error for one */
     nats_conn_fail(state, NATS_ERROR_MAX_CONNECTIONS);
+    return NULL;
+}
+
+static void nats_conn_opened(struct conn *conn, void *arg)
+{
+    struct nats_conn *state = nats_conn_new(conn);
+    if (state)
+        nats_tls_open(state);
+}
+
+static void nats_conn_opened_internal(struct conn *conn, void *arg)
+{
+    struct nats_conn *state = nats_conn_new(conn);
+    if (!state)
+        return;
+    state->connect = (struct wire_nats_connect){
+        .headers = true, .no_responders = true, .name = SLICE_LITERAL("leat-console")};
+    state->has_info = true;
+    if (!nats_connect_use(state, security_principal_ref(arg)))
+        return;
+    nats_events_connect(state);
+    nats_ping_start(state);
 }
 
 static enum nats_reason reason_of(enum conn_close_reason reason)
@@ -508,5 +530,13 @@ const struct conn_ops nats_conn_ops = {
     .on_wish = nats_move_on_wish,
     .on_leave = nats_conn_leaves,
     .on_move = nats_conn_arrives,
+    .on_shutdown = nats_conn_shutdown,
+};
+
+const struct conn_ops nats_internal_ops = {
+    .on_open = nats_conn_opened_internal,
+    .on_input = nats_conn_input,
+    .on_drain = nats_conn_drained,
+    .on_close = nats_conn_closed,
     .on_shutdown = nats_conn_shutdown,
 };

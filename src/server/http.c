@@ -2,9 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/http.h"
 
+#include "kafka/internal.h"
+#include "nats/internal.h"
 #include "server/settings/address.h"
 #include "server/settings/sasl.h"
 #include "service/query/tables.h"
+
+#define SESSION_MS (INT64_C(12) * 3600 * 1000)
 
 /* Returns the delay before the response to a failed login, which is the same as on the Kafka
  * listeners. */
@@ -34,7 +38,9 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .reactor = reactor,
         .base_path = settings->http_base_path,
         .login = server_login,
+        .renew = server_login_renew,
         .login_arg = &http->login,
+        .session_ms = SESSION_MS,
         .trusted_networks = settings->console_networks,
     };
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
@@ -124,6 +130,9 @@ static enum err add_console(struct server_http *http, struct reactor *reactor,
         .nats_port = port_of(places->nats),
         .disconnect = server_disconnect,
         .disconnect_arg = &http->disconnect,
+        .kafka = {&kafka_internal_ops, server_login_kafka_admits},
+        .nats = {&nats_internal_ops, server_login_nats_admits},
+        .login_arg = &http->login,
         .is_member = settings->cluster.is_on,
         .has_cluster = settings->cluster.is_on && settings->cluster.holds_partitions,
         .is_read_only = settings->console_is_read_only,

@@ -7,8 +7,10 @@
 #include <strings.h>
 
 #include "lib/base/base64.h"
+#include "lib/base/hash.h"
 #include "lib/security/sasl.h"
 #include "nats/auth/login.h"
+#include "service/admin/session.h"
 #include "state/audit/audit.h"
 
 #define CREDENTIALS_SIZE_MAX 4096
@@ -149,6 +151,22 @@ static void attempt_done(struct core *core, struct core_work *work)
 
 /* --- credentials ------------------------------------------------------------------------------ */
 
+/* Returns a nonzero fingerprint of a stored secret, by which a session notices a change. */
+static uint64_t stamp_of(struct slice secret)
+{
+    static const uint64_t key[2];
+    return hash_siphash(key, slice_or_empty(secret)) | 1;
+}
+
+/* Returns 0 if the user does not exist. */
+static uint64_t credential_stamp(const struct security_credential *credential)
+{
+    const struct security_scram_keys *keys = credential->keys;
+    if (credential->password.data)
+        return stamp_of(credential->password);
+    return keys ? stamp_of(slice_make(keys->stored_key, security_scram_key_size(keys->hash))) : 0;
+}
+
 /* Parses "Basic " followed by name:password in Base64. */
 static bool read_basic(struct slice authorization, struct attempt *attempt)
 {
@@ -192,6 +210,7 @@ static void check_token(struct attempt *attempt, struct slice token)
 {
     attempt->is_nats = true;
     attempt->given.auth_token = token;
+    admin_session_set_stamp(attempt->call, stamp_of(attempt->config->token));
     list_push_back(&attempt->login->waiting, &attempt->node);
     work_next(reactor_core(attempt->login->reactor, 0), attempt->login);
 }
@@ -244,7 +263,9 @@ static void check(struct server_login *login, struct attempt *attempt)
     struct slice message = slice_make(attempt->text, 2 + name.size + attempt->given.pass.size);
     attempt->is_nats = nats_config_user(attempt->config, name) != NULL;
     attempt->next = SECURITY_SASL_WORK;
-    if (!attempt->is_nats)
+    if (attempt->is_nats) /* nats_login_renew() compares the passwords itself */
+        admin_session_set_stamp(attempt->call, stamp_of(name));
+    else
         attempt->next = security_sasl_step(&attempt->sasl, message);
     if (attempt->next == SECURITY_SASL_LOOKUP) {
         kafka_password_find(core, name, &credential);
@@ -255,6 +276,7 @@ static void check(struct server_login *login, struct attempt *attempt)
             check_token(attempt, attempt->given.pass);
             return;
         }
+        admin_session_set_stamp(attempt->call, credential_stamp(&credential));
         attempt->next = security_sasl_set_credential(&attempt->sasl, &credential);
     }
     if (attempt->next != SECURITY_SASL_WORK) {
@@ -314,4 +336,59 @@ bool server_login_is_valid(void *arg, const struct security_principal *principal
     }
     nats_config_unref(config);
     return is_valid;
+}
+
+const struct security_principal *
+server_login_renew(void *arg, const struct security_principal *principal, uint64_t stamp)
+{
+    const struct server_login *login = arg;
+    struct nats_config *config = nats_config_now(login->nats);
+    const struct security_principal *now = NULL;
+    struct security_credential credential;
+    if (principal->owner) {
+        now = nats_login_renew(principal, principal->owner, config);
+    } else if (principal->login == SECURITY_LOGIN_TOKEN) {
+        if (config->token.data && stamp_of(config->token) == stamp)
+            now = security_principal_ref(principal);
+    } else if (!nats_config_user(config, principal->name)) { /* that user would take precedence */
+        kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
+        if (credential_stamp(&credential) == stamp)
+            now = security_principal_new(&(struct security_principal_options){
+                .login = principal->login, .account = credential.account, .name = principal->name});
+    }
+    nats_config_unref(config);
+    if (now && security_principal_is_same(now, principal))
+        return now;
+    security_principal_unref(now);
+    return NULL;
+}
+
+bool server_login_kafka_admits(void *arg, const struct admin_call *call)
+{
+    const struct server_login *login = arg;
+    const struct security_principal *principal = admin_principal(call);
+    struct security_credential credential;
+    if (login->kafka_is_open || !login->has_kafka)
+        return true;
+    if (!principal->owner)
+        return principal->login != SECURITY_LOGIN_NONE && principal->login != SECURITY_LOGIN_TOKEN;
+    /* A NATS user, whom a Kafka listener may know by the same name and password. */
+    const struct nats_user *user = nats_config_user(principal->owner, principal->name);
+    kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
+    return user && credential.password.data && slice_equal(credential.password, user->password);
+}
+
+bool server_login_nats_admits(void *arg, const struct admin_call *call)
+{
+    const struct server_login *login = arg;
+    const struct security_principal *principal = admin_principal(call);
+    struct nats_config *config = nats_config_now(login->nats);
+    /* A principal from before a reload is refused, because its permissions may have changed. */
+    bool is_user = principal->owner == config ||
+                   (principal->login == SECURITY_LOGIN_TOKEN && config->token.data);
+    bool is_admitted = nats_config_needs_login(config)
+                           ? is_user && !nats_login_has_moved(principal, config)
+                           : slice_equal_text(principal->account, SECURITY_ACCOUNT_GLOBAL);
+    nats_config_unref(config);
+    return is_admitted && login->has_nats && (login->nats_asks_names || admin_verified_tls(call));
 }

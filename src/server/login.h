@@ -27,3 +27,9 @@ void server_login(void *arg, struct slice authorization, struct admin_call *call
 /* Returns true if the principal still exists with the same rights; arg as above. A user with
  * subject permissions must log in again after every reload, since they may have changed. */
 bool server_login_is_valid(void *arg, const struct security_principal *principal);
+/* The renew function of struct admin_options; arg as above. */
+const struct security_principal *
+server_login_renew(void *arg, const struct security_principal *principal, uint64_t stamp);
+/* Return whether the call's user could also connect to the Kafka or the NATS port; arg as above. */
+bool server_login_kafka_admits(void *arg, const struct admin_call *call);
+bool server_login_nats_admits(void *arg, const struct admin_call *call);

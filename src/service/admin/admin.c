@@ -140,6 +140,7 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
         return (struct conn_taken){0, 0};
     }
     *call = asked;
+    core_timer_init(&call->session_timer, admin_session_recheck);
     call->body = request->has_chunks ? admin_chunks_take(&conn->chunks, input, call->query_bytes)
                                      : slice_make(input.data, request->body_size);
     call->bytes = buf_ref(range.buf);
@@ -238,6 +239,8 @@ enum err admin_open(const struct admin_options *options, struct admin **out)
         return ERR_NO_MEMORY;
     admin->options = *options;
     list_init(&admin->conns);
+    list_init(&admin->session_list);
+    map_init(&admin->sessions, core_random(reactor_core(options->reactor, 0)));
     *out = admin;
     return ERR_OK;
 }
@@ -251,6 +254,7 @@ void admin_add(struct admin *admin, struct admin_pages *pages)
 void admin_review(struct admin *admin,
                   bool (*counts)(void *arg, const struct security_principal *principal), void *arg)
 {
+    admin_session_review(admin);
     list_for_each (node, &admin->conns) {
         const struct admin_conn *conn = LIST_ENTRY(node, struct admin_conn, node);
         const struct admin_call *call = conn->call;
@@ -267,6 +271,7 @@ void admin_secure(struct admin *admin, struct security_tls *tls)
 
 void admin_close(struct admin *admin)
 {
+    admin_session_close(admin);
     security_tls_unref(admin->tls);
     free(admin);
 }

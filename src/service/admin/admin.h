@@ -64,7 +64,12 @@ struct admin_options {
     struct reactor *reactor;
     struct slice base_path; /* before every page's; empty or "/..." without a slash at its end */
     admin_login_fn login;   /* NULL: nobody logs in */
+    /* Returns a reference to the current principal of a session's user, or NULL if the user is gone
+     * or the secret no longer has this stamp (session.h). */
+    const struct security_principal *(*renew)(void *arg, const struct security_principal *principal,
+                                              uint64_t stamp);
     void *login_arg;
+    int64_t session_ms;            /* lifetime of a login session */
     struct slice trusted_networks; /* for ADMIN_LOCAL: "10.0.0.0/8,fd00::/8"; null: none */
 };
 
@@ -135,6 +140,8 @@ void admin_begin(struct admin_call *call, const struct admin_http_head *head);
 bool admin_write(struct admin_call *call, struct slice piece);
 /* Whether the client has much to read yet: go on when drained was called. */
 bool admin_is_full(const struct admin_call *call);
+/* Returns the number of bytes that are queued for the client. */
+size_t admin_output_size(const struct admin_call *call);
 /* is_whole false: it failed on its way, and the client shall notice. */
 void admin_end(struct admin_call *call, bool is_whole);
 /* Ends an answer that failed on its way. A client that has sent "TE: trailers" gets the message as

@@ -15,6 +15,9 @@
 
 #include <cmocka.h>
 
+#include "service/admin/session.h"
+#include "service/admin/state.h"
+
 #define TURNS_MAX 20000
 #define HEAD      "Host: localhost:8222\r\n\r\n"
 
@@ -22,7 +25,7 @@ struct world {
     struct budget budget;
     struct reactor *reactor;
     struct admin *admin;
-    struct admin_page list[5];
+    struct admin_page list[6];
     struct admin_pages pages;
     struct admin_call *waiting; /* a call that has no response yet */
     struct sockaddr_storage address;
@@ -78,6 +81,20 @@ static void login(void *arg, struct slice authorization, struct admin_call *call
     admin_admit(call, principal);
 }
 
+static const struct security_principal *renew(void *arg, const struct security_principal *principal,
+                                              uint64_t stamp)
+{
+    return security_principal_ref(principal);
+}
+
+static void start_session(void *arg, struct slice query, struct admin_call *call)
+{
+    uint8_t token[ADMIN_SESSION_TOKEN_SIZE + 1] = {[ADMIN_SESSION_TOKEN_SIZE] = '.'};
+    admin_session_set_stamp(call, 1);
+    assert_int_equal(admin_session_start(call, token), ERR_OK);
+    admin_answer(call, 200, slice_make(token, sizeof(token)));
+}
+
 static int setup(void **state)
 {
     struct world *world = calloc(1, sizeof(*world));
@@ -89,7 +106,7 @@ static int setup(void **state)
     struct reactor_options reactor = {
         .os = os_posix(), .budget = &world->budget, .core_count = 1, .buffers_keep_bytes = 1 << 20};
     assert_int_equal(reactor_open(&reactor, &world->reactor), ERR_OK);
-    struct admin_options options = {.reactor = world->reactor, .login = login};
+    struct admin_options options = {.reactor = world->reactor, .login = login, .renew = renew};
     assert_int_equal(admin_open(&options, &world->admin), ERR_OK);
     world->list[0] = (struct admin_page){.path = "/echo",
                                          .content_type = "text/plain",
@@ -102,6 +119,8 @@ static int setup(void **state)
         (struct admin_page){.path = "/later", .fn = later, .arg = world, .rules = ADMIN_OPEN};
     world->list[3] = (struct admin_page){.path = "/echo/deep", .fn = pieces, .rules = ADMIN_OPEN};
     world->list[4] = (struct admin_page){.path = "/unruled", .fn = pieces};
+    world->list[5] =
+        (struct admin_page){.path = "/login", .fn = start_session, .rules = ADMIN_KNOWN};
     world->pages = (struct admin_pages){.pages = world->list, .count = COUNT_OF(world->list)};
     admin_add(world->admin, &world->pages);
     address->sin_family = AF_INET;
@@ -155,6 +174,31 @@ static void test_bodies(void **state)
                  "HTTP/1.1 100 Continue\r\n\r\n");
     send_request(world, "hi", "POST  hi ANONYMOUS");
     send_request(world, "GET /echo HTTP/1.1\r\nAuthorization: Basic right\r\n" HEAD, "GET   ann");
+}
+
+/* Starts a session with this lifetime, and formats a request that uses it. */
+static void log_in(struct world *world, int64_t session_ms, char out[256])
+{
+    world->admin->options.session_ms = session_ms;
+    const char *got =
+        send_request(world, "GET /login HTTP/1.1\r\nAuthorization: Basic right\r\n" HEAD, ".");
+    (void)snprintf(out, 256, "GET /echo HTTP/1.1\r\nLeat-Session: %.43s\r\n" HEAD,
+                   strstr(got, "\r\n\r\n") + 4);
+}
+
+static void test_sessions_expire_and_are_limited(void **state)
+{
+    struct world *world = *state;
+    char oldest[256], request[256];
+    log_in(world, 0, request);
+    assert_non_null(strstr(send_request(world, request, "security.md)\n"), " 401 "));
+    log_in(world, INT32_MAX, oldest);
+    for (int i = 1; i < 256; i++)
+        log_in(world, INT32_MAX, request);
+    send_request(world, oldest, "GET   ann");
+    log_in(world, INT32_MAX, request);
+    assert_non_null(strstr(send_request(world, oldest, "security.md)\n"), " 401 "));
+    send_request(world, request, "GET   ann");
 }
 
 #define CHUNKED "POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n"
@@ -283,6 +327,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pieces, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_page_without_a_rule_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(test_old_clients, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_sessions_expire_and_are_limited, setup, teardown),
         cmocka_unit_test(test_refused),
         cmocka_unit_test_setup_teardown(test_own_pages_may_change, setup, teardown),
         cmocka_unit_test_setup_teardown(test_client_leaves, setup, teardown),

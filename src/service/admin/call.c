@@ -57,9 +57,14 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
         .content_type = "text/plain",
         .fields = "WWW-Authenticate: Basic realm=\"Leat\", charset=\"UTF-8\"\r\n"
                   "Cache-Control: no-store\r\n"};
+    /* A page that has its own login form must not make the browser show its Basic dialog. */
+    static const struct admin_http_head form_login = {
+        .status = 401,
+        .content_type = "text/plain",
+        .fields = "WWW-Authenticate: Leat-Session\r\nCache-Control: no-store\r\n"};
     if (!take_principal) {
         admin_answer_with(
-            call, &login,
+            call, admin_http_field(&call->request, "x-requested-with").data ? &form_login : &login,
             SLICE_LITERAL("authentication required: send a user name and password, or a token or "
                           "client certificate (see HTTPS in docs/security.md)\n"));
         return;
@@ -85,6 +90,8 @@ void admin_call_start(struct admin_call *call)
     const struct admin_options *options = &call->conn->admin->options;
     if (!(call->page->rules & (ADMIN_KNOWN | ADMIN_OPEN)))
         admin_answer(call, 403, SLICE_LITERAL("this page has no access rule\n"));
+    else if ((call->page->rules & ADMIN_KNOWN) && admin_session_token(call).data)
+        admin_admit(call, admin_session_principal(call));
     else if ((call->page->rules & ADMIN_KNOWN) && options->login)
         options->login(options->login_arg, admin_http_field(&call->request, "authorization"), call);
     else
@@ -127,6 +134,7 @@ static void call_free(struct admin_call *call)
         if (!keeps_alive(call))
             conn_close(conn->conn);
         conn->call = NULL;
+        core_timer_cancel(conn_core(conn->conn), &call->session_timer);
         conn_release(conn->conn);
         if (call->is_watched)
             conn_pause(conn->conn); /* so that resuming parses the input that arrived meanwhile */
@@ -191,6 +199,11 @@ bool admin_is_full(const struct admin_call *call)
     return call->conn && conn_output_full(call->conn->conn);
 }
 
+size_t admin_output_size(const struct admin_call *call)
+{
+    return call->conn ? conn_output_size(call->conn->conn) : 0;
+}
+
 void admin_end(struct admin_call *call, bool is_whole)
 {
     if (call->conn && !is_whole)
@@ -221,12 +234,14 @@ void admin_watch(struct admin_call *call, const struct admin_watch *watch)
     if (!call->conn || call->is_watched)
         return;
     call->is_watched = true;
+    admin_session_watch(call);
     /* a paused connection would not notice that the client closed it */
     conn_resume(call->conn->conn);
 }
 
 void admin_call_disconnected(struct admin_call *call)
 {
+    core_timer_cancel(conn_core(call->conn->conn), &call->session_timer);
     call->conn = NULL;
     if (call->watch.gone)
         call->watch.gone(call->watch.arg);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/base/map.h"
 #include "service/admin/admin.h"
 #include "service/admin/chunks.h"
 
@@ -9,6 +10,8 @@ struct admin {
     struct admin_options options;
     struct admin_pages *pages;
     struct list conns;
+    struct map sessions; /* by token */
+    struct list session_list;
     struct security_tls *tls; /* NULL without TLS */
 };
 
@@ -37,6 +40,8 @@ struct admin_call {
     struct slice body;
     struct buf *bytes; /* holds the request; NULL if it is in query_bytes */
     struct admin_watch watch;
+    uint64_t stamp;                  /* see admin_session_set_stamp() */
+    struct core_timer session_timer; /* set while a watched call has a session */
     bool is_watched;
     bool is_chunked;
     bool head_only;
@@ -51,6 +56,18 @@ void admin_call_start(struct admin_call *call);
 void admin_audit_response(const struct admin_call *call, int status, struct slice body);
 /* Notifies the call that its client has disconnected. */
 void admin_call_disconnected(struct admin_call *call);
+
+/* Returns the session token of the request, or a null slice. */
+struct slice admin_session_token(const struct admin_call *call);
+/* Returns a reference to the principal of the request's session, or NULL if it has ended. */
+const struct security_principal *admin_session_principal(const struct admin_call *call);
+/* Aborts the call's connection when its session ends. */
+void admin_session_watch(struct admin_call *call);
+/* The callback of admin_call.session_timer. */
+void admin_session_recheck(struct core *core, struct core_timer *timer);
+/* Ends the sessions of users who were removed or changed. */
+void admin_session_review(struct admin *admin);
+void admin_session_close(struct admin *admin);
 
 /* Returns false for a browser's cross-origin request, which must not change anything. */
 bool admin_origin_is_same(const struct admin_http_request *request);

@@ -5,6 +5,8 @@
 #include "lib/bus/bus.h"
 #include "service/console/state.h"
 
+#define READ_BODY_SIZE_MAX ((size_t)1 << 20)
+
 bool console_is_available(void)
 {
     return console_assets[0].path != NULL;
@@ -104,18 +106,29 @@ static void add_api_pages(struct console *console)
         const char *path;
         admin_fn fn;
         const char *act[4]; /* fields of struct admin_act; set for endpoints that make changes */
+        size_t read_body_size_max; /* nonzero for an endpoint that changes no data but takes POST */
     } all[CONSOLE_API_PAGES] = {
-        {"/api/v1/console", console_about, {NULL}},
-        {"/api/v1/acls/why", console_acl_why, {NULL}},
-        {"/api/v1/groups/why", console_group_why, {NULL}},
-        {"/api/v1/publish", console_publish, {"write", "topic", "topic"}},
-        {"/api/v1/publish/nats", console_nats_publish, {"write", "subject", "subject"}},
-        {"/api/v1/groups/offsets", console_offsets, {"alter", "group", "group", "topic"}},
-        {"/api/v1/connections/disconnect", console_disconnect, {"delete", "connection", "id"}},
-        {"/api/v1/topics/create", console_topic_create, {"create", "topic", "topic"}},
-        {"/api/v1/topics/delete", console_topic_delete, {"delete", "topic", "topic"}},
-        {"/api/v1/buckets/create", console_bucket_create, {"create", "bucket", "bucket", "holds"}},
-        {"/api/v1/objects", console_bucket_object, {"write", "bucket", "bucket"}},
+        {"/api/v1/console", console_about, {NULL}, 0},
+        {"/api/v1/acls/why", console_acl_why, {NULL}, 0},
+        {"/api/v1/groups/why", console_group_why, {NULL}, 0},
+        {"/api/v1/publish", console_publish, {"write", "topic", "topic"}, 0},
+        {"/api/v1/publish/nats", console_nats_publish, {"write", "subject", "subject"}, 0},
+        {"/api/v1/groups/offsets", console_offsets, {"alter", "group", "group", "topic"}, 0},
+        {"/api/v1/connections/disconnect", console_disconnect, {"delete", "connection", "id"}, 0},
+        {"/api/v1/topics/create", console_topic_create, {"create", "topic", "topic"}, 0},
+        {"/api/v1/topics/delete", console_topic_delete, {"delete", "topic", "topic"}, 0},
+        {"/api/v1/buckets/create",
+         console_bucket_create,
+         {"create", "bucket", "bucket", "holds"},
+         0},
+        {"/api/v1/objects", console_bucket_object, {"write", "bucket", "bucket"}, 0},
+        {"/api/v1/login", console_login, {NULL}, READ_BODY_SIZE_MAX},
+        {"/api/v1/logout", console_login_end, {NULL}, READ_BODY_SIZE_MAX},
+        {"/api/v1/kafka/describe", console_kafka_relay_describe, {NULL}, READ_BODY_SIZE_MAX},
+        {"/api/v1/kafka/alter", console_kafka_relay_alter, {"alter", "request"}, 0},
+        {"/api/v1/jetstream/describe", console_nats_relay_describe, {NULL}, READ_BODY_SIZE_MAX},
+        {"/api/v1/jetstream/alter", console_nats_relay_alter, {"alter", "stream", "api"}, 0},
+        {"/api/v1/subscribe", console_nats_relay_subscribe, {NULL}, READ_BODY_SIZE_MAX},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         bool is_of_topics = all[i].fn == console_topic_create || all[i].fn == console_topic_delete;
@@ -129,9 +142,9 @@ static void add_api_pages(struct console *console)
             .content_type = "application/json",
             .fn = all[i].fn,
             .arg = console,
-            .methods = is_change ? ADMIN_POST : ADMIN_GET,
+            .methods = is_change || all[i].read_body_size_max ? ADMIN_POST : ADMIN_GET,
             .rules = ADMIN_KNOWN | ADMIN_LOCAL,
-            .body_size_max = is_change ? CONSOLE_BODY_SIZE_MAX : 0,
+            .body_size_max = is_change ? CONSOLE_BODY_SIZE_MAX : all[i].read_body_size_max,
             .act = {.operation = act[0], .resource = act[1], .name = act[2], .more = act[3]},
         };
     }

@@ -13,6 +13,13 @@ typedef void (*console_disconnected_fn)(void *arg, bool is_found);
 typedef void (*console_disconnect_fn)(void *arg, struct slice id, console_disconnected_fn done,
                                       void *done_arg);
 
+/* A front end that the console uses as a client. */
+struct console_protocol {
+    const struct conn_ops *ops; /* of an internal connection; on_open receives the principal */
+    /* Returns whether the call's user could also connect to the protocol's port. */
+    bool (*admits)(void *login_arg, const struct admin_call *call);
+};
+
 struct console_options {
     struct reactor *reactor;
     struct bus *bus;          /* for publishing NATS messages */
@@ -22,6 +29,9 @@ struct console_options {
     uint16_t nats_port;
     console_disconnect_fn disconnect;
     void *disconnect_arg;
+    struct console_protocol kafka;
+    struct console_protocol nats;
+    void *login_arg;
     bool is_member;    /* cluster member: node-local topics cannot be created */
     bool has_cluster;  /* cluster topics are also shown and created */
     bool is_read_only; /* endpoints that make changes are disabled */

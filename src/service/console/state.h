@@ -9,7 +9,7 @@
 
 enum console_limit {
     CONSOLE_BODY_SIZE_MAX = 64 << 20, /* each topic also enforces its own limit */
-    CONSOLE_API_PAGES = 11,           /* API endpoints, as opposed to static files */
+    CONSOLE_API_PAGES = 18,           /* API endpoints, as opposed to static files */
 };
 
 struct console_file {
@@ -43,6 +43,13 @@ void console_topic_delete(void *arg, struct slice query, struct admin_call *call
 void console_bucket_create(void *arg, struct slice query, struct admin_call *call);
 void console_bucket_object(void *arg, struct slice query, struct admin_call *call);
 void console_disconnect(void *arg, struct slice query, struct admin_call *call);
+void console_login(void *arg, struct slice query, struct admin_call *call);
+void console_login_end(void *arg, struct slice query, struct admin_call *call);
+void console_kafka_relay_describe(void *arg, struct slice query, struct admin_call *call);
+void console_kafka_relay_alter(void *arg, struct slice query, struct admin_call *call);
+void console_nats_relay_describe(void *arg, struct slice query, struct admin_call *call);
+void console_nats_relay_alter(void *arg, struct slice query, struct admin_call *call);
+void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_call *call);
 
 /* URL-decodes a query parameter; *out is null if it is absent. The caller frees *out_memory.
  * Errors: ERR_INVALID, ERR_NO_MEMORY. */

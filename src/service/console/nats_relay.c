@@ -1,0 +1,288 @@
+// Relays JetStream API requests and subscriptions, as a NATS client of the calling user.
+// SPDX-License-Identifier: Apache-2.0
+//
+// /api/v1/jetstream/describe?api=STREAM.INFO.S and /api/v1/jetstream/alter?api=STREAM.PURGE.S take
+// the request as body and return the reply. /api/v1/subscribe?subject=S streams JSON lines:
+//   {"subject":…,"reply":…,"size":…,"header":BASE64,"data":BASE64}   a message, or its beginning
+//   {"skipped":N}   messages that were dropped since the last such line; also a heartbeat
+//   {"error":…}     the reason why the subscription has ended
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "lib/base/subject.h"
+#include "service/console/relay.h"
+
+#define REPLY_SIZE_MAX   ((size_t)128 << 20)
+#define SHOWN_SIZE_MAX   ((size_t)64 << 10) /* of a message in a subscription */
+#define BACKLOG_SIZE_MAX ((size_t)1 << 20)  /* unread output above which messages are skipped */
+#define RATE_MAX         1000               /* messages in a second; further ones are skipped */
+#define HEARTBEAT_TICKS  15
+#define LINE_WORDS_MAX   6
+
+struct nats_relay {
+    struct console_relay relay;
+    size_t unread; /* rest of the current message, which is discarded */
+    uint64_t skipped;
+    unsigned sent; /* messages in this second */
+    unsigned quiet_ticks;
+};
+
+struct message {
+    struct slice subject;
+    struct slice reply;
+    struct slice header;
+    struct slice data; /* may be only the beginning */
+    uint64_t size;     /* of the whole data */
+};
+
+static bool starts_with(struct slice text, const char *start)
+{
+    return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
+}
+
+/* --- subscriptions ---------------------------------------------------------------------------- */
+
+static void stream_begin(struct console_relay *relay)
+{
+    static const struct admin_http_head head = {.status = 200,
+                                                .content_type = "application/x-ndjson"};
+    if (!relay->has_begun)
+        admin_begin(relay->call, &head);
+    relay->has_begun = true;
+}
+
+/* Ends the open object and sends it as a line. */
+static bool stream_write(struct console_relay *relay, struct json_writer *w)
+{
+    json_end(w);
+    text_add_text(w->out, "\n");
+    stream_begin(relay);
+    bool is_written = !w->out->failed && admin_write(relay->call, text_slice(w->out));
+    text_deinit(w->out);
+    return is_written;
+}
+
+/* A slow browser loses messages. It never delays a publisher. */
+static void stream_message(struct nats_relay *nats, const struct message *message)
+{
+    if (nats->sent >= RATE_MAX || admin_output_size(nats->relay.call) > BACKLOG_SIZE_MAX) {
+        nats->skipped++;
+        return;
+    }
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_string(w, "subject", message->subject);
+    json_string_nonnull(w, "reply", message->reply);
+    json_uint(w, "size", message->size);
+    json_base64(w, "header", message->header);
+    json_base64(w, "data", message->data);
+    nats->sent++;
+    nats->skipped += !stream_write(&nats->relay, w);
+}
+
+static void stream_tick(struct console_relay *relay)
+{
+    struct nats_relay *nats = CONTAINER_OF(relay, struct nats_relay, relay);
+    nats->sent = 0;
+    if (!relay->has_begun || admin_output_size(relay->call) > BACKLOG_SIZE_MAX ||
+        (nats->skipped == 0 && ++nats->quiet_ticks < HEARTBEAT_TICKS))
+        return;
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_uint(w, "skipped", nats->skipped);
+    if (stream_write(relay, w))
+        nats->skipped = nats->quiet_ticks = 0;
+}
+
+/* --- replies ---------------------------------------------------------------------------------- */
+
+static void respond(struct console_relay *relay, const struct message *reply)
+{
+    struct admin_http_head head = {.status = 200, .content_type = "application/json"};
+    struct json_token error, code;
+    if (reply->size == 0 || reply->data.size < reply->size) {
+        console_relay_fail(relay, 503,
+                           reply->size ? "The response is too large."
+                                       : "JetStream is not enabled for this account.");
+        return;
+    }
+    if (json_find(reply->data, "error", &error)) {
+        bool is_denied =
+            json_find(error.source, "code", &code) && slice_equal_text(code.raw, "403");
+        head.status = is_denied ? 403 : 400;
+    }
+    admin_answer_with(console_relay_finish(relay), &head, reply->data);
+}
+
+/* --- input from this server's NATS front end -------------------------------------------------- */
+
+/* The line is "MSG subject sid [reply] size" or "HMSG subject sid [reply] header_size size". */
+static struct conn_taken take_message(struct nats_relay *nats, struct slice line,
+                                      struct slice bytes)
+{
+    struct slice words[LINE_WORDS_MAX] = {{0}};
+    size_t count = 0, number_count = line.data[0] == 'H' ? 2 : 1;
+    uint64_t size = 0, header_size = 0;
+    for (size_t at = 0; at < line.size && count < LINE_WORDS_MAX; count++) {
+        const uint8_t *blank = memchr(line.data + at, ' ', line.size - at);
+        words[count] =
+            slice_make(line.data + at, blank ? (size_t)(blank - line.data) - at : line.size - at);
+        at += words[count].size + 1;
+    }
+    if (count < 3 + number_count || !text_parse_u64(words[count - 1], &size) ||
+        (number_count == 2 && !text_parse_u64(words[count - 2], &header_size)) ||
+        header_size > size) {
+        console_relay_fail(&nats->relay, 502, "A message could not be parsed.");
+        return (struct conn_taken){.consumed = bytes.size};
+    }
+    size_t start = line.size + 2;
+    size_t kept = MIN(size, nats->relay.tick ? SHOWN_SIZE_MAX : REPLY_SIZE_MAX);
+    if (bytes.size < start + kept)
+        return (struct conn_taken){.wanted = start + kept};
+    size_t header_kept = MIN(header_size, kept);
+    const struct message message = {
+        .subject = words[1],
+        .reply = count > 3 + number_count ? words[3] : SLICE_NULL,
+        .header = slice_make(bytes.data + start, header_kept),
+        .data = slice_make(bytes.data + start + header_kept, kept - header_kept),
+        .size = size - header_size,
+    };
+    if (nats->relay.tick)
+        stream_message(nats, &message);
+    else
+        respond(&nats->relay, &message);
+    nats->unread = size - kept + 2;
+    return (struct conn_taken){.consumed = start + kept};
+}
+
+/* The line is -ERR 'text'. */
+static void take_error(struct console_relay *relay, struct slice line)
+{
+    struct diag diag;
+    size_t start = strlen("-ERR '");
+    diag_set(&diag, "%.*s", (int)(MAX(line.size, start + 1) - start - 1), line.data + start);
+    console_relay_fail(relay, strstr(diag.text, "Violation") ? 403 : 400, diag.text);
+}
+
+static struct conn_taken on_input(struct console_relay *relay, struct slice bytes)
+{
+    struct nats_relay *nats = CONTAINER_OF(relay, struct nats_relay, relay);
+    if (nats->unread > 0) {
+        size_t size = MIN(nats->unread, bytes.size);
+        nats->unread -= size;
+        return (struct conn_taken){.consumed = size};
+    }
+    const uint8_t *end = memmem(bytes.data, bytes.size, "\r\n", 2);
+    if (!end)
+        return (struct conn_taken){0, 0};
+    struct slice line = slice_make(bytes.data, (size_t)(end - bytes.data));
+    if (starts_with(line, "MSG ") || starts_with(line, "HMSG "))
+        return take_message(nats, line, bytes);
+    if (starts_with(line, "-ERR '"))
+        take_error(relay, line);
+    else if (starts_with(line, "PING"))
+        (void)conn_write(relay->conn, SLICE_LITERAL("PONG\r\n"));
+    else if (starts_with(line, "PONG") && relay->tick)
+        stream_begin(relay); /* the subscription was accepted */
+    return (struct conn_taken){.consumed = line.size + 2};
+}
+
+/* --- the endpoints ---------------------------------------------------------------------------- */
+
+/* Connects and sends the commands, which it frees. */
+static void start(const struct console *console, struct admin_call *call, struct text *commands,
+                  bool is_subscription)
+{
+    const struct console_options *options = &console->options;
+    bool is_admitted = options->nats.admits(options->login_arg, call);
+    struct nats_relay *nats = is_admitted && !commands->failed ? calloc(1, sizeof(*nats)) : NULL;
+    if (!is_admitted) {
+        admin_refuse(call, 403,
+                     "This operation requires a user that can connect to the NATS port.");
+    } else if (!nats) {
+        console_fail(call, ERR_NO_MEMORY, "");
+    } else {
+        nats->relay = (struct console_relay){
+            .call = call, .input = on_input, .tick = is_subscription ? stream_tick : NULL};
+        if (console_relay_open(&nats->relay, console, &options->nats))
+            (void)conn_write(nats->relay.conn, text_slice(commands));
+    }
+    text_deinit(commands);
+}
+
+/* Decodes a parameter that becomes a word of a protocol line. Returns false if it is absent or
+ * could end that word. */
+static bool read_subject(struct slice query, const char *name,
+                         uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX], struct slice *out)
+{
+    if (!admin_http_query(query, name, out) || !admin_http_decode(*out, memory, out))
+        return false;
+    for (size_t i = 0; i < out->size; i++)
+        if (out->data[i] <= ' ')
+            return false;
+    return subject_is_filter(*out);
+}
+
+void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_call *call)
+{
+    static const struct admin_act denials = {
+        .operation = "read", .resource = "subject", .name = "subject", .is_read = true};
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice subject;
+    struct text commands = {0};
+    if (!read_subject(query, "subject", memory, &subject)) {
+        admin_refuse(call, 400, "The subject is invalid.");
+        return;
+    }
+    admin_set_audit_action(call, &denials);
+    text_add_format(&commands, "SUB %.*s 1\r\nPING\r\n", (int)subject.size, subject.data);
+    start(arg, call, &commands, true);
+}
+
+/* The only requests that are relayed. A final dot means that names follow. */
+static bool is_relayed(struct slice api, bool is_change)
+{
+    static const char *const reads[] = {"STREAM.LIST",    "STREAM.INFO.",   "STREAM.MSG.GET.",
+                                        "CONSUMER.LIST.", "CONSUMER.INFO.", NULL};
+    static const char *const changes[] = {
+        "STREAM.CREATE.",     "STREAM.UPDATE.",   "STREAM.PURGE.",    "STREAM.DELETE.",
+        "STREAM.MSG.DELETE.", "CONSUMER.CREATE.", "CONSUMER.DELETE.", NULL};
+    for (const char *const *name = is_change ? changes : reads; *name; name++)
+        if (starts_with(api, *name) &&
+            (api.size == strlen(*name)) != (strrchr(*name, '.')[1] == '\0'))
+            return true;
+    return false;
+}
+
+static void request(const struct console *console, struct slice query, struct admin_call *call,
+                    bool is_change)
+{
+    struct core *core = reactor_core(console->options.reactor, 0);
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice api, body = admin_body(call);
+    struct text commands = {0};
+    if (!read_subject(query, "api", memory, &api) || !is_relayed(api, is_change)) {
+        admin_refuse(call, 400, "The parameter api is not a request that this endpoint accepts.");
+        return;
+    }
+    uint64_t inbox = core_random(core);
+    text_add_format(&commands, "SUB _INBOX.console.%" PRIx64 " 1\r\n", inbox);
+    text_add_format(&commands, "PUB $JS.API.%.*s _INBOX.console.%" PRIx64 " %zu\r\n", (int)api.size,
+                    api.data, inbox, body.size);
+    text_add(&commands, body);
+    text_add_text(&commands, "\r\n");
+    start(console, call, &commands, false);
+}
+
+void console_nats_relay_describe(void *arg, struct slice query, struct admin_call *call)
+{
+    static const struct admin_act denials = {
+        .operation = "describe", .resource = "stream", .name = "api", .is_read = true};
+    admin_set_audit_action(call, &denials);
+    request(arg, query, call, false);
+}
+
+void console_nats_relay_alter(void *arg, struct slice query, struct admin_call *call)
+{
+    request(arg, query, call, true);
+}
