@@ -1,7 +1,7 @@
 // Server information: the client ports, and whether the console is read-only.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
-import { get } from './api'
+import { type Fault, get, needsLogin } from './api'
 
 type About = {
   version: string
@@ -38,5 +38,10 @@ export const ownSubject = (topic: string) =>
   about.value.prefix && `${about.value.prefix}.${topic.replaceAll('.', '%2E')}`
 
 export async function learnAbout() {
-  about.value = JSON.parse(await get('api/v1/console'))
+  try {
+    about.value = JSON.parse(await get('api/v1/console'))
+  } catch (error) {
+    // Clients on other machines get status 403 until they log in.
+    if ((error as Fault).status === 403) needsLogin.value = true
+  }
 }

@@ -1,5 +1,6 @@
 // The client for the server's HTTP API: streamed SQL queries and simple requests.
 // SPDX-License-Identifier: Apache-2.0
+import { signal } from '@preact/signals'
 import { parse } from './exact'
 
 /** Binary values arrive as {base64}. */
@@ -31,8 +32,10 @@ export class Fault extends Error {
 async function fault(response: Response): Promise<Fault> {
   const text = await response.text()
   try {
-    const { error } = JSON.parse(text)
-    return new Fault(error.message, response.status, error.offset)
+    // The schema registry has its message at the top level, and JetStream calls it description.
+    const body = JSON.parse(text)
+    const { message, description, offset } = body.error ?? body
+    return new Fault(message ?? description ?? text, response.status, offset)
   } catch {
     return new Fault(
       text.trim() || `The server responded with status ${response.status}.`,
@@ -41,20 +44,49 @@ async function fault(response: Response): Promise<Fault> {
   }
 }
 
-async function ask(path: string, options: RequestInit): Promise<Response> {
+/** The token of the login session, which all tabs share. */
+export const session = localStorage.getItem('session')
+/** Set when the server has asked for a login. */
+export const needsLogin = signal(false)
+addEventListener('storage', ({ key }) => key === 'session' && location.reload())
+
+export async function send(path: string, options: RequestInit): Promise<Response> {
+  // X-Requested-With asks the server not to trigger the browser's own login dialog.
+  const headers = new Headers({ ...options.headers, 'X-Requested-With': 'leat-console' })
+  if (session && !headers.has('Authorization')) headers.set('Leat-Session', session)
   let response
   try {
-    response = await fetch(path, options)
+    response = await fetch(path, { ...options, headers })
   } catch (error) {
     if (options.signal?.aborted) throw error
     throw new Fault('The server is not responding.')
   }
+  if (response.status === 401) needsLogin.value = true
   if (!response.ok) throw await fault(response)
   return response
 }
 
+/** Reloads the page, so that nothing of the previous user stays in memory. */
+function changeSession(token: string | null) {
+  if (token) localStorage.setItem('session', token)
+  else localStorage.removeItem('session')
+  location.reload()
+}
+
+export async function logIn(user: string, password: string) {
+  const basic = btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
+  const headers = { Authorization: `Basic ${basic}` }
+  changeSession((await (await send('api/v1/login', { method: 'POST', headers })).json()).session)
+}
+
+export async function logOut() {
+  await send('api/v1/logout', { method: 'POST' }).catch(() => {})
+  localStorage.removeItem('sql')
+  changeSession(null)
+}
+
 export const get = async (path: string, signal?: AbortSignal) =>
-  (await ask(path, { signal })).text()
+  (await send(path, { signal })).text()
 
 /** URL-encodes a value, preserving binary data exactly. */
 const inAddress = (value: string | Bytes) =>
@@ -75,7 +107,7 @@ export async function change<T>(
     (pair): pair is [string, string | Bytes] => pair[1] !== undefined,
   )
   const query = given.map(([name, value]) => `${name}=${inAddress(value)}`).join('&')
-  return (await ask(`${path}?${query}`, { method: 'POST', body })).json()
+  return (await send(`${path}?${query}`, { method: 'POST', body })).json()
 }
 
 export type Query = {
@@ -88,7 +120,7 @@ export type Query = {
   onRows?: (rows: Row[], columns: Column[]) => boolean | void
 }
 
-async function* lines(response: Response): AsyncGenerator<string[]> {
+export async function* lines(response: Response): AsyncGenerator<string[]> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   try {
@@ -106,7 +138,7 @@ async function* lines(response: Response): AsyncGenerator<string[]> {
 }
 
 export async function query({ sql, params, signal, isExact, onRows }: Query): Promise<Result> {
-  const response = await ask('api/v1/sql', {
+  const response = await send('api/v1/sql', {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify({ sql, params, stats: true }),

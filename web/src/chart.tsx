@@ -69,7 +69,7 @@ const spread = (count: number) => {
   return Array.from({ length: Math.ceil(count / step) }, (_, index) => index * step)
 }
 
-export type Series = { name: string; values: number[]; bad?: boolean }
+export type Series = { name: string; values: number[]; bad?: boolean; isMain?: boolean }
 type ChartProps = {
   label: string
   /** Milliseconds since 1970, or the names of the bars. */
@@ -153,11 +153,11 @@ export function Chart({ label, at, series, kind, words = short }: ChartProps) {
             )}
           {kind === 'lines' &&
             series.map(
-              ({ name: key, values, bad }) =>
+              ({ name: key, values, bad, isMain }) =>
                 values.length > 1 && (
                   <path
                     key={key}
-                    class={`l ${bad ? 'stuck' : series.length > 1 ? 'other' : ''}`}
+                    class={`l ${bad ? 'stuck' : series.length > 1 && !isMain ? 'other' : ''}`}
                     d={path(values).line}
                   />
                 ),

@@ -16,7 +16,7 @@ export const headersOf = ({ headers }: Message): [string, string][] => {
 }
 
 /** Decodes the bytes, or returns undefined if they are not UTF-8. */
-function strictText(bytes: Uint8Array) {
+export function strictText(bytes: Uint8Array) {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
   } catch {

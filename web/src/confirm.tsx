@@ -2,8 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
+import { about } from './about'
 import type { Fault } from './api'
-import { Dialog } from './parts'
+import { Dialog, type Options, optionsOf } from './parts'
 
 type FormProps = {
   title: string
@@ -12,12 +13,14 @@ type FormProps = {
   isBad?: boolean
   /** Whether the button is enabled. */
   isReady?: boolean
+  isWide?: boolean
   children: ComponentChildren
   run: () => Promise<void>
   onClose: () => void
 }
 
-export function Form({ title, verb, isBad, isReady = true, children, run, onClose }: FormProps) {
+export function Form(props: FormProps) {
+  const { title, verb, isBad, isReady = true, isWide, children, run, onClose } = props
   const [isBusy, setBusy] = useState(false)
   const [fault, setFault] = useState<Fault | null>(null)
   const go = async (event: Event) => {
@@ -34,8 +37,8 @@ export function Form({ title, verb, isBad, isReady = true, children, run, onClos
     }
   }
   return (
-    <Dialog title={title} onClose={onClose}>
-      <form class="publish" onSubmit={go}>
+    <Dialog title={title} onClose={onClose} wide={isWide}>
+      <form class="publish" onSubmit={go} onInput={() => setFault(null)}>
         {children}
         {fault && (
           <p class="bad" role="alert">
@@ -62,27 +65,76 @@ type TextProps = {
   /** If set, the input is a number with this minimum. */
   min?: number
   max?: number
+  type?: 'number' | 'datetime-local'
+  /** The field's role for password managers. */
+  fill?: 'username' | 'current-password' | 'new-password'
+  pattern?: string
+  placeholder?: string
+  hint?: string
   isFirst?: boolean
+  isOptional?: boolean
 }
-/** A required input field. */
-export const Text = ({ label, value, onInput, min, max, isFirst }: TextProps) => (
+export function Text(props: TextProps) {
+  const { label, value, onInput, min, max, fill, pattern, placeholder, hint } = props
+  const type = fill?.endsWith('password') ? 'password' : min === undefined ? 'text' : 'number'
+  return (
+    <label>
+      {label}
+      <input
+        class="input full"
+        required={!props.isOptional}
+        autofocus={props.isFirst}
+        type={(props.type ?? type) as 'text'}
+        list={undefined}
+        min={min}
+        max={max}
+        pattern={pattern}
+        placeholder={placeholder}
+        autocomplete={fill ?? 'off'}
+        spellcheck={false}
+        value={value}
+        onInput={(event) => onInput(event.currentTarget.value)}
+      />
+      {hint && <small>{hint}</small>}
+    </label>
+  )
+}
+
+type ChoiceProps = {
+  label: string
+  value: string
+  options: Options
+  onPick: (value: string) => void
+}
+export const Choice = ({ label, value, options, onPick }: ChoiceProps) => (
   <label>
     {label}
-    <input
-      class="input full"
-      required
-      autofocus={isFirst}
-      type={min === undefined ? 'text' : 'number'}
-      list={undefined}
-      min={min}
-      max={max}
-      autocomplete="off"
-      spellcheck={false}
-      value={value}
-      onInput={(event) => onInput(event.currentTarget.value)}
-    />
+    <select class="input full" value={value} onChange={(event) => onPick(event.currentTarget.value)}>
+      {optionsOf(options)}
+    </select>
   </label>
 )
+
+type ActionProps = {
+  label: string
+  /** The accessible name, if the label alone is ambiguous. */
+  name?: string
+  class?: string
+  children: (close: () => void) => ComponentChildren
+}
+/** A button that opens a dialog for a change. A read-only console does not show it. */
+export function Action({ label, name, class: look = 'btn', children }: ActionProps) {
+  const [isOpen, setOpen] = useState(false)
+  if (about.value.read_only) return null
+  return (
+    <>
+      <button type="button" class={look} aria-label={name} onClick={() => setOpen(true)}>
+        {label}
+      </button>
+      {isOpen && children(() => setOpen(false))}
+    </>
+  )
+}
 
 type ConfirmProps = Omit<FormProps, 'isReady'> & {
   /** The name that the user must type to confirm. */

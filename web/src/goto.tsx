@@ -12,8 +12,8 @@ export const isGoing = signal(false)
 type Found = { icon: IconName; name: string; what: string; address: string }
 const pages: Found[] = (
   [
-    ...(['Overview', 'Topics', 'Groups', 'Buckets', 'SQL', 'Connections', 'Publish'] as const),
-    ...(['Schemas', 'Users', 'Log'] as const),
+    ...(['Overview', 'Topics', 'Groups', 'Streams', 'Buckets', 'SQL', 'Queries'] as const),
+    ...(['Connections', 'Publish', 'Subscribe', 'Schemas', 'Users', 'Cluster', 'Log'] as const),
   ] as const
 ).map((name) => ({
   icon: name.toLowerCase() as IconName,

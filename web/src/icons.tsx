@@ -4,6 +4,11 @@ const paths = {
   overview: 'M2 13V9m4 4V4m4 9V7m4 6V2',
   topics: 'M2 4h12M2 8h12M2 12h7',
   groups: 'M2 3.5h4.5L10 8l-3.5 4.5H2M10 8h4',
+  streams: 'M2 4c2-2 4 2 6 0s4 2 6 0M2 8c2-2 4 2 6 0s4 2 6 0M2 12c2-2 4 2 6 0s4 2 6 0',
+  queries: 'M2 3h12L9.5 8.5V13l-3-1.5v-3z',
+  subscribe: 'M3 8a5 5 0 0 1 5 5M3 3.5A9.5 9.5 0 0 1 12.5 13M3.2 12.7v.1',
+  cluster: 'M6.5 2h3v3h-3zM2 11h3v3H2zm9 0h3v3h-3zM7 5l-3 6m5-6 3 6m-7 1.5h6',
+  logout: 'M6.5 2.5h-4v11h4M6 8h8m-3-3 3 3-3 3',
   sql: 'm3 4 4 4-4 4M8.5 12H13',
   connections: 'M5.5 2v3m5-3v3M3.5 5h9v2.5a4.5 4.5 0 0 1-9 0zM8 12v2.5',
   publish: 'M14 2 7 9m7-7-4.5 12L7 9 2 6.5z',
@@ -34,6 +39,12 @@ export function Icon({ name }: { name: IconName }) {
     </svg>
   )
 }
+
+export const Logo = () => (
+  <svg viewBox="0 0 20 20" aria-hidden="true">
+    <path d="M2 5c6 0 6 5 10 5h6M2 15c6 0 6-5 10-5" />
+  </svg>
+)
 
 /** Filled icons: theme (a half moon), run, follow and pause. */
 export function Mark({ name }: { name: 'theme' | 'run' | 'follow' | 'pause' }) {

@@ -1,9 +1,9 @@
 // Renders a JSON value as a tree, or as one line of a table.
 // SPDX-License-Identifier: Apache-2.0
 import type { Value } from './api'
-import { parse } from './exact'
+import { parse, stringify } from './exact'
 import { timeText } from './times'
-import { textOf } from './words'
+import { plural, textOf } from './words'
 
 export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json }
 
@@ -23,15 +23,13 @@ export const isTree = (value: unknown): value is Json[] | { [name: string]: Json
 export const member = (value: Json | undefined, name: string) =>
   isTree(value) ? (value as Record<string, Json | undefined>)[name] : undefined
 
-/** Summarizes a value; arrays and objects are shown by their length. */
+/** Returns a value as one line; callers cut it to the space that they have. */
 export const brief = (value: Json | undefined, type?: Json) =>
-  Array.isArray(value)
-    ? `[${value.length}]`
-    : isTree(value)
-      ? `{${Object.keys(value).length}}`
-      : value === undefined
-        ? ''
-        : (timeText(value, type) ?? String(value))
+  isTree(value)
+    ? stringify(value)
+    : value === undefined
+      ? ''
+      : (timeText(value, type) ?? String(value))
 
 type FieldsProps = { value: Value; timeTypes?: Value; without: string[] }
 
@@ -93,7 +91,10 @@ export function Tree({ value, types, onValue, pins = [], onPin }: TreeProps) {
           {isTree(field) ? (
             <details open={Object.keys(field).length <= 8}>
               <summary>
-                <span class="k">{name}</span> <span class="dim">{Object.keys(field).length}</span>
+                <span class="k">{name}</span>{' '}
+                <span class="dim">
+                  ({plural(Object.keys(field).length, Array.isArray(field) ? 'item' : 'field')})
+                </span>
               </summary>
               <Tree value={field} types={member(types, name)} />
             </details>

@@ -1,7 +1,7 @@
 // Live server state: lists that are polled while a page displays them.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
-import { useEffect } from 'preact/hooks'
+import { useEffect, useMemo, useRef } from 'preact/hooks'
 import { Fault, rows, select } from './api'
 import { learn, recall } from './history'
 
@@ -73,6 +73,15 @@ export class Live<T> {
 export function useLive<T>(live: Live<T>): T | null {
   useEffect(() => live.watch(), [live])
   return live.value.value
+}
+
+/** Polls for one component, and starts afresh when a key changes. */
+export function useOwnLive<T>(read: () => Promise<T>, keys: unknown[], pause?: number): Live<T> {
+  const newest = useRef(read)
+  newest.current = read
+  const live = useMemo(() => new Live(() => newest.current(), pause), keys)
+  useLive(live)
+  return live
 }
 
 const POINTS_MAX = 400

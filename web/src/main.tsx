@@ -4,9 +4,9 @@ import { signal } from '@preact/signals'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { about, learnAbout } from './about'
-import { together } from './api'
+import { logOut, needsLogin, session, together } from './api'
 import { GoTo, isGoing } from './goto'
-import { Icon, type IconName, Mark } from './icons'
+import { Icon, type IconName, Logo, Mark } from './icons'
 import { listenToKeys, Keys } from './keys'
 import { connections, groups, topics, useLive } from './live'
 import { Bare, Empty, Toasts } from './parts'
@@ -14,15 +14,22 @@ import { pulse } from './pulse'
 import { place } from './route'
 import { Bucket } from './pages/bucket'
 import { Buckets, isBucket } from './pages/buckets'
+import { Cluster } from './pages/cluster'
 import { Connections } from './pages/connections'
+import { Consumer } from './pages/consumers'
 import { Group } from './pages/group'
 import { Groups } from './pages/groups'
 import { Log } from './pages/log'
+import { Login } from './pages/login'
 import { Objects } from './pages/objects'
 import { Overview } from './pages/overview'
 import { Publish } from './pages/publish'
+import { Queries, QueryOf } from './pages/queries'
 import { Schemas, SchemaOf } from './pages/schemas'
 import { Sql } from './pages/sql'
+import { Stream } from './pages/stream'
+import { Streams } from './pages/streams'
+import { Subscribe } from './pages/subscribe'
 import { Topic } from './pages/topic'
 import { Topics } from './pages/topics'
 import { Users } from './pages/users'
@@ -39,6 +46,9 @@ function wear(next: Theme) {
   localStorage.setItem('theme', next)
 }
 wear(themes.includes(theme.value) ? theme.value : 'auto')
+
+/** Set when an anonymous visitor has chosen to log in. */
+const wantsLogin = signal(false)
 
 const Entry = ({
   path,
@@ -62,14 +72,12 @@ const Entry = ({
 
 function Side() {
   useLive(topics)
-  const { version, user, read_only: isReadOnly } = about.value
+  const { version, user, member, acls, read_only: isReadOnly } = about.value
   const open = () => (isGoing.value = true)
   return (
     <header class="side">
       <a class="brand" href="#/">
-        <svg viewBox="0 0 20 20" aria-hidden="true">
-          <path d="M2 5c6 0 6 5 10 5h6M2 15c6 0 6-5 10-5" />
-        </svg>
+        <Logo />
         Leat
       </a>
       <button type="button" class="btn goto only-wide" onClick={open}>
@@ -95,6 +103,7 @@ function Side() {
             n={topics.value.value?.filter((topic) => !topic.internal).length}
           />
           <Entry path="groups" icon="groups" name="Groups" n={groups.value.value?.length} />
+          <Entry path="streams" icon="streams" name="Streams" />
           <Entry
             path="buckets"
             icon="buckets"
@@ -102,7 +111,7 @@ function Side() {
             n={topics.value.value?.filter(isBucket).length}
           />
           <Entry path="sql" icon="sql" name="SQL" />
-
+          <Entry path="queries" icon="queries" name="Queries" />
           <Entry
             path="connections"
             icon="connections"
@@ -110,13 +119,25 @@ function Side() {
             n={connections.value.value?.length}
           />
           {!isReadOnly && <Entry path="publish" icon="publish" name="Publish" />}
+          <Entry path="subscribe" icon="subscribe" name="Subscribe" />
         </ul>
         <h2>Server</h2>
         <ul>
           <Entry path="schemas" icon="schemas" name="Schemas" />
-          <Entry path="users" icon="users" name="Users" />
+          <Entry path="users" icon="users" name="Users and ACLs" />
+          {member && <Entry path="cluster" icon="cluster" name="Cluster" />}
           <Entry path="log" icon="log" name="Log" />
         </ul>
+        {(session || (acls && !user)) && (
+          <button
+            type="button"
+            class="btn bare session"
+            onClick={() => (session ? logOut() : (wantsLogin.value = true))}
+          >
+            <Icon name={session ? 'logout' : 'users'} />
+            {session ? 'Log out' : 'Log in'}
+          </button>
+        )}
         <div class="where">
           <span class="name">
             <b title={location.host}>{location.host}</b>
@@ -140,7 +161,7 @@ function Side() {
 }
 
 function Page() {
-  const [page = '', name] = place.value.path
+  const [page = '', name, , consumer] = place.value.path
   switch (page) {
     case '':
       return <Overview />
@@ -148,6 +169,15 @@ function Page() {
       return name === undefined ? <Topics /> : <Topic key={name} name={name} />
     case 'groups':
       return name === undefined ? <Groups /> : <Group key={name} name={name} />
+    case 'streams':
+      if (consumer) return <Consumer key={`${name}/${consumer}`} stream={name} name={consumer} />
+      return name === undefined ? <Streams /> : <Stream key={name} name={name} />
+    case 'queries':
+      return name === undefined ? <Queries /> : <QueryOf key={name} name={name} />
+    case 'subscribe':
+      return <Subscribe />
+    case 'cluster':
+      return <Cluster />
     case 'sql':
       return <Sql />
     case 'buckets':
@@ -184,6 +214,13 @@ function Console() {
     scrollTo(0, 0)
   }, [path])
   useEffect(listenToKeys, [])
+  // Cancelling after a session has ended returns to anonymous access, where that is allowed.
+  if (needsLogin.value || wantsLogin.value)
+    return (
+      <Login
+        onCancel={session ? logOut : wantsLogin.value ? () => (wantsLogin.value = false) : undefined}
+      />
+    )
   return (
     <div class="shell">
       <Side />
@@ -200,6 +237,6 @@ showControls()
 // Render once the first data has arrived, or after a short wait without it.
 const PATIENCE_MS = 100
 const lists = place.value.path.length === 0 ? [topics, pulse, groups] : [topics]
-const first = [...together(() => lists.map((list) => list.now())), learnAbout().catch(() => {})]
+const first = [...together(() => lists.map((list) => list.now())), learnAbout()]
 const patience = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS))
 Promise.race([Promise.all(first), patience]).then(() => render(<Console />, document.body))

@@ -5,6 +5,7 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
 import { Icon, type IconName } from './icons'
 import type { Fault } from './api'
+import { ask, place } from './route'
 
 const toasts = signal<{ id: number; words: string }[]>([])
 let last = 0
@@ -189,7 +190,7 @@ export function Dialog({ title, onClose, children, wide }: DialogProps) {
       ref={dialog}
       class={`dialog ${wide ? 'wide' : ''}`}
       aria-labelledby={id}
-      onClose={onClose}
+      onClose={(event) => event.target === dialog.current && onClose()}
       onClick={(event) => event.target === dialog.current && onClose()}
     >
       <h2 id={id}>{title}</h2>
@@ -197,6 +198,44 @@ export function Dialog({ title, onClose, children, wide }: DialogProps) {
     </dialog>
   )
 }
+
+/** A search box whose text is the parameter q of the URL. */
+export const Find = ({ label, placeholder }: { label: string; placeholder: string }) => (
+  <div class="find">
+    <input
+      class="input"
+      type="search"
+      placeholder={placeholder}
+      aria-label={label}
+      spellcheck={false}
+      value={place.value.query.q ?? ''}
+      onInput={(event) => ask({ q: event.currentTarget.value })}
+    />
+  </div>
+)
+
+/** Each option is its value, or its value and its text. */
+export type Options = (string | [string, string])[]
+export const optionsOf = (options: Options) =>
+  options.map((option) => {
+    const [value, text] = typeof option === 'string' ? [option, option] : option
+    return (
+      <option key={value} value={value}>
+        {text}
+      </option>
+    )
+  })
+
+type SelectProps = { label: string; name: string; value: string; options: Options }
+/** A choice that is stored in the named parameter of the URL. */
+export const Select = ({ label, name, value, options }: SelectProps) => (
+  <label class="field choice">
+    <span>{label}</span>
+    <select value={value} onChange={(event) => ask({ [name]: event.currentTarget.value })}>
+      {optionsOf(options)}
+    </select>
+  </label>
+)
 
 type PickProps = {
   label: string

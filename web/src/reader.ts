@@ -21,7 +21,7 @@ export type Stored = Message & {
   /** Names and values in hexadecimal. */
   rawHeaders: [string, string | null][]
 }
-export type Filter = { partition?: number; key?: string; where?: string }
+export type Filter = { partition?: number; key?: string; where?: string; text?: string }
 /** The start position: newest, oldest, a time, an offset, or a group's committed offsets. */
 export type Start =
   | { kind: 'newest' | 'oldest' }
@@ -38,6 +38,10 @@ export const COLUMNS = '_partition, _offset, _timestamp, _key, _headers, _subjec
 const BRIEF =
   `case when _size > ${WHOLE_MAX} then substr(_value, 1, 2000) else _value end as _value, ` +
   `case when _size <= ${WHOLE_MAX} then _time_types end as _time_types`
+/** Finds text in the value, the key or the headers, ignoring the case of ASCII letters. */
+const HAS_TEXT = ['_value', '_key', '_headers']
+  .map((column) => `instr(lower(${column}), lower(:text))`)
+  .join(' or ')
 const PAGE = 100
 const PIECE = 5000
 const READ_MAX = 100000
@@ -67,6 +71,10 @@ export const partitionsOf = (topic: string) =>
     { topic },
   )
 
+export const isStream = async (topic: string) =>
+  (await rows("select 1 from sys.settings where topic = :topic and name = 'nats.stream'", { topic }))
+    .length > 0
+
 export class Reader {
   found: Message[] = []
   /** Number of records scanned. */
@@ -89,20 +97,21 @@ export class Reader {
   }
 
   get isFiltered() {
-    return !!this.filter.where || this.filter.key !== undefined
+    return !!this.filter.where || !!this.filter.text || this.filter.key !== undefined
   }
 
   private select(condition: string): string {
-    const { key, where } = this.filter
+    const { key, where, text } = this.filter
     return (
       `select ${COLUMNS}, ${BRIEF} from ${quoted(this.topic)} where ${condition}` +
+      `${text ? ` and (${HAS_TEXT})` : ''}` +
       `${key === undefined ? '' : ' and _key = :key'}${where ? ` and (${where}\n)` : ''}`
     )
   }
 
   private async ask(sql: string) {
-    const { key } = this.filter
-    const params = key === undefined ? undefined : { key }
+    const { key, text } = this.filter
+    const params = { ...(key !== undefined && { key }), ...(text && { text }) }
     const result = await query({ sql, params, signal: this.signal })
     this.note = result.end?.note
     return result.rows

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { get } from './api'
 import type { Group } from './live'
-import { plural } from './words'
+import { count, plural } from './words'
 
 export type Reason = {
   what: string
@@ -28,7 +28,8 @@ const WATCH_MS = 6000
 export async function reasonOf({ type, name }: Group): Promise<Reason> {
   const query = new URLSearchParams({ group: name, type, watch: String(WATCH_MS) })
   const answer = JSON.parse(await get(`api/v1/groups/why?${query}`))
-  if (type !== 'jetstream') return answer
+  if (type !== 'jetstream')
+    return { ...answer, what: answer.what.replace(/(?<= )\d+(?= records)/g, count) }
   const { why, fix, num_pending: pending = 0, error }: Hold = answer
   if (!why) return { what: `${error?.description ?? 'JetStream gave no reason'}.`, fix: null }
   const rest = pending > 0 ? `; ${plural(pending, 'message')} not delivered yet` : ''

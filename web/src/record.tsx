@@ -1,13 +1,14 @@
 // The record panel: its value, its origin, the groups that have read it, and export actions.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
-import { type Bytes, Fault, type Row, quoted, rows } from './api'
+import { type Bytes, Fault, get, type Row, quoted, rows, type Value } from './api'
 import { curlCommand, editable, headersOf, kcatCommand, leatCommand, natsCommand } from './commands'
 import { type Json, jsonOf, Tree } from './json'
 import { Bare, copy, Failed, Menu, save, say, Tabs } from './parts'
 import { COLUMNS, message, type Message, type Stored, WHOLE_MAX } from './reader'
+import { schemaIdOf } from './registry'
 import { link } from './route'
-import { bytesOf, count, hex, isBytes, keyText, moment, plural, textOf } from './words'
+import { bytesOf, count, fullTime, hex, isBytes, keyText, plural, textOf } from './words'
 
 export async function findRecord(topic: string, id: string): Promise<Stored> {
   const [partition, offset] = id.split('/').map(Number)
@@ -17,7 +18,7 @@ export async function findRecord(topic: string, id: string): Promise<Stored> {
     { partition, offset },
   )
   if (!found.length)
-    throw new Fault(`Record ${count(offset)} no longer exists in partition ${partition}.`, 404)
+    throw new Fault(`Record ${offset} no longer exists in partition ${partition}.`, 404)
   const [row] = found
   return {
     ...message(topic, row),
@@ -40,7 +41,7 @@ function Readers({ topic, item }: { topic: string; item: Message }) {
   if (list.length === 0) return null
   return (
     <>
-      <h3>Read by groups</h3>
+      <h3>Groups</h3>
       <dl class="pairs">
         {list.map(({ group_name: name, committed }) => (
           <div key={name}>
@@ -49,13 +50,37 @@ function Readers({ topic, item }: { topic: string; item: Message }) {
             </dt>
             <dd>
               {(committed ?? 0) > item.offset
-                ? 'yes'
-                : `${plural(item.offset - (committed ?? 0), 'record')} behind`}
+                ? 'read'
+                : `not read yet (${count(item.offset - (committed ?? 0))} to go)`}
             </dd>
           </div>
         ))}
       </dl>
     </>
+  )
+}
+
+/** Names the schema with which the stored bytes were decoded, if they were. */
+function SchemaRow({ label, raw, shown }: { label: string; raw: Bytes | null; shown: Value }) {
+  const id = isBytes(shown) || !isBytes(editable(raw, shown)) ? undefined : schemaIdOf(raw)
+  const [uses, setUses] = useState<{ subject: string; version: number }[]>([])
+  useEffect(() => {
+    setUses([])
+    if (id !== undefined) get(`schemas/ids/${id}/versions`).then(JSON.parse).then(setUses, () => {})
+  }, [id])
+  if (id === undefined) return null
+  return (
+    <div>
+      <dt>{label}</dt>
+      <dd>
+        {uses.slice(0, 3).map(({ subject, version }) => (
+          <p key={subject}>
+            <a href={link(['schemas', subject], { version })}>{subject}</a>, version {version}
+          </p>
+        ))}
+        id {id}
+      </dd>
+    </div>
   )
 }
 
@@ -149,7 +174,7 @@ export function Record({
   return (
     <aside class="record" aria-label="Record" tabIndex={0}>
       <header>
-        <h2>Record {count(Number(id.split('/')[1]))}</h2>
+        <h2>Record {id.split('/')[1]}</h2>
         <Bare icon="up" label="Record above (K)" onClick={newer} />
         <Bare icon="down" label="Record below (J)" onClick={older} />
         <Bare
@@ -163,7 +188,7 @@ export function Record({
       {item && (
         <>
           <p class="quiet">
-            Partition {item.partition}, {moment(item.time)}, {plural(item.size, 'byte')}
+            Partition {item.partition}, {fullTime(item.time)}, {plural(item.size, 'byte')}
           </p>
           <Tabs
             label="Value as"
@@ -204,6 +229,8 @@ export function Record({
                 <dd>{item.subject}</dd>
               </div>
             )}
+            {stored && <SchemaRow label="schema" raw={stored.rawValue} shown={stored.value} />}
+            {stored && <SchemaRow label="key schema" raw={stored.rawKey} shown={stored.key} />}
             {headersOf(item).map(([name, value], index) => (
               <div key={index}>
                 <dt>{name}</dt>

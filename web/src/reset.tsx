@@ -6,7 +6,9 @@ import { Dialog, say } from './parts'
 import { count, plural } from './words'
 
 type To = 'start' | 'end' | 'time' | 'offset'
-type Move = { partition: number; now: number | null; then: number }
+/** at is the typed time or offset. */
+export type Target = { to: To; at: string }
+type Move = { partition: number; start: number; now: number | null; then: number }
 type Place = {
   partition: number
   committed: number | null
@@ -32,16 +34,13 @@ async function movesOf(group: string, topic: string, to: To, at: number): Promis
         )
         then = first ? first._offset : end
       }
-      return { partition, now: committed, then }
+      return { partition, start, now: committed, then }
     }),
   )
 }
 
-type ResetProps = { group: string; members: number; topics: string[]; onClose: () => void }
-
-export function Reset({ group, members, topics, onClose }: ResetProps) {
-  const [topic, setTopic] = useState(topics[0])
-  const [{ to, at }, setTarget] = useState<{ to: To; at: string }>({ to: 'start', at: '' })
+/** Looks up the target's offset in each partition. moves is null until the target is complete. */
+export function useMoves(group: string, topic: string, { to, at }: Target) {
   const [moves, setMoves] = useState<Move[] | null>(null)
   const [fault, setFault] = useState<Fault | null>(null)
   const value = to === 'time' ? new Date(at).getTime() : Number(at)
@@ -59,6 +58,15 @@ export function Reset({ group, members, topics, onClose }: ResetProps) {
       isCurrent = false
     }
   }, [topic, to, at])
+  return { moves, fault, setFault }
+}
+
+type ResetProps = { group: string; members: number; topics: string[]; onClose: () => void }
+
+export function Reset({ group, members, topics, onClose }: ResetProps) {
+  const [topic, setTopic] = useState(topics[0])
+  const [{ to, at }, setTarget] = useState<Target>({ to: 'start', at: '' })
+  const { moves, fault, setFault } = useMoves(group, topic, { to, at })
   const changed = moves?.filter(({ now, then }) => now !== then) ?? []
   const apply = async () => {
     try {
@@ -135,9 +143,9 @@ export function Reset({ group, members, topics, onClose }: ResetProps) {
               {changed.slice(0, 100).map(({ partition, now, then }) => (
                 <tr key={partition}>
                   <td>{partition}</td>
-                  <td class="num">{now === null ? 'none' : count(now)}</td>
+                  <td class="num">{now === null ? 'none' : now}</td>
                   <td class="num">
-                    <strong>{count(then)}</strong>
+                    <strong>{then}</strong>
                   </td>
                 </tr>
               ))}

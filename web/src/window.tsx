@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { compareNames } from './words'
 
 const SPARE = 20
 
@@ -82,6 +83,7 @@ export function sorted<T>(
   return [...items].sort((a, b) => {
     const x = keys.get(a)!
     const y = keys.get(b)!
+    if (typeof x === 'string' && typeof y === 'string') return sign * compareNames(x, y)
     return x < y ? -sign : x > y ? sign : 0
   })
 }

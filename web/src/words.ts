@@ -78,6 +78,20 @@ const millis = (ms: number) => `${clock(ms)}.${pad(new Date(ms).getMilliseconds(
 export const moment = (ms: number) =>
   day(ms) === day(Date.now()) ? millis(ms) : `${day(ms)} ${millis(ms)}`
 
+/** Returns the offset of the browser's time zone at that time, such as UTC+5:30. */
+export function zone(ms = Date.now()): string {
+  const minutes = -new Date(ms).getTimezoneOffset()
+  const [hours, rest] = [Math.floor(Math.abs(minutes) / 60), Math.abs(minutes) % 60]
+  return minutes ? `UTC${minutes < 0 ? '-' : '+'}${hours}${rest ? `:${pad(rest)}` : ''}` : 'UTC'
+}
+export const fullTime = (ms: number) => `${day(ms)} ${millis(ms)} ${zone(ms)}`
+
+/** Orders names without regard to case. */
+export function compareNames(a: string, b: string): number {
+  const [x, y] = [a.toLowerCase(), b.toLowerCase()]
+  return x < y ? -1 : x > y ? 1 : 0
+}
+
 export const isNumber = (value: unknown): value is number | bigint =>
   typeof value === 'number' || typeof value === 'bigint'
 

@@ -100,7 +100,7 @@ export function Buckets() {
           </div>
         </Empty>
       ) : (
-        <table class="table">
+        <table class="table snug">
           <thead>
             <tr>
               <th class="grow">Bucket</th>

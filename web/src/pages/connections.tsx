@@ -96,7 +96,7 @@ export function Connections() {
           title={all === 0 ? 'No clients connected' : `No match in ${plural(all, 'connection')}`}
         />
       ) : (
-        <table class="table">
+        <table class="table roomy">
           <thead>
             <tr>
               <Head by="name" order={order} onOrder={onOrder} class="grow">

@@ -1,15 +1,17 @@
 // One group or durable consumer: its lag, and why it is not making progress.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { about } from '../about'
 import { rows } from '../api'
 import { Chart, type Curve, type Series, Spark } from '../chart'
+import { Action, Confirm } from '../confirm'
 import { learnPartitions } from '../history'
+import { deleteGroups } from '../kafka'
 import { type Group as Item, groups, Live, Trails, useLive } from '../live'
-import { Command, Empty, Failed, Pick } from '../parts'
+import { Members } from '../members'
+import { Command, Empty, Failed, Pick, say } from '../parts'
 import { reasonOf } from '../reason'
 import { Reset } from '../reset'
-import { ask, link, place } from '../route'
+import { ask, go, link, place } from '../route'
 import { SpanPick, spanWords, useSpan, useSpans } from '../span'
 import { count, plural, shell } from '../words'
 import { Window } from '../window'
@@ -90,7 +92,7 @@ function Why({ group, onPlace }: { group: Item; onPlace: (name: string) => void 
                 record: `${partition}/${committed}`,
               })}
             >
-              Show record {count(committed)}
+              Show record {committed}
             </a>
           )}
           <Command text={command} />
@@ -174,7 +176,7 @@ function Places({ group, lags, trails }: LagProps) {
       <header>
         <h2>Partitions</h2>
       </header>
-      <table class="table">
+      <table class="table snug">
         <thead>
           <tr>
             <th class="grow">Topic</th>
@@ -205,9 +207,9 @@ function Places({ group, lags, trails }: LagProps) {
               </td>
               <td class="num">{lag.partition}</td>
               <td class="num">
-                {lag.committed === null ? <span class="quiet">none</span> : count(lag.committed)}
+                {lag.committed === null ? <span class="quiet">none</span> : lag.committed}
               </td>
-              <td class="num only-wide">{count(lag.end_offset)}</td>
+              <td class="num only-wide">{lag.end_offset}</td>
               <td class="num">{count(lag.lag ?? 0)}</td>
               <td class="only-wide">
                 <Spark curve={lags.length > 1 ? trails.of(placeOf(lag)) : trailOf(group)} />
@@ -220,10 +222,36 @@ function Places({ group, lags, trails }: LagProps) {
   )
 }
 
+function Delete({ group, lags, onClose }: { group: Item; lags: Lag[]; onClose: () => void }) {
+  const { name, members } = group
+  const committed = lags.filter((lag) => lag.committed !== null)
+  const topics = [...new Set(committed.map(({ topic }) => topic))]
+  const remove = async () => {
+    await deleteGroups({ names: [name] })
+    say(`Deleted group ${name}`)
+    groups.now()
+    go('#/groups')
+  }
+  return (
+    <Confirm
+      title={`Delete ${name}?`}
+      verb={`Delete ${name}`}
+      name={name}
+      isBad
+      run={remove}
+      onClose={onClose}
+    >
+      {!!members && `Stop its ${plural(members, 'member')} first. `}
+      The group and its offsets in {plural(committed.length, 'partition')}
+      {topics.length > 0 && ` of ${topics.join(', ')}`} will be deleted; no records are. This cannot
+      be undone.
+    </Confirm>
+  )
+}
+
 export function Group({ name }: { name: string }) {
   const list = useLive(groups)
   const { live, lags, trails } = useLags(name)
-  const [isResetting, setResetting] = useState(false)
   const [stuck, setStuck] = useState('')
   const group = list?.find((item) => item.name === name)
   const topicNames = [...new Set(lags?.map(({ topic }) => topic))]
@@ -252,13 +280,33 @@ export function Group({ name }: { name: string }) {
             </p>
           )}
         </div>
-        {group?.type === 'consumer' && !about.value.read_only && topicNames.length > 0 && (
-          <div class="act">
-            <button type="button" class="btn" onClick={() => setResetting(true)}>
-              Reset offsets…
-            </button>
-          </div>
-        )}
+        <div class="act">
+          {group?.type === 'consumer' && topicNames.length > 0 && (
+            <Action label="Reset offsets…">
+              {(close) => (
+                <Reset
+                  group={name}
+                  members={group.members ?? 0}
+                  topics={topicNames}
+                  onClose={() => {
+                    close()
+                    live.now()
+                  }}
+                />
+              )}
+            </Action>
+          )}
+          {group?.type === 'jetstream' && (
+            <a class="btn" href={link(['streams', ...name.replace('/', '/consumers/').split('/')])}>
+              Open the consumer
+            </a>
+          )}
+          {group && lags && group.type !== 'jetstream' && (
+            <Action label="Delete group…">
+              {(close) => <Delete group={group} lags={lags} onClose={close} />}
+            </Action>
+          )}
+        </div>
       </div>
       <Failed
         fault={groups.fault.value ?? live.fault.value}
@@ -275,19 +323,9 @@ export function Group({ name }: { name: string }) {
         </Empty>
       )}
       {group && <Why group={group} onPlace={setStuck} />}
+      {group && group.type !== 'jetstream' && group.members !== 0 && <Members group={group} />}
       {group && <LagChart group={group} lags={lags ?? []} trails={trails} stuck={stuck} />}
       {group && lags && lags.length > 0 && <Places group={group} lags={lags} trails={trails} />}
-      {isResetting && (
-        <Reset
-          group={name}
-          members={group?.members ?? 0}
-          topics={topicNames}
-          onClose={() => {
-            setResetting(false)
-            live.now()
-          }}
-        />
-      )}
     </main>
   )
 }

@@ -46,14 +46,16 @@ export function GroupRows({ list }: { list: Item[] }) {
 
 export function Groups() {
   const list = useLive(groups)
-  const { q = '', type = '', sort } = place.value.query
+  const { q = '', type = '', idle, sort } = place.value.query
   const order = orderOf(sort, '-lag')
   const onOrder = (next: typeof order) => ask({ sort: orderText(next) })
   const types = [...new Set(list?.map((group) => group.type))].sort()
   const shown = sorted(
     (list ?? []).filter(
       (group) =>
-        (!type || group.type === type) && group.name.toLowerCase().includes(q.toLowerCase()),
+        (!type || group.type === type) &&
+        (!idle || (group.lag > 0 && group.members === 0)) &&
+        group.name.toLowerCase().includes(q.toLowerCase()),
     ),
     order,
     (group, by) => group[by as keyof Item] ?? 0,
@@ -72,7 +74,7 @@ export function Groups() {
       </div>
       <Failed fault={groups.fault.value} retry={() => groups.now()} />
       {groupsNote.value && <p class="quiet">{groupsNote.value}</p>}
-      <div class="bar">
+      <div class="bar snug">
         <input
           class="input"
           type="search"
@@ -82,6 +84,10 @@ export function Groups() {
           value={q}
           onInput={(event) => ask({ q: event.currentTarget.value })}
         />
+        <label class="check">
+          <input type="checkbox" checked={!!idle} onChange={() => ask({ idle: idle ? null : 1 })} />{' '}
+          With lag and no consumers
+        </label>
         {types.length > 1 && (
           <Pick
             label="Type"
@@ -101,7 +107,7 @@ export function Groups() {
       ) : shown.length === 0 ? (
         <Empty title={`No match in ${plural(list.length, 'group')}`} />
       ) : (
-        <table class="table">
+        <table class="table snug">
           <thead>
             <tr>
               <Head by="name" order={order} onOrder={onOrder} class="grow">

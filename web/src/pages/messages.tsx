@@ -10,9 +10,9 @@ import { KEPT_MAX, type Message, Reader, type Start, WHOLE_MAX } from '../reader
 import { findRecord, Record } from '../record'
 import { River } from '../river'
 import { ask, go, link, place } from '../route'
-import { count, csv, isNumber, jsonLines, keyFilter, keyText, moment, plural } from '../words'
+import { count, csv, isNumber, jsonLines, keyFilter, keyText, moment, plural, zone } from '../words'
 import { Window } from '../window'
-import { TopicHead } from './topic'
+import { TopicHead, useIsStream } from './topic'
 
 const idOf = ({ partition, offset }: Message) => `${partition}/${offset}`
 
@@ -25,7 +25,7 @@ function startOf(text: string | undefined): Start {
 }
 
 /** An input that updates a query parameter when its value is committed. */
-function Question({
+export function Question({
   name,
   label,
   mono,
@@ -152,8 +152,8 @@ function useReader(topic: string, questions: string) {
     restart.current = () => {
       stop.abort()
       stop = new AbortController()
-      const { partition, key, where, from } = JSON.parse(questions)
-      const filter = { partition: partition ? Number(partition) : undefined, key, where }
+      const { partition, key, where, text, from } = JSON.parse(questions)
+      const filter = { partition: partition ? Number(partition) : undefined, key, where, text }
       const reader = new Reader(topic, filter, startOf(from), stop.signal)
       go(reader, async (onStep) => {
         await reader.open()
@@ -304,12 +304,13 @@ const literal = (value: Json) =>
 
 export function Messages({ name }: { name: string }) {
   const { query: asked } = place.value
-  const { partition, key, where, from, record, follow, pin } = asked
-  const questions = JSON.stringify({ partition, key, where, from })
+  const { partition, key, where, text, from, record, follow, pin } = asked
+  const questions = JSON.stringify({ partition, key, where, text, from })
   const { reader, isBusy, fault, more, restart, drawn } = useReader(name, questions)
   const isFollowing = !!follow && !reader?.isForward
   const news = useFollow(reader, isFollowing)
   const columns = useColumns(name)
+  const isOfStream = useIsStream(name)
   const pins = pin ? pin.split(',') : []
   const list = useMemo(
     () => [...news.list, ...(reader?.found ?? [])].slice(0, KEPT_MAX),
@@ -364,6 +365,7 @@ export function Messages({ name }: { name: string }) {
           <From topic={name} />
           <Question name="partition" label="Partition" type="number" />
           <Question name="key" label="Key" />
+          <Question name="text" label="Search" />
           <Question name="where" label="Where" mono list="columns" />
           <datalist id="columns">
             {columns.map((column) => (
@@ -377,6 +379,13 @@ export function Messages({ name }: { name: string }) {
         </form>
         {drawn > 1 && <River topic={name} />}
         <Failed fault={fault ?? news.fault} retry={restart} />
+        {fault && where && /^[^=<>()']+$/.test(where) && (
+          <p class="found">
+            <button type="button" class="link" onClick={() => ask({ where: null, text: where })}>
+              Search for the text {where}
+            </button>
+          </p>
+        )}
         {reader && !fault && <Found list={list} reader={reader} isBusy={isBusy} more={more} news={news} />}
         {list.length === 0 ? (
           isBusy ? (
@@ -385,12 +394,12 @@ export function Messages({ name }: { name: string }) {
             !fault && (
               <Empty
                 title={
-                  where || key
+                  where || key || text
                     ? `No match in ${plural(reader?.read ?? 0, 'record')}`
                     : 'No records here'
                 }
               >
-                {!where && !key && (
+                {!where && !key && !text && (
                   <p>No records were written after the selected position, or they were deleted.</p>
                 )}
               </Empty>
@@ -401,12 +410,13 @@ export function Messages({ name }: { name: string }) {
             <table class="table">
               <thead>
                 <tr>
-                  <th>Time</th>
+                  <th>Time ({zone()})</th>
                   <th class="num only-wide">
                     <abbr title="Partition">P</abbr>
                   </th>
                   <th class="num only-wide">Offset</th>
-                  <th>Key</th>
+                  {isOfStream && <th class="num only-wide">Sequence</th>}
+                  <th>{isOfStream && !name.startsWith('KV_') ? 'Subject' : 'Key'}</th>
                   {hasNats && <th class="only-wide">Via</th>}
                   {pins.map((field) => (
                     <th key={field}>
@@ -419,7 +429,7 @@ export function Messages({ name }: { name: string }) {
               <Window
                 items={list}
                 height={28}
-                columns={7 + pins.length}
+                columns={8 + pins.length}
                 row={(item) => {
                   const json = pins.length ? jsonOf(item.value) : undefined
                   const fields = isTree(json) && !Array.isArray(json) ? json : {}
@@ -434,7 +444,8 @@ export function Messages({ name }: { name: string }) {
                         <a href={address(item)}>{moment(item.time)}</a>
                       </td>
                       <td class="num only-wide">{item.partition}</td>
-                      <td class="num only-wide">{count(item.offset)}</td>
+                      <td class="num only-wide">{item.offset}</td>
+                      {isOfStream && <td class="num only-wide">{item.offset + 1}</td>}
                       <td class="key">
                         {item.key === null ? (
                           <span class="quiet">–</span>

@@ -60,18 +60,33 @@ function warningsOf(now: Pulse, list: Group[]): Warning[] {
       isBad: false,
       act: largest,
     })
-  for (const group of list.filter(({ lag, members }) => lag > 0 && members === 0))
-    found.push({
-      title: `Group ${group.name} has no active consumers`,
-      isBad: false,
-      words: `Its lag is ${plural(group.lag, 'record')}.`,
-      act: (
-        <a class="btn" href={link(['groups', group.name])}>
-          See why
-        </a>
-      ),
-    })
-  return found
+  const idle = list.filter(({ lag, members }) => lag > 0 && members === 0)
+  return idle.length > 0 ? [...found, idleWarning(idle)] : found
+}
+
+/** One warning covers all groups that have lag but no consumers. */
+function idleWarning(idle: Group[]): Warning {
+  const names = idle.toSorted((a, b) => b.lag - a.lag).map(({ name }) => name)
+  const lag = plural(
+    idle.reduce((sum, group) => sum + group.lag, 0),
+    'record',
+  )
+  const isOne = names.length === 1
+  const more = names.length > 3 ? ` and ${count(names.length - 3)} more` : ''
+  return {
+    title: isOne
+      ? `Group ${names[0]} has no active consumers`
+      : `${count(names.length)} groups have no active consumers`,
+    words: isOne
+      ? `Its lag is ${lag}.`
+      : `The lag of ${names.slice(0, 3).join(', ')}${more} is ${lag} in total.`,
+    isBad: false,
+    act: (
+      <a class="btn" href={isOne ? link(['groups', names[0]]) : '#/groups?idle=1'}>
+        {isOne ? 'See why' : 'Show the groups'}
+      </a>
+    ),
+  }
 }
 
 function Sentence({
@@ -151,7 +166,7 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
       name: 'Connections',
       value: count(clients),
       trail: trails.connections,
-      unit: `${count(now.kafka)} Kafka, ${count(now.nats)} NATS`,
+      unit: `(${count(now.kafka)} Kafka, ${count(now.nats)} NATS)`,
     },
     {
       key: 'free',
@@ -268,16 +283,11 @@ export function Overview() {
       />
       {warnings.length > 0 && (
         <section class="alerts" aria-label="Warnings">
-          {warnings.slice(0, 5).map(({ title, words, isBad, act }) => (
+          {warnings.map(({ title, words, isBad, act }) => (
             <Alert key={title} title={title} bad={isBad} act={act}>
               {words}
             </Alert>
           ))}
-          {warnings.length > 5 && (
-            <p class="rest">
-              <a href="#/groups">{count(warnings.length - 5)} more</a>
-            </p>
-          )}
         </section>
       )}
       {topicList?.length === 0 && <Start />}

@@ -2,14 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
 import { about, ownSubject } from '../about'
-import { type Bytes, change, Fault, rows } from '../api'
+import { type Bytes, change, Fault } from '../api'
 import { editable, headersOf, textHeaders } from '../commands'
+import { Choice, Text } from '../confirm'
 import { type Topic, topics, useLive } from '../live'
 import { Dialog, Failed, Pick } from '../parts'
-import type { Stored } from '../reader'
+import { isStream, type Stored } from '../reader'
 import { findRecord } from '../record'
+import { encodeWith, type Schema, schemaIdOf, schemas } from '../registry'
 import { link, place } from '../route'
-import { bytesOf, clock, count, isBytes, plural } from '../words'
+import { bytesOf, clock, isBytes, plural, textOf } from '../words'
 
 type Draft = {
   via: 'kafka' | 'nats'
@@ -22,6 +24,11 @@ type Draft = {
   rawHeaders?: Stored['rawHeaders']
   /** null deletes the key. */
   value: string | Bytes | null
+  /** The ids of the schemas that encode typed text. Empty: none. Undefined: the topic's own. */
+  valueSchema?: string
+  keySchema?: string
+  /** The name of a Protobuf message. */
+  message?: string
 }
 type Answer = {
   topic?: string
@@ -67,10 +74,43 @@ function topicOf(subject: string): string | undefined {
 }
 
 /** A JetStream stream accepts messages only on its subjects; a bucket also accepts keys. */
-async function isStream(topic: string) {
-  if (topic.startsWith('KV_')) return false
-  const sql = "select name from sys.settings where topic = :topic and name = 'nats.stream'"
-  return (await rows(sql, { topic })).length > 0
+const needsSubject = async (topic: string) => !topic.startsWith('KV_') && (await isStream(topic))
+
+/** Returns the versions of a subject, newest first. */
+const versionsOf = (all: Schema[], subject: string) =>
+  all.filter((schema) => schema.subject === subject).sort((a, b) => b.version - a.version)
+
+/** Fills in the newest schemas of TOPIC-value and TOPIC-key, unless the user has chosen others. */
+function withSchemas(draft: Draft, all: Schema[]): Draft {
+  const own = (part: string) =>
+    draft.via === 'kafka' ? String(versionsOf(all, `${draft.to}-${part}`)[0]?.id ?? '') : ''
+  return {
+    ...draft,
+    valueSchema: draft.valueSchema ?? own('value'),
+    keySchema: draft.keySchema ?? own('key'),
+  }
+}
+
+async function encoded(draft: Draft): Promise<Draft> {
+  const { key, value, keySchema, valueSchema, message } = draft
+  return {
+    ...draft,
+    key: keySchema && key && typeof key === 'string' ? await encodeWith(keySchema, key) : key,
+    value:
+      valueSchema && typeof value === 'string' ? await encodeWith(valueSchema, value, message) : value,
+  }
+}
+
+type SchemaChoiceProps = {
+  label: string
+  all: Schema[]
+  value?: string
+  onPick: (id: string) => void
+}
+function SchemaChoice({ label, all, value = '', onPick }: SchemaChoiceProps) {
+  // Several subjects may share a schema, and so its id.
+  const names = new Map(all.map((one) => [String(one.id), `${one.subject}, version ${one.version}`]))
+  return <Choice label={label} value={value} options={[['', 'none'], ...names]} onPick={onPick} />
 }
 
 /** Sends the draft. As in the NATS protocol, a message on a topic's subject becomes a record. */
@@ -85,7 +125,7 @@ async function send(draft: Draft, waits: boolean, list: Topic[]): Promise<Answer
     list.find(({ subjects }) =>
       (subjects ?? '').split(/[\s,]+/).some((filter) => filter && matches(draft.to, filter)),
     )
-  const isHeard = !!bound && (await isStream(bound.name))
+  const isHeard = !!bound && (await needsSubject(bound.name))
   const topic =
     draft.via === 'kafka'
       ? draft.to
@@ -130,12 +170,13 @@ function Note({ value }: { value: string }) {
   }
 }
 
+type KeptProps = { what: string; verb?: string; onChange: () => void }
 /** A part of a resent record that is kept unchanged. */
-const Kept = ({ what, onChange }: { what: string; onChange: () => void }) => (
+const Kept = ({ what, verb = 'Replace it', onChange }: KeptProps) => (
   <p class="quiet">
     {what}. It will be sent unchanged.{' '}
     <button type="button" class="link" onClick={onChange}>
-      Replace it
+      {verb}
     </button>
   </p>
 )
@@ -153,26 +194,31 @@ function draftOf(topic: string, item: Stored, isStream: boolean): Draft {
       .map(([name, value]) => `${name}: ${value}`)
       .join('\n'),
     rawHeaders: textHeaders(item) ? undefined : item.rawHeaders,
+    valueSchema: '',
+    keySchema: '',
   }
 }
 
 export function Publish() {
   const { topic = '', record } = place.value.query
   const list = useLive(topics)
-  const [draft, setDraft] = useState<Draft>({ ...empty, to: topic })
+  const [typed, setDraft] = useState<Draft>({ ...empty, to: topic })
+  const all = useLive(schemas) ?? []
+  const draft = withSchemas(typed, all)
   const [isAsking, setAsking] = useState(false)
-  const [hasSchema, setHasSchema] = useState(false)
+  /** The resent record, if its value is encoded with a schema. */
+  const [decoded, setDecoded] = useState<Stored | null>(null)
   const [waits, setWaits] = useState(false)
   const [fault, setFault] = useState<Fault | null>(null)
   const [done, setDone] = useState<Done[]>([])
   const set = (more: Partial<Draft>) => setDraft((old) => ({ ...old, ...more }))
   useEffect(() => {
     if (topic && record)
-      Promise.all([findRecord(topic, record), isStream(topic)]).then(
+      Promise.all([findRecord(topic, record), needsSubject(topic)]).then(
         ([item, isHeard]) => {
           const resent = draftOf(topic, item, isHeard)
           setDraft(resent)
-          setHasSchema(isBytes(resent.value) && !isBytes(item.value))
+          setDecoded(isBytes(resent.value) && !isBytes(item.value) ? item : null)
         },
         setFault,
       )
@@ -182,7 +228,7 @@ export function Publish() {
     setAsking(false)
     setFault(null)
     try {
-      const answer = await send(draft, waits, list ?? [])
+      const answer = await send(await encoded(draft), waits, list ?? [])
       setDone((old) => [{ at: Date.now(), to: draft.to, answer }, ...old].slice(0, 20))
     } catch (error) {
       setFault(error as Fault)
@@ -244,7 +290,14 @@ export function Publish() {
               list="names"
               spellcheck={false}
               value={draft.to}
-              onInput={(event) => set({ to: event.currentTarget.value, partition: '' })}
+              onInput={(event) =>
+                set({
+                  to: event.currentTarget.value,
+                  partition: '',
+                  valueSchema: undefined,
+                  keySchema: undefined,
+                })
+              }
             />
           </label>
           <datalist id="names">
@@ -262,6 +315,7 @@ export function Publish() {
                 class="input full"
                 type="number"
                 min="0"
+                max={(list?.find(({ name }) => name === draft.to)?.partitions ?? Infinity) - 1}
                 placeholder="chosen by the key"
                 value={draft.partition}
                 onInput={(event) => set({ partition: event.currentTarget.value })}
@@ -286,6 +340,14 @@ export function Publish() {
               />
             </label>
           )}
+          {!isNats && !isBytes(draft.key) && versionsOf(all, `${draft.to}-key`).length > 0 && (
+            <SchemaChoice
+              label="Schema of the key"
+              all={all}
+              value={draft.keySchema}
+              onPick={(keySchema) => set({ keySchema })}
+            />
+          )}
           {!isNats && draft.rawHeaders ? (
             <Kept
               what="The list of headers is not plain text"
@@ -306,7 +368,24 @@ export function Publish() {
               />
             </label>
           )}
-          {hasSchema && typeof draft.value === 'string' && (
+          {all.length > 0 && typeof draft.value === 'string' && (
+            <SchemaChoice
+              label="Schema"
+              all={all}
+              value={draft.valueSchema}
+              onPick={(valueSchema) => set({ valueSchema, message: '' })}
+            />
+          )}
+          {all.find(({ id }) => String(id) === draft.valueSchema)?.schemaType === 'PROTOBUF' && (
+            <Text
+              label="Protobuf message"
+              value={draft.message ?? ''}
+              onInput={(message) => set({ message })}
+              placeholder="the first in the schema"
+              isOptional
+            />
+          )}
+          {decoded && typeof draft.value === 'string' && !draft.valueSchema && (
             <p class="warn">
               The original value is encoded with a schema. This one is sent as plain text, and
               consumers that expect the schema will fail on it.
@@ -317,9 +396,15 @@ export function Publish() {
               what={
                 draft.value === null
                   ? 'No value: it deletes the key'
-                  : `The value is ${hasSchema ? 'encoded with a schema' : 'binary'}`
+                  : `The value is ${decoded ? 'encoded with a schema' : 'binary'}`
               }
-              onChange={() => set({ value: '' })}
+              verb={decoded ? 'Edit it as JSON' : undefined}
+              onChange={() =>
+                set({
+                  value: textOf(decoded?.value ?? null),
+                  valueSchema: String(schemaIdOf(decoded?.rawValue ?? null) ?? ''),
+                })
+              }
             />
           ) : (
             <label>
@@ -365,7 +450,7 @@ export function Publish() {
                           record: `${answer.partition}/${answer.offset}`,
                         })}
                       >
-                        Record {count(answer.offset)}
+                        Record {answer.offset}
                       </a>{' '}
                       in partition {answer.partition} of {answer.topic}, on disk after{' '}
                       {answer.milliseconds} ms
@@ -390,7 +475,9 @@ export function Publish() {
           <p>
             {draft.value === null
               ? 'A tombstone for the key'
-              : `${plural(bytesOf(draft.value).length, 'byte')}`}{' '}
+              : draft.valueSchema && typeof draft.value === 'string'
+                ? `The value, encoded with schema ${draft.valueSchema},`
+                : plural(bytesOf(draft.value).length, 'byte')}{' '}
             will be sent to all consumers. Publishing cannot be undone.
           </p>
           <div class="act">

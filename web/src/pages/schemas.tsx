@@ -1,15 +1,25 @@
 // The schemas of the registry: subjects, their versions and their definitions.
 // SPDX-License-Identifier: Apache-2.0
-import { get } from '../api'
+import { useState } from 'preact/hooks'
+import { Action, Choice, Form } from '../confirm'
+import { diff } from '../diff'
 import { parse, stringify } from '../exact'
-import { Live, useLive } from '../live'
-import { copy, Empty, Failed, Pick, Waiting } from '../parts'
+import { useLive, useOwnLive } from '../live'
+import { copy, Empty, Failed, say, Select, Waiting } from '../parts'
+import { compatibilityOf, type Schema, schemas, setCompatibility } from '../registry'
 import { ask, link, place } from '../route'
 import { plural } from '../words'
 import { Window } from '../window'
 
-type Schema = { subject: string; version: number; id: number; schemaType?: string; schema: string }
-const schemas = new Live(async () => JSON.parse(await get('schemas')) as Schema[], 10000)
+const levels: Record<string, string> = {
+  BACKWARD: 'A new version can read records of the previous version.',
+  BACKWARD_TRANSITIVE: 'A new version can read records of all earlier versions.',
+  FORWARD: 'The previous version can read records of a new version.',
+  FORWARD_TRANSITIVE: 'All earlier versions can read records of a new version.',
+  FULL: 'A new version and the previous one can read the records of each other.',
+  FULL_TRANSITIVE: 'A new version and all earlier ones can read the records of each other.',
+  NONE: 'New versions are not checked.',
+}
 
 const kindOf = ({ schemaType }: Schema) =>
   ({ AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' })[schemaType ?? 'AVRO'] ?? schemaType
@@ -65,7 +75,7 @@ export function Schemas() {
               onInput={(event) => ask({ q: event.currentTarget.value })}
             />
           </div>
-          <table class="table">
+          <table class="table snug">
             <thead>
               <tr>
                 <th class="grow">Subject</th>
@@ -96,11 +106,49 @@ export function Schemas() {
   )
 }
 
+type LevelProps = { subject: string; old: string; onDone: () => void; onClose: () => void }
+function Level({ subject, old, onDone, onClose }: LevelProps) {
+  const [level, setLevel] = useState(old)
+  const save = async () => {
+    await setCompatibility(subject, level)
+    say(`Changed the compatibility of ${subject}`)
+    onDone()
+  }
+  return (
+    <Form title={`Compatibility of ${subject}`} verb="Save" run={save} onClose={onClose}>
+      <Choice label="Level" value={level} options={Object.keys(levels)} onPick={setLevel} />
+      <p>{levels[level]} The level applies to versions that are registered from now on.</p>
+    </Form>
+  )
+}
+
+function Difference({ before, after }: { before: Schema; after: Schema }) {
+  const changes = diff(laidOut(before.schema), laidOut(after.schema))
+  const lines = (wanted: string) => plural(changes.filter(({ sign }) => sign === wanted).length, 'line')
+  return (
+    <>
+      <p class="found" role="status">
+        From version {before.version} to {after.version}: {lines('+')} added, {lines('-')} removed.
+      </p>
+      <pre class="raw diff">
+        {changes.map(({ sign, line }) => {
+          const Line = sign === '+' ? 'ins' : sign === '-' ? 'del' : 'span'
+          return <Line>{`${sign} ${line}`}</Line>
+        })}
+      </pre>
+    </>
+  )
+}
+
 export function SchemaOf({ subject }: { subject: string }) {
   const list = useLive(schemas)
   const versions = bySubject(list ?? []).find(([schema]) => schema.subject === subject) ?? []
-  const { version } = place.value.query
+  const { version, against } = place.value.query
+  const compatibility = useOwnLive(() => compatibilityOf(subject), [subject], 10000)
+  const level = compatibility.value.value
   const schema = versions.find((item) => String(item.version) === version) ?? versions[0]
+  const other = versions.find((item) => String(item.version) === against && item !== schema)
+  const numbers = versions.map((item) => String(item.version))
   return (
     <main class="page">
       <div class="head">
@@ -113,11 +161,24 @@ export function SchemaOf({ subject }: { subject: string }) {
           {schema && (
             <p>
               {kindOf(schema)}, version {schema.version}, id {schema.id}.
+              {level && ` Compatibility: ${level}. ${levels[level] ?? ''}`}
             </p>
           )}
         </div>
         {schema && (
           <div class="act">
+            {level && (
+              <Action label="Change compatibility…">
+                {(close) => (
+                  <Level
+                    subject={subject}
+                    old={level}
+                    onDone={() => compatibility.now()}
+                    onClose={close}
+                  />
+                )}
+              </Action>
+            )}
             <button
               type="button"
               class="btn"
@@ -137,16 +198,21 @@ export function SchemaOf({ subject }: { subject: string }) {
         </Empty>
       )}
       {versions.length > 1 && (
-        <Pick
-          label="Version"
-          value={String(schema.version)}
-          onPick={(next) => ask({ version: next })}
-          options={versions
-            .slice(0, 12)
-            .map((item) => [String(item.version), `Version ${item.version}`])}
-        />
+        <div class="query">
+          <Select label="Version" name="version" value={String(schema.version)} options={numbers} />
+          <Select
+            label="Compare with"
+            name="against"
+            value={other ? against : ''}
+            options={[['', 'none'], ...numbers.filter((one) => one !== String(schema.version))]}
+          />
+        </div>
       )}
-      {schema && <pre class="raw schema-text">{laidOut(schema.schema)}</pre>}
+      {other ? (
+        <Difference before={other} after={schema} />
+      ) : (
+        schema && <pre class="raw">{laidOut(schema.schema)}</pre>
+      )}
     </main>
   )
 }

@@ -3,11 +3,12 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Column, Fault, type Result, type Row, query, quoted } from '../api'
 import { Chart } from '../chart'
+import { Confirm } from '../confirm'
 import { Mark } from '../icons'
 import { topics, useLive } from '../live'
 import { copy, Pick, save } from '../parts'
 import { ask, link, place } from '../route'
-import { count, csv, isNumber, jsonLines, moment, number, plural, textOf } from '../words'
+import { count, csv, isNumber, jsonLines, moment, number, plural, size, textOf } from '../words'
 import { Window } from '../window'
 
 const SHOWN_MAX = 10000
@@ -25,6 +26,8 @@ const SYSTEM = [
   'metrics',
   'history',
   'errors',
+  'queries',
+  'sources',
 ]
 
 const isTime = ({ name }: Column, row: Row | undefined) =>
@@ -196,26 +199,82 @@ function Words({ fault, text }: { fault: Fault; text: string }) {
   )
 }
 
+/** Returns the statement without its comments. */
+const bare = (sql: string) =>
+  sql
+    .replace(/('[^']*'|"[^"]*")|--[^\n\r]*|\/\*.*?\*\//gs, (_, quote = ' ') => quote)
+    .replace(/[\s;]+$/, '')
+    .trim()
+
+const DROP = /^drop\s+(materialized\s+view|sink|source)\s*(?:if\s+exists\b\s*)?(.+)$/is
+const isChange = (sql: string) => /^(create|alter|drop)\b/i.test(bare(sql))
+
+type ConfirmProps = { sql: string; run: (sql: string) => Promise<void>; onClose: () => void }
+/** Says what a DROP statement removes, and asks before it runs. */
+export function ConfirmStatement({ sql, run, onClose }: ConfirmProps) {
+  const [, kind, written] = DROP.exec(bare(sql))!
+  const name = written.replace(/^"(.*)"$/s, '$1').replaceAll('""', '"')
+  const topic = useLive(topics)?.find((item) => item.name === name)
+  const isView = /view/i.test(kind)
+  return (
+    <Confirm
+      title={`Drop ${name}?`}
+      verb={`Drop ${name}`}
+      name={isView ? name : undefined}
+      isBad
+      run={() => run(sql)}
+      onClose={onClose}
+    >
+      {isView
+        ? `The query, its state and the topic ${name} with all its records` +
+          `${topic?.size ? ` (${size(topic.size)})` : ''} will be deleted.`
+        : /sink/i.test(kind)
+          ? 'The query and its state will be deleted. The records that it wrote remain.'
+          : 'The declaration will be deleted. The topic and its records remain.'}{' '}
+      This cannot be undone.
+    </Confirm>
+  )
+}
+
+/** The confirmation of a CREATE, ALTER or DROP statement. */
+const Done = ({ row: { name, kind, action, message } }: { row: Row }) => (
+  <p class="wrong" role="status">
+    <strong>{String(message)}</strong>{' '}
+    {kind !== 'source' && action !== 'dropped' && (
+      <a href={link(['queries', String(name)])}>Open the query</a>
+    )}
+  </p>
+)
+
 export function Sql() {
   const asked = place.value.query.q
   const [text, setText] = useState(asked ?? localStorage.getItem('sql') ?? EXAMPLE)
   const [result, setResult] = useState<Result | null>(null)
   const [fault, setFault] = useState<Fault | null>(null)
   const [running, setRunning] = useState<AbortController | null>(null)
+  const [isDropping, setDropping] = useState(false)
+  const [changed, setChanged] = useState<Row | null>(null)
   const editor = useRef<HTMLTextAreaElement>(null)
   const current = useRef<AbortController | null>(null)
   useEffect(() => () => current.current?.abort(), [])
-  const run = async () => {
+  const execute = async () => {
     const stop = new AbortController()
     current.current?.abort()
     current.current = stop
     setRunning(stop)
     setFault(null)
+    setChanged(null)
     localStorage.setItem('sql', text)
     ask({ q: text })
     const all: Row[] = []
     let timer = 0
     try {
+      if (isChange(text)) {
+        setResult(null)
+        setChanged((await query({ sql: text, signal: stop.signal })).rows[0])
+        topics.now()
+        return
+      }
       const done = await query({
         sql: text,
         signal: stop.signal,
@@ -234,9 +293,11 @@ export function Sql() {
     } catch (error) {
       clearTimeout(timer)
       if (!stop.signal.aborted) setFault(error instanceof Fault ? error : new Fault(String(error)))
+    } finally {
+      if (current.current === stop) setRunning(null)
     }
-    if (current.current === stop) setRunning(null)
   }
+  const run = () => (DROP.test(bare(text)) ? setDropping(true) : execute())
   const cancel = () => {
     current.current?.abort()
     setRunning(null)
@@ -305,6 +366,10 @@ export function Sql() {
           </span>
         </div>
         {fault && <Words fault={fault} text={text} />}
+        {changed && <Done row={changed} />}
+        {isDropping && (
+          <ConfirmStatement sql={text} run={execute} onClose={() => setDropping(false)} />
+        )}
         {result && !fault && (
           <div class="result" tabIndex={0} role="region" aria-label="Result">
             <div class="bar">

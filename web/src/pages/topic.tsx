@@ -1,16 +1,20 @@
 // One topic: its names for both protocols, and its records, partitions, groups and settings.
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 import { about, ownSubject } from '../about'
-import { Live, topics, useLive } from '../live'
+import { Live, type Topic as Item, topics, useLive } from '../live'
 import { change, rows } from '../api'
-import { Confirm } from '../confirm'
+import { Action, Confirm, Form, Text } from '../confirm'
+import { growTopic } from '../kafka'
 import { Empty, Failed, say, Waiting } from '../parts'
+import { isStream } from '../reader'
 import { go, link, place } from '../route'
+import { Trim } from '../trim'
 import { count, known, plural, size } from '../words'
 import { KeysOf } from './keys'
 import { Messages } from './messages'
+import { Settings } from './settings'
 
 const tabs: [string, string][] = [
   ['', 'Messages'],
@@ -20,8 +24,15 @@ const tabs: [string, string][] = [
   ['settings', 'Settings'],
 ]
 
+export function useIsStream(topic: string) {
+  const [answer, setAnswer] = useState(false)
+  useEffect(() => void isStream(topic).then(setAnswer, () => {}), [topic])
+  return answer
+}
+
 export function TopicHead({ name, children }: { name: string; children?: ComponentChildren }) {
   const topic = useLive(topics)?.find((item) => item.name === name)
+  const isOfStream = useIsStream(name)
   const here = place.value.path[2] ?? ''
   return (
     <>
@@ -47,6 +58,7 @@ export function TopicHead({ name, children }: { name: string; children?: Compone
               )}
               <code>{ownSubject(name)}</code>
             </span>
+            {isOfStream && <a href={link(['streams', name])}>JetStream stream {name}</a>}
           </p>
         </div>
         <div class="act">{children}</div>
@@ -90,7 +102,7 @@ function List<T>({
       ) : list.length === 0 ? (
         <Empty title={empty} />
       ) : (
-        <table class="table">
+        <table class="table snug">
           <thead>
             <tr>
               {columns.map(({ title, num, grow }) => (
@@ -147,8 +159,8 @@ const Partitions = ({ name }: { name: string }) => (
         <td>
           <a href={link(['topics', name], { partition })}>{partition}</a>
         </td>
-        <td class="num">{known(offset(start), count)}</td>
-        <td class="num">{known(offset(end), count)}</td>
+        <td class="num">{known(offset(start), String)}</td>
+        <td class="num">{known(offset(end), String)}</td>
         <td class="num">{known(end < 0 ? null : end - start, count)}</td>
         <td class="num">{known(end < 0 ? null : bytes, size)}</td>
         {about.value.cluster && (
@@ -190,68 +202,81 @@ const Readers = ({ name }: { name: string }) => (
   />
 )
 
-const Settings = ({ name }: { name: string }) => (
-  <List
-    ask={() =>
-      rows<{ name: string; value: string; is_default: number }>(
-        'select name, value, is_default from sys.settings where topic = :name order by is_default, name',
-        { name },
-      )
-    }
-    empty="No settings"
-    columns={[{ title: 'Setting' }, { title: 'Value', grow: true }, { title: 'Set by' }]}
-    row={({ name: key, value, is_default: isDefault }) => (
-      <tr key={key}>
-        <td>
-          <code>{key}</code>
-        </td>
-        <td class="grow mono">{value}</td>
-        <td>{isDefault ? <span class="quiet">default</span> : <strong>this topic</strong>}</td>
-      </tr>
-    )}
-  />
-)
+function Grow({ topic: { name, partitions }, onClose }: { topic: Item; onClose: () => void }) {
+  const [total, setTotal] = useState(String(partitions + 1))
+  const grow = async () => {
+    await growTopic(name, Number(total))
+    say(`${name} now has ${plural(Number(total), 'partition')}`)
+    topics.now()
+  }
+  return (
+    <Form title={`Add partitions to ${name}`} verb="Add partitions" run={grow} onClose={onClose}>
+      <Text label="New total" value={total} onInput={setTotal} min={partitions + 1} isFirst />
+      <p>
+        The topic has {plural(partitions, 'partition')}. New records of a key may go to another
+        partition than its earlier ones. Partitions cannot be removed.
+      </p>
+    </Form>
+  )
+}
+
+/** A stream has exactly one partition, and is purged on its own page. */
+const PartitionActions = ({ topic }: { topic: Item }) =>
+  useIsStream(topic.name) ? null : (
+    <>
+      <Action label="Add partitions…">{(close) => <Grow topic={topic} onClose={close} />}</Action>
+      <Action label="Delete records…">
+        {(close) => (
+          <Trim
+            topic={topic.name}
+            partitions={topic.partitions}
+            onDone={() => topics.now()}
+            onClose={close}
+          />
+        )}
+      </Action>
+    </>
+  )
 
 /** Shown on the Settings tab only, so that it is not clicked while browsing records. */
-function Delete({ name }: { name: string }) {
-  const topic = useLive(topics)?.find((item) => item.name === name)
-  const [isAsking, setAsking] = useState(false)
-  if (!topic || topic.internal || about.value.read_only) return null
+function Delete({ topic: { name, records, size: bytes, cluster } }: { topic: Item }) {
   if (about.value.member && !about.value.cluster) return null
+  const remove = async () => {
+    await change('api/v1/topics/delete', { topic: name }, '')
+    say(`Deleted ${name}`)
+    topics.now()
+    go('#/topics')
+  }
   return (
-    <>
-      <button type="button" class="btn" onClick={() => setAsking(true)}>
-        Delete topic…
-      </button>
-      {isAsking && (
+    <Action label="Delete topic…">
+      {(close) => (
         <Confirm
           title={`Delete ${name}?`}
           verb={`Delete ${name}`}
           name={name}
           isBad
-          onClose={() => setAsking(false)}
-          run={async () => {
-            await change('api/v1/topics/delete', { topic: name }, '')
-            say(`Deleted ${name}`)
-            topics.now()
-            go('#/topics')
-          }}
+          onClose={close}
+          run={remove}
         >
-          {topic.records === null ? 'Its records' : plural(topic.records, 'record')}
-          {topic.size !== null && ` (${size(topic.size)})`} will be deleted
-          {!!topic.cluster && ' on all brokers of the cluster'}. This cannot be undone.
+          {records === null ? 'Its records' : plural(records, 'record')}
+          {bytes !== null && ` (${size(bytes)})`} will be deleted
+          {!!cluster && ' on all brokers of the cluster'}. This cannot be undone.
         </Confirm>
       )}
-    </>
+    </Action>
   )
 }
 
 export function Topic({ name }: { name: string }) {
   const tab = place.value.path[2] ?? ''
+  const topic = useLive(topics)?.find((item) => item.name === name && !item.internal)
   if (!tab) return <Messages name={name} />
   return (
     <main class="page">
-      <TopicHead name={name}>{tab === 'settings' && <Delete name={name} />}</TopicHead>
+      <TopicHead name={name}>
+        {topic && tab === 'settings' && <Delete topic={topic} />}
+        {topic && tab === 'partitions' && <PartitionActions topic={topic} />}
+      </TopicHead>
       {tab === 'keys' ? (
         <KeysOf topic={name} />
       ) : tab === 'partitions' ? (
@@ -259,7 +284,7 @@ export function Topic({ name }: { name: string }) {
       ) : tab === 'groups' ? (
         <Readers name={name} />
       ) : (
-        <Settings name={name} />
+        <Settings topic={name} />
       )}
     </main>
   )

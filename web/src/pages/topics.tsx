@@ -2,14 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about, kafkaAddress, natsAddress, ownSubject } from '../about'
-import { change } from '../api'
-import { Form, Text } from '../confirm'
+import { Choice, Form, Text } from '../confirm'
+import { createTopic } from '../kafka'
 import { Command, Empty, Failed, say, Waiting } from '../parts'
 import { type Topic, topics, topicTrails, useLive } from '../live'
 import { Spark } from '../chart'
 import { ask, go, link, place } from '../route'
 import { count, few, known, plural, rate, size } from '../words'
 import { Head, type Order, Window, sorted } from '../window'
+import { settingValue } from './settings'
 
 export const orderOf = (text: string | undefined, usual: string): Order => {
   const by = text || usual
@@ -37,8 +38,18 @@ export const Start = () => (
 function Create({ onClose }: { onClose: () => void }) {
   const [topic, setTopic] = useState('')
   const [partitions, setPartitions] = useState('1')
+  const [replicas, setReplicas] = useState('')
+  const [settings, setSettings] = useState<Record<string, string>>({})
+  const bind = (name: string) => {
+    const set = (text: string) => setSettings((old) => ({ ...old, [name]: text }))
+    return { value: settings[name] ?? '', onInput: set, onPick: set, isOptional: true }
+  }
   const create = async () => {
-    await change('api/v1/topics/create', { topic, partitions }, '')
+    const configs = Object.entries(settings)
+      .filter(([, text]) => text.trim())
+      .map(([name, text]) => ({ name, value: settingValue(name, text) }))
+    const counts = { partitions: Number(partitions), replicas: Number(replicas) || -1 }
+    await createTopic({ name: topic, ...counts, configs })
     say(`Created ${topic}`)
     topics.now()
     go(link(['topics', topic]))
@@ -46,7 +57,23 @@ function Create({ onClose }: { onClose: () => void }) {
   return (
     <Form title="New topic" verb="Create" run={create} onClose={onClose}>
       <Text label="Name" value={topic} onInput={setTopic} isFirst />
-      <Text label="Partitions" value={partitions} onInput={setPartitions} min={1} />
+      <div class="halves">
+        <Text label="Partitions" value={partitions} onInput={setPartitions} min={1} />
+        {about.value.cluster && (
+          <Text label="Replicas" value={replicas} onInput={setReplicas} min={1} isOptional />
+        )}
+        <Choice
+          label="Cleanup policy"
+          {...bind('cleanup.policy')}
+          options={[['', 'default'], 'delete', 'compact', 'compact,delete']}
+        />
+        <Text label="Retention time" {...bind('retention.ms')} placeholder="such as 7 days" />
+        <Text label="Retention size" {...bind('retention.bytes')} placeholder="for each partition" />
+      </div>
+      {!about.value.cluster && (
+        <Text label="NATS subjects" {...bind('nats.subjects')} placeholder="such as orders.>" />
+      )}
+      <p class="quiet">Empty fields get the defaults of the server.</p>
     </Form>
   )
 }
@@ -119,7 +146,6 @@ export function Topics() {
               <Head by="name" order={order} onOrder={onOrder}>
                 Topic
               </Head>
-              <th class="grow only-wide">NATS subjects</th>
               <Head by="rate" order={order} onOrder={onOrder} class="num">
                 Written/s
               </Head>
@@ -135,6 +161,7 @@ export function Topics() {
               <Head by="partitions" order={order} onOrder={onOrder} class="num only-large">
                 Partitions
               </Head>
+              <th class="grow apart only-wide">NATS subjects</th>
             </tr>
           </thead>
           <Window
@@ -143,14 +170,9 @@ export function Topics() {
             columns={7}
             row={(topic) => (
               <tr key={topic.name}>
-                <td>
-                  <a href={link(['topics', topic.name])}>{topic.name}</a>
+                <td class="name">
+                  <a title={topic.name} href={link(['topics', topic.name])}>{topic.name}</a>
                   {about.value.cluster && !topic.cluster && <span class="quiet"> on this node</span>}
-                </td>
-                <td class="grow only-wide">
-                  <code class={topic.subjects ? '' : 'quiet'}>
-                    {topic.subjects || ownSubject(topic.name)}
-                  </code>
                 </td>
                 <td class="num">{rate(topicTrails.of(topic.name).now)}</td>
                 <td class="only-wide">
@@ -159,6 +181,11 @@ export function Topics() {
                 <td class="num">{known(topic.records, count)}</td>
                 <td class="num only-wide">{known(topic.size, size)}</td>
                 <td class="num only-large">{count(topic.partitions)}</td>
+                <td class="grow apart only-wide">
+                  <code class={topic.subjects ? '' : 'quiet'}>
+                    {topic.subjects || ownSubject(topic.name)}
+                  </code>
+                </td>
               </tr>
             )}
           />

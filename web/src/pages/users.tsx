@@ -2,11 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about } from '../about'
+import { type Acl, AclForm, kinds, MECHANISMS, operations } from '../access'
+import { removeAcls, removeUser, UserForm } from '../access'
 import { type Fault, get, rows } from '../api'
+import { Action, Confirm } from '../confirm'
 import { Live, useLive } from '../live'
-import { Command, Empty, Failed, Waiting } from '../parts'
+import { Command, Empty, Failed, optionsOf, say, Waiting } from '../parts'
 import { ask, place } from '../route'
-import { plural, shell } from '../words'
+import { PageHead, Section, Table } from '../table'
+import { compareNames, plural, shell } from '../words'
 
 type Rules = { [name in 'publish' | 'publish_deny' | 'subscribe' | 'subscribe_deny']?: string[] }
 type User = {
@@ -17,24 +21,11 @@ type User = {
   account: string | null
   permissions: string | null
 }
-type Acl = {
-  user: string
-  access: 'allow' | 'deny'
-  operation: string
-  kind: string
-  name: string
-  match: 'whole' | 'prefix'
-  host: string
-}
-type Person = { name: string; logins: string[]; isSuper: boolean; sentences: string[] }
+/** acls is empty for a permission that the configuration file grants. */
+type Sentence = { text: string; acls: Acl[] }
+type Person = { name: string; users: User[]; sentences: Sentence[] }
 type Answer = { allowed: boolean; why: string; rules: Acl[] }
 
-const kinds: Record<string, string[]> = {
-  topic: ['read', 'write', 'create', 'delete', 'alter', 'describe', 'describe-configs', 'alter-configs'],
-  group: ['read', 'delete', 'describe'],
-  cluster: ['create', 'alter', 'describe', 'describe-configs', 'alter-configs', 'cluster-action'],
-  txn: ['write', 'describe'],
-}
 const kindWords: Record<string, string> = {
   group: 'group ',
   txn: 'transactional id ',
@@ -47,24 +38,25 @@ const listed = (words: string[], last = 'and') =>
 
 function thing({ kind, name, match }: Acl): string {
   if (kind === 'cluster') return 'the cluster'
-  if (match === 'prefix') return `each ${kind === 'txn' ? 'transactional id' : kind} ${name}…`
+  if (match === 'prefix')
+    return `every ${kind === 'txn' ? 'transactional id' : kind} whose name starts with ${name}`
   return name === '*' ? `every ${kind === 'txn' ? 'transactional id' : kind}` : (kindWords[kind] ?? '') + name
 }
 
 /** Returns one sentence per resource, such as "may read and describe orders". */
-function sentencesOf(acls: Acl[]): string[] {
-  const found = new Map<string, { acl: Acl; operations: string[] }>()
-  for (const acl of acls) {
+function sentencesOf(all: Acl[]): Sentence[] {
+  const found = new Map<string, Acl[]>()
+  for (const acl of all) {
     const key = [acl.access, acl.kind, acl.match, acl.host, acl.name].join(' ')
-    const one = found.get(key) ?? { acl, operations: [] }
-    one.operations.push(acl.operation === 'all' ? 'do everything with' : acl.operation)
-    found.set(key, one)
+    found.set(key, [...(found.get(key) ?? []), acl])
   }
-  return [...found.values()].map(({ acl, operations }) => {
+  return [...found.values()].map((acls) => {
+    const [acl] = acls
     const isDenied = acl.access === 'deny'
-    const what = listed(operations.sort(), isDenied ? 'or' : 'and')
+    const verbs = acls.map(({ operation }) => (operation === 'all' ? 'do anything with' : operation))
+    const what = listed(verbs.sort(), isDenied ? 'or' : 'and')
     const from = acl.host === '*' ? '' : ` from ${acl.host}`
-    return `may ${isDenied ? 'not ' : ''}${what} ${thing(acl)}${from}`
+    return { text: `may ${isDenied ? 'not ' : ''}${what} ${thing(acl)}${from}`, acls }
   })
 }
 
@@ -88,14 +80,13 @@ const people = new Live(async (): Promise<Person[]> => {
     rows<Acl>('select * from sys.acls order by kind, name'),
   ])
   const names = new Set([...users, ...acls.map(({ user }) => ({ name: user }))].map(({ name }) => name))
-  return [...names].sort().map((name) => {
+  return [...names].sort(compareNames).map((name) => {
     const known = users.filter((user) => user.name === name)
     return {
       name,
-      logins: known.map(({ login, account }) => (account ? `${login} (NATS)` : login)),
-      isSuper: known.some((user) => user.super),
+      users: known,
       sentences: [
-        ...known.flatMap(permitted),
+        ...known.flatMap(permitted).map((text) => ({ text, acls: [] })),
         ...sentencesOf(acls.filter(({ user }) => user === name)),
       ],
     }
@@ -145,9 +136,7 @@ function Why() {
             value={operation}
             onChange={(event) => put({ operation: event.currentTarget.value })}
           >
-            {kinds[kind]?.map((word) => (
-              <option key={word}>{word}</option>
-            ))}
+            {optionsOf(operations[kind] ?? [])}
           </select>
         </label>
         <label class="field">
@@ -156,13 +145,11 @@ function Why() {
             value={kind}
             onChange={(event) => {
               const next = event.currentTarget.value
-              put({ kind: next, operation: kinds[next].includes(operation) ? operation : 'describe' })
+              const isValid = operations[next].includes(operation)
+              put({ kind: next, operation: isValid ? operation : 'describe' })
             }}
           >
-            <option value="topic">topic</option>
-            <option value="group">group</option>
-            <option value="cluster">cluster</option>
-            <option value="txn">transactional id</option>
+            {optionsOf(kinds)}
           </select>
         </label>
         {kind !== 'cluster' && (
@@ -186,7 +173,7 @@ function Why() {
           </p>
           {answer.rules.map((acl, index) => (
             <p key={index}>
-              {nameOf(acl.user)} {sentencesOf([acl])}.
+              {nameOf(acl.user)} {sentencesOf([acl])[0].text}.
             </p>
           ))}
           <Command
@@ -198,63 +185,129 @@ function Why() {
   )
 }
 
+const renew = () => void people.now()
+
+function Permission({ name, sentence: { text, acls } }: { name: string; sentence: Sentence }) {
+  const remove = async () => {
+    say(`Deleted ${plural(await removeAcls(acls), 'ACL')}`)
+    renew()
+  }
+  return (
+    <div>
+      {text}{' '}
+      {acls.length > 0 && (
+        <Action label="Remove…" name={`Remove: ${nameOf(name)} ${text}…`} class="link">
+          {(close) => (
+            <Confirm
+              title={`Delete ${plural(acls.length, 'ACL')}?`}
+              verb="Delete"
+              isBad
+              run={remove}
+              onClose={close}
+            >
+              This rule will no longer apply: {nameOf(name)} {text}.
+            </Confirm>
+          )}
+        </Action>
+      )}
+    </div>
+  )
+}
+
+function Permissions({ name, users, sentences }: Person) {
+  const isSuper = users.some((user) => user.super)
+  return (
+    <>
+      {isSuper && <p>is a super user and may do anything</p>}
+      {sentences.map((sentence) => (
+        <Permission key={sentence.text} name={name} sentence={sentence} />
+      ))}
+      {!isSuper && sentences.length === 0 && (
+        <p class="quiet">{about.value.acls ? 'no ACL' : 'may do anything'}</p>
+      )}
+    </>
+  )
+}
+
+/** Users of the configuration file can be changed only in that file. */
+function UserActions({ name, users, sentences }: Person) {
+  const logins = users.map(({ login }) => login).filter((login) => MECHANISMS.includes(login))
+  if (logins.length === 0) return null
+  const acls = sentences.flatMap((sentence) => sentence.acls).length
+  const remove = async () => {
+    await removeUser(name, logins).finally(renew)
+    say(`Deleted user ${name}`)
+  }
+  return (
+    <div class="links">
+      <Action label="Password…" name={`Change the password of ${name}…`} class="link">
+        {(close) => <UserForm user={name} onDone={renew} onClose={close} />}
+      </Action>
+      <Action label="Delete…" name={`Delete user ${name}…`} class="link">
+        {(close) => (
+          <Confirm
+            title={`Delete ${name}?`}
+            verb={`Delete ${name}`}
+            name={name}
+            isBad
+            run={remove}
+            onClose={close}
+          >
+            The credentials of {name} for {listed(logins)} will be deleted, and the user's console
+            sessions end. {acls > 0 && `The user keeps ${plural(acls, 'ACL')}. `}This cannot be undone.
+          </Confirm>
+        )}
+      </Action>
+    </div>
+  )
+}
+
+const loginsOf = ({ users }: Person) =>
+  users.map(({ login, account }) => (account ? `${login} (NATS)` : login)).join(', ')
+
 export function Users() {
   const list = useLive(people)
   const hasAcls = about.value.acls
+  const existing = list?.filter(({ users }) => users.length > 0).map(({ name }) => name)
   return (
     <main class="page">
-      <div class="head">
-        <div>
-          <h1>Users and ACLs</h1>
-          <p>
-            {hasAcls
-              ? 'Operations that no ACL allows are limited to super users.'
-              : 'ACLs are disabled: any client that can connect has full access to topics and groups.'}
-          </p>
-        </div>
-      </div>
-      <Failed fault={people.fault.value} retry={() => people.now()} />
+      <PageHead
+        title="Users and ACLs"
+        about={
+          hasAcls
+            ? 'Operations that no ACL allows are limited to super users.'
+            : 'ACLs are disabled: any client that can connect has full access to topics and groups.'
+        }
+      >
+        {hasAcls && (
+          <Action label="New ACL…">{(close) => <AclForm onDone={renew} onClose={close} />}</Action>
+        )}
+        <Action label="New user…" class="btn main">
+          {(close) => <UserForm existing={existing} onDone={renew} onClose={close} />}
+        </Action>
+      </PageHead>
+      <Failed fault={people.fault.value} retry={renew} />
       {hasAcls && <Why />}
       {!list ? (
         !people.fault.value && <Waiting />
       ) : list.length === 0 ? (
         <Empty title="There are no users">
-          <div class="cmds">
-            <Command text="leat user create alice" />
-          </div>
+          <Command text="leat user create alice" />
         </Empty>
       ) : (
-        <section class="sect" aria-label="Users">
-          <header>
-            <h2>{plural(list.length, 'user')}</h2>
-          </header>
-          <table class="table tall">
-            <thead>
-              <tr>
-                <th>User</th>
-                <th class="only-wide">Logs in with</th>
-                <th class="grow">Permissions</th>
-              </tr>
-            </thead>
-            <tbody>
-              {list.map(({ name, logins, isSuper, sentences }) => (
-                <tr key={name}>
-                  <td>{nameOf(name)}</td>
-                  <td class="only-wide">{logins.join(', ')}</td>
-                  <td class="grow">
-                    {isSuper && <p>is a super user: may do everything</p>}
-                    {sentences.map((sentence) => (
-                      <p key={sentence}>{sentence}</p>
-                    ))}
-                    {!isSuper && sentences.length === 0 && (
-                      <p class="quiet">{hasAcls ? 'no ACL' : 'may do everything'}</p>
-                    )}
-                  </td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </section>
+        <Section title={plural(list.length, 'user')}>
+          <Table
+            items={list}
+            class="tall"
+            keyOf={({ name }) => name}
+            columns={[
+              ['User', 'wraps', ({ name }) => nameOf(name)],
+              ['Logs in with', 'only-wide', loginsOf],
+              ['Permissions', 'grow apart', Permissions],
+              ['(Actions)', '', UserActions],
+            ]}
+          />
+        </Section>
       )}
     </main>
   )

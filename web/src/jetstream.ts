@@ -1,0 +1,53 @@
+// Requests to the JetStream API. The server relays them on behalf of the console's user.
+// SPDX-License-Identifier: Apache-2.0
+import { send } from './api'
+import { parse, stringify } from './exact'
+
+export type Config = { name: string } & Record<string, unknown>
+export type StreamInfo = {
+  config: Config & { subjects?: string[] }
+  created: string
+  state: {
+    messages: number
+    bytes: number
+    first_seq: number
+    last_seq: number
+    num_subjects?: number
+    consumer_count: number
+  }
+}
+export type ConsumerInfo = {
+  name: string
+  config: Config & { filter_subject?: string; filter_subjects?: string[] }
+  delivered: { stream_seq: number }
+  ack_floor: { stream_seq: number }
+  num_pending: number
+  num_ack_pending: number
+  num_redelivered: number
+  num_waiting: number
+  paused?: boolean
+}
+
+async function request<T>(route: string, api: string, body?: object): Promise<T> {
+  const answer = await send(`api/v1/jetstream/${route}?api=${encodeURIComponent(api)}`, {
+    method: 'POST',
+    body: body && stringify(body),
+  })
+  return parse(await answer.text())
+}
+export const describe = <T>(api: string, body?: object) => request<T>('describe', api, body)
+export const alter = <T>(api: string, body?: object) => request<T>('alter', api, body)
+
+/** Reads all pages of a list. */
+async function list<T>(api: string, field: string): Promise<T[]> {
+  const all: T[] = []
+  for (;;) {
+    const page = await describe<Record<string, unknown>>(api, { offset: all.length })
+    const items = (page[field] ?? []) as T[]
+    all.push(...items)
+    if (items.length === 0 || all.length >= Number(page.total)) return all
+  }
+}
+export const listStreams = () => list<StreamInfo>('STREAM.LIST', 'streams')
+export const listConsumers = (stream: string) =>
+  list<ConsumerInfo>(`CONSUMER.LIST.${stream}`, 'consumers')

@@ -1,0 +1,245 @@
+// Continuous queries: their state, the pipeline that they form, and one query with its output.
+// SPDX-License-Identifier: Apache-2.0
+import { useState } from 'preact/hooks'
+import { about } from '../about'
+import { type Fault, query, quoted, rows } from '../api'
+import { Action } from '../confirm'
+import { Live, topics, topicTrails, Trails, useLive } from '../live'
+import { Output } from '../output'
+import { Alert, Empty, Failed, say, Waiting } from '../parts'
+import { Pipeline, type Stage } from '../pipeline'
+import { go, link } from '../route'
+import { Facts, PageHead, Section, Table } from '../table'
+import { count, known, moment, plural, rate, size } from '../words'
+import { ConfirmStatement } from './sql'
+
+type Query = {
+  name: string
+  kind: 'view' | 'sink'
+  statement: string
+  /** A JSON array of topic names. */
+  sources: string
+  target: string
+  state: string
+  reason: string | null
+  lag: number | null
+  in_rate: number | null
+  out_rate: number | null
+  records_in: number | null
+  records_out: number | null
+  dead_letters: number | null
+  dead_letter_topic: string | null
+  watermark: number | null
+  held_by_topic: string | null
+  held_by_partition: number | null
+  state_size: number | null
+  creator: string | null
+}
+
+const EXAMPLE = `CREATE MATERIALIZED VIEW revenue AS
+  SELECT shop, sum(total) AS total FROM orders GROUP BY shop`
+
+const queries = new Live(() => rows<Query>('select * from sys.queries order by name'))
+
+type Reading = { name: string; topic: string; committed: number | null; lag: number | null }
+const readTrails = new Trails()
+const readings = new Live(async () => {
+  const list = await rows<Reading>(
+    'select group_name as name, topic, sum(committed) as committed, sum(lag) as lag ' +
+      'from sys.lag group by 1, 2',
+  )
+  const totals = new Map<string, number>()
+  for (const { name, committed } of list) totals.set(name, (totals.get(name) ?? 0) + (committed ?? 0))
+  for (const [name, total] of totals) readTrails.of(name).addTotal(Date.now(), total)
+  readTrails.keep(new Set(totals.keys()))
+  return list
+}, 5000)
+
+const sourcesOf = ({ sources }: Query) => JSON.parse(sources) as string[]
+const objectOf = ({ kind, name }: Query) =>
+  `${kind === 'view' ? 'MATERIALIZED VIEW' : 'SINK'} ${quoted(name)}`
+const isStopped = ({ state }: Query) => state === 'paused' || state === 'retrying'
+
+function stagesOf(list: Query[], read: Reading[]): Stage[] {
+  const names = new Set(list.flatMap((item) => [...sourcesOf(item), item.target]))
+  const mine = read.filter(({ topic }) => names.has(topic))
+  const topicStage = (name: string): Stage => ({
+    id: `topic ${name}`,
+    kind: 'topic',
+    name,
+    detail: `topic, ${rate(topicTrails.of(name).now)}/s`,
+    address: link(['topics', name]),
+    inputs: list.filter(({ target }) => target === name).map((item) => `query ${item.name}`),
+  })
+  const queryStage = (item: Query): Stage => ({
+    id: `query ${item.name}`,
+    kind: 'query',
+    name: item.name,
+    detail:
+      item.state === 'running'
+        ? `${known(item.in_rate, rate)}/s in, ${known(item.out_rate, rate)}/s out`
+        : item.state,
+    address: link(['queries', item.name]),
+    inputs: sourcesOf(item).map((name) => `topic ${name}`),
+    isBad: isStopped(item),
+  })
+  const groupStage = (name: string): Stage => ({
+    id: `group ${name}`,
+    kind: 'group',
+    name,
+    detail: `group, ${rate(readTrails.of(name).now)}/s`,
+    address: link(['groups', name]),
+    inputs: mine.filter((item) => item.name === name).map(({ topic }) => `topic ${topic}`),
+  })
+  return [
+    ...list.map(queryStage),
+    ...[...names].map(topicStage),
+    ...[...new Set(mine.map(({ name }) => name))].map(groupStage),
+  ]
+}
+
+function Flow({ list }: { list: Query[] }) {
+  useLive(topics)
+  return (
+    <Section title="Pipeline">
+      <Pipeline stages={stagesOf(list, useLive(readings) ?? [])} />
+    </Section>
+  )
+}
+
+type ToggleProps = { item: Query; class: string; onFault: (fault: Fault | null) => void }
+/** Pauses or resumes the query. Neither loses a record, so there is no confirmation. */
+function Toggle({ item, class: look, onFault }: ToggleProps) {
+  if (about.value.read_only || item.state === 'dropping') return null
+  const verb = item.state === 'paused' ? 'Resume' : 'Pause'
+  const run = async () => {
+    onFault(null)
+    try {
+      const result = await query({ sql: `ALTER ${objectOf(item)} ${verb.toUpperCase()}` })
+      say(String(result.rows[0].message))
+      queries.now()
+    } catch (error) {
+      onFault(error as Fault)
+    }
+  }
+  return (
+    <button type="button" class={look} aria-label={`${verb} ${item.name}`} onClick={run}>
+      {verb}
+    </button>
+  )
+}
+
+const State = (item: Query) => (
+  <span class={isStopped(item) ? 'badge warn' : 'quiet'}>{item.state}</span>
+)
+
+export function Queries() {
+  const list = useLive(queries)
+  const [fault, setFault] = useState<Fault | null>(null)
+  return (
+    <main class="page">
+      <PageHead
+        title={list ? plural(list.length, 'query', 'queries') : 'Queries'}
+        about="Continuous queries read topics and write their results to topics, exactly once."
+      >
+        {!about.value.read_only && (
+          <a class="btn main" href={link(['sql'], { q: EXAMPLE })}>
+            New query
+          </a>
+        )}
+      </PageHead>
+      <Failed fault={fault ?? queries.fault.value} />
+      {!list ? (
+        !queries.fault.value && <Waiting />
+      ) : list.length === 0 ? (
+        <Empty title="No continuous queries yet">
+          <p>CREATE MATERIALIZED VIEW or CREATE SINK on the SQL page starts one.</p>
+        </Empty>
+      ) : (
+        <>
+          <Table
+            items={list}
+            class="tall"
+            keyOf={({ name }) => name}
+            columns={[
+              ['Query', 'name', ({ name }) => <a href={link(['queries', name])}>{name}</a>],
+              ['State', '', State],
+              ['Lag', 'num', ({ lag }) => known(lag, count)],
+              ['In/s', 'num only-wide', (item) => known(item.in_rate, rate)],
+              ['Out/s', 'num only-wide', (item) => known(item.out_rate, rate)],
+              ['Watermark', 'apart only-wide', ({ watermark }) => known(watermark, moment)],
+              ['Reason', 'grow only-wide', ({ reason }) => reason],
+              ['(Actions)', '', (item) => <Toggle item={item} class="link" onFault={setFault} />],
+            ]}
+          />
+          <Flow list={list} />
+        </>
+      )}
+    </main>
+  )
+}
+
+function factsOf(item: Query): Parameters<typeof Facts>[0]['items'] {
+  const { held_by_topic: held, dead_letter_topic: dead } = item
+  const deadLetters = known(item.dead_letters, count)
+  return [
+    ['State', item.state],
+    ['Lag', known(item.lag, count)],
+    ['Read', `${known(item.records_in, count)} (${known(item.in_rate, rate)}/s)`],
+    ['Written', `${known(item.records_out, count)} (${known(item.out_rate, rate)}/s)`],
+    ['Dead letters', dead ? <a href={link(['topics', dead])}>{deadLetters}</a> : '–'],
+    ['State size', known(item.state_size, size)],
+    ['Watermark', known(item.watermark, moment)],
+    ['Watermark held by', held ? `${held}/${item.held_by_partition}` : '–'],
+  ]
+}
+
+export function QueryOf({ name }: { name: string }) {
+  const list = useLive(queries)
+  const [fault, setFault] = useState<Fault | null>(null)
+  const item = list?.find((one) => one.name === name)
+  const drop = async (sql: string) => {
+    say(String((await query({ sql })).rows[0].message))
+    go('#/queries')
+  }
+  return (
+    <main class="page">
+      <PageHead
+        above={[['Queries', '#/queries']]}
+        title={name}
+        about={
+          item &&
+          `${item.kind === 'view' ? 'Materialized view' : `Sink into ${item.target}`}` +
+            `${item.creator ? `, running as ${item.creator}` : ''}.`
+        }
+      >
+        {item && (
+          <>
+            <Toggle item={item} class="btn" onFault={setFault} />
+            <Action label="Drop…">
+              {(close) => (
+                <ConfirmStatement sql={`DROP ${objectOf(item)}`} run={drop} onClose={close} />
+              )}
+            </Action>
+          </>
+        )}
+      </PageHead>
+      <Failed fault={fault ?? queries.fault.value} />
+      {!list && !queries.fault.value && <Waiting />}
+      {list && !item && <Empty title={`Query ${name} does not exist`} />}
+      {item?.reason && (
+        <section class="alerts failed" aria-label="Reason">
+          <Alert title={`The query is ${item.state}`}>{item.reason}</Alert>
+        </section>
+      )}
+      {item && (
+        <>
+          <Facts items={factsOf(item)} />
+          <pre class="raw statement">{item.statement}</pre>
+          <Flow list={[item]} />
+          <Output topic={item.target} />
+        </>
+      )}
+    </main>
+  )
+}
