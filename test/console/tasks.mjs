@@ -3,44 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { chromium } from 'playwright-core'
-
-const [url, slower, shots] = process.argv.slice(2)
-const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
-const browser = await chromium.launch({
-  executablePath: '/usr/bin/chromium',
-  args: ['--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--no-first-run',
-    '--disable-background-networking', '--disable-component-update', '--disable-sync'],
-})
-const context = await browser.newContext({
-  viewport: { width: 1280, height: 800 }, permissions: ['clipboard-read', 'clipboard-write'] })
-const page = await context.newPage()
-page.setDefaultTimeout(15000 * Number(slower))
-
-const strangers = []
-page.on('request', (request) => {
-  if (!/^(data|blob):/.test(request.url()) && !request.url().startsWith(url))
-    strangers.push(request.url())
-})
-const faults = []
-page.on('pageerror', (error) => faults.push(error.message))
-page.on('console', (message) => message.type() === 'error' && faults.push(message.text()))
-
-const button = (name) => page.getByRole('button', { name })
-const go = (place) => page.goto(url + place)
-const see = (text) => page.getByText(text).first().waitFor()
-
-/** Checks accessibility with axe in both themes and takes a screenshot for the manual. */
-async function look(name) {
-  await page.evaluate(axe)
-  for (const colorScheme of ['dark', 'light']) {
-    await page.emulateMedia({ colorScheme })
-    const { violations } = await page.evaluate(() => globalThis.axe.run())
-    assert.deepEqual(violations.map(({ id, nodes }) => [id, nodes[0].html]), [], name)
-  }
-  if (shots) await page.screenshot({ path: `${shots}/${name}.png` })
-}
+import { button, context, faults, go, look, page, run, see, shots, url } from './browser.mjs'
 
 async function overview() {
   const first = page.waitForResponse('**/api/v1/sql')
@@ -57,9 +20,9 @@ async function messages() {
   await page.keyboard.press('t')
   await page.getByRole('link', { name: 'orders', exact: true }).click()
   await see(/^\d+ records$/)
-  await page.getByRole('combobox', { name: 'Where' }).fill("total > 3000 and status = 'paid'")
+  await page.getByRole('combobox', { name: 'Where' }).fill("total > 2400 and status = 'paid'")
   await page.keyboard.press('Enter')
-  await see('4 matches')
+  await see('23 matches')
   await page.keyboard.press('Escape')
   await page.locator('tbody a').first().click()
   await see('"o-297"')
@@ -346,6 +309,7 @@ async function storedBytes() {
   await go('#/topics/odd?record=4/0')
   await see('"Oslo"')
   await see('00 00 00 00 00 00 00 2a')
+  await see('odd-value, version 1')
   await page.getByRole('complementary', { name: 'Record' }).getByText('Hex').click()
   await see('00 00 00 00 01 08 4f 73')
   const coming = page.waitForEvent('download')
@@ -363,8 +327,8 @@ async function storedBytes() {
   await see('\\u202eevil')
   const command = await copiedAs('nats')
   assert.match(command, /^[ -~]+$/)
-  const run = execFileSync('bash', ['-c', `nats() { printf %s "$5|"; cat; }; ${command}`])
-  assert.match(JSON.stringify(String(run)), /^"Leat-Key:\\u001b'k\|{.*}\\r\\n"$/)
+  const output = execFileSync('bash', ['-c', `nats() { printf %s "$5|"; cat; }; ${command}`])
+  assert.match(JSON.stringify(String(output)), /^"Leat-Key:\\u001b'k\|{.*}\\r\\n"$/)
   assert.ok(!(await page.innerText('body')).includes('\u202e'))
 }
 
@@ -391,7 +355,8 @@ async function dates() {
   const record = page.getByRole('complementary', { name: 'Record' })
   await go('#/topics/times?record=0/0')
   for (const text of ['2026-12-26', '1969-12-31T23:59:59.999999Z', '1970-01-01T00:00:00.000000005'])
-    for (const place of [page.locator('tbody'), record]) await place.getByText(text).waitFor()
+    for (const place of [page.locator('tbody'), record.locator('.json')])
+      await place.getByText(text).waitFor()
   await page.locator('tbody').getByText('plain 20813').waitFor()
   await page.locator('tbody').getByText('at 1970-01-01T00:00:07.000Z').waitFor()
   await record.getByText('1970-01-01T00:00:00.003Z').waitFor()
@@ -402,16 +367,4 @@ async function dates() {
 
 const usual = [overview, messages, follow, keyboard, files, sql, topics, ...(shots ? [] : [many]),
   buckets, objects, history, groups, connections, users, others, narrow]
-const tasks = [...usual, storedBytes, largeIntegers, dates] // the last ones need other records
-const wanted = process.env.LEAT_TASKS?.split(',') // such as "sql,groups"; default: the usual tasks
-for (const task of wanted ? tasks.filter(({ name }) => wanted.includes(name)) : usual) {
-  try {
-    await task()
-    assert.deepEqual([strangers, faults], [[], []])
-  } catch (error) {
-    console.error(`${task.name}, at ${page.url()}:`, error, await page.innerText('body'))
-    process.exit(1)
-  }
-}
-await browser.close()
-console.log('fine')
+await run(usual, [storedBytes, largeIntegers, dates]) // the last ones need other records

@@ -12,6 +12,7 @@ import threading
 import unittest
 
 from lib import api
+from lib import browser
 from lib import case
 from lib import jetstream
 from lib import leatd
@@ -34,7 +35,12 @@ CONSOLE = {
     "/api/v1/topics/delete": "?topic=secret-topic",
     "/api/v1/buckets/create": "?bucket=secret&holds=keys",
     "/api/v1/objects": "?bucket=secret&name=x&part=0",
+    "/api/v1/jetstream/describe": "?api=STREAM.INFO.secret",
+    "/api/v1/jetstream/alter": "?api=STREAM.DELETE.secret",
 }
+# Routes that any user may call; test_relays and test_subscriptions check what they return.
+RELAYS = {"/api/v1/kafka/describe", "/api/v1/kafka/alter", "/api/v1/subscribe"}
+SESSIONS = {"/api/v1/login", "/api/v1/logout"}  # they concern only the caller
 ABOUT = "/api/v1/console"  # reports the caller's identity and permissions
 
 
@@ -122,9 +128,16 @@ class PathsTest(case.ServerCase):
     def test_console(self):
         if self.ask("admin", "GET", ABOUT)[0] == 404:
             self.skipTest("built without the console")
-        paths = found("service/console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')
-        self.assertEqual({path for path, _ in paths}, {*CONSOLE, ABOUT}, "CONSOLE has them all")
+        paths = found("service/console/console.c",
+                      r'^ {8}\{"(/api/[^"]*)",\s+\w+,\s+\{(NULL\}, 0)?')
+        self.assertEqual({path for path, _ in paths}, {*CONSOLE, *RELAYS, *SESSIONS, ABOUT},
+                         "CONSOLE has them all")
         for path, is_read in paths:
+            if path in RELAYS:
+                continue
+            if path in SESSIONS:
+                self.refuses("eve", "POST", path, statuses=(200,))
+                continue
             if path == ABOUT:
                 self.refuses("eve", "GET", path, statuses=(200,))
                 continue
@@ -137,6 +150,76 @@ class PathsTest(case.ServerCase):
             missing = self.ask("eve", method, path + CONSOLE[path].replace("secret", "absent"))
             self.assertEqual(there[0], missing[0], path)
             self.assertEqual(there[1].replace("secret", "absent"), missing[1], path)
+
+    def browser(self, user):
+        if self.ask("admin", "GET", ABOUT)[0] == 404:
+            self.skipTest("built without the console")
+        return browser.Client(self.http_port, user, USERS[user])
+
+    def test_relays(self):
+        """Every relayed request is denied to a user without ACLs, and stays in its account."""
+        topic = {"resource_type": 2, "resource_name": "secret-topic"}
+        acl = {"resource_type": 2, "resource_name": "*", "resource_pattern_type": 3,
+               "principal": "User:eve", "host": "*", "operation": 2, "permission_type": 3}
+        groups = {"group_ids": ["secret-group"]}
+        requests = {
+            "DescribeConfigs": {"resources": [topic]},
+            "DescribeGroups": {"groups": ["secret-group"]},
+            "ConsumerGroupDescribe": groups, "ShareGroupDescribe": groups,
+            "StreamsGroupDescribe": groups,
+            "DescribeCluster": None,  # needs no permission
+            "ListPartitionReassignments": {},
+            "CreateTopics": {"topics": [
+                {"name": "secret-topic", "num_partitions": 1, "replication_factor": 1}]},
+            "IncrementalAlterConfigs": {"resources": [
+                topic | {"configs": [{"name": "retention.ms", "value": "1"}]}]},
+            "CreatePartitions": {"topics": [{"name": "secret-topic", "count": 2}]},
+            "DeleteRecords": {"topics": [{"name": "secret-topic", "partitions": [{"offset": -1}]}]},
+            "DeleteGroups": {"groups_names": ["secret-group"]},
+            "AlterPartitionReassignments": {},
+            "CreateAcls": {"creations": [acl]},
+            "DeleteAcls": {"filters": [rights.any_acl("User:secret-user")]},
+            "AlterUserScramCredentials": {"deletions": [{"name": "kate", "mechanism": 1}]},
+        }
+        relayed = dict(found("service/console/kafka_relay.c", r"^ {4}\{KAFKA_API_(\w+), (\w+),"))
+        routes = {name.replace("_", "").lower(): "alter" if is_change == "true" else "describe"
+                  for name, is_change in relayed.items()}
+        self.assertEqual(set(routes), {name.lower() for name in requests})
+        eve, ann = self.browser("eve"), self.browser("ann")
+        for name, fields in requests.items():
+            if fields is None:
+                continue
+            with self.subTest(name):
+                codes = browser.error_codes(eve.kafka(routes[name.lower()], name, **fields))
+                self.assertTrue(codes and codes <= {29, 30, 31}, codes)
+                if name not in ("CreateTopics", "ListPartitionReassignments"):
+                    self.assertTrue(browser.error_codes(
+                        ann.kafka(routes[name.lower()], name, **fields)))
+        names = found("service/console/nats_relay.c", r'"((?:STREAM|CONSUMER)\.[A-Z.]+\.)"')
+        for name in names:
+            route = "alter" if re.search("CREATE|UPDATE|PURGE|DELETE", name) else "describe"
+            self.refuses("eve", "POST", f"/api/v1/jetstream/{route}?api={name}secret")
+            self.refuses("ann", "POST", f"/api/v1/jetstream/{route}?api={name}secret",
+                         statuses=(400,))
+        for user in ("eve", "ann"):
+            self.refuses(user, "POST", "/api/v1/jetstream/describe?api=STREAM.LIST",
+                         statuses=(200,))
+
+    def test_subscriptions(self):
+        """A subscription gets neither the records of a denied topic nor another account's."""
+        for user in ("eve", "ann"):
+            lines = self.browser(user).subscribe(self, ">")
+            self.admin.publish("secret.bound", b"secret")
+            self.admin.request("secret.stream", b"secret")
+            with jetstream.Client(self.nats_port, user=user, **{"pass": USERS[user]}) as client:
+                client.publish("last")
+                client.flush()
+            for line in lines:
+                self.assertNotIn("secret.", line.get("subject", ""))
+                if line.get("subject") == "last":
+                    break
+            else:
+                self.fail("the subscription has ended")
 
     def test_registry(self):
         for method, path in found("service/schemas/routes.c",

@@ -1,0 +1,281 @@
+// Runs administrative tasks in Chromium: manage.mjs URL SLOWER [SCREENSHOT DIRECTORY].
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { button, faults, go, look, page, run, see, url } from './browser.mjs'
+
+const dialog = page.getByRole('dialog').last()
+const link = (name) => page.getByRole('link', { name, exact: true })
+const row = (name) => page.getByRole('row', { name })
+const fact = (name) => page.locator(`dt:text-is("${name}") + dd`)
+const press = (name) => dialog.getByRole('button', { name, exact: true }).click()
+
+/** Fills in the dialog's inputs and selects, by their labels. */
+async function fill(fields) {
+  for (const [label, value] of Object.entries(fields)) {
+    const field = dialog.getByLabel(new RegExp(`^${label}`)).first()
+    const isSelect = await field.evaluate((element) => element.tagName === 'SELECT')
+    await (isSelect ? field.selectOption(value) : field.fill(value))
+  }
+}
+
+/** Opens a dialog, fills it in, and waits until it has closed. */
+async function act(opener, fields, verb) {
+  await page.getByRole('button', { name: opener, exact: true }).click()
+  await fill(fields)
+  await press(verb)
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+}
+
+/** The browser logs each refused request; these are expected. */
+const forgive = (status) =>
+  faults.splice(0, Infinity, ...faults.filter((fault) => !fault.includes(`status of ${status}`)))
+
+/** Sends a request beside the page, with Basic authentication. */
+async function post(path, body) {
+  const Authorization = `Basic ${Buffer.from('admin:pä:ss').toString('base64')}`
+  const headers = { Authorization, 'Content-Type': 'application/json' }
+  const answer = await fetch(url + path, { method: 'POST', body, headers })
+  assert.equal(answer.status, 200, await answer.text())
+}
+
+async function logIn(user, password) {
+  await page.getByLabel('User name').fill(user)
+  await page.getByLabel('Password').fill(password)
+  await button('Log in').click()
+}
+
+async function login() {
+  await go('')
+  await logIn('admin', 'wrong')
+  await see('The user name or the password is incorrect.')
+  await look('login')
+  await logIn('admin', 'pä:ss')
+  await see('2 groups have no active consumers')
+  await link('Show the groups').click()
+  await link('stale').waitFor()
+  assert.equal(await page.locator('tbody tr').count(), 2)
+  forgive(401)
+}
+
+async function groups() {
+  await link('stale').click()
+  await button('Delete group…').click()
+  await see('its offsets in 1 partition of orders will be deleted')
+  await fill({ Type: 'stale' })
+  await press('Delete stale')
+  await see('3 groups')
+  await go('#/groups/modern')
+  await row(/127\.0\.0\.1 orders: 0, 1/).waitFor()
+  await go('#/groups/billing')
+  await row(/till-1 127\.0\.0\.1 orders: 0, 1/).waitFor()
+  await look('members')
+  await button('Delete group…').click()
+  await fill({ Type: 'billing' })
+  await press('Delete billing')
+  await see('The group has active members.')
+  await press('Cancel')
+}
+
+async function search() {
+  await go('#/topics/orders')
+  await see('{"id":99}')
+  await page.getByRole('combobox', { name: 'Where' }).fill('oslo')
+  await page.keyboard.press('Enter')
+  await button('Search for the text oslo').click()
+  await see('25 matches')
+  assert.equal(await page.getByLabel('Search').inputValue(), 'oslo')
+  forgive(400)
+}
+
+async function topics() {
+  await go('#/topics/orders/settings')
+  await row(/^flush\.ms unlimited/).waitFor()
+  await row(/^segment\.bytes 1 GiB/).waitFor()
+  await button('Edit retention.ms…').click()
+  await fill({ Value: '36' })
+  await press('Save')
+  await see('"36" is not a valid value')
+  await fill({ Value: '1.5 days' })
+  await see('Records older than 36 hours will be deleted.')
+  await look('settings')
+  await press('Save')
+  await row(/^retention\.ms 36 hours this topic/).waitFor()
+  await go('#/topics/orders/partitions')
+  await act('Add partitions…', { 'New total': '3' }, 'Add partitions')
+  await link('2').waitFor()
+  await button('Delete records…').click()
+  await fill({ Records: 'offset', Partition: '1', Offset: '10', Type: 'orders' })
+  await look('trim')
+  await press('Delete 10 records')
+  await row(/^1 10 50 40 /).waitFor()
+  await row(/^0 0 50 50 /).waitFor()
+  await go('#/topics')
+  await act('New topic…', { Name: 'Prices', 'Cleanup policy': 'compact', 'Retention size': '2 GB' },
+    'Create')
+  await link('Settings').click()
+  await row(/^retention\.bytes 2 GB this topic/).waitFor()
+  await button('Edit cleanup.policy…').click()
+  await dialog.getByLabel('Use the default (delete)').check()
+  await press('Save')
+  await row(/^cleanup\.policy delete default/).waitFor()
+  await go('#/topics')
+  await link('Prices').waitFor()
+  assert.deepEqual(await page.locator('tbody a').allInnerTexts(), ['orders', 'Prices'])
+}
+
+async function streams() {
+  await go('#/streams')
+  await act('New stream…', { Name: 'KEPT', Subjects: 'kept.>', 'Maximum age': '365 days' },
+    'Create')
+  await button('Edit…').click()
+  await fill({ Subjects: 'kept.> more.*', 'Maximum size': '1 GiB' })
+  await see('The oldest messages above 1 GiB will be deleted.')
+  await look('stream-edit')
+  await press('Save')
+  await see('Changed stream KEPT')
+  await go('#/streams')
+  await act('New stream…', { Name: 'MAIL', Subjects: 'mail.>' }, 'Create')
+  for (const to of ['ann', 'bob', 'ann', 'cy'])
+    await post(`api/v1/publish/nats?subject=mail.${to}&wait=1`, `{"to":"${to}","lines":3}`)
+  await go('#/streams')
+  await row(/^MAIL 4 /).waitFor()
+  await look('streams')
+  await link('MAIL').click()
+  await row(/^4 .* mail\.cy to cy/).waitFor()
+  await look('stream')
+  await link('4').click()
+  await act('Delete…', {}, 'Delete')
+  await link('Consumers').click()
+  await act('New consumer…', { Name: 'worker', 'Filter subjects': 'mail.ann' }, 'Create')
+  await fact('Unprocessed').getByText('2').waitFor()
+  await act('Edit…', { 'Ack wait': '2 min' }, 'Save')
+  await fact('Ack wait').getByText('2 minutes').waitFor()
+  await look('consumer')
+  await act('Delete consumer…', { Type: 'worker' }, 'Delete worker')
+  await see('The stream has no consumers')
+  await act('Purge…', { Subject: 'mail.ann', Type: 'MAIL' }, 'Purge MAIL')
+  await see('Purged 2 messages from MAIL')
+  await act('Delete stream…', { Type: 'MAIL' }, 'Delete MAIL')
+  await link('MAIL').waitFor({ state: 'detached' })
+  forgive(400) // The page asked for the deleted last message.
+}
+
+async function subscribe() {
+  await go('#/subscribe')
+  await page.getByLabel('Subject').fill('sensors.*')
+  await button('Subscribe').click()
+  await see('Subscribed to sensors.*')
+  await post('api/v1/publish/nats?subject=sensors.roof&headers=unit:C', '{"temperature":21.5}')
+  await row(/sensors\.roof .*21\.5/).waitFor()
+  await look('subscribe')
+  await page.locator('tbody button').click()
+  await fact('unit').getByText('C').waitFor()
+  await press('Close')
+  await button('Stop').click()
+  await see('Stopped.')
+}
+
+async function schemas() {
+  const fields = [{ name: 'sku', type: 'string' }, { name: 'cents', type: 'long', default: 0 }]
+  for (const count of [1, 2]) {
+    const schema = JSON.stringify({ type: 'record', name: 'Price', fields: fields.slice(0, count) })
+    await post('subjects/Prices-value/versions', JSON.stringify({ schema }))
+  }
+  await go('#/schemas/Prices-value')
+  await page.getByLabel('Compare with').selectOption('1')
+  await see('From version 1 to 2: 5 lines added, 0 lines removed.')
+  await act('Change compatibility…', { Level: 'FULL' }, 'Save')
+  await see('Compatibility: FULL.')
+  await look('schema')
+}
+
+/** Publishes JSON, which the newest schema of the topic encodes. */
+async function encode() {
+  await go('#/publish?topic=Prices')
+  await page.getByLabel('Schema').getByText('version 2').waitFor({ state: 'attached' })
+  await page.getByLabel('Value').last().fill('{"sku": "A", "cents": "many"}')
+  await act('Publish… Ctrl ↵', {}, 'Publish')
+  await see('The JSON does not match the schema')
+  await page.getByLabel('Value').last().fill('{"sku": "A", "cents": 9007199254740993}')
+  await act('Publish… Ctrl ↵', {}, 'Publish')
+  await link('Record 0').click()
+  await see('Prices-value, version 2')
+  await link('Resend…').click()
+  await button('Edit it as JSON').click()
+  assert.match(await page.getByLabel('Value').last().inputValue(), /9007199254740993/)
+  await act('Publish… Ctrl ↵', {}, 'Publish')
+  await link('Record 1').click()
+  await see('Prices-value, version 2')
+}
+
+async function statement(sql) {
+  await go('#/sql')
+  await page.getByLabel('Query').fill(sql)
+  await button('Run').click()
+}
+
+async function queries() {
+  await statement('CREATE MATERIALIZED VIEW revenue AS ' +
+    'SELECT shop, sum(total) AS total FROM orders GROUP BY shop')
+  await see('Created materialized view revenue.')
+  await link('Open the query').click()
+  await page.getByRole('img', { name: 'total by shop, 4 bars' }).waitFor()
+  await post('api/v1/publish?topic=orders', '{"shop":"Bern","total":700}')
+  await page.getByRole('img', { name: 'total by shop, 5 bars' }).waitFor()
+  await look('query')
+  await go('#/queries')
+  await page.getByRole('link', { name: /^group billing, / }).waitFor()
+  await button('Pause revenue').click()
+  await row(/^revenue paused/).waitFor()
+  await button('Resume revenue').click()
+  await row(/^revenue running/).waitFor()
+  await look('queries')
+  await statement('-- no longer needed\nDROP MATERIALIZED VIEW revenue;')
+  await see('the topic revenue with all its records')
+  await fill({ Type: 'revenue' })
+  await press('Drop revenue')
+  await see(/^Dropped .*revenue/)
+}
+
+async function users() {
+  await go('#/users')
+  for (const name of ['Zoe', 'temp'])
+    await act('New user…', { Name: name, Password: 'first' }, 'Create')
+  await act('Change the password of Zoe…', { Password: 'second' }, 'Change password')
+  await act('Delete user temp…', { Type: 'temp' }, 'Delete temp')
+  await row(/^temp/).waitFor({ state: 'detached' })
+  await act('New ACL…', { User: 'Zoe', 'Resource name': 'Prices' }, 'Create')
+  await button('New ACL…').click()
+  await fill({ User: 'Zoe', 'Resource name': 'ord', Match: 'prefix' })
+  await dialog.getByLabel('write').check()
+  await look('acl')
+  await press('Create')
+  await see('may read and write every topic whose name starts with ord')
+  await act('Remove: Zoe may read Prices…', {}, 'Delete')
+  await see('Deleted 1 ACL')
+  await look('users')
+  await button('Log out').click()
+  await logIn('Zoe', 'second')
+  await button('Log out').waitFor()
+  await go('#/topics')
+  await see('1 topic')
+  await go('#/topics/orders/partitions')
+  await button('Add partitions…').click()
+  await press('Add partitions')
+  await dialog.getByRole('alert').getByText(/authoriz/i).waitFor()
+  forgive(401)
+}
+
+async function cluster() {
+  const partition = process.env.LEAT_PARTITION
+  await go('#/cluster')
+  await row(/^7 127\.0\.0\.1:\d+ r7 \d+ \d+ active/).waitFor()
+  await row(new RegExp(`^${partition} .*out of sync leader`)).waitFor()
+  await see('0 of 1 new replica in sync')
+  await look('cluster')
+  await act(`Cancel the move of ${partition}…`, {}, 'Cancel the move')
+  await act(`Move ${partition}…`, { Nodes: '1, 7' }, 'Move')
+}
+
+await run([login, groups, search, topics, streams, subscribe, schemas, encode, users],
+  [cluster, queries])

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""Administration in Chromium: topics, groups, streams, schemas, users, queries and a cluster."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import unittest
+
+import confluent_kafka
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import NewTopic
+
+from lib import api
+from lib import case
+from lib import controller
+from lib import jetstream
+from lib import leatd
+
+FOLDER = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(FOLDER.parent / "cluster"))
+
+from member import Member
+
+CONFIG = """
+listen: "127.0.0.1:{nats}"\nhttp: "127.0.0.1:{http}"\nping_interval: "1h"
+authorization {{ users: [ {{ user: admin, password: "pä:ss" }} ] }}
+kafka {{ listeners: "SASL_PLAINTEXT://127.0.0.1:{kafka}"
+         sasl.enabled.mechanisms: "PLAIN,SCRAM-SHA-256", users {{ kate: k }}
+         group.consumer.session.timeout.ms: 600000, group.consumer.max.session.timeout.ms: 600000
+         group.initial.rebalance.delay.ms: 0
+         authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+         super.users: "User:admin;User:kate" }}
+"""
+
+
+class Manage(unittest.TestCase):
+    def run_tasks(self, port, **environment):
+        done = subprocess.run(
+            ["node", FOLDER / "manage.mjs", f"http://127.0.0.1:{port}/", str(leatd.SLOWER),
+             os.environ.get("LEAT_SHOTS", "")],
+            env=os.environ | environment, capture_output=True, text=True, timeout=400, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
+
+    def fill(self, port):
+        """Writes 100 orders. Creates two idle groups, and one group of each protocol."""
+        broker = {"bootstrap.servers": f"127.0.0.1:{port}", "security.protocol": "sasl_plaintext",
+                  "sasl.mechanisms": "PLAIN", "sasl.username": "kate", "sasl.password": "k"}
+        admin = AdminClient(broker)
+        admin.create_topics([NewTopic("orders", 2, 1)])["orders"].result(30)
+        producer = confluent_kafka.Producer(broker)
+        for number in range(100):
+            order = {"shop": ("Oslo", "Lima", "Pune", "Graz")[number % 4], "total": number,
+                     "buyer": {"id": number}}
+            producer.produce("orders", json.dumps(order), partition=number % 2)
+        self.assertEqual(producer.flush(30), 0)
+        kate = api.Client(port)
+        self.addCleanup(kate.close)
+        kate.login("kate", "k")
+        kate.ask("FindCoordinator", 3, key="idle")
+        for group in ("idle", "stale"):
+            kate.ask("OffsetCommit", 9, group_id=group, topics=[
+                {"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 0}]}])
+        beat = kate.ask("ConsumerGroupHeartbeat", group_id="modern", member_id="m", member_epoch=0,
+                        rebalance_timeout_ms=600000, subscribed_topic_names=["orders"],
+                        topic_partitions=[])
+        self.assertEqual(beat["error_code"], 0, beat)
+        consumer = confluent_kafka.Consumer(broker | {
+            "group.id": "billing", "client.id": "till-1", "auto.offset.reset": "earliest"})
+        self.addCleanup(consumer.close)
+        consumer.subscribe(["orders"])
+        self.assertIsNotNone(consumer.poll(30 * leatd.SLOWER))
+        return kate
+
+    def test_server(self):
+        http, nats, kafka = (leatd.free_port() for _ in range(3))
+        server = leatd.Server(listens=False,
+                              config=CONFIG.format(nats=nats, http=http, kafka=kafka))
+        self.addCleanup(server.close)
+        server.start()
+        kate = self.fill(kafka)
+        self.run_tasks(http)
+
+        settings = kate.ask("DescribeConfigs", resources=[{
+            "resource_type": 2, "resource_name": "orders", "configuration_keys": ["retention.ms"]}])
+        self.assertEqual(settings["results"][0]["configs"][0]["value"], str(36 * 3600 * 1000))
+        with api.Client(kafka) as client:
+            self.assertEqual(client.login_scram("Zoe", "second")["error_code"], 0)
+        with jetstream.Client(nats, user="admin", **{"pass": "pä:ss"}) as client:
+            config = client.must("STREAM.INFO.KEPT")["config"]
+        self.assertEqual((config["max_age"], config["max_bytes"], config["subjects"]),
+                         (365 * 86400 * 10**9, 2**30, ["kept.>", "more.*"]))
+
+    def test_cluster(self):
+        mock = controller.Controller()
+        self.addCleanup(mock.close)
+        node = Member(f"127.0.0.1:{mock.port}", member="broker")
+        self.addCleanup(node.close)
+        node.start()
+        self.assertTrue(case.eventually(lambda: node.report()["state"] == "running",
+                                        20 * leatd.SLOWER))
+        mock.add_broker(leatd.free_port())
+        mock.assign(7, 1)
+        mock.moving = [(mock.topic, {"partition_index": 0, "replicas": [7, 1],
+                                     "adding_replicas": [1], "removing_replicas": []})]
+        self.run_tasks(node.http_port, LEAT_TASKS="cluster", LEAT_PARTITION=f"{mock.topic}/0")
+        self.assertEqual([topic["partitions"][0]["replicas"] for topic in mock.reassignments],
+                         [None, [1, 7]])
+
+
+if __name__ == "__main__":
+    unittest.main()
