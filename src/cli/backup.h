@@ -22,6 +22,7 @@ struct cli_backup_item {
 
 /* A data directory whose listed files do not change during the copy. */
 struct cli_backup_source {
+    bool is_encrypted;
     const char *data; /* path of the data directory, as shown to the user */
     int fd;           /* descriptor of the data directory */
     int lock_fd;      /* keeps a stopped server from starting during the copy; otherwise -1 */

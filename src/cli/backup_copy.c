@@ -15,6 +15,7 @@
 
 #define PART_SIZE   ((uint64_t)8 << 20)
 #define BUFFER_SIZE ((size_t)1 << 20)
+#define TAIL_SIZE   8192u
 #define PROGRESS_MS 200
 
 struct copy {
@@ -156,6 +157,25 @@ static int bytes_copy(struct copy *copy, uint64_t size)
     return 0;
 }
 
+/* The server may be rewriting the last cipher block of an encrypted segment, and a copy may then
+ * have half of it. Two reads that agree have all of one version. */
+static int tail_copy_again(const struct copy *copy, uint64_t size)
+{
+    uint8_t reads[2][TAIL_SIZE];
+    size_t count = (size_t)MIN(size, TAIL_SIZE);
+    off_t at = (off_t)(size - count);
+    ssize_t got[2];
+    do {
+        for (size_t i = 0; i < 2; i++) {
+            got[i] = pread(copy->in, reads[i], count, at);
+            if (got[i] < 0)
+                return errno;
+        }
+    } while (got[0] != got[1] || memcmp(reads[0], reads[1], (size_t)got[0]) != 0);
+    ssize_t put = pwrite(copy->out, reads[0], (size_t)got[0], at);
+    return put == got[0] ? 0 : put < 0 ? errno : ENOSPC;
+}
+
 static bool is_cloned(struct copy *copy)
 {
     if (!copy->no_clone && ioctl(copy->out, FICLONE, copy->in) == 0)
@@ -187,6 +207,8 @@ static int file_copy(struct copy *copy, const struct cli_backup_item *item)
         return errno;
     uint64_t before = copy->progress.done;
     int error = is_cloned(copy) ? 0 : bytes_copy(copy, size);
+    if (error == 0 && item->link && copy->source->is_encrypted)
+        error = tail_copy_again(copy, size);
     if (error == 0 && ftruncate(copy->out, (off_t)size) != 0)
         error = errno;
     if (error == 0)

@@ -427,11 +427,11 @@ static enum cli_exit data_dir_find(struct cli *cli, struct cli_backup_source *so
 }
 
 /* Rejects a newer data format, which may have files that this program would copy incorrectly. */
-static enum cli_exit format_check(struct cli *cli, const struct cli_backup_source *source)
+static enum cli_exit format_check(struct cli *cli, struct cli_backup_source *source)
 {
     uint8_t bytes[DATA_FORMAT_READ_MAX];
     struct diag diag = {""};
-    uint64_t version;
+    struct data_format format;
     int fd = openat(source->fd, DATA_FORMAT_FILE, O_RDONLY | O_CLOEXEC);
     ssize_t size = fd < 0 ? -1 : read(fd, bytes, sizeof(bytes));
     int error = errno;
@@ -439,8 +439,9 @@ static enum cli_exit format_check(struct cli *cli, const struct cli_backup_sourc
         close(fd);
     if (size < 0)
         return error == ENOENT ? CLI_OK : fail_file(cli, source, DATA_FORMAT_FILE, error);
-    if (data_format_check(slice_make(bytes, (size_t)size), source->data, &version, &diag) != ERR_OK)
+    if (data_format_check(slice_make(bytes, (size_t)size), source->data, &format, &diag) != ERR_OK)
         return cli_fail(cli, CLI_FAILED, NULL, "%s", diag.text);
+    source->is_encrypted = format.is_encrypted;
     return CLI_OK;
 }
 

@@ -29,6 +29,7 @@
 
 #include "lib/base/data_format.h"
 #include "lib/base/text.h"
+#include "store/crypt/crypt.h"
 #include "store/log.h"
 
 #define CLEAR_COUNT_MAX 256 /* links removed per job */
@@ -332,13 +333,14 @@ static void list_run(struct core_work *work)
     for (size_t i = 0; i < backup->files.count && error == 0; i++) {
         struct store_backup_file *file = &backup->files.items[i];
         struct os_stat stat;
-        if (file->size != WHOLE)
-            continue;
-        (void)snprintf(path, sizeof(path), "%s/%s", backup->store->dir, file->path);
-        error = os->ops->stat(os, path, &stat);
-        file->size = error == 0 ? stat.size_bytes : 0;
+        if (file->size == WHOLE) {
+            (void)snprintf(path, sizeof(path), "%s/%s", backup->store->dir, file->path);
+            error = os->ops->stat(os, path, &stat);
+            file->size = error == 0 ? stat.size_bytes : 0;
+        }
+        file->size = store_crypt_stored_size(os, file->path, file->size);
     }
-    static const char *const optional[] = {DATA_FORMAT_FILE, DATA_MEMBER_FILE};
+    static const char *const optional[] = {DATA_FORMAT_FILE, DATA_MEMBER_FILE, DATA_KEY_FILE};
     for (size_t i = 0; i < COUNT_OF(optional); i++) {
         struct os_stat stat;
         (void)snprintf(path, sizeof(path), "%s/%s", backup->store->dir, optional[i]);

@@ -13,6 +13,7 @@
 
 #include "lib/base/data_format.h"
 #include "store/catalogue.h"
+#include "store/crypt/crypt.h"
 #include "store/log.h"
 #include "store/write_all.h"
 
@@ -34,6 +35,20 @@ bool store_format_has_sentinel(const struct store *store)
     return catalogue_get(store->catalogue, sentinel_key(bytes)).data != NULL;
 }
 
+static enum err version_check(struct os *os, const char *dir, struct slice file,
+                              uint64_t *out_version, struct diag *diag)
+{
+    struct data_format format;
+    enum err err = data_format_check(file, dir, &format, diag);
+    if (err == ERR_OK && format.is_encrypted && !store_crypt_is_on(os)) {
+        diag_set(diag, "%s is encrypted, and no key is configured. Nothing was changed", dir);
+        return ERR_ACCESS;
+    }
+    if (err == ERR_OK)
+        *out_version = format.version;
+    return err;
+}
+
 enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version, struct diag *diag)
 {
     char path[LOG_PATH_SIZE];
@@ -48,7 +63,7 @@ enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version
     if (fd >= 0)
         os->ops->close(os, fd);
     if (size >= 0)
-        return data_format_check(slice_make(bytes, (size_t)size), dir, out_version, diag);
+        return version_check(os, dir, slice_make(bytes, (size_t)size), out_version, diag);
     enum err err = err_from_errno((int)-size);
     diag_set(diag, "cannot use the data directory %s: %s (reading its file " DATA_FORMAT_FILE ")",
              dir, err_text(err));
@@ -59,10 +74,10 @@ enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version
  * format 3 depends on it; a format that earlier releases cannot read must sync the directory. */
 static enum err version_write(struct os *os, const char *dir)
 {
-    char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[16];
+    char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[DATA_FORMAT_READ_MAX];
     (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, dir);
     (void)snprintf(temporary, sizeof(temporary), "%s/" DATA_FORMAT_FILE ".tmp", dir);
-    struct iovec part = {line, (size_t)snprintf(line, sizeof(line), "%d\n", DATA_FORMAT_VERSION)};
+    struct iovec part = {line, data_format_print(NULL, line).size};
     int fd = os->ops->open(os, temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
     if (fd < 0)
         return err_from_errno(-fd);

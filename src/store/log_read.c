@@ -1,5 +1,6 @@
 // Reading a log: what the caller may have, and whether the log must wake first.
 // SPDX-License-Identifier: Apache-2.0
+#include "store/crypt/crypt.h"
 #include "store/log.h"
 
 enum err store_log_read(struct store_log *log, struct store_read *read)
@@ -12,6 +13,7 @@ enum err store_log_read(struct store_log *log, struct store_read *read)
     read->aborted_count = 0;
     read->offset_next = read->offset;
     read->private = NULL;
+    read->want_memory |= store_crypt_is_on(log->store->os); /* sendfile cannot decrypt */
     list_init(&read->node);
     log_decode(log);
     log->is_used = true;

@@ -1,0 +1,99 @@
+// Runs another program and reads its output.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/os/command.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define EXIT_POLL_MS 10
+
+static int left_ms(uint64_t deadline_ns)
+{
+    uint64_t now_ns = os_posix()->ops->mono_ns(os_posix());
+    return now_ns < deadline_ns ? (int)((deadline_ns - now_ns + 999999) / 1000000) : 0;
+}
+
+/* The child does not inherit the signal mask, which blocks everything in a worker thread. */
+static int child_start(const char *const *arguments, int output_fd, pid_t *out_pid)
+{
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    sigemptyset(&none);
+    if (posix_spawn_file_actions_init(&actions) != 0)
+        return -ENOMEM;
+    int error = posix_spawnattr_init(&attributes);
+    if (error == 0) {
+        (void)posix_spawnattr_setsigmask(&attributes, &none);
+        (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+        error = posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
+        if (error == 0)
+            error = posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);
+        if (error == 0)
+            error = posix_spawnp(out_pid, arguments[0], &actions, &attributes,
+                                 (char *const *)(uintptr_t)arguments, environ);
+        posix_spawnattr_destroy(&attributes);
+    }
+    posix_spawn_file_actions_destroy(&actions);
+    return -error;
+}
+
+static int output_read(int fd, uint64_t deadline_ns, struct iovec *out)
+{
+    for (size_t size = 0; size < out->iov_len;) {
+        struct pollfd watch = {.fd = fd, .events = POLLIN};
+        int ready = poll(&watch, 1, left_ms(deadline_ns));
+        if (ready == 0)
+            return -ETIMEDOUT;
+        ssize_t got = ready < 0 ? -1 : read(fd, (char *)out->iov_base + size, out->iov_len - size);
+        if (got < 0 && errno != EINTR)
+            return -errno;
+        if (got == 0) {
+            out->iov_len = size;
+            return 0;
+        }
+        size += got > 0 ? (size_t)got : 0;
+    }
+    return -EFBIG;
+}
+
+/* A program may close its output and keep running, so the deadline applies here too. */
+static int child_wait(pid_t pid, uint64_t deadline_ns)
+{
+    for (;;) {
+        int status;
+        pid_t ended = waitpid(pid, &status, WNOHANG);
+        if (ended < 0)
+            return -errno;
+        if (ended > 0)
+            return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+        if (left_ms(deadline_ns) == 0)
+            return -ETIMEDOUT;
+        (void)poll(NULL, 0, EXIT_POLL_MS);
+    }
+}
+
+int os_command_run(const char *const *arguments, int timeout_ms, struct iovec *out)
+{
+    uint64_t deadline_ns = os_posix()->ops->mono_ns(os_posix()) + (uint64_t)timeout_ms * 1000000;
+    int ends[2];
+    pid_t pid = 0;
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return -errno;
+    int result = child_start(arguments, ends[1], &pid);
+    close(ends[1]);
+    if (result == 0) {
+        result = output_read(ends[0], deadline_ns, out);
+        if (result == 0)
+            result = child_wait(pid, deadline_ns);
+        if (result < 0 && result != -ECHILD && kill(pid, SIGKILL) == 0)
+            (void)waitpid(pid, NULL, 0);
+    }
+    close(ends[0]);
+    return result;
+}

@@ -1,0 +1,24 @@
+// Rewrites the files of a data directory between plain and encrypted form.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/log.h"
+#include "lib/os/os.h"
+
+struct store_crypt_convert {
+    struct os *os; /* the table without encryption */
+    struct os *from;
+    struct os *to;
+    const char *dir;
+    struct logger *logger; /* for progress; may be NULL */
+    struct diag *diag;
+};
+
+/* The two phases. Each may be repeated after an interruption, and is durable when it returns. The
+ * first replaces each file by a converted copy with a suffix, and the second removes the suffixes.
+ */
+NODISCARD enum err store_crypt_convert_copy(const struct store_crypt_convert *convert);
+NODISCARD enum err store_crypt_convert_rename(const struct store_crypt_convert *convert);
+/* Both return 0 or a negative errno. */
+int store_crypt_convert_sync_dir(struct os *os, const char *path);
+int store_crypt_convert_write(struct os *os, int fd, struct slice bytes, uint64_t offset);
