@@ -16,6 +16,7 @@
 #include "lib/os/fake.h"
 #include "lib/os/fake_random.h"
 #include "store/catalogue_state.h"
+#include "store/crypt/crypt_fixture.h"
 
 #define KEY_COUNT   40
 #define CHANGES_MAX 4096
@@ -37,6 +38,7 @@ struct put {
 
 struct fixture {
     struct os_fake *fake;
+    struct store_crypt *crypt;
     struct os *os;
     struct budget budget;
     struct reactor *reactor;
@@ -60,7 +62,7 @@ static struct fixture *fixture_new(uint64_t seed)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     f->fake = os_fake_new(seed);
-    f->os = os_fake_os(f->fake);
+    f->os = store_crypt_fixture_os(os_fake_os(f->fake), "", &f->crypt);
     budget_init(&f->budget, 64 << 20);
     core_reopen(f);
     return f;
@@ -74,7 +76,7 @@ static void turns(struct fixture *f, unsigned count)
 
 static enum err open_it(struct fixture *f, struct diag *diag)
 {
-    return catalogue_open(f->core, "/c", &f->catalogue, diag);
+    return catalogue_open(f->core, "/catalogue", &f->catalogue, diag);
 }
 
 static void put_done(struct catalogue_change *change, enum err err)
@@ -127,6 +129,7 @@ static void fixture_free(struct fixture *f)
         free(f->puts[i]->value);
         free(f->puts[i]);
     }
+    store_crypt_free(f->crypt);
     os_fake_free(f->fake);
     free(f);
 }
@@ -325,7 +328,7 @@ static void snapshots_in_slices(void **state)
     }
     turns(f, 60);
     unsigned counts[3] = {0};
-    assert_int_equal(f->os->ops->list(f->os, "/c", count_snapshot, counts), 0);
+    assert_int_equal(f->os->ops->list(f->os, "/catalogue", count_snapshot, counts), 0);
     assert_int_equal(counts[0], 2);
     assert_in_range(counts[1], 2, 4);
     assert_int_equal(2 * (counts[0] + counts[1]), counts[2]);
@@ -337,7 +340,7 @@ static void snapshots_in_slices(void **state)
     assert_int_equal(f->catalogue->snapshot_number, newest);
     /* the newest is damaged: its copy is used, and without that the snapshot before */
     for (enum catalogue_role role = 0; role < CATALOGUE_ROLE_COUNT; role++) {
-        char *path = catalogue_path("/c", catalogue_pair_kind(true, role), newest);
+        char *path = catalogue_path("/catalogue", catalogue_pair_kind(true, role), newest);
         assert_int_equal(os_fake_flip(f->fake, path, 300000, 1), 0);
         free(path);
         reopen(f);
@@ -349,10 +352,10 @@ static void snapshots_in_slices(void **state)
 
 /* --- the second copy --- */
 
-#define ORIGINAL_1 "/c/changes-0000000000000001"
-#define COPY_1     "/c/copy-of-changes-0000000000000001"
-#define ORIGINAL_2 "/c/changes-0000000000000002"
-#define COPY_2     "/c/copy-of-changes-0000000000000002"
+#define ORIGINAL_1 "/catalogue/changes-0000000000000001"
+#define COPY_1     "/catalogue/copy-of-changes-0000000000000001"
+#define ORIGINAL_2 "/catalogue/changes-0000000000000002"
+#define COPY_2     "/catalogue/copy-of-changes-0000000000000002"
 #define FILE_SIZE  (11 * JOURNAL_GROUP_BLOCK)
 
 /* Ten keys in two files, each with five groups of two blocks. */
@@ -457,7 +460,7 @@ static void copies_are_made_through_power_cuts(void **state)
         struct fixture *f = two_files(cut);
         file_remove(f, COPY_1);
         file_remove(f, COPY_2);
-        file_remove(f, "/c" CATALOGUE_END_SUFFIX);
+        file_remove(f, "/catalogue" CATALOGUE_END_SUFFIX);
         reopen(f);
         os_fake_cut_power(f->fake, os_fake_operation_count(f->fake) + cut / 2, cut % 2);
         catalogue_repair(f->catalogue);
@@ -477,7 +480,8 @@ static void copies_are_made_through_power_cuts(void **state)
  * changes, so the stale copy must not win. */
 static void earlier_release_continues_a_short_original(void **state)
 {
-    static const char *const hidden[][2] = {{COPY_2, "/copy"}, {"/c" CATALOGUE_END_SUFFIX, "/end"}};
+    static const char *const hidden[][2] = {{COPY_2, "/copy"},
+                                            {"/catalogue" CATALOGUE_END_SUFFIX, "/end"}};
     for (unsigned kept = 0; kept < 5; kept++) {
         struct fixture *f = two_files(8);
         for (size_t i = 0; i < COUNT_OF(hidden); i++)
@@ -517,7 +521,7 @@ static void failed_copy_is_replaced(void **state)
     assert_int_equal(f->catalogue->snapshot_number, 3);
     assert_false(f->catalogue->is_copy_incomplete);
     file_remove(f, ORIGINAL_2);
-    file_remove(f, "/c/snapshot-0000000000000003");
+    file_remove(f, "/catalogue/snapshot-0000000000000003");
     reopen(f);
     assert_true(is_state_after(f, 13));
     fixture_free(f);

@@ -1,9 +1,10 @@
 // Tests of segments that take each other's place: a power cut anywhere leaves the old or the new.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/compact_run.h"
+#include "store/crypt/crypt_fixture.h"
 #include "store/log_fixture.h"
 
-#define DIR         "/log"
+#define DIR         "/logs/l"
 #define FILE_SIZE   300
 #define STALE_INDEX "what the segment of before had"
 #define SEED_COUNT  12
@@ -12,6 +13,7 @@ static const int64_t bases[] = {0, 10, 20};
 
 struct swap_test {
     struct os_fake *fake;
+    struct store_crypt *crypt;
     struct os *os;
 };
 
@@ -43,7 +45,8 @@ static void begin(struct swap_test *t, uint64_t seed)
 {
     static const uint8_t bytes[FILE_SIZE] = {1};
     t->fake = os_fake_new(seed);
-    t->os = os_fake_os(t->fake);
+    t->os = store_crypt_fixture_os(os_fake_os(t->fake), "", &t->crypt);
+    assert_int_equal(t->os->ops->mkdir(t->os, "/logs"), 0);
     assert_int_equal(t->os->ops->mkdir(t->os, DIR), 0);
     for (unsigned i = 0; i < COUNT_OF(bases); i++) {
         file_put(t, bases[i], ".log", slice_make(bytes, sizeof(bytes)));
@@ -51,6 +54,7 @@ static void begin(struct swap_test *t, uint64_t seed)
         file_put(t, bases[i], ".timeindex", slice_text(STALE_INDEX));
     }
     dir_sync(t, DIR);
+    dir_sync(t, "/logs");
     dir_sync(t, "/");
 }
 
@@ -78,14 +82,17 @@ static int64_t size_of(struct swap_test *t, int64_t base, const char *suffix)
 {
     char path[64];
     path_of(path, base, suffix);
-    return os_fake_size(t->fake, path, false);
+    struct os_stat stat;
+    return t->os->ops->stat(t->os, path, &stat) == 0 ? (int64_t)stat.size_bytes : -1;
 }
 
 static bool is_stale(struct swap_test *t, const char *suffix)
 {
     char path[64], bytes[sizeof(STALE_INDEX)] = "";
     path_of(path, 0, suffix);
-    (void)os_fake_peek(t->fake, path, false, 0, (struct iovec){bytes, sizeof(bytes) - 1});
+    int fd = t->os->ops->open(t->os, path, OS_OPEN_READ);
+    (void)t->os->ops->pread(t->os, fd, bytes, sizeof(bytes) - 1, 0);
+    (void)t->os->ops->close(t->os, fd);
     return strcmp(bytes, STALE_INDEX) == 0;
 }
 
@@ -118,6 +125,7 @@ static bool is_new_after_cut(uint64_t at, uint64_t seed, struct os_fake_crash_po
     /* what was decided stays so, although nothing of the ending was synced by anybody else */
     os_fake_crash(t.fake, seed + 1, policy);
     assert_int_equal(judge(&t), is_new);
+    store_crypt_free(t.crypt);
     os_fake_free(t.fake);
     return is_over;
 }

@@ -301,6 +301,8 @@ static void the_ratio_and_the_greatest_lag_decide_when(void **state)
 /* What is read of a file goes on while others take its place. */
 static void a_reader_keeps_the_file_it_has(void **state)
 {
+    if (store_crypt_fixture_is_on())
+        skip(); /* no reader gets an encrypted file */
     struct log_fixture *f = compact_fixture();
     f->options.cache_size_max_bytes = 0;
     for (int i = 0; i < 60; i++)
@@ -347,7 +349,8 @@ static void a_damaged_segment_stays_as_it_is(void **state)
     assert_int_equal(os_fake_flip(f->fake, path, 4000, 3), 0);
     assert_int_equal(log_fixture_open(f), ERR_OK);
     clean(f);
-    assert_int_equal(os_fake_size(f->fake, path, false), size);
+    assert_int_equal(os_fake_size(f->fake, path, false),
+                     store_crypt_stored_size(f->os, "logs/l", size));
     struct log_fixture_read r; /* the damage shows as before, and what is behind it is there */
     assert_int_equal(log_fixture_read(f, 0, base + 1, 8000, &r), ERR_CORRUPT);
     assert_int_equal(r.read.offset_next, base + 2);

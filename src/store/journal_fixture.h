@@ -13,6 +13,7 @@
 
 #include "lib/os/fake.h"
 #include "lib/os/fake_random.h"
+#include "store/crypt/crypt_fixture.h"
 #include "store/journal.h"
 
 #define FIXTURE_LOG_COUNT 3
@@ -36,6 +37,7 @@ struct fixture_entry {
 
 struct fixture {
     struct os_fake *fake;
+    struct store_crypt *crypt;
     struct os *os;
     struct budget budget;
     struct reactor *reactor;
@@ -71,14 +73,14 @@ static inline struct fixture *fixture_new(uint64_t seed)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     f->fake = os_fake_new(seed);
-    f->os = os_fake_os(f->fake);
+    f->os = store_crypt_fixture_os(os_fake_os(f->fake), "", &f->crypt);
     budget_init(&f->budget, 64 << 20);
-    assert_int_equal(f->os->ops->mkdir(f->os, "/j"), 0);
+    assert_int_equal(f->os->ops->mkdir(f->os, "/journal"), 0);
     int fd = f->os->ops->open(f->os, "/", OS_OPEN_READ | OS_OPEN_DIRECTORY);
     assert_int_equal(f->os->ops->fsync(f->os, fd), 0);
     f->os->ops->close(f->os, fd);
     f->options = (struct journal_options){
-        .dir = "/j",
+        .dir = "/journal",
         .piece_bytes = 32768,
         .size_max_bytes = 1 << 20,
         .piece_first = 1,
@@ -205,6 +207,7 @@ static inline void fixture_free(struct fixture *f)
             }
         }
     }
+    store_crypt_free(f->crypt);
     os_fake_free(f->fake);
     free(f);
 }
@@ -250,7 +253,7 @@ static inline enum err fixture_replay(struct fixture *f)
                 f->entries[log][lsn]->found = 0;
         }
     }
-    enum err err = journal_replay(&(struct journal_folder){.os = f->os, .path = "/j"},
+    enum err err = journal_replay(&(struct journal_folder){.os = f->os, .path = "/journal"},
                                   fixture_found, f, &f->result);
     f->options.piece_first = f->result.piece_next;
     return err;

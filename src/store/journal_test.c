@@ -125,7 +125,7 @@ static void recycling_and_pressure(void **state)
     }
     /* 20 live entries are 5 pieces; they turn and turn, and need no more files */
     assert_true(number_max > 80);
-    assert_int_equal(f->os->ops->list(f->os, "/j", count_file, &file_count), 0);
+    assert_int_equal(f->os->ops->list(f->os, "/journal", count_file, &file_count), 0);
     assert_in_range(file_count, 5, 12);
     assert_int_equal(f->pressure_count, 0);
     crash_and_replay(f);
@@ -150,7 +150,7 @@ static void piece_kept(void *arg, uint64_t number, uint64_t size)
     struct kept *kept = arg;
     struct os *os = kept->f->os;
     assert_true(kept->count < COUNT_OF(kept->pieces) && size <= sizeof(kept->pieces[0].bytes));
-    (void)snprintf(kept->pieces[kept->count].path, 64, "/j/%016llx.jnl",
+    (void)snprintf(kept->pieces[kept->count].path, 64, "/journal/%016llx.jnl",
                    (unsigned long long)number);
     int fd = os->ops->open(os, kept->pieces[kept->count].path, OS_OPEN_READ);
     assert_true(fd >= 0);
@@ -466,7 +466,7 @@ static void damage_stays_where_it_is(void **state)
     unsigned damaged = 0;
     for (uint64_t number = 1; number <= last; number++) {
         char path[64];
-        (void)snprintf(path, sizeof(path), "/j/%016llx.jnl", (unsigned long long)number);
+        (void)snprintf(path, sizeof(path), "/journal/%016llx.jnl", (unsigned long long)number);
         int64_t size = os_fake_size(f->fake, path, false);
         for (int64_t at = 20; at < size; at += JOURNAL_BLOCK_SIZE) {
             fixture_close(f);
@@ -506,7 +506,7 @@ static void hit_group(bool is_last)
     fixture_turns(f, 4);
     uint64_t begin = first->entry.body_offset - JOURNAL_ENTRY_HEAD_SIZE;
     char path[64];
-    (void)snprintf(path, sizeof(path), "/j/%016llx.jnl",
+    (void)snprintf(path, sizeof(path), "/journal/%016llx.jnl",
                    (unsigned long long)journal_piece_number(first->piece));
     crash_and_replay(f);
     uint64_t count = f->result.entry_count;
@@ -528,6 +528,8 @@ static void hit_group(bool is_last)
 
 static void damage_costs_one_entry(void **state)
 {
+    if (store_crypt_fixture_is_on())
+        skip(); /* a flipped bit garbles 16 bytes, which may belong to two entries */
     (void)state;
     hit_group(false);
     hit_group(true);
@@ -550,7 +552,7 @@ static void unreadable_blocks(void **state)
     }
     uint64_t number = journal_piece_number(journal_current(f->journal));
     char path[64];
-    (void)snprintf(path, sizeof(path), "/j/%016llx.jnl", (unsigned long long)number);
+    (void)snprintf(path, sizeof(path), "/journal/%016llx.jnl", (unsigned long long)number);
     crash_and_replay(f);
     struct os_fake_snapshot *snapshot = os_fake_snapshot_new(f->fake);
     assert_int_equal(f->result.entry_count, 10);
@@ -560,7 +562,7 @@ static void unreadable_blocks(void **state)
         fixture_core_open(f);
         assert_int_equal(os_fake_read_error(f->fake, path, at, 4096, EIO), 0);
         uint64_t count = 0;
-        assert_int_equal(journal_replay(&(struct journal_folder){.os = f->os, .path = "/j"},
+        assert_int_equal(journal_replay(&(struct journal_folder){.os = f->os, .path = "/journal"},
                                         count_entry, &count, &f->result),
                          ERR_OK);
         assert_true(count >= 9);
@@ -646,7 +648,7 @@ static void payload_is_no_group(void **state)
     fixture_add(f, 1, 100, false, NULL);
     fixture_turns(f, 3);
     char path[64];
-    (void)snprintf(path, sizeof(path), "/j/%016llx.jnl", (unsigned long long)head.number);
+    (void)snprintf(path, sizeof(path), "/journal/%016llx.jnl", (unsigned long long)head.number);
     fixture_close(f);
     assert_int_equal(os_fake_flip(f->fake, path, group_at, 0), 0);
     fixture_core_open(f);
@@ -669,16 +671,16 @@ static void replay_error_deletes_nothing(void **state)
     fixture_turns(f, 20);
     crash_and_replay(f);
     struct journal_replay_result result;
-    assert_int_equal(
-        journal_replay(&(struct journal_folder){.os = f->os, .path = "/j"}, refuse, NULL, &result),
-        ERR_NO_MEMORY);
+    assert_int_equal(journal_replay(&(struct journal_folder){.os = f->os, .path = "/journal"},
+                                    refuse, NULL, &result),
+                     ERR_NO_MEMORY);
     crash_and_replay(f);
     assert_int_equal(f->result.entry_count, 1);
     fixture_check_acked(f);
     /* nobody wants it any more: gone with the last reference */
     fixture_checkpoint(f, 0, 2);
     unsigned count = 0;
-    assert_int_equal(f->os->ops->list(f->os, "/j", count_file, &count), 0);
+    assert_int_equal(f->os->ops->list(f->os, "/journal", count_file, &count), 0);
     assert_int_equal(count, 0);
     fixture_free(f);
 }

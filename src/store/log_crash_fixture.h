@@ -139,7 +139,7 @@ static inline void check_transactions(struct crash *c, unsigned log)
 /* Concurrent work must not remove the file. */
 static inline void copy_file(struct crash *c, const char *path, uint64_t size)
 {
-    struct os *os = c->f->os;
+    struct os *os = os_fake_os(c->f->fake); /* leat backup copies the ciphertext */
     char from[256], to[256];
     (void)snprintf(from, sizeof(from), "/data/%s", path);
     (void)snprintf(to, sizeof(to), "/copy/%s", path);

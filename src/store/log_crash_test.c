@@ -317,11 +317,11 @@ static void backup_check(struct crash *c)
     uint64_t left = c->cut - os_fake_operation_count(fake);
     struct log_fixture *copy = malloc(sizeof(*copy));
     *copy = (struct log_fixture){.fake = fake,
-                                 .os = c->f->os,
                                  .options = c->f->options,
                                  .config = c->f->config,
                                  .logger = c->f->logger,
                                  .log_count = c->f->log_count};
+    copy->options.os = copy->os = store_crypt_fixture_os(os_fake_os(fake), "/copy", &copy->crypt);
     copy->options.data_dir = "/copy";
     budget_init(&copy->budget, 64 << 20);
     os_fake_cut_power(fake, 0, false);
@@ -333,6 +333,7 @@ static void backup_check(struct crash *c)
             log_fixture_drain(copy);
         log_fixture_close(copy);
     }
+    store_crypt_free(copy->crypt);
     free(copy);
     backup_drop(c);
     os_fake_cut_power(fake, os_fake_operation_count(fake) + left, c->is_cut_after);

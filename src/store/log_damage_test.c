@@ -84,6 +84,9 @@ static void flips(void **state)
     uint64_t position = 0;
     for (unsigned i = 0; i < BATCH_COUNT; i++) {
         for (uint32_t at = 0; at < sizes[i]; at++, position++) {
+            /* A flipped bit garbles its cipher block, which may reach into a neighbour. */
+            if (f->crypt && (at < position % 16 || at + 16 - position % 16 > sizes[i]))
+                continue;
             os_fake_snapshot_restore(f->fake, snapshot);
             assert_int_equal(os_fake_flip(f->fake, path, position, at % 8), 0);
             assert_int_equal(log_fixture_open(f), ERR_OK);
@@ -200,6 +203,8 @@ static void batch_flip(struct log_fixture *f, uint64_t at, unsigned bit, unsigne
  * itself, and the log goes on behind it, also when it was the last one. */
 static void journal_batch_flips(void **state)
 {
+    if (store_crypt_fixture_is_on())
+        skip(); /* a flipped bit garbles 16 bytes, which may belong to two entries */
     struct log_fixture *f = log_fixture_new(3);
     struct log_fixture_append *appends[2 * BATCH_COUNT];
     uint32_t sizes[BATCH_COUNT];

@@ -16,6 +16,7 @@
 #include "lib/os/fake.h"
 #include "lib/os/fake_random.h"
 #include "lib/record/build.h"
+#include "store/crypt/crypt_fixture.h"
 #include "store/store.h"
 
 #define FIXTURE_LOG_COUNT 3
@@ -25,6 +26,7 @@
 
 struct log_fixture {
     struct os_fake *fake;
+    struct store_crypt *crypt;
     struct os *os;
     struct budget budget;
     struct reactor *reactor;
@@ -154,7 +156,7 @@ static inline struct log_fixture *log_fixture_new(uint64_t seed)
 {
     struct log_fixture *f = calloc(1, sizeof(*f));
     f->fake = os_fake_new(seed);
-    f->os = os_fake_os(f->fake);
+    f->os = store_crypt_fixture_os(os_fake_os(f->fake), "/data", &f->crypt);
     f->log_count = FIXTURE_LOG_COUNT;
     budget_init(&f->budget, 64 << 20);
     f->logger = (struct logger){LOG_DEBUG, log_fixture_line, log_fixture_now};
@@ -188,6 +190,7 @@ static inline struct log_fixture *log_fixture_new(uint64_t seed)
 static inline void log_fixture_free(struct log_fixture *f)
 {
     log_fixture_close(f);
+    store_crypt_free(f->crypt);
     os_fake_free(f->fake);
     free(f);
 }

@@ -25,11 +25,16 @@ static inline bool bit_flip(struct node *node, int32_t partition, int64_t high)
     uint64_t size = 0;
     uuid_to_text(&topic_id, id);
     (void)snprintf(path, sizeof(path), "/data/logs/%s-%d/%020d.log", id, partition, 0);
+    struct os *os = node->host.os;
+    int fd = node->host.crypt ? os->ops->open(os, path, OS_OPEN_READ) : -1;
     while (os_fake_peek(node->host.fake, path, true, size, (struct iovec){bytes, sizeof(bytes)}) ==
                (ssize_t)sizeof(bytes) &&
+           (fd < 0 || os->ops->pread(os, fd, bytes, sizeof(bytes), size) == sizeof(bytes)) &&
            batch_header_read(slice_make(bytes, sizeof(bytes)), &header) == ERR_OK &&
            batch_last_offset(&header) < high)
         size += header.size;
+    if (fd >= 0)
+        (void)os->ops->close(os, fd);
     return size > 0 &&
            os_fake_flip(node->host.fake, path, dice(world, size), (unsigned)dice(world, 8)) == 0;
 }

@@ -16,6 +16,7 @@
 #include "lib/os/fake_net.h"
 #include "lib/os/fake_random.h"
 #include "lib/reactor/core_state.h"
+#include "store/crypt/crypt_fixture.h"
 
 #define MS           UINT64_C(1000000)
 #define HOSTS_MAX    5
@@ -38,6 +39,7 @@ struct host {
     struct world *world;
     const char *name;
     struct os_fake *fake;
+    struct store_crypt *crypt;
     struct os *os;
     unsigned address; /* 10.0.0.<address> */
     struct logger logger;
@@ -94,7 +96,7 @@ static inline void host_init(struct host *host, struct world *world, const char 
     host->turn_ns = TURN_NS;
     host->worker_ns_max = WORKER_NS;
     host->fake = os_fake_new(dice(world, UINT64_MAX));
-    host->os = os_fake_os(host->fake);
+    host->os = store_crypt_fixture_os(os_fake_os(host->fake), "/data", &host->crypt);
     host->address = os_fake_net_join(world->net, host->fake);
     host->logger = (struct logger){LOG_DEBUG, host_line, host_line_time};
     budget_init(&host->budget, MEMORY_BYTES);
@@ -232,7 +234,9 @@ static inline void world_init(struct world *world, uint64_t seed)
 
 static inline void world_deinit(struct world *world)
 {
-    for (unsigned i = 0; i < world->host_count; i++)
+    for (unsigned i = 0; i < world->host_count; i++) {
+        store_crypt_free(world->hosts[i]->crypt);
         os_fake_free(world->hosts[i]->fake);
+    }
     os_fake_net_free(world->net);
 }
