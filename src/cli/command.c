@@ -16,6 +16,7 @@
 #include "cli/group.h"
 #include "cli/help.h"
 #include "cli/join.h"
+#include "cli/key.h"
 #include "cli/overview.h"
 #include "cli/produce.h"
 #include "cli/profile.h"
@@ -176,7 +177,7 @@ static enum cli_exit run_row(struct cli *cli, char **argv, size_t count)
         return cli_fail(cli, CLI_USAGE, help, "usage: %s %s%s[FLAGS]", name_of(cli),
                         cli->command->arguments, *cli->command->arguments ? " " : "");
     const char *first = *cli->command->noun ? cli->command->noun : cli->command->verb;
-    if (!is_listed("profile help version completion generate cert backup", first))
+    if (!is_listed("profile help version completion generate cert key backup", first))
         result = cli_profiles_apply(cli);
     return result ? result : cli->command->run(cli);
 }

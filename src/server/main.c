@@ -11,6 +11,7 @@
 #include "nats/nats.h"
 #include "server/certs/tls_reload.h"
 #include "server/cluster.h"
+#include "server/encryption.h"
 #include "server/import.h"
 #include "server/nats.h"
 #include "server/private_folder.h"
@@ -26,6 +27,8 @@
 #define OPEN_FILES_WANTED 1048576
 
 struct program {
+    struct server_encryption encryption; /* valid while the server runs */
+    struct store_crypt *crypt;           /* NULL if the data is not encrypted */
     struct os *os;
     struct logger logger;
     struct monitor_log_ring *recent; /* NULL: out of memory */
@@ -133,6 +136,9 @@ static bool check_certificates(const struct program *program,
     struct text words;
     text_init(&words);
     server_tls_reload_check(settings, program->os, &words);
+    struct diag diag = {""};
+    if (server_encryption_check(program->os, settings, &diag) != ERR_OK)
+        text_add_format(&words, "%s\n", diag.text);
     bool is_fine = words.size == 0;
     if (!is_fine)
         fprintf(stderr, "%s", words.data);
@@ -181,8 +187,10 @@ static struct server_settings *load(void *arg)
         log_error(&program->logger, "server", "configuration not reloaded: out of memory");
         return NULL;
     }
-    if (load_again(program, settings))
+    if (load_again(program, settings)) {
+        server_encryption_reload(&program->encryption, settings, program->crypt != NULL);
         return settings;
+    }
     server_settings_deinit(settings);
     free(settings);
     return NULL;
@@ -275,6 +283,36 @@ static bool find_data(const struct program *program, const struct server_setting
     return err == ERR_OK;
 }
 
+/* Opens the server with the table that encrypts, if there is a key. A core dump would contain the
+ * keys and the data. */
+static enum err open_with_key(struct program *program, const struct server_options *plain,
+                              struct server **out, struct diag *diag)
+{
+    struct server_options options = *plain;
+    struct rlimit none = {0, 0};
+    if (plain->settings->encryption.key.kind != SERVER_KEY_NONE)
+        (void)setrlimit(RLIMIT_CORE, &none);
+    enum err err = server_cluster_mark(plain, false, diag);
+    if (err == ERR_OK)
+        err = server_encryption_open(&program->encryption, &program->crypt, diag);
+    if (program->crypt)
+        options.os = store_crypt_os(program->crypt);
+    return err == ERR_OK ? server_open(&options, out, diag) : err;
+}
+
+static int decrypt(struct program *program, const struct server_options *options)
+{
+    struct diag diag = {""};
+    if (server_encryption_decrypt(&program->encryption, &diag) != ERR_OK) {
+        say_fatal(options, diag.text);
+        return 1;
+    }
+    printf("Decrypted %s. Remove the key from the configuration before the next start, which would "
+           "otherwise encrypt it again.\n",
+           options->data_dir);
+    return 0;
+}
+
 static int serve_from(struct program *program, struct os *os,
                       const struct server_settings *settings, const char *data_dir)
 {
@@ -302,8 +340,10 @@ static int serve_from(struct program *program, struct os *os,
         .reopen = reopen,
         .arg = program,
     };
-    if (server_cluster_mark(&options, false, &diag) != ERR_OK ||
-        server_open(&options, &server, &diag) != ERR_OK) {
+    program->encryption = (struct server_encryption){&options, getenv("CREDENTIALS_DIRECTORY")};
+    if (settings->act == SERVER_ACT_DECRYPT)
+        return decrypt(program, &options);
+    if (open_with_key(program, &options, &server, &diag) != ERR_OK) {
         say_fatal(&options, diag.text);
         return 1;
     }
@@ -465,6 +505,7 @@ int main(int argc, char **argv)
         program.settings = &settings;
         program.recent = calloc(1, sizeof(*program.recent));
         status = act(&program, &settings);
+        store_crypt_free(program.crypt);
         free(program.recent);
     } else {
         say_refused(&settings, err, &diag);

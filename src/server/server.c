@@ -29,6 +29,7 @@
 #include "server/stop.h"
 #include "service/monitor/system.h"
 #include "state/audit/audit.h"
+#include "store/crypt/crypt.h"
 #include "store/loss.h"
 
 #define SERVER_HELPERS 2
@@ -323,6 +324,7 @@ static enum err open_jetstream(struct server *server, struct diag *diag)
         .bus = nats_bus(server->nats),
         .server_name = slice_text(nats_id(server->nats)),
         .data_dir = server->options.data_dir,
+        .is_encrypted = store_crypt_is_on(server->options.os),
         .has_journal_loss = store_has_journal_loss(server->store),
     };
     if (!server->options.settings->jetstream.is_on)
@@ -496,6 +498,21 @@ enum err server_open(const struct server_options *options, struct server **out, 
     server_tls_reload_watch(&server->secure);
     *out = server;
     return ERR_OK;
+}
+
+enum err server_verify_store(const struct server_options *options, struct diag *diag)
+{
+    struct server *server = calloc(1, sizeof(*server));
+    if (!server) {
+        diag_set(diag, "cannot start: %s", err_text(ERR_NO_MEMORY));
+        return ERR_NO_MEMORY;
+    }
+    server->options = *options;
+    enum err err = open_reactor(server, diag);
+    if (!err)
+        err = open_store(server, diag);
+    server_close(server);
+    return err;
 }
 
 bool server_run(struct server *server)

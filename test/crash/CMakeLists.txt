@@ -9,3 +9,5 @@ leat_talk(NAME crash_kill SCRIPT kill.py LABEL crash TIMEOUT 300 SERIAL)
 leat_talk(NAME crash_recount SCRIPT recount.py LABEL crash TIMEOUT 300)
 leat_talk(NAME crash_full SCRIPT full.py LABEL crash TIMEOUT 240)
 leat_talk(NAME crash_restart SCRIPT restart.py LABEL crash TIMEOUT 300 SERIAL)
+leat_talk(NAME crash_kill_encrypted SCRIPT kill.py LABEL crash TIMEOUT 300 SERIAL
+          ENV LEAT_TEST_ENCRYPTED=1 LEAT_KILLS=6)

@@ -65,6 +65,9 @@ class PagesTest(Case):
     def test_secure_server(self):
         self.follow("secure-server.md")
 
+    def test_privacy(self):
+        self.follow("privacy.md")
+
     def test_sizing(self):
         self.follow("sizing.md")
 

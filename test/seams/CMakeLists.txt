@@ -11,6 +11,8 @@ leat_talk(NAME talk_seams_member SCRIPT member.py LABEL talk TIMEOUT 300
           ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_seams_copies SCRIPT copies.py LABEL talk TIMEOUT 300
           ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_seams_encrypted SCRIPT encrypted.py LABEL talk TIMEOUT 300
+          ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_seams_rights SCRIPT rights.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_seams_protocols SCRIPT protocols.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_seams_growth SCRIPT growth.py LABEL talk TIMEOUT 300)

@@ -191,6 +191,8 @@ void jetstream_checkpoint_file_read(struct jetstream_checkpoint_file *file)
         file->mapped = jetstream_shadow_file_map(&file->shadow, &file->mapped_size);
     if (!file->mapped)
         give_up(file, err ? err : ERR_IO);
+    else if (file->is_encrypted)
+        budget_overhead_set(&file->copy, file->mapped_size);
 }
 
 enum err jetstream_checkpoint_file_check(struct jetstream_checkpoint_file *file)
@@ -363,7 +365,8 @@ static bool has_room(const struct jetstream_checkpoint_file *file)
 /* Remapping must wait for the startup verification, because it frees the old pieces' space. */
 static void map_again(struct jetstream_checkpoint_file *file)
 {
-    if (file->unmapped_size < MAP_SIZE || file->unchecked_count > 0 || file->is_last)
+    if (file->unmapped_size < MAP_SIZE || file->unchecked_count > 0 || file->is_last ||
+        file->is_encrypted)
         return;
     file->mapped = jetstream_shadow_file_map(&file->shadow, &file->mapped_size);
     file->is_map_refused = !file->mapped;
@@ -469,6 +472,7 @@ void jetstream_checkpoint_file_discard(struct jetstream_checkpoint_file *file)
     if (file->mapped)
         os_map_end(file->mapped, file->mapped_size);
     file->mapped = NULL;
+    budget_overhead_set(&file->copy, 0);
     jetstream_shadow_file_close(&file->shadow);
     jetstream_checkpoint_file_remove(file);
     file->run_count = file->unchecked_count = 0;
@@ -479,6 +483,7 @@ void jetstream_checkpoint_file_free(struct jetstream_checkpoint_file *file)
 {
     if (file->mapped)
         os_map_end(file->mapped, file->mapped_size);
+    budget_overhead_set(&file->copy, 0);
     jetstream_shadow_file_close(&file->shadow);
     free((void *)(uintptr_t)file->directory.data);
     free(file->runs);

@@ -65,8 +65,11 @@ struct jetstream_checkpoint_file {
     size_t mapped_size;
     size_t unmapped_size; /* bytes of pieces written since the last mapping */
     bool is_map_refused;  /* the last mapping failed; not yet reported */
-    bool must_verify;     /* the file must be verified before use */
-    bool is_last;         /* the last checkpoint before shutdown */
+    /* An encrypted file is read into memory once, at startup, and is never mapped again. */
+    bool is_encrypted;
+    struct budget_overhead copy; /* that memory */
+    bool must_verify;            /* the file must be verified before use */
+    bool is_last;                /* the last checkpoint before shutdown */
     /* the path with 0 to 4 dashes appended: see checkpoint_file.c */
     struct text names[JETSTREAM_CHECKPOINT_FILE_NAMES];
     size_t name;

@@ -436,8 +436,11 @@ static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stre
      * earlier checkpoint. */
     checkpoint->removals_first = checkpoint->removals_next = (uint32_t)core_random(js->core);
     if (jetstream_checkpoint_file_init(&checkpoint->file, core_os(js->core), js->options.data_dir,
-                                       &stream->topic->id))
+                                       &stream->topic->id)) {
+        checkpoint->file.is_encrypted = js->options.is_encrypted;
+        checkpoint->file.copy.budget = js->budget;
         return checkpoint;
+    }
     free_checkpoint(checkpoint);
     return NULL;
 }

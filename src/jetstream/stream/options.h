@@ -19,5 +19,6 @@ struct jetstream_options {
     int64_t storage_size_max;    /* total of all file streams; -1 for no limit */
     int64_t memory_size_max;     /* total of all memory streams; -1 for no limit */
     bool has_journal_loss;       /* the last records of any topic may be missing */
+    bool is_encrypted;           /* files cannot be mapped into memory */
     struct jetstream_server_limits limits;
 };

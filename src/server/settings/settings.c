@@ -6,6 +6,7 @@
 #include "lib/conf/conf_properties.h"
 #include "server/settings/settings_cluster.h"
 #include "server/settings/settings_console.h"
+#include "server/settings/settings_encryption.h"
 #include "server/settings/settings_hint.h"
 #include "server/settings/settings_images.h"
 #include "server/settings/settings_kafka.h"
@@ -28,6 +29,8 @@ static enum err apply_known(struct server_settings_load *load, const struct conf
     if (conf_key_equal(pair->key, "kafka"))
         return server_settings_kafka_apply(load->settings, &source, load->diag);
     err = server_settings_console(load->settings, pair, load->diag);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_encryption(load->settings, pair, load->diag);
     return err == ERR_NOT_FOUND ? server_settings_nats_apply(load->settings, pair, load->diag)
                                 : err;
 }
@@ -355,6 +358,9 @@ enum err server_settings_load(struct server_settings *settings,
         server_settings_deinit(settings);
         err = load_once(settings, input, true, diag);
     }
+    if (!err && settings->encryption.previous.kind && !settings->encryption.key.kind)
+        err = conf_complain(diag, &settings->encryption.previous.place,
+                            "a previous key needs a master key that replaces it");
     if (err == ERR_NO_MEMORY && !diag->text[0])
         diag_set(diag, "the configuration exceeds its memory limit of %d MiB",
                  CONF_TREE_SIZE_MAX >> 20);

@@ -29,6 +29,7 @@ enum server_act {
     SERVER_ACT_CHECK, /* the file is fine; say so and leave */
     SERVER_ACT_VERSION,
     SERVER_ACT_HELP,
+    SERVER_ACT_DECRYPT,
     SERVER_ACT_SIGNAL, /* send one to a server that runs, and leave */
 };
 
@@ -117,6 +118,22 @@ struct server_settings_java {
     struct server_settings_jaas *jaas;  /* the JAAS file, once it has been read */
 };
 
+enum server_key_kind {
+    SERVER_KEY_NONE,
+    SERVER_KEY_TEXT,
+    SERVER_KEY_FILE,
+    SERVER_KEY_CREDENTIAL,
+    SERVER_KEY_COMMAND,
+};
+
+/* Where a master key comes from. */
+struct server_key_source {
+    enum server_key_kind kind;
+    const char *text;             /* the key, the path, the credential's name or the program */
+    const char *const *arguments; /* of a command, from its program on; NULL ends them */
+    struct conf_place place;
+};
+
 struct server_settings {
     struct arena arena;
     enum server_act act;
@@ -126,6 +143,11 @@ struct server_settings {
         int64_t memory_size_max;  /* max_memory_store */
         struct jetstream_server_limits limits;
     } jetstream;
+    struct {
+        struct server_key_source key;
+        struct server_key_source previous;
+        bool is_chacha; /* the cipher that wraps the data key */
+    } encryption;
     bool is_nats_server;    /* started as nats-server: its options, its words, no Kafka */
     const char *signal;     /* for SERVER_ACT_SIGNAL, as nats-server takes it */
     const char *file;       /* of the configuration; NULL: none */

@@ -92,6 +92,7 @@ void server_settings_changes(const struct server_settings *now, const struct ser
                              struct text *out)
 {
     note(out, same_text(now->data, read->data), "data");
+    note(out, !now->encryption.key.kind == !read->encryption.key.kind, "encryption");
     note(out, now->core_count == read->core_count, "cores");
     note(out, now->memory_bytes == read->memory_bytes, "memory");
     note(out, now->scrub_bytes_per_second == read->scrub_bytes_per_second, "scrub_rate");

@@ -3,6 +3,7 @@
 #include "server/settings/settings_jetstream.h"
 
 #include "lib/conf/conf_scalar.h"
+#include "server/settings/settings_encryption.h"
 
 struct ignored {
     const char *name;
@@ -28,13 +29,8 @@ static const struct ignored ignored[] = {
 
 /* Settings that are rejected, because ignoring them would break a guarantee. */
 static const struct ignored rejected[] = {
-    {"key", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"ek", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"encryption_key", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"prev_key", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"prev_ek", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"cipher", "encryption at rest is not supported: remove it, and encrypt the disk"},
-    {"tpm", "encryption at rest is not supported: remove it, and encrypt the disk"},
+    {"tpm",
+     "a key in a TPM is not supported: use encryption { key_credential } with systemd-creds"},
 };
 
 static enum err read_size(const struct conf_pair *pair, int64_t *out, struct diag *diag)
@@ -179,7 +175,8 @@ static enum err apply_pair(struct server_settings *settings, const struct conf_p
         return read_domain(settings->nats, value, diag);
     if (conf_key_equal(pair->key, "limits"))
         return read_limits(settings, "limits", value, diag);
-    return apply_other(settings, pair, diag);
+    enum err err = server_settings_encryption_jetstream(settings, pair, diag);
+    return err == ERR_NOT_FOUND ? apply_other(settings, pair, diag) : err;
 }
 
 /* Returns ERR_NOT_FOUND if the value is a block. */

@@ -9,6 +9,7 @@
 #include "lib/conf/conf_scalar.h"
 #include "server/settings/settings_authorizer.h"
 #include "server/settings/settings_cluster.h"
+#include "server/settings/settings_encryption.h"
 #include "server/settings/settings_hint.h"
 #include "server/settings/settings_jaas.h"
 #include "server/settings/settings_listeners.h"
@@ -426,6 +427,8 @@ static enum err apply_pair(struct walk *walk, const struct conf_pair *pair)
         !(is_scalar(value) && pair->is_used))
         return server_settings_topics_apply(walk->settings, value, walk->diag);
     enum err err = server_settings_cluster_apply(walk->settings, pair, walk->diag);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_encryption(walk->settings, pair, walk->diag);
     if (err == ERR_NOT_FOUND)
         err = server_settings_listeners_apply(walk->settings, pair, walk->diag);
     if (err == ERR_NOT_FOUND)

@@ -269,7 +269,7 @@ static void test_jetstream(void **state)
     assert_false(fixture.settings.jetstream.is_on);
     server_settings_deinit(&fixture.settings);
     assert_refused("jetstream: perhaps", "enabled, disabled or a block");
-    assert_refused("jetstream { key: secret }", "encryption at rest is not supported");
+    assert_refused("jetstream { tpm { keys_file: k } }", "a key in a TPM is not supported");
     assert_refused("jetstream { max_file_store: much }", "'max_file_store' must be a size");
     assert_refused("jetstream { stor_dir: /x }", "'jetstream' has no setting 'stor_dir'");
 }

@@ -103,6 +103,12 @@ static enum err set_recover(struct server_settings_load *load, struct slice valu
     return complain(load, "the value must be journal, logs or catalogue");
 }
 
+static enum err set_decrypt(struct server_settings_load *load, struct slice value)
+{
+    load->settings->act = SERVER_ACT_DECRYPT;
+    return ERR_OK;
+}
+
 static enum err set_file(struct server_settings_load *load, struct slice value)
 {
     if (value.size == 0)
@@ -170,6 +176,7 @@ static const struct option options[] = {
     {"--memory", NULL, VALUE_NEEDED, false, set_memory, "memory"},
     {"--log-level", NULL, VALUE_NEEDED, false, set_log_level, "log_level"},
     {"--recover", NULL, VALUE_NEEDED, false, set_recover, NULL},
+    {"--decrypt", NULL, VALUE_NONE, false, set_decrypt, NULL},
     {"--nats-listen", NULL, VALUE_NEEDED, false, set_nats_listen, "listen"},
 };
 
@@ -331,6 +338,7 @@ static const struct option nats_options[] = {
     {"--cores", NULL, VALUE_NEEDED, false, set_cores, "cores"},
     {"--memory", NULL, VALUE_NEEDED, false, set_memory, "memory"},
     {"--recover", NULL, VALUE_NEEDED, false, set_recover, NULL},
+    {"--decrypt", NULL, VALUE_NONE, false, set_decrypt, NULL},
     {"--logtime", "-T", VALUE_NONE, false, set_nothing, NULL},
     {"--logtime_utc", NULL, VALUE_NONE, false, set_nothing, NULL},
     {"--trace", "-V", VALUE_NONE, false, set_trace, "log_level"},
@@ -396,7 +404,8 @@ const char *server_settings_help(void)
            "part of the data directory is lost:\n                     journal: loses the last "
            "writes acknowledged before a kill\n                     logs: keeps the topics, "
            "without the records that were in logs/\n                     catalogue: keeps the "
-           "records, in topics named recovered-ID\n  -v, --version      print the version and "
+           "records, in topics named recovered-ID\n      --decrypt      convert the encrypted data "
+           "directory to a plain one, and exit\n  -v, --version      print the version and "
            "exit\n  -h, --help         print this help and exit\n\nADDR is address:port, "
            "[v6]:port, :port for every interface, or just a port.\nSIZE takes units: k = 1000, kib "
            "= kb = 1024, and likewise m, g, t.\nThe command line overrides the file.\n";

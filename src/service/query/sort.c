@@ -7,6 +7,8 @@
 
 #include "lib/base/text.h"
 #include "service/query/meter.h"
+#include "service/query/vfs.h"
+#include "store/crypt/crypt.h"
 
 #define NAME_SIZE_MAX 32
 #define RECHECK_SIZE  ((uint64_t)16 << 20)
@@ -186,6 +188,10 @@ enum err query_sort_open(struct query_sort *sort, struct os *os, const char *dat
     *sort = (struct query_sort){.os = os, .base = sqlite3_vfs_find(NULL)};
     if (!sort->base)
         return ERR_NO_MEMORY;
+    if (store_crypt_is_on(os)) {
+        query_vfs_init(&sort->encrypted, sort->base, os);
+        sort->base = &sort->encrypted;
+    }
     text_init(&directory);
     if (data_dir)
         text_add_format(&directory, "%s/queries", data_dir);

@@ -1,0 +1,173 @@
+// Implements SQLite's files with the os table.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/vfs.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+struct vfs_file {
+    sqlite3_file outer;
+    struct os *os;
+    int fd;
+};
+
+static struct vfs_file *file_of(sqlite3_file *outer)
+{
+    return CONTAINER_OF(outer, struct vfs_file, outer);
+}
+
+static int result_of(ssize_t result, int failure)
+{
+    if (result >= 0)
+        return SQLITE_OK;
+    if (result == -ENOSPC || result == -EDQUOT)
+        return SQLITE_FULL;
+    return result == -ENOMEM ? SQLITE_IOERR_NOMEM : failure;
+}
+
+static int file_close(sqlite3_file *outer)
+{
+    struct vfs_file *file = file_of(outer);
+    return result_of(file->os->ops->close(file->os, file->fd), SQLITE_IOERR_CLOSE);
+}
+
+static int file_read(sqlite3_file *outer, void *data, int size, sqlite3_int64 offset)
+{
+    struct vfs_file *file = file_of(outer);
+    for (size_t done = 0; done < (size_t)size;) {
+        ssize_t got = file->os->ops->pread(file->os, file->fd, (char *)data + done,
+                                           (size_t)size - done, (uint64_t)offset + done);
+        if (got < 0)
+            return result_of(got, SQLITE_IOERR_READ);
+        if (got == 0) {
+            memset((char *)data + done, 0, (size_t)size - done);
+            return SQLITE_IOERR_SHORT_READ;
+        }
+        done += (size_t)got;
+    }
+    return SQLITE_OK;
+}
+
+static int file_write(sqlite3_file *outer, const void *data, int size, sqlite3_int64 offset)
+{
+    struct vfs_file *file = file_of(outer);
+    for (size_t done = 0; done < (size_t)size;) {
+        struct iovec part = {(char *)(uintptr_t)data + done, (size_t)size - done};
+        ssize_t put = file->os->ops->pwritev(file->os, file->fd, &part, 1, (uint64_t)offset + done);
+        if (put <= 0)
+            return result_of(put < 0 ? put : -EIO, SQLITE_IOERR_WRITE);
+        done += (size_t)put;
+    }
+    return SQLITE_OK;
+}
+
+static int file_truncate(sqlite3_file *outer, sqlite3_int64 size)
+{
+    struct vfs_file *file = file_of(outer);
+    return result_of(file->os->ops->truncate(file->os, file->fd, (uint64_t)size),
+                     SQLITE_IOERR_TRUNCATE);
+}
+
+static int file_sync(sqlite3_file *outer, int flags)
+{
+    struct vfs_file *file = file_of(outer);
+    return result_of(file->os->ops->fdatasync(file->os, file->fd), SQLITE_IOERR_FSYNC);
+}
+
+static int file_size(sqlite3_file *outer, sqlite3_int64 *out)
+{
+    struct vfs_file *file = file_of(outer);
+    struct os_stat stat = {0};
+    int error = file->os->ops->fstat(file->os, file->fd, &stat);
+    *out = (sqlite3_int64)stat.size_bytes;
+    return result_of(error, SQLITE_IOERR_FSTAT);
+}
+
+static int file_lock(sqlite3_file *outer, int level)
+{
+    return SQLITE_OK;
+}
+
+static int file_is_reserved(sqlite3_file *outer, int *out)
+{
+    *out = 0;
+    return SQLITE_OK;
+}
+
+static int file_control(sqlite3_file *outer, int operation, void *arg)
+{
+    return SQLITE_NOTFOUND;
+}
+
+static int file_sector(sqlite3_file *outer)
+{
+    return 4096;
+}
+
+static int file_traits(sqlite3_file *outer)
+{
+    return SQLITE_IOCAP_POWERSAFE_OVERWRITE;
+}
+
+static const sqlite3_io_methods file_methods = {
+    .iVersion = 1,
+    .xClose = file_close,
+    .xRead = file_read,
+    .xWrite = file_write,
+    .xTruncate = file_truncate,
+    .xSync = file_sync,
+    .xFileSize = file_size,
+    .xLock = file_lock,
+    .xUnlock = file_lock,
+    .xCheckReservedLock = file_is_reserved,
+    .xFileControl = file_control,
+    .xSectorSize = file_sector,
+    .xDeviceCharacteristics = file_traits,
+};
+
+/* The name of a new journal must be durable before the database relies on it. */
+static int parent_sync(struct os *os, const char *path)
+{
+    char *parent = sqlite3_mprintf("%.*s", (int)(strrchr(path, '/') - path), path);
+    int fd = parent ? os->ops->open(os, parent, OS_OPEN_READ | OS_OPEN_DIRECTORY) : -ENOMEM;
+    int error = fd < 0 ? fd : os->ops->fsync(os, fd);
+    if (fd >= 0)
+        (void)os->ops->close(os, fd);
+    sqlite3_free(parent);
+    return error;
+}
+
+static int vfs_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *outer, int flags,
+                    int *out_flags)
+{
+    struct os *os = vfs->pAppData;
+    unsigned mode = OS_OPEN_READ | (flags & SQLITE_OPEN_READWRITE ? OS_OPEN_WRITE : 0) |
+                    (flags & SQLITE_OPEN_CREATE ? OS_OPEN_CREATE : 0) |
+                    (flags & SQLITE_OPEN_EXCLUSIVE ? OS_OPEN_EXCLUSIVE : 0);
+    int fd = path ? os->ops->open(os, path, mode) : -EINVAL, error = MIN(fd, 0);
+    if (fd >= 0 && (flags & SQLITE_OPEN_DELETEONCLOSE))
+        error = os->ops->unlink(os, path);
+    else if (fd >= 0 && (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)))
+        error = parent_sync(os, path);
+    if (fd >= 0 && error < 0)
+        (void)os->ops->close(os, fd);
+    *file_of(outer) = (struct vfs_file){{error < 0 ? NULL : &file_methods}, os, fd};
+    if (out_flags)
+        *out_flags = flags;
+    return result_of(error, SQLITE_CANTOPEN);
+}
+
+/* Symbolic links are not resolved: the table recognizes the data directory by its spelling. */
+static int vfs_full_path(sqlite3_vfs *vfs, const char *path, int size, char *out)
+{
+    return snprintf(out, (size_t)size, "%s", path) < size ? SQLITE_OK : SQLITE_CANTOPEN;
+}
+
+void query_vfs_init(sqlite3_vfs *out, const sqlite3_vfs *system, struct os *os)
+{
+    *out = *system;
+    out->szOsFile = sizeof(struct vfs_file);
+    out->pAppData = os;
+    out->xOpen = vfs_open;
+    out->xFullPathname = vfs_full_path;
+}

@@ -1,0 +1,45 @@
+"""A released leatd, named by LEAT_RELEASED, refuses an encrypted directory and changes nothing."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import subprocess
+import unittest
+
+from lib import leatd
+from seams import encrypted
+
+
+class DowngradeTest(encrypted.EncryptedCase):
+    def assert_refused(self, server):
+        before = encrypted.digests(server)
+        done = subprocess.run(
+            [os.environ["LEAT_RELEASED"], "--data", server.data, "--listen", server.address,
+             *leatd.QUIET], capture_output=True, text=True, timeout=60, check=False)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertEqual(encrypted.digests(server), before)
+
+    def test_an_encrypted_directory(self):
+        for is_killed in (True, False):
+            server = self.encrypted().start()
+            self.each(server, "write")
+            if is_killed:
+                server.kill()
+            else:
+                self.assertEqual(server.stop(), 0)
+            self.assert_refused(server)
+            self.each(server.start(), "check")
+
+    def test_a_conversion_that_has_begun(self):
+        server = self.server().start()
+        self.each(server, "write")
+        server.kill()
+        obstacle = next(server.data.glob("journal/*.jnl")).with_suffix(".jnl.converted")
+        obstacle.mkdir()
+        server.encryption = f'key_file: "{self.key(server, "first")}"'
+        self.assertRaises(leatd.ServerError, server.start)
+        obstacle.rmdir()
+        self.assert_refused(server)
+        self.each(server.start(), "check")
+
+
+if __name__ == "__main__":
+    unittest.main()
