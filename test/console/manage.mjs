@@ -63,9 +63,12 @@ async function groups() {
   await see('its offsets in 1 partition of orders will be deleted')
   await fill({ Type: 'stale' })
   await press('Delete stale')
-  await see('3 groups')
-  await go('#/groups/modern')
-  await row(/127\.0\.0\.1 orders: 0, 1/).waitFor()
+  await see('5 groups')
+  for (const name of ['Consumer', 'Share', 'Streams']) {
+    await go(`#/groups/${name}`)
+    await page.getByRole('heading', { name, exact: true }).waitFor()
+    await row(/127\.0\.0\.1 (none|orders: 0, 1|subtopology 0: 0, 1) m$/).waitFor()
+  }
   await go('#/groups/billing')
   await row(/till-1 127\.0\.0\.1 orders: 0, 1/).waitFor()
   await look('members')

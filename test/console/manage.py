@@ -6,6 +6,7 @@ import os
 import pathlib
 import subprocess
 import sys
+import types
 import unittest
 
 import confluent_kafka
@@ -17,6 +18,7 @@ from lib import case
 from lib import controller
 from lib import jetstream
 from lib import leatd
+from lib import rights
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(FOLDER.parent / "cluster"))
@@ -29,6 +31,8 @@ authorization {{ users: [ {{ user: admin, password: "pä:ss" }} ] }}
 kafka {{ listeners: "SASL_PLAINTEXT://127.0.0.1:{kafka}"
          sasl.enabled.mechanisms: "PLAIN,SCRAM-SHA-256", users {{ kate: k }}
          group.consumer.session.timeout.ms: 600000, group.consumer.max.session.timeout.ms: 600000
+         group.share.session.timeout.ms: 600000, group.share.max.session.timeout.ms: 600000
+         group.streams.session.timeout.ms: 600000, group.streams.max.session.timeout.ms: 600000
          group.initial.rebalance.delay.ms: 0
          authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
          super.users: "User:admin;User:kate" }}
@@ -44,7 +48,7 @@ class Manage(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
 
     def fill(self, port):
-        """Writes 100 orders. Creates two idle groups, and one group of each protocol."""
+        """Writes 100 orders. Creates two idle groups, and one group of each kind."""
         broker = {"bootstrap.servers": f"127.0.0.1:{port}", "security.protocol": "sasl_plaintext",
                   "sasl.mechanisms": "PLAIN", "sasl.username": "kate", "sasl.password": "k"}
         admin = AdminClient(broker)
@@ -62,10 +66,13 @@ class Manage(unittest.TestCase):
         for group in ("idle", "stale"):
             kate.ask("OffsetCommit", 9, group_id=group, topics=[
                 {"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 0}]}])
-        beat = kate.ask("ConsumerGroupHeartbeat", group_id="modern", member_id="m", member_epoch=0,
-                        rebalance_timeout_ms=600000, subscribed_topic_names=["orders"],
-                        topic_partitions=[])
-        self.assertEqual(beat["error_code"], 0, beat)
+        subscription = {"subscribed_topic_names": ["orders"]}
+        for kind, fields in (
+                ("Consumer", subscription | {"rebalance_timeout_ms": 1000, "topic_partitions": []}),
+                ("Share", subscription),
+                ("Streams", rights.streams_join(types.SimpleNamespace(topic="orders")))):
+            beat = kate.ask(f"{kind}GroupHeartbeat", group_id=kind, member_id="m", **fields)
+            self.assertEqual(beat["error_code"], 0, beat)
         consumer = confluent_kafka.Consumer(broker | {
             "group.id": "billing", "client.id": "till-1", "auto.offset.reset": "earliest"})
         self.addCleanup(consumer.close)
