@@ -12,22 +12,22 @@ struct mask_rewriter;
 
 /* The definition and the key must outlive the rewriter. hash_key may be null unless the definition
  * needs it. Returns NULL if out of memory. */
-struct mask_rewriter *mask_rewriter_new(const struct mask_definition *definition,
-                                        struct slice hash_key);
+struct mask_rewriter *mask_rewrite_new(const struct mask_definition *definition,
+                                       struct slice hash_key);
 /* Accepts NULL. */
-void mask_rewriter_free(struct mask_rewriter *rewriter);
+void mask_rewrite_free(struct mask_rewriter *rewriter);
 
 /* A schema that the rewriter needs. */
 struct mask_schema {
     struct schemas_decode_id id;
     bool is_key;
 };
-/* Provides a schema that mask_rewrite() asked for. A NULL reader means that the registry has no
- * such schema: its records are then unparsable for as long as the rewriter lives. Returns
- * ERR_NO_MEMORY. */
-NODISCARD enum err mask_rewriter_add_schema(struct mask_rewriter *rewriter,
-                                            const struct mask_schema *schema,
-                                            struct schemas_reader *take_reader);
+/* Provides the schema that mask_rewrite() asked for last. A NULL reader means that the registry has
+ * no such schema: its records are then unparsable for as long as the rewriter lives. So are the
+ * records of a schema that is not a version of the topic's subject. Returns ERR_NO_MEMORY. */
+NODISCARD enum err mask_rewrite_add_schema(struct mask_rewriter *rewriter,
+                                           const struct mask_schema *schema,
+                                           struct schemas_reader *take_reader);
 
 /* One run of the rewriter. mask_rewrite() only adds to the counts, so that a run can continue after
  * ERR_AGAIN and with further input. */

@@ -79,6 +79,21 @@ enum err schemas_parsed_create(const struct schemas_source *source, bool is_leni
     return err;
 }
 
+const struct schemas_avro *schemas_parsed_avro(const struct schemas_parsed *parsed)
+{
+    return parsed->type == SCHEMAS_AVRO ? &parsed->avro : NULL;
+}
+
+const struct schemas_jsonschema *schemas_parsed_json(const struct schemas_parsed *parsed)
+{
+    return parsed->type == SCHEMAS_JSON ? &parsed->json : NULL;
+}
+
+const struct schemas_protobuf *schemas_parsed_protobuf(const struct schemas_parsed *parsed)
+{
+    return parsed->type == SCHEMAS_PROTOBUF ? &parsed->protobuf : NULL;
+}
+
 void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form form,
                           struct arena *arena, struct text *out)
 {

@@ -46,6 +46,11 @@ NODISCARD enum err schemas_parsed_create(const struct schemas_source *source, bo
 void schemas_parsed_write(const struct schemas_parsed *parsed, enum schemas_form form,
                           struct arena *arena, struct text *out);
 
+/* Each of these returns NULL if the schema has another type. */
+const struct schemas_avro *schemas_parsed_avro(const struct schemas_parsed *parsed);
+const struct schemas_jsonschema *schemas_parsed_json(const struct schemas_parsed *parsed);
+const struct schemas_protobuf *schemas_parsed_protobuf(const struct schemas_parsed *parsed);
+
 /* Strips the byte order mark that some editors put at the start of a file. */
 struct slice schemas_parsed_without_bom(struct slice text);
 

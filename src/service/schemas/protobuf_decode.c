@@ -24,6 +24,7 @@ struct reader {
     struct text *out;
     unsigned depth;
     bool names_times;
+    bool lacks_memory;
 };
 
 struct entries {
@@ -90,6 +91,7 @@ static bool entries_read(struct reader *reader, struct slice in, struct entries 
         if (!entry_read(&rest, &entry))
             return false;
     *out = (struct entries){.list = arena_alloc_array(&reader->arena, count, sizeof(entry))};
+    reader->lacks_memory |= !out->list;
     if (!out->list)
         return false;
     while (in.size > 0 && entry_read(&in, &out->list[out->count])) {
@@ -644,6 +646,32 @@ block_choose(struct reader *reader, const struct path *path, struct slice payloa
         return first ? first : second;
     return !block_fits(reader, first, payload) && block_fits(reader, second, payload) ? second
                                                                                       : first;
+}
+
+enum err schemas_protobuf_message_take(const struct schemas_protobuf *file, struct slice *payload,
+                                       const struct schemas_protobuf_block **out)
+{
+    struct reader reader = {.file = file};
+    struct path path;
+    if (!path_take(payload, &path))
+        return ERR_INVALID;
+    const struct schemas_protobuf_block *first = block_find(file, &path, false);
+    const struct schemas_protobuf_block *second = block_find(file, &path, true);
+    if (first && second && first != second) {
+        arena_init(&reader.arena, 0);
+        bool first_fits = block_fits(&reader, first, *payload);
+        bool second_fits = block_fits(&reader, second, *payload);
+        arena_deinit(&reader.arena);
+        if (reader.lacks_memory)
+            return ERR_NO_MEMORY;
+        if (first_fits == second_fits && payload->size > 0)
+            return ERR_INVALID;
+        first = first_fits ? first : second;
+    }
+    if (!first && !second)
+        return ERR_INVALID;
+    *out = first ? first : second;
+    return ERR_OK;
 }
 
 bool schemas_protobuf_decode(const struct schemas_protobuf *file,

@@ -115,6 +115,26 @@ void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *fi
     schemas_serve(schemas, &find->job);
 }
 
+struct schemas_reader *schemas_reader_new(enum schemas_type type, struct slice text)
+{
+    struct schemas_reader *reader = calloc(1, sizeof(*reader));
+    if (!reader)
+        return NULL;
+    arena_init(&reader->arena, 0);
+    reader->is_of_topic = true;
+    const struct schemas_source source = {.type = type, .text = arena_copy(&reader->arena, text)};
+    if (source.text.data &&
+        schemas_parsed_create(&source, true, &reader->arena, &reader->parsed, NULL) == ERR_OK)
+        return reader;
+    schemas_reader_free(reader);
+    return NULL;
+}
+
+const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader)
+{
+    return reader->parsed;
+}
+
 bool schemas_reader_read(const struct schemas_reader *reader,
                          const struct schemas_decode_input *input, struct text *out)
 {

@@ -22,6 +22,10 @@ struct schemas_reader_find {
 /* Call on core 0. */
 void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *find);
 
+/* Creates a reader without a registry, for a schema without references that belongs to the topic.
+ * Returns NULL if the schema is invalid or memory runs out. */
+struct schemas_reader *schemas_reader_new(enum schemas_type type, struct slice text);
+
 /* The following functions may be called on any thread, but not concurrently. */
 
 /* Appends the payload as JSON. Returns false if it does not match the schema. */
@@ -29,5 +33,6 @@ NODISCARD bool schemas_reader_read(const struct schemas_reader *reader,
                                    const struct schemas_decode_input *input, struct text *out);
 /* Returns true if the schema is a version of the subject TOPIC-key or TOPIC-value. */
 bool schemas_reader_is_of_topic(const struct schemas_reader *reader);
+const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader);
 /* Accepts NULL. */
 void schemas_reader_free(struct schemas_reader *reader);
