@@ -27,8 +27,8 @@ QUIET = ("--nats-listen", "none")
 # The launcher that applies the system call filter of the service, and the filter.
 CONFINE = ([f"{os.environ['LEAT_CONFINE']}/{name}" for name in ("confine", "leat.bpf")]
            if os.environ.get("LEAT_CONFINE") else [])
-# With LEAT_TEST_ENCRYPTED=1, every server encrypts its data.
-KEY = "the master key of the tests, long enough" if os.environ.get("LEAT_TEST_ENCRYPTED") else None
+# The contents of the block "encryption". With LEAT_TEST_ENCRYPTED=1, every server has them.
+ENCRYPTION = 'key: "the master key of the tests, long enough"'
 # These fail a test even if it goes on to kill the server; talk.cmake looks for "leatd crashed".
 FAULT = re.compile(r"\.[ch]:\d+: check failed|(ERROR|WARNING): \w+Sanitizer|: runtime error: ")
 FAULT_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV,
@@ -108,7 +108,7 @@ class Server:
         self.config = config
         self.tls = tls  # a folder with server.crt and server.key: every port speaks TLS
         self.listens = listens  # False: the configuration and args say where
-        self.encryption = f'key: "{KEY}"' if KEY else ""  # the contents of that block
+        self.encryption = ENCRYPTION if os.environ.get("LEAT_TEST_ENCRYPTED") else ""
         self.memory = memory
         self.cores = cores
         self.process = None

@@ -5,6 +5,7 @@ import tempfile
 import unittest
 
 from lib import leatd
+from upgrade import encrypted
 from upgrade import interface
 from upgrade import make
 from upgrade import replica
@@ -40,6 +41,11 @@ class DataTest(ReleaseCase):
                 server.restart(kill=True)
                 self.assert_same(secured.see(server), recorded(name))
                 self.assertEqual(server.stop(), 0)
+
+    def test_an_encrypted_directory(self):
+        server = self.unpacked(encrypted.Server, "5a6f1e22-encrypted").start()
+        self.assertEqual(encrypted.see(server), encrypted.MESSAGES)
+        self.assertEqual(encrypted.see(server.restart()), encrypted.MESSAGES)
 
     def test_the_replica_of_a_cluster_member(self):
         for name in make.samples("replica"):
