@@ -277,5 +277,66 @@ class Batches(jetstream.StreamCase):
         self.assertLessEqual(max(len(one.data) for one in self.batches("small", 0)), 2000)
 
 
+def atomic(messages):
+    """Adds the headers of an atomic batch to (subject, body, headers) triples."""
+    commit = [("Nats-Batch-Commit", 1)]
+    return [(subject, body, [*headers, ("Nats-Batch-Id", "one"), ("Nats-Batch-Sequence", seq),
+                             *(commit if seq == len(messages) else ())])
+            for seq, (subject, body, headers) in enumerate(messages, 1)]
+
+
+class Checks(jetstream.StreamCase):
+    def stream(self, **config):
+        client = self.client()
+        self.addCleanup(client.forget_streams)
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"], "allow_atomic": True,
+                                        "allow_rollup_hdrs": True, **config})
+        return client
+
+    def test_a_batch_replaces_the_oldest_message_only_once(self):
+        client = self.stream(discard="new", max_msgs_per_subject=2, max_bytes=1300)
+        client.burst([("S.a", "x" * 1100, ()), ("S.a", "", ())])
+        answers = client.burst(atomic([("S.a", "x" * 900, ())] * 2))
+        self.assertIn(b"maximum bytes exceeded", answers[-1])
+        if not jetstream.IS_ORIGINAL:
+            records = batch.build([(b"S.a", b"x" * 900, ())] * 2, int(time.time() * 1000))
+            self.assertNotEqual(self.raw().produce("S", 0, records)[0], 0)
+        self.assertEqual(contents(client, "S")[0]["last_seq"], 2)
+
+    @unittest.skipIf(jetstream.IS_ORIGINAL, "it counts every message of a batch as an addition")
+    def test_a_batch_may_replace_messages_in_a_full_stream(self):
+        client = self.stream(discard="new", max_msgs_per_subject=1, max_msgs=2, max_bytes=700)
+        client.burst([("S.a", "x" * 300, ()), ("S.b", "x" * 300, ())])
+        self.assertIn(b"error", client.burst(atomic([("S.a", "", ()), ("S.c", "", ())]))[-1])
+        answers = client.burst(atomic([("S.a", "", ()), ("S.b", "", ()), ("S.a", "", ())]))
+        self.assertEqual(json.loads(answers[-1])["seq"], 5)
+
+    def test_a_ttl_is_at_least_that_of_delete_markers(self):
+        hour_ns = 3600 * 10**9
+        for history, raised in ((1, "30m"), (5, "3600")):
+            client = self.stream(allow_msg_ttl=True, subject_delete_marker_ttl=hour_ns,
+                                 max_msgs_per_subject=history, allow_direct=True)
+            sent = [(f"S.{n}", "body", [("Nats-TTL", ttl), ("Other", "kept")][:1 + n % 2])
+                    for n, ttl in enumerate(("30m", "30m", "2h", "never", "30m"))]
+            client.burst(sent[:-1] + atomic(sent[-1:]))
+            found = [client.request(f"$JS.API.DIRECT.GET.S.{message[0]}") for message in sent]
+            self.assertEqual([one.header("Nats-TTL") for one in found],
+                             [raised, raised, "2h", "never", raised])
+            self.assertEqual({one.data for one in found}, {b"body"})
+            self.assertEqual(found[1].header("Other"), "kept")
+            client.forget_streams()
+
+    def test_a_subject_with_wildcards_is_not_transformed(self):
+        client = self.stream(subject_transform={"src": "S.d.*", "dest": "S.{{wildcard(1)}}"})
+        client.burst([("S.a", "", ()), ("S.d.b", "", ()), ("S.d.*", "", [("Nats-Rollup", "sub")])])
+        self.assertEqual(contents(client, "S")[0]["subjects"], {"S.a": 1, "S.b": 1, "S.d.*": 1})
+
+    def test_the_first_of_repeated_headers_counts(self):
+        answers = self.stream().burst([
+            ("S.a", "", [("Nats-Msg-Id", n), ("Nats-Msg-Id", "same"), (OF_STREAM, n),
+                         (OF_STREAM, 9), (OF_SUBJECT, n), (OF_SUBJECT, 9)]) for n in range(3)])
+        self.assertEqual([json.loads(answer)["seq"] for answer in answers], [1, 2, 3])
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -40,20 +40,28 @@ static void read_ttl(struct slice text, struct jetstream_publish_headers *out)
     }
 }
 
+/* As in nats-server, the first of repeated headers counts. */
+static void set_once(struct slice *field, struct slice value)
+{
+    if (field->size == 0)
+        *field = value;
+}
+
 /* Nats-Expected-... */
 static void read_expected(struct slice name, struct slice value,
                           struct jetstream_publish_headers *out)
 {
     if (slice_equal_text(name, "Nats-Expected-Stream")) {
-        out->expected_stream = value;
+        set_once(&out->expected_stream, value);
     } else if (slice_equal_text(name, "Nats-Expected-Last-Msg-Id")) {
-        out->expected_id = value;
+        set_once(&out->expected_id, value);
     } else if (slice_equal_text(name, "Nats-Expected-Last-Subject-Sequence-Subject")) {
-        out->expected_of = value;
-    } else if (slice_equal_text(name, "Nats-Expected-Last-Sequence")) {
+        set_once(&out->expected_of, value);
+    } else if (slice_equal_text(name, "Nats-Expected-Last-Sequence") && !out->has_expected_seq) {
         out->has_expected_seq = value.size > 0;
         out->expected_seq = read_sequence(value);
-    } else if (slice_equal_text(name, "Nats-Expected-Last-Subject-Sequence")) {
+    } else if (slice_equal_text(name, "Nats-Expected-Last-Subject-Sequence") &&
+               !out->has_expected_subject_seq) {
         out->has_expected_subject_seq = value.size > 0;
         out->expected_subject_seq = read_sequence(value);
     }
@@ -94,11 +102,11 @@ void jetstream_publish_headers_read(struct slice block, struct jetstream_publish
         else if (begins_with(line.name, "Nats-Batch-"))
             read_batch(line.name, line.value, out);
         else if (slice_equal_text(line.name, "Nats-Msg-Id"))
-            out->id = line.value;
+            set_once(&out->id, line.value);
         else if (slice_equal_text(line.name, "Nats-Rollup"))
             out->rollup = line.value;
         else if (slice_equal_text(line.name, "Nats-Incr"))
-            out->increment = line.value;
+            set_once(&out->increment, line.value);
         else if (slice_equal_text(line.name, "Nats-TTL") && line.value.size > 0)
             read_ttl(line.value, out);
         else if (slice_equal_text(line.name, "Nats-Stream-Source"))

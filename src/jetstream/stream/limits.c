@@ -173,11 +173,13 @@ const char *jetstream_limits_refuse(const struct jetstream_stream *stream, struc
         return NULL;
     if (config->max_msgs_per_subject > 0)
         (void)jetstream_index_subject(stream->index, subject, &known);
-    bool is_full = config->max_msgs_per_subject > 0 &&
-                   known.count + staged->of_subject >= (uint64_t)config->max_msgs_per_subject;
+    uint64_t count = known.count + staged->of_subject;
+    int64_t max = config->max_msgs_per_subject;
+    bool is_full = max > 0 && count >= (uint64_t)max;
     if (is_full && config->discard_new_per_subject && !is_rollup)
         return "maximum messages per subject exceeded";
-    if (is_full && known.count > 0 && first.size == 0)
+    /* Once a staged message has replaced the oldest one, the next oldest may be smaller. */
+    if (is_full && known.count > 0 && first.size == 0 && (max == 1 || count == (uint64_t)max))
         (void)jetstream_index_get(stream->index, known.first_seq, &first);
     jetstream_index_state(stream->index, &state);
     if (config->max_msgs > 0 && state.messages + staged->messages >= (uint64_t)config->max_msgs &&

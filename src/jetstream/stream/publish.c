@@ -18,6 +18,7 @@
 #include "jetstream/stream/publish_check.h"
 #include "jetstream/stream/source.h"
 #include "jetstream/stream/stream.h"
+#include "lib/base/digits.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
 
@@ -292,11 +293,11 @@ static void inbox_add(struct jetstream_stream *stream, const struct jetstream_pu
     jetstream_publish_resume(stream);
 }
 
-/* Copies the message to another buffer, with a new subject. Returns false if out of memory. */
+/* Moves the message to another buffer, with this subject and this payload, which includes the
+ * headers. Returns false if out of memory. */
 static bool detach(struct jetstream_stream *stream, struct jetstream_publish *publish,
-                   struct slice subject)
+                   struct slice subject, struct slice payload)
 {
-    struct slice payload = buf_range_slice(publish->payload);
     struct buf_range range = jetstream_batch_rewrites_get(
         &stream->rewrites, subject.size + publish->reply.size + payload.size);
     struct buf *buf = range.buf;
@@ -321,13 +322,44 @@ static bool detach(struct jetstream_stream *stream, struct jetstream_publish *pu
 /* Applies the stream's subject transform. Returns false if out of memory. */
 static bool transform(struct jetstream_stream *stream, struct jetstream_publish *publish)
 {
-    if (!stream->has_transform || !subject_matches(publish->subject, stream->transform.source))
+    if (!jetstream_stream_transforms(stream, publish->subject))
         return true;
     struct text *subject = &stream->rewrites.text;
     text_clear(subject);
     subject_transform_apply(&stream->transform, publish->subject, core_random(stream->js->core),
                             subject);
-    return !subject->failed && detach(stream, publish, text_slice(subject));
+    return !subject->failed &&
+           detach(stream, publish, text_slice(subject), buf_range_slice(publish->payload));
+}
+
+/* Raises the message's TTL to that of delete markers. Otherwise it could expire while an older
+ * marker remains on its subject, and leave no marker itself. Returns false if out of memory. */
+static bool raise_ttl(struct jetstream_stream *stream, struct jetstream_publish *publish)
+{
+    int64_t ttl_min_s = stream->config->marker_ttl_ns / NS_PER_S;
+    if (ttl_min_s == 0 || stream->config->max_msgs_per_subject == 1)
+        return true;
+    struct slice payload = buf_range_slice(publish->payload);
+    struct slice block = slice_make(payload.data, publish->header_size);
+    struct jetstream_publish_headers headers;
+    jetstream_publish_headers_read(block, &headers);
+    if (headers.is_ttl_invalid || headers.ttl_s <= 0 || headers.ttl_s >= ttl_min_s ||
+        wire_nats_headers_check(block) != ERR_OK)
+        return true;
+    struct text *text = &stream->rewrites.text;
+    text_clear(text);
+    text_add(text, block);
+    if (text->failed)
+        return false;
+    size_t size =
+        wire_nats_headers_strip(block, SLICE_LITERAL("Nats-TTL"), false, (uint8_t *)text->data);
+    text->size = size > 0 ? size - strlen("\r\n") : 0;
+    text_add_text(text, size > 0 ? "Nats-TTL: " : "NATS/1.0\r\nNats-TTL: ");
+    digits_add(text, (uint64_t)ttl_min_s);
+    text_add_text(text, "\r\n\r\n");
+    publish->header_size = (uint32_t)text->size;
+    text_add(text, slice_make(payload.data + block.size, payload.size - block.size));
+    return !text->failed && detach(stream, publish, publish->subject, text_slice(text));
 }
 
 /* Removes a status, which clients would mistake for one from the server, and the header that a
@@ -345,7 +377,7 @@ static bool clean_headers(struct jetstream_stream *stream, struct jetstream_publ
     bool has_info = memmem(block.data, block.size, info, sizeof(info) - 1) != NULL;
     if (status_size == 0 && !has_info)
         return true;
-    if (!detach(stream, publish, publish->subject))
+    if (!detach(stream, publish, publish->subject, buf_range_slice(publish->payload)))
         return false;
     uint8_t *end = publish->payload.buf->data + publish->payload.offset + block.size;
     size_t size = block.size - status_size;
@@ -373,7 +405,7 @@ bool jetstream_publish_internal(struct jetstream_stream *stream, const struct te
         .has_ref = true,
         .is_internal = true,
     };
-    if (!transform(stream, &publish)) {
+    if (!transform(stream, &publish) || !raise_ttl(stream, &publish)) {
         release(&publish);
         return false;
     }
@@ -417,7 +449,8 @@ bool jetstream_publish_receive(struct bus_service *service, struct bus_message *
                                               stream->account->name, stream->topic->name),
     };
     if ((stream->has_transform && !transform(stream, &publish)) ||
-        (publish.header_size > 0 && !clean_headers(stream, &publish))) {
+        (publish.header_size > 0 &&
+         (!clean_headers(stream, &publish) || !raise_ttl(stream, &publish)))) {
         release(&publish);
         return false;
     }

@@ -83,7 +83,7 @@ static struct slice rename_subject(const struct jetstream_source *source, struct
         subject = text_slice(&out[0]);
         break;
     }
-    if (!stream->has_transform || !subject_matches(subject, stream->transform.source))
+    if (!jetstream_stream_transforms(stream, subject))
         return subject;
     subject_transform_apply(&stream->transform, subject, random, &out[1]);
     return text_slice(&out[1]);

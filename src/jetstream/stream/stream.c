@@ -31,6 +31,7 @@
 #include "jetstream/stream/source.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/state_store.h"
+#include "lib/base/subject.h"
 #include "lib/interest/interest.h"
 
 #define HOOK_RETRY_NS UINT64_C(50000000)
@@ -118,6 +119,12 @@ bool jetstream_stream_keeps(const struct jetstream_stream *stream, struct slice 
 {
     return stream->config->retention != JETSTREAM_RETENTION_INTEREST || stream->is_suspended ||
            jetstream_dispatcher_any_matches(stream, subject);
+}
+
+bool jetstream_stream_transforms(const struct jetstream_stream *stream, struct slice subject)
+{
+    return stream->has_transform && subject_matches(subject, stream->transform.source) &&
+           !subject_has_wildcard(subject);
 }
 
 /* A message in the log must be indexed, even over budget. An open stream admits no new messages

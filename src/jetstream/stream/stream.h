@@ -50,6 +50,9 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err);
 /* Whether the stream stores messages on the subject. With interest retention, a consumer must match
  * it. */
 bool jetstream_stream_keeps(const struct jetstream_stream *stream, struct slice subject);
+/* Whether the stream's subject transform applies. It does not to a subject with wildcards, whose
+ * rollup could then remove messages that came from other subjects. */
+bool jetstream_stream_transforms(const struct jetstream_stream *stream, struct slice subject);
 /* Returns the size that a message counts towards the stream's max_bytes. */
 uint32_t jetstream_stream_size(const struct jetstream_stream *stream, size_t subject_size,
                                size_t header_size, size_t payload_size);
