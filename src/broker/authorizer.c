@@ -294,14 +294,16 @@ bool broker_authorizer_has_acls(const struct core *core, const struct security_p
 
 uint64_t broker_authorizer_generation(const struct core *core)
 {
-    return broker_authorizer_is_enabled(core) ? broker_table_now(core, BROKER_TABLE_ACL)->generation
-                                              : 0;
+    const struct broker_table *masks = broker_table_now(core, BROKER_TABLE_MASK);
+    if (!broker_authorizer_is_enabled(core))
+        return 0;
+    /* Generations are odd, so the sum is not 0. */
+    return broker_table_now(core, BROKER_TABLE_ACL)->generation +
+           (masks ? 2 * masks->generation : 0);
 }
 
-/* Whether the resource belongs to the account. If so, *name becomes the name used within the
- * account. memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
-static bool is_in_account(struct slice account, enum security_acl_resource resource,
-                          struct slice *name, uint8_t *memory)
+bool broker_authorizer_is_in_account(struct slice account, enum security_acl_resource resource,
+                                     struct slice *name, uint8_t *memory)
 {
     struct slice stored = *name;
     bool is_id = resource == SECURITY_ACL_GROUP || resource == SECURITY_ACL_TRANSACTIONAL_ID;
@@ -336,7 +338,7 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
     if (caller->principal->login == SECURITY_LOGIN_INTERNAL)
         return true;
     struct slice account = broker_account_prefix(caller->principal, prefix), stored = name;
-    if (!is_in_account(account, resource, &name, memory))
+    if (!broker_authorizer_is_in_account(account, resource, &name, memory))
         return false;
     const struct security_acl_set *set = set_of(core, account);
     struct security_acl_query query = {.resource = resource,
@@ -351,6 +353,20 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
         return security_acl_allows(set, &query);
     return resource != SECURITY_ACL_TOPIC || operation != SECURITY_ACL_READ ||
            !broker_tenant_is_exposed_by(core, caller->principal, stored);
+}
+
+bool broker_authorizer_denies_read(const struct core *core, const struct broker_caller *caller,
+                                   struct slice topic)
+{
+    uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    struct slice account = broker_account_prefix(caller->principal, prefix);
+    struct security_acl_query query = {.resource = SECURITY_ACL_TOPIC,
+                                       .operation = SECURITY_ACL_READ,
+                                       .name = topic,
+                                       .user = caller->principal->name,
+                                       .address = caller->address};
+    return !broker_authorizer_is_in_account(account, SECURITY_ACL_TOPIC, &query.name, memory) ||
+           security_acl_denies(set_of(core, account), &query);
 }
 
 bool broker_authorizer_allows_any(const struct core *core, const struct broker_caller *caller,

@@ -51,7 +51,8 @@ NODISCARD enum err broker_authorizer_import(struct slice record, struct text *ou
                                             struct diag *diag);
 /* Whether the cluster's ACLs have reached all cores. */
 bool broker_authorizer_is_adopted(const struct core *core);
-/* Changes whenever the ACLs change, which invalidates cached decisions. 0 without an authorizer. */
+/* Changes whenever the ACLs or the masks change, which invalidates cached decisions. 0 without an
+ * authorizer. */
 uint64_t broker_authorizer_generation(const struct core *core);
 /* Whether the caller may perform the operation on the resource with this stored name. The resource
  * need not exist. */

@@ -290,6 +290,7 @@ static enum err open_memory(const struct broker_options *options, struct broker 
     broker->logger = options->logger;
     broker->authorizer = options->authorizer;
     broker->token_secret = options->token_secret;
+    broker->mask_key = options->mask_key;
     broker->modules = options->modules ? options->modules : no_modules;
     broker->core_count = reactor_core_count(options->reactor);
     list_init(&broker->leaders);

@@ -63,6 +63,8 @@ struct broker_options {
         *authorizer; /* broker/authorizer.h; NULL: no authorizer */
     /* What signs delegation tokens, for the room of users; borrowed; null: there are none. */
     struct slice token_secret;
+    struct slice
+        mask_key; /* the secret of the masks' hash rules; borrowed; null if there is none */
     const struct uuid *cluster_id; /* used if the data folder has none; NULL: a random one */
 };
 
@@ -372,6 +374,12 @@ struct broker_read {
     int64_t replica_start;                /* that replica's log start offset; -1: not reported */
     bool read_committed; /* Kafka's isolation level: reads end at the last stable offset, and
                        store.aborted lists the aborted transactions in the range by first offset */
+    /* The result of broker_mask_find(); 0 reads in clear. A masked read returns no record before
+     * offset. Its additional errors are BUSY (retriable) and RECORD_INVALID (the next record cannot
+     * be parsed, and the mask stops there). */
+    uint64_t mask;
+    struct uuid topic_id; /* this and the index are set by the broker, for the masker */
+    int32_t partition_index;
     /* out */
     int64_t high_watermark;
     int64_t last_stable;

@@ -4,6 +4,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/mask.h"
 #include "cluster/cluster.h"
 #include "cluster/reads.h"
 
@@ -43,7 +44,8 @@ static void read_done(struct cluster_read *remote)
     read->last_stable = read->limit = remote->records.buf ? remote->last_stable : read->offset;
     if (!err && remote->records.buf)
         err = broker_cluster_read_take(remote, read);
-    broker_call_fail(request->core, &read->call, err);
+    read->call = (struct broker_call){.done = read->call.done, .origin = request->core};
+    broker_mask_finish(request->core, read, &remote->topic, remote->partition, err);
     free(request);
 }
 

@@ -7,6 +7,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/mask.h"
 #include "cluster/metadata/image.h"
 
 /* The controllers accept some numbers that Leat does not, such as retention.bytes=-2 for "no
@@ -40,6 +41,13 @@ static bool is_topic_default(const struct config_rule *rule)
     return rule->offset == offsetof(struct broker_settings, producer_id_expiration_ms);
 }
 
+/* Whether the setting is a mask, or one that the controllers apply. */
+static bool is_applied_elsewhere(struct slice name)
+{
+    return broker_mask_setting_name(name).data ||
+           slice_equal_text(name, "unclean.leader.election.enable");
+}
+
 /* Applies the settings of one broker resource to the cluster layer. Returns false if out of
  * memory. */
 static bool defaults_add(struct settings_version *version, const struct cluster_entry *each,
@@ -63,8 +71,7 @@ static bool defaults_add(struct settings_version *version, const struct cluster_
                   : ERR_UNSUPPORTED;
         if (!err)
             version->cluster_set |= (config_set)1 << (rule - rules.rules);
-        else if (!slice_equal_text(record.config.name, "unclean.leader.election.enable"))
-            /* The controllers apply the excepted setting; all others are reported as ignored. */
+        else if (!is_applied_elsewhere(record.config.name))
             name_add(ignored, record.config.name);
     }
     arena_deinit(&arena);

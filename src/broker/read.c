@@ -3,9 +3,13 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "broker/mask.h"
 #include "broker/replication.h"
 #include "broker/state.h"
 #include "lib/record/build.h"
+
+/* Limit on one masked read, so that it does not occupy a worker thread for long. */
+#define MASKED_SIZE_MAX ((size_t)1 << 20)
 
 /* ERR_CORRUPT lets the reader skip the damage; other replicas of a cluster may have the records. */
 static enum err damage_judge(const struct broker_read *read)
@@ -28,7 +32,8 @@ static void read_finish(struct core *core, struct broker_read *read, enum err er
         usage->bytes_out += read->store.size;
         usage->offsets_out += (uint64_t)(read->store.offset_next - read->offset);
     }
-    broker_call_finish(core, &read->call, err);
+    broker_mask_finish(core, read, &read->call.partition->topic_id,
+                       (int32_t)read->call.partition->index, err);
 }
 
 static void read_done(struct store_read *store)
@@ -87,6 +92,11 @@ static void read_serve(struct core *core, struct broker_call *call)
     read->store.size_max = read->size_max;
     read->store.want_one = read->want_one;
     read->store.want_memory = read->want_memory;
+    if (read->mask) {
+        read->store.want_memory = true;
+        read->store.want_one |= read->size_max > MASKED_SIZE_MAX;
+        read->store.size_max = MIN(read->size_max, MASKED_SIZE_MAX);
+    }
     read->store.want_aborted = read->read_committed;
     read->store.done = read_done;
     partition->pending++;

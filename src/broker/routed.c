@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/leader_state.h"
+#include "broker/mask.h"
 #include "cluster/cluster.h"
 #include "cluster/metadata/image.h"
 #include "cluster/reads.h"
@@ -114,6 +115,8 @@ void broker_routed_explain(const struct broker_routed_call *routed, struct diag 
         diag_set(diag, "this node is its leader but does not yet know which records are committed");
     else if (routed->err == ERR_MOVED)
         diag_set(diag, "its leader, broker %d, does not respond", routed->leader);
+    else if (routed->err == ERR_RECORD_INVALID)
+        diag_set(diag, "a record cannot be parsed, and the mask stops at such records");
     else if (routed->err == ERR_ACCESS && routed->leader >= 0)
         diag_set(diag, "this node is not authorized to read the topic in the cluster");
     else
@@ -161,6 +164,19 @@ static enum err offset_take(struct broker_routed_call *routed, const struct clus
     return ERR_OK;
 }
 
+static void records_are_masked(struct broker_call *call)
+{
+    routed_end(CONTAINER_OF(call, struct broker_routed_call, read.call), call->err);
+}
+
+/* The leader has sent the records in clear, because this node reads with its own identity. */
+static void records_mask(struct broker_routed_call *routed)
+{
+    core_timer_cancel(routed->core, &routed->timer);
+    routed->read.call = (struct broker_call){.done = records_are_masked, .origin = routed->core};
+    broker_mask_finish(routed->core, &routed->read, &routed->topic->id, routed->partition, ERR_OK);
+}
+
 static void remote_done(struct cluster_read *result)
 {
     struct broker_routed_remote *remote = CONTAINER_OF(result, struct broker_routed_remote, read);
@@ -177,6 +193,8 @@ static void remote_done(struct cluster_read *result)
     if (err == ERR_AGAIN)
         remote_lookup(routed,
                       routed->op == BROKER_ROUTED_READ ? CLUSTER_READ_START : CLUSTER_READ_END);
+    else if (!err && routed->op == BROKER_ROUTED_READ && routed->read.mask)
+        records_mask(routed);
     else
         retry_or_end(routed, err);
 }

@@ -4,6 +4,8 @@
 
 #include <arpa/inet.h>
 
+#include "broker/mask.h"
+
 void broker_run_as_format(const struct broker_caller *caller, struct slice subject,
                           struct text *out)
 {
@@ -34,18 +36,58 @@ bool broker_run_as_parse(struct slice text, struct broker_run_as *out)
     return true;
 }
 
+/* Returns false if the run-as string is malformed. */
+static bool caller_fill(struct slice run_as, struct slice account,
+                        struct security_principal *principal, struct broker_caller *caller)
+{
+    struct broker_run_as parsed;
+    if (!broker_run_as_parse(run_as, &parsed))
+        return false;
+    *principal = (struct security_principal){
+        .login = SECURITY_LOGIN_PASSWORD, .account = account, .name = parsed.name};
+    *caller = (struct broker_caller){.principal = principal};
+    return security_acl_address(parsed.address, caller->address);
+}
+
+/* An account other than $G is restricted only once it has ACLs. */
+static bool is_restricted(const struct core *core, struct slice run_as, struct slice account)
+{
+    const struct security_principal user = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
+    return run_as.data && broker_authorizer_is_enabled(core) &&
+           (slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) ||
+            broker_authorizer_has_acls(core, &user));
+}
+
+uint64_t broker_run_as_mask(const struct core *core, struct slice run_as, struct slice account,
+                            struct slice topic)
+{
+    struct security_principal principal;
+    struct broker_caller caller;
+    if (broker_table_count(core, BROKER_TABLE_MASK) == 0 ||
+        !caller_fill(run_as, account, &principal, &caller))
+        return 0;
+    return broker_mask_find(core, &caller, topic);
+}
+
+bool broker_run_as_may_receive(const struct core *core, struct slice run_as, struct slice account,
+                               const struct uuid *topic_id)
+{
+    struct security_principal principal;
+    struct broker_caller caller;
+    return !is_restricted(core, run_as, account) ||
+           (caller_fill(run_as, account, &principal, &caller) &&
+            broker_mask_may_receive(core, &caller, topic_id, 0) != ERR_ACCESS);
+}
+
 bool broker_run_as_authorize(const struct core *core, struct slice run_as, struct slice account,
                              enum security_acl_operation operation, struct slice topic)
 {
-    struct security_principal principal = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
-    struct broker_caller caller = {.principal = &principal};
+    struct security_principal principal;
+    struct broker_caller caller;
     if (!run_as.data || !broker_authorizer_is_enabled(core))
         return true;
-    struct broker_run_as parsed;
-    if (!broker_run_as_parse(run_as, &parsed) ||
-        !security_acl_address(parsed.address, caller.address))
+    if (!caller_fill(run_as, account, &principal, &caller))
         return false;
-    principal.name = parsed.name;
     if (!topic.data)
         return broker_authorizer_allows(core, &caller, SECURITY_ACL_CLUSTER, operation,
                                         SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
@@ -55,14 +97,8 @@ bool broker_run_as_authorize(const struct core *core, struct slice run_as, struc
 bool broker_run_as_allows(const struct core *core, struct slice run_as, struct slice account,
                           enum security_acl_operation operation, struct slice topic)
 {
-    const struct security_principal user = {.login = SECURITY_LOGIN_PASSWORD, .account = account};
-    if (!run_as.data || !broker_authorizer_is_enabled(core))
-        return true;
-    /* An account other than $G is restricted only once it has ACLs. */
-    if (!slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) &&
-        !broker_authorizer_has_acls(core, &user))
-        return true;
-    return broker_run_as_authorize(core, run_as, account, operation, topic);
+    return !is_restricted(core, run_as, account) ||
+           broker_run_as_authorize(core, run_as, account, operation, topic);
 }
 
 bool broker_run_as_may_read(const struct core *core, struct slice run_as, struct slice account,

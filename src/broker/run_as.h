@@ -23,6 +23,13 @@ NODISCARD bool broker_run_as_parse(struct slice text, struct broker_run_as *out)
  * means the server itself. */
 bool broker_run_as_may_read(const struct core *core, struct slice run_as, struct slice account,
                             struct slice topic);
+/* broker_mask_find() for the account's user. Returns 0 for the server itself. */
+uint64_t broker_run_as_mask(const struct core *core, struct slice run_as, struct slice account,
+                            struct slice topic);
+/* Whether the user may receive the clear records of a local topic; see
+ * broker_mask_may_receive(). */
+bool broker_run_as_may_receive(const struct core *core, struct slice run_as, struct slice account,
+                               const struct uuid *topic_id);
 /* Like broker_run_as_may_read(), for writing. */
 bool broker_run_as_may_write(const struct core *core, struct slice run_as, struct slice account,
                              struct slice topic);

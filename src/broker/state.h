@@ -397,6 +397,8 @@ struct broker {
     const struct broker_module *const *modules;
     const struct broker_authorizer_options *authorizer; /* NULL: no authorizer */
     struct slice token_secret;
+    struct slice mask_key;
+    struct broker_masker *masker; /* mask.h; may be NULL */
     struct broker_damage *damage; /* core 0: damage.c */
     struct list leaders;          /* core 0: of broker_leader.node */
     struct cluster *cluster;      /* cluster.c; NULL: no partitions of a cluster are here */

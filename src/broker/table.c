@@ -35,10 +35,19 @@ void *broker_table_entry_new(struct core *core, size_t size, struct slice key)
     return entry;
 }
 
+void *broker_table_entry_ref(const struct table_entry *entry)
+{
+    struct table_entry *shared = (struct table_entry *)(uintptr_t)entry;
+    atomic_fetch_add_explicit(&shared->refs, 1, memory_order_relaxed);
+    return shared;
+}
+
 void broker_table_entry_unref(struct table_entry *entry)
 {
     if (!entry || atomic_fetch_sub_explicit(&entry->refs, 1, memory_order_acq_rel) != 1)
         return;
+    if (entry->release)
+        entry->release(entry);
     budget_release(entry->budget, entry->size_bytes);
     free(entry);
 }

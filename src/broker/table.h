@@ -21,6 +21,7 @@ enum broker_table_id {
     BROKER_TABLE_TOKEN,
     BROKER_TABLE_KEYSTORE,
     BROKER_TABLE_MAKER,
+    BROKER_TABLE_MASK,
     BROKER_TABLE_COUNT
 };
 
@@ -29,8 +30,9 @@ struct table_entry {
     _Atomic uint32_t refs;
     uint32_t flags; /* defined by the module; a table has the union of its entries' flags */
     struct budget *budget;
-    size_t size_bytes; /* charged to budget */
-    struct slice key;  /* its bytes follow the entry */
+    size_t size_bytes;                          /* charged to budget */
+    struct slice key;                           /* its bytes follow the entry */
+    void (*release)(struct table_entry *entry); /* runs before it is freed, on any core; optional */
 };
 
 struct broker_table {
@@ -76,6 +78,8 @@ size_t broker_table_count(const struct core *core, enum broker_table_id id);
 /* Allocates an entry with one reference, zeroed after its first member; size includes that member.
  * Returns NULL if out of memory. */
 void *broker_table_entry_new(struct core *core, size_t size, struct slice key);
+/* Returns the entry with another reference, which keeps it valid after this turn. */
+void *broker_table_entry_ref(const struct table_entry *entry);
 void broker_table_entry_unref(struct table_entry *entry);
 
 struct broker_table_change;

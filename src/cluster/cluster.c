@@ -249,12 +249,25 @@ static void quotas_follow(struct cluster *cluster, const struct cluster_image *i
         cluster_replicas_recheck(cluster->options.replicas);
 }
 
+/* Call before acls_follow(), because clients are served as soon as the ACLs are known. */
+static void defaults_follow(struct cluster *cluster, const struct cluster_image *image)
+{
+    uint64_t changes = cluster_image_default_changes(image) + 1;
+    if (!cluster->options.adopt_defaults || cluster->default_changes == changes)
+        return;
+    if (cluster->options.adopt_defaults(cluster->core, image))
+        cluster->default_changes = changes;
+    else
+        cluster_replicas_recheck(cluster->options.replicas);
+}
+
 static void on_replicas(void *arg)
 {
     struct cluster *cluster = arg;
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
     if (!image)
         return;
+    defaults_follow(cluster, image);
     acls_follow(cluster, image);
     quotas_follow(cluster, image);
     replicas_follow(cluster, image);
@@ -291,6 +304,7 @@ static void on_change(void *arg)
     }
     if (image) {
         cordon_check(cluster, image);
+        defaults_follow(cluster, image);
         acls_follow(cluster, image);
         quotas_follow(cluster, image);
         cluster_fetcher_renew(cluster->fetcher);

@@ -54,6 +54,8 @@ struct cluster_options {
     void *adopt_arg;
     /* Likewise for client quotas. If NULL, they are not enforced. */
     bool (*adopt_quotas)(struct core *core, const struct cluster_image *image);
+    /* Likewise for the cluster-wide broker settings. May be NULL. */
+    bool (*adopt_defaults)(struct core *core, const struct cluster_image *image);
     /* Resolves a topic's log settings. Precedence: the topic's own, this broker's, the cluster-wide
      * defaults, the configuration file. Runs on core 0. Returns false if out of memory. */
     bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,

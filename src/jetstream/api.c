@@ -115,7 +115,8 @@ void jetstream_api_send(struct jetstream_request *request)
     struct bus_outbound_message outbound = {.account = request->account->number,
                                             .to = request->reply,
                                             .payload = text_slice(&request->out),
-                                            .is_last = true};
+                                            .is_last = true,
+                                            .origin = request->origin};
     if (request->reply.data && !request->out.failed)
         (void)bus->ops->publish(bus, &outbound);
     if (strcmp(request->type, "stream_msg_get_response") != 0) /* as in nats-server */
@@ -130,6 +131,7 @@ void jetstream_api_refuse(struct jetstream_request *request,
     bool is_paged = strstr(request->type, "_names_") || strstr(request->type, "_list_") ||
                     strcmp(request->type, "stream_info_response") == 0;
     request->account->error_count++;
+    request->origin.is_set = false;
     struct json_writer *w = jetstream_api_begin(request);
     jetstream_api_error_write(w, "error", api_error);
     if (is_paged)

@@ -10,6 +10,7 @@
 #include "jetstream/stream/consumer_match.h"
 #include "jetstream/stream/info.h"
 #include "jetstream/stream/limits.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/retention_scan.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
@@ -17,6 +18,33 @@
 
 #define NAMES_MAX 1024
 #define LIST_MAX  256
+
+#define OTHER_MASK "a masked user may use only the consumers that were created with the same mask"
+
+/* Returns false after rejecting the request. */
+static bool may_use(struct jetstream_request *request,
+                    const struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream_api_error api_error;
+    struct bus *bus = request->js->bus;
+    if (jetstream_mask_may_use(dispatcher, request->run_as))
+        return true;
+    if (request->type[0]) {
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CONSUMER_CREATE, OTHER_MASK);
+        jetstream_api_refuse(request, &api_error);
+        return false;
+    }
+    const struct bus_outbound_message status = {
+        .account = request->account->number,
+        .to = request->reply,
+        .header = SLICE_LITERAL("NATS/1.0 403 " OTHER_MASK "\r\n\r\n"),
+        .is_last = true};
+    if (request->reply.data)
+        (void)bus->ops->publish(bus, &status);
+    bus->ops->flush(bus);
+    jetstream_api_drop(request);
+    return false;
+}
 
 /* --- CONSUMER.CREATE -------------------------------------------------------------------------- */
 
@@ -225,7 +253,9 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         return;
     }
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_find(stream, config->name);
-    if (dispatcher) {
+    if (dispatcher && !may_use(request, dispatcher)) {
+        jetstream_consumer_config_free(config);
+    } else if (dispatcher) {
         update_consumer(request, dispatcher, config, action);
     } else if (action == JETSTREAM_CONSUMER_UPDATE) {
         jetstream_consumer_config_free(config);
@@ -334,6 +364,14 @@ static struct jetstream_dispatcher *dispatcher_of(struct jetstream_request *requ
     return dispatcher;
 }
 
+/* Like dispatcher_of(), for a request that reads from the consumer or changes it. */
+static struct jetstream_dispatcher *dispatcher_to_use(struct jetstream_request *request,
+                                                      struct slice rest)
+{
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    return dispatcher && may_use(request, dispatcher) ? dispatcher : NULL;
+}
+
 void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
@@ -359,6 +397,9 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
     if (dispatcher->is_denied)
         text_add_text(
             &why, "the consumer's creator may no longer read the stream or create the consumer");
+    else if (dispatcher->is_stopped)
+        text_add_text(
+            &why, "the consumer's mask cannot parse the next message, which may not be skipped");
     else
         jetstream_consumer_explain(dispatcher->consumer, now_ns, &why);
     struct json_writer *w = jetstream_api_begin(request);
@@ -377,7 +418,7 @@ void jetstream_api_consumer_why(struct jetstream_request *request, struct slice 
 
 void jetstream_api_consumer_delete(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
     if (!dispatcher || !settle(dispatcher->stream, request))
         return;
     json_bool(jetstream_api_begin(request), "success", true);
@@ -387,7 +428,7 @@ void jetstream_api_consumer_delete(struct jetstream_request *request, struct sli
 
 void jetstream_api_consumer_next(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
     if (!dispatcher)
         return;
     jetstream_dispatcher_authorize(dispatcher);
@@ -406,7 +447,7 @@ void jetstream_api_consumer_pause(struct jetstream_request *request, struct slic
         jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
     if (!dispatcher)
         return;
     jetstream_consumer_pause(dispatcher->consumer, until_ns);
@@ -429,7 +470,7 @@ void jetstream_api_consumer_unpin(struct jetstream_request *request, struct slic
         jetstream_api_refuse(request, &api_error);
         return;
     }
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_to_use(request, rest);
     if (!dispatcher)
         return;
     bool is_ok = jetstream_consumer_unpin(dispatcher->consumer, group, &api_error);
@@ -452,6 +493,8 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
     if (!dispatcher)
         return;
     request->type = "consumer_reset_response";
+    if (!may_use(request, dispatcher))
+        return;
     bool is_ok = jetstream_request_reset(request->body, &request->arena, &seq, &api_error) &&
                  jetstream_consumer_reset(dispatcher->consumer, seq, &seq, &api_error);
     if (!is_ok) {

@@ -8,6 +8,7 @@
 #include "jetstream/gocompat/json.h"
 #include "jetstream/gocompat/time.h"
 #include "jetstream/stream/find.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/source.h"
 #include "jetstream/stream/stream.h"
@@ -56,9 +57,17 @@ static void send_found(struct jetstream_request *request, const struct jetstream
         .to = request->reply,
         .header = text_slice(&request->out),
         .payload = found->parts.payload,
+        .origin = request->origin,
     };
     if (!request->out.failed)
         (void)bus->ops->publish(bus, &outbound);
+}
+
+static const char *status_of(enum err err)
+{
+    if (err == ERR_RECORD_INVALID)
+        return "500 " JETSTREAM_MASK_STOPS;
+    return err == ERR_NOT_FOUND ? "404 Message Not Found" : "500 insufficient resources";
 }
 
 /* --- one message ------------------------------------------------------------------------------ */
@@ -72,8 +81,7 @@ static void get_one(struct jetstream_request *request, struct jetstream_stream *
     if (err == ERR_AGAIN)
         return;
     if (err) {
-        send_status(request,
-                    err == ERR_NOT_FOUND ? "404 Message Not Found" : "500 insufficient resources");
+        send_status(request, status_of(err));
         return;
     }
     text_clear(&request->out);
@@ -233,8 +241,9 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
     struct jetstream_read_result found;
     while (!is_enough(direct)) {
         struct jetstream_wait *wait = jetstream_find_wait(request);
-        enum err err = wait ? jetstream_read_get(stream, direct->seq, !direct->lasts, wait, &found)
-                            : ERR_NO_MEMORY;
+        const struct jetstream_read_options options = {
+            .seq = direct->seq, .is_ahead = !direct->lasts, .mask = request->origin.mask};
+        enum err err = wait ? jetstream_read_masked(stream, &options, wait, &found) : ERR_NO_MEMORY;
         if (err == ERR_AGAIN) {
             jetstream_filter_free(direct->filter);
             direct->filter = NULL;
@@ -243,8 +252,8 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
         }
         if (wait)
             jetstream_find_wait_free(wait);
-        if (err == ERR_NO_MEMORY) {
-            direct_end(request, "500 insufficient resources");
+        if (err == ERR_NO_MEMORY || err == ERR_RECORD_INVALID) {
+            direct_end(request, status_of(err));
             return;
         }
         direct->left -= direct->left > 0;
@@ -273,7 +282,8 @@ static struct jetstream_stream *direct_stream(struct jetstream_request *request,
     struct slice name;
     if (!subject_token_next(&remainder, &name))
         name = SLICE_LITERAL("");
-    struct jetstream_stream *stream = jetstream_stream_find(request->account, name);
+    struct jetstream_stream *named = jetstream_stream_find(request->account, name);
+    struct jetstream_stream *stream = named;
     if (!stream || !stream->config->allow_direct)
         stream = jetstream_source_find_mirror(request->account, name);
     if (!stream) {
@@ -281,7 +291,13 @@ static struct jetstream_stream *direct_stream(struct jetstream_request *request,
         return NULL;
     }
     *rest = remainder;
-    return jetstream_stream_enter(stream, request) ? stream : NULL;
+    if (!jetstream_stream_enter(stream, request))
+        return NULL;
+    /* The client was authorized for the stream that it named, so that stream's mask applies. */
+    if (jetstream_mask_may_get(request, named ? named : stream))
+        return stream;
+    send_status(request, "403 the user may not read the stream");
+    return NULL;
 }
 
 /* Continues after a wait. If the stream was reopened or replaced, the client must retry. */

@@ -8,6 +8,7 @@
 #include "jetstream/gocompat/time.h"
 #include "jetstream/stream/find.h"
 #include "jetstream/stream/limits.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/stream.h"
 
@@ -41,16 +42,24 @@ void jetstream_api_message_get(struct jetstream_request *request, struct slice r
     struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
     if (!stream)
         return;
-    uint64_t seq;
-    enum err err = jetstream_find_read(request, stream, &params, &seq, &found);
+    uint64_t seq = 0;
+    enum err err = jetstream_mask_may_get(request, stream)
+                       ? jetstream_find_read(request, stream, &params, &seq, &found)
+                       : ERR_ACCESS;
     if (err == ERR_AGAIN)
         return;
-    if (err)
+    if (err == ERR_ACCESS || err == ERR_RECORD_INVALID) {
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_GENERAL_ERROR, "%s",
+                                   err == ERR_ACCESS ? "the user may not read the stream"
+                                                     : JETSTREAM_MASK_STOPS);
+        jetstream_api_refuse(request, &api_error);
+    } else if (err) {
         jetstream_api_refuse_with(request, err == ERR_NOT_FOUND
                                                ? JETSTREAM_ERROR_NO_MESSAGE_FOUND
                                                : JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
-    else
+    } else {
         send_message(request, seq, &found, params.no_headers);
+    }
 }
 
 /* --- STREAM.MSG.DELETE ------------------------------------------------------------------------ */

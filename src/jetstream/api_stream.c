@@ -20,6 +20,7 @@
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/info.h"
 #include "jetstream/stream/limits.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/purge.h"
 #include "jetstream/stream/reserved.h"
 #include "jetstream/stream/stream.h"
@@ -310,7 +311,8 @@ static bool fits(const struct jetstream_request *request,
     bool is_new = !jetstream_stream_find(account, config->name);
     int64_t max = account->limits.streams_max;
     if (!jetstream_reserved_check(request, config, api_error) ||
-        !jetstream_reserved_fits(account, config, api_error))
+        !jetstream_reserved_fits(account, config, api_error) ||
+        (is_new && !jetstream_mask_admits(account, config->name, api_error)))
         return false;
     if (!jetstream_creator_may_copy(request, config)) {
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,

@@ -11,6 +11,7 @@
 #include "jetstream/gocompat/s2.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/info.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
@@ -203,6 +204,7 @@ static bool send_message(struct snapshot *snapshot, const char *header, struct s
         .reply = wants_ack ? text_slice(&reply) : SLICE_NULL,
         .header = header ? slice_text(header) : SLICE_NULL,
         .payload = bytes,
+        .origin = jetstream_mask_origin(snapshot->stream, 0),
     };
     bool has_receiver = !reply.failed && bus->ops->publish(bus, &outbound);
     bus->ops->flush(bus);

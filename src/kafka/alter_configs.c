@@ -247,8 +247,10 @@ static void alter_start(struct kafka_request *request)
     }
     for (size_t i = 0; i < state->count; i++) {
         struct alter_one *one = &state->ones[i];
-        int16_t refused =
-            kafka_configs_refusal(request, one->type, one->name, SECURITY_ACL_ALTER_CONFIGS);
+        int16_t refused = request->refusal; /* routing.c may have refused the whole request */
+        if (!refused)
+            refused =
+                kafka_configs_refusal(request, one->type, one->name, SECURITY_ACL_ALTER_CONFIGS);
         if (refused)
             one_refuse(one, refused, "Authorization failed.");
         if (!one->code && one->type == KAFKA_RESOURCE_LOGGER) {

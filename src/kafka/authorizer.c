@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/authorizer.h"
 
+#include "broker/mask.h"
 #include "kafka/account.h"
 #include "kafka/audit.h"
 #include "kafka/conn.h"
@@ -102,6 +103,23 @@ int16_t kafka_authorizer_topic_by_id(const struct kafka_request *request,
                                      const struct broker_topic *topic)
 {
     return topic ? kafka_authorizer_topic(request, operation, topic->name) : KAFKA_NONE;
+}
+
+int16_t kafka_authorizer_read(const struct kafka_request *request, struct slice name,
+                              uint64_t *out_mask)
+{
+    uint64_t mask = broker_mask_find(request->core, &request->caller, name);
+    if (mask && !kafka_account_has(request, SECURITY_ACL_TOPIC, name))
+        mask = 0;
+    if (out_mask)
+        *out_mask = mask;
+    return mask ? KAFKA_NONE : kafka_authorizer_topic(request, SECURITY_ACL_READ, name);
+}
+
+int16_t kafka_authorizer_read_by_id(const struct kafka_request *request,
+                                    const struct broker_topic *topic, uint64_t *out_mask)
+{
+    return topic ? kafka_authorizer_read(request, topic->name, out_mask) : KAFKA_NONE;
 }
 
 uint64_t kafka_authorizer_generation(const struct kafka_request *request)

@@ -28,7 +28,15 @@ int16_t kafka_authorizer_topic(const struct kafka_request *request,
 int16_t kafka_authorizer_topic_by_id(const struct kafka_request *request,
                                      enum security_acl_operation operation,
                                      const struct broker_topic *topic);
-/* Returns a number that changes whenever the ACLs change, or 0 without an authorizer. */
+/* Checks for READ on the topic, or else for a mask. If out_mask is not NULL, it receives the value
+ * for broker_read.mask. */
+int16_t kafka_authorizer_read(const struct kafka_request *request, struct slice name,
+                              uint64_t *out_mask);
+/* The same for a topic looked up by id. Returns KAFKA_NONE for NULL. */
+int16_t kafka_authorizer_read_by_id(const struct kafka_request *request,
+                                    const struct broker_topic *topic, uint64_t *out_mask);
+/* Returns a number that changes whenever the ACLs or the masks change, or 0 without an authorizer.
+ */
 uint64_t kafka_authorizer_generation(const struct kafka_request *request);
 
 /* Returns the authorized operations as a bit set, indexed by Kafka's operation codes. */

@@ -113,7 +113,8 @@ int16_t kafka_error_of_read(enum err err)
 
 int16_t kafka_error_of_fetch(enum err err)
 {
-    int16_t code = kafka_error_of_read(err);
+    /* ERR_RECORD_INVALID means that a mask stops at a record that it cannot parse. */
+    int16_t code = kafka_error_of_read(err == ERR_RECORD_INVALID ? ERR_CORRUPT : err);
     switch (code) {
     case KAFKA_NONE:
     case KAFKA_OFFSET_OUT_OF_RANGE:

@@ -128,27 +128,25 @@ static int16_t part_judge_replica(const struct fetch *fetch)
                                                             : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-static int16_t part_judge(const struct fetch *fetch, const struct fetch_part *part,
-                          const struct broker_topic *topic)
+static int16_t part_judge(const struct fetch *fetch, struct fetch_part *part)
 {
     const struct kafka_request *request = fetch->request;
     if (fetch->replica)
         return part_judge_replica(fetch);
-    return by_id(request) ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic)
-                          : kafka_authorizer_topic(request, SECURITY_ACL_READ, part->want.topic);
+    return by_id(request) ? kafka_authorizer_read_by_id(request, part->topic, &part->mask)
+                          : kafka_authorizer_read(request, part->want.topic, &part->mask);
 }
 
-/* ACLs have changed while the request waited: records that are no longer for the caller stay here.
- */
+/* The ACLs or masks have changed since the partitions were authorized. Records that the caller may
+ * no longer read are not sent. If only the mask has changed, the client fetches them again. */
 static void fetch_ask_again(struct fetch *fetch)
 {
     for (size_t i = 0; i < fetch->part_count; i++) {
         struct fetch_part *part = &fetch->parts[i];
-        const struct broker_topic *topic =
-            by_id(fetch->request) ? kafka_topic_find_id(fetch->request, &part->want.topic_id)
-                                  : kafka_topic_named(fetch->request->core, part->want.topic);
         if (!part->error)
-            part->error = part_judge(fetch, part, topic);
+            part->error = part_judge(fetch, part);
+        if (part->mask != part->read.mask)
+            kafka_fetch_read_drop(part);
     }
 }
 
@@ -344,10 +342,11 @@ static void part_resolve(struct fetch *fetch, struct fetch_part *part,
                          const struct broker_topic *topic)
 {
     part->request = fetch->request;
+    part->topic = topic;
     part->diverging = (struct kafka_fetch_response_epoch_end_offset){-1, -1};
     struct broker_partition *partition =
         topic ? broker_partition_at(topic, part->want.index) : NULL;
-    int16_t refused = part_judge(fetch, part, topic);
+    int16_t refused = part_judge(fetch, part);
     if (refused)
         part->error = refused;
     else if (!partition)

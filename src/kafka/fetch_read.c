@@ -1,5 +1,7 @@
 // Reads the partitions of a fetch within its limits, and waits for records when there are too few.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/mask.h"
+#include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fetch_state.h"
 
@@ -93,11 +95,20 @@ static void part_done(struct broker_call *call)
         fetch_step(fetch);
 }
 
-static void part_release(struct fetch_part *part)
+void kafka_fetch_read_drop(struct fetch_part *part)
 {
     if (part->chunks.count)
         broker_read_release(&part->read);
     part->chunks = (struct kafka_chunks){NULL, 0};
+}
+
+/* After a change of the ACLs or masks, the response is authorized again before it is sent. */
+static uint64_t part_mask(const struct fetch *fetch, const struct fetch_part *part)
+{
+    const struct kafka_request *request = fetch->request;
+    if (fetch->replica || fetch->guard_generation == kafka_authorizer_generation(request))
+        return part->mask;
+    return broker_mask_find(request->core, &request->caller, part->topic->name);
 }
 
 static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t offset,
@@ -112,6 +123,7 @@ static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t o
         .read_committed = fetch->asked.isolation_level == 1,
         .replica = part->diverging.epoch < 0 ? fetch->replica : NULL,
         .replica_start = part->want.log_start,
+        .mask = part_mask(fetch, part),
     };
     fetch->reading++;
     broker_read(fetch->request->core, part->partition, &part->read);
@@ -228,7 +240,7 @@ static bool fetch_is_enough(const struct fetch *fetch)
 static void fetch_reads_begin(struct fetch *fetch)
 {
     for (size_t i = 0; i < fetch->part_count; i++)
-        part_release(&fetch->parts[i]);
+        kafka_fetch_read_drop(&fetch->parts[i]);
     if (fetch_has_woken(fetch)) {
         kafka_fetch_refill(fetch);
         fetch->cut_short = true; /* each refill takes memory, so a request has only one */
@@ -352,5 +364,5 @@ void kafka_fetch_read_expire(struct fetch *fetch)
 void kafka_fetch_read_release(struct fetch *fetch)
 {
     for (size_t i = 0; i < fetch->part_count; i++)
-        part_release(&fetch->parts[i]);
+        kafka_fetch_read_drop(&fetch->parts[i]);
 }

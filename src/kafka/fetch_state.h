@@ -14,6 +14,8 @@ struct fetch_part {
     struct kafka_session_want want;
     struct kafka_session_partition *cached; /* NULL without a session */
     struct broker_partition *partition;     /* NULL: unknown */
+    const struct broker_topic *topic;       /* referenced by the fetch; NULL if unknown */
+    uint64_t mask;                          /* at the fetch's guard_generation */
     struct kafka_request *request;
     int16_t error;
     bool watched;
@@ -73,5 +75,7 @@ void kafka_fetch_refill(struct fetch *fetch);
 void kafka_fetch_read_start(struct fetch *fetch);
 /* Ends the waiting. */
 void kafka_fetch_read_expire(struct fetch *fetch);
+/* Releases the records that were read from one partition. */
+void kafka_fetch_read_drop(struct fetch_part *part);
 /* Gives back what was read. */
 void kafka_fetch_read_release(struct fetch *fetch);

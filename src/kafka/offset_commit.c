@@ -48,9 +48,8 @@ static void commit_topic_fill(struct commit_state *state,
     struct kafka_request *request = state->request;
     const struct broker_topic *topic = commit_topic(request, in);
     struct slice name = topic ? arena_copy(&request->arena, topic->name) : SLICE_NULL;
-    int16_t refused = request->version >= 10
-                          ? kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic)
-                          : kafka_authorizer_topic(request, SECURITY_ACL_READ, in->name);
+    int16_t refused = request->version >= 10 ? kafka_authorizer_read_by_id(request, topic, NULL)
+                                             : kafka_authorizer_read(request, in->name, NULL);
     for (size_t i = 0; i < in->partitions_count; i++) {
         const struct kafka_offset_commit_request_partition *part = &in->partitions[i];
         if (refused) {

@@ -30,7 +30,7 @@ static void deletion_topic_fill(struct deletion_state *state,
                                 const struct kafka_offset_delete_response_topic *out)
 {
     const struct broker_topic *topic = kafka_topic_find(state->request, out->name);
-    int16_t refused = kafka_authorizer_topic(state->request, SECURITY_ACL_READ, out->name);
+    int16_t refused = kafka_authorizer_read(state->request, out->name, NULL);
     for (size_t i = 0; i < out->partitions_count; i++) {
         int32_t index = out->partitions[i].partition_index;
         if (refused) {

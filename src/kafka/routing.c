@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 
 #include "broker/cluster.h"
+#include "broker/mask.h"
 #include "cluster/call.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
@@ -408,11 +409,35 @@ static bool is_of_node(struct route *route)
     return true;
 }
 
+/* Whether the request sets or deletes a setting that holds a mask. */
+static bool changes_mask(const struct route *route)
+{
+    const struct kafka_alter_configs_request *alter = route->asked;
+    const struct kafka_incremental_alter_configs_request *change = route->asked;
+    bool is_found = false;
+    if (route->request->frame.api->key == KAFKA_API_ALTER_CONFIGS) {
+        for (size_t i = 0; i < alter->resources_count; i++)
+            for (size_t j = 0; j < alter->resources[i].configs_count; j++)
+                is_found |= broker_mask_setting_name(alter->resources[i].configs[j].name).size > 0;
+        return is_found;
+    }
+    for (size_t i = 0; i < change->resources_count; i++)
+        for (size_t j = 0; j < change->resources[i].configs_count; j++)
+            is_found |= broker_mask_setting_name(change->resources[i].configs[j].name).size > 0;
+    return is_found;
+}
+
 static void route_settings(struct kafka_request *request, int16_t code)
 {
     struct route *route = route_decode(request);
     if (!route || is_of_node(route))
         return;
+    /* A mask grants access, so it needs the right to change ACLs. The controller does not know. */
+    if (changes_mask(route) && !kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER)) {
+        request->refusal = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        kafka_handlers_find(request->frame.api->key)->handle(request);
+        return;
+    }
     route->call.done = forwarded;
     cluster_call_forward(cluster_of(request), request->core, &route->call);
 }

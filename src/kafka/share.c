@@ -88,6 +88,7 @@ static bool share_begin(struct share_state *state, struct kafka_request *request
         return false;
     }
     state->call.client = gone->client;
+    state->call.caller = &request->caller;
     state->call.named = kafka_request_alloc(request, count, sizeof(*state->call.named));
     if (!state->call.named)
         return false;
@@ -132,7 +133,7 @@ static bool part_is_refused(const struct share_state *state, struct share_call_p
     const struct broker_topic *topic = kafka_topic_find_id(request, &part->topic_id);
     bool is_foreign =
         !topic && broker_topic_find_id(request->core, BROKER_SCOPE_LOCAL, &part->topic_id);
-    if (!is_foreign && !kafka_authorizer_topic_by_id(request, SECURITY_ACL_READ, topic))
+    if (!is_foreign && !kafka_authorizer_read_by_id(request, topic, NULL))
         return false;
     part->err = is_foreign ? ERR_NOT_FOUND : ERR_ACCESS;
     part->ack_err = is_foreign && has_acks ? ERR_NOT_FOUND : ERR_OK;
@@ -159,10 +160,13 @@ static void fetch_part_answer(const struct share_state *state, size_t index,
     out->records.bytes = SLICE_LITERAL("");
     if (!part->is_read)
         return;
-    /* It may be one of the session, which ACLs no longer allow. */
-    out->error_code = kafka_authorizer_topic_by_id(
-        state->request, SECURITY_ACL_READ, kafka_topic_find_id(state->request, &part->topic_id));
-    if (out->error_code)
+    /* The ACLs or masks may have changed since the partition joined the session, or even since the
+     * read. Records that are withheld here are delivered again when their locks expire. */
+    const struct broker_topic *topic = kafka_topic_find_id(state->request, &part->topic_id);
+    uint64_t mask = 0;
+    out->error_code = topic ? kafka_authorizer_read(state->request, topic->name, &mask)
+                            : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (out->error_code || mask != part->read.mask)
         return;
     out->acquired_records =
         arena_alloc_array(&state->request->arena, part->lock_count, sizeof(*out->acquired_records));

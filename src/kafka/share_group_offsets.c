@@ -216,7 +216,7 @@ static bool alter_answer_topic(const struct offsets_alter_state *state, size_t i
 {
     const struct kafka_alter_share_group_offsets_request_topic *asked = &state->asked.topics[index];
     const struct broker_topic *topic = kafka_topic_find(state->request, asked->topic_name);
-    int16_t refused = kafka_authorizer_topic(state->request, SECURITY_ACL_READ, asked->topic_name);
+    int16_t refused = kafka_authorizer_read(state->request, asked->topic_name, NULL);
     kafka_alter_share_group_offsets_response_topic_init(out);
     out->topic_name = asked->topic_name;
     if (topic && !refused)
@@ -285,7 +285,7 @@ void kafka_alter_share_group_offsets_handle(struct kafka_request *request)
     for (size_t i = 0; i < state->asked.topics_count; i++) {
         const struct kafka_alter_share_group_offsets_request_topic *from = &state->asked.topics[i];
         const struct broker_topic *topic = kafka_topic_find(request, from->topic_name);
-        if (kafka_authorizer_topic(request, SECURITY_ACL_READ, from->topic_name))
+        if (kafka_authorizer_read(request, from->topic_name, NULL))
             topic = NULL;
         for (size_t j = 0; j < from->partitions_count; j++) {
             state->places[place++] = topic ? (int32_t)state->call.part_count : -1;
@@ -339,8 +339,7 @@ static void delete_done(struct broker_call *call)
                             state->places[i] >= 0 ? &state->call.topics[state->places[i]] : NULL,
                             &response.responses[i]);
     for (size_t i = 0; i < count; i++) {
-        int16_t refused =
-            kafka_authorizer_topic(request, SECURITY_ACL_READ, response.responses[i].topic_name);
+        int16_t refused = kafka_authorizer_read(request, response.responses[i].topic_name, NULL);
         if (refused)
             response.responses[i].error_code = refused;
     }
@@ -371,7 +370,7 @@ void kafka_delete_share_group_offsets_handle(struct kafka_request *request)
     for (size_t i = 0; i < count; i++) {
         const struct broker_topic *topic =
             kafka_topic_find(request, state->asked.topics[i].topic_name);
-        if (kafka_authorizer_topic(request, SECURITY_ACL_READ, state->asked.topics[i].topic_name))
+        if (kafka_authorizer_read(request, state->asked.topics[i].topic_name, NULL))
             topic = NULL;
         state->places[i] = topic ? (int32_t)state->call.topic_count : -1;
         if (topic)

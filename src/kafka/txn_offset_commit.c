@@ -139,7 +139,7 @@ static void topic_fill(struct txn_commit *state,
                        const struct kafka_txn_offset_commit_response_topic *out)
 {
     const struct broker_topic *topic = kafka_topic_find(state->request, in->name);
-    int16_t refused = kafka_authorizer_topic(state->request, SECURITY_ACL_READ, in->name);
+    int16_t refused = kafka_authorizer_read(state->request, in->name, NULL);
     for (size_t i = 0; i < in->partitions_count; i++) {
         const struct kafka_txn_offset_commit_request_partition *part = &in->partitions[i];
         if (refused) {

@@ -561,17 +561,19 @@ bool nats_account_import_identify(struct nats_conn *conn, const struct wire_nats
     struct nats_message message = message_of(conn, request, buf);
     struct nats_message copied;
     struct text client, run_as;
-    bool is_filtered = home->is_guarded && nats_authorizer_filters(conn, request->subject);
-    bool has_run_as = is_filtered || needs_run_as(conn, request->subject);
+    bool is_creation = needs_run_as(conn, request->subject);
+    bool has_run_as =
+        is_creation || (home->is_guarded && (nats_authorizer_filters(conn, request->subject) ||
+                                             nats_authorizer_is_masked(conn, request->subject)));
     if (!has_run_as && (home->trace || !needs_client_info(conn, request->subject)))
         return false;
     text_init(&client);
     text_init(&run_as);
     nats_events_write_client(conn, SLICE_NULL, &client);
-    if (is_filtered)
-        nats_authorizer_write_run_as(conn, &run_as);
-    else if (has_run_as)
+    if (is_creation)
         nats_creator_write(conn, request->subject, &run_as);
+    else if (has_run_as)
+        nats_authorizer_write_run_as(conn, &run_as);
     struct changes changes = {.subject = message.subject,
                               .reply = message.reply,
                               .info = text_slice(&client),

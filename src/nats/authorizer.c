@@ -5,10 +5,12 @@
 #include <strings.h>
 
 #include "broker/account.h"
+#include "broker/mask.h"
 #include "broker/run_as.h"
 #include "broker/tenant.h"
 #include "lib/base/subject.h"
 #include "lib/json/json.h"
+#include "nats/account_state.h"
 #include "nats/bound.h"
 #include "nats/mapping.h"
 #include "nats/state.h"
@@ -82,6 +84,7 @@ static bool is_allowed(struct nats_conn *conn, enum security_acl_resource resour
 /* The resource of a JetStream request. */
 enum api_scope {
     API_STREAM,   /* the topic of the stream whose name follows in the subject */
+    API_MASKABLE, /* like API_STREAM, but a mask may take the place of READ */
     API_FILTERED, /* all streams; the response omits any that the client may not describe */
     API_CLUSTER,
 };
@@ -92,8 +95,8 @@ static const struct api_right {
     enum api_scope scope;
     enum security_acl_operation operation;
 } api_rights[] = {
-    {"CONSUMER.MSG.NEXT.", API_STREAM, SECURITY_ACL_READ},
-    {"DIRECT.GET.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.MSG.NEXT.", API_MASKABLE, SECURITY_ACL_READ},
+    {"DIRECT.GET.", API_MASKABLE, SECURITY_ACL_READ},
     {"INFO", API_FILTERED, SECURITY_ACL_DESCRIBE},
     {"STREAM.NAMES", API_FILTERED, SECURITY_ACL_DESCRIBE},
     {"STREAM.LIST", API_FILTERED, SECURITY_ACL_DESCRIBE},
@@ -105,14 +108,14 @@ static const struct api_right {
     {"STREAM.CONFIRM.", API_STREAM, SECURITY_ACL_DELETE},
     {"STREAM.MSG.DELETE.", API_STREAM, SECURITY_ACL_DELETE},
     {"STREAM.INFO.", API_STREAM, SECURITY_ACL_DESCRIBE},
-    {"STREAM.MSG.GET.", API_STREAM, SECURITY_ACL_READ},
+    {"STREAM.MSG.GET.", API_MASKABLE, SECURITY_ACL_READ},
     {"STREAM.SNAPSHOT.", API_STREAM, SECURITY_ACL_READ},
-    {"CONSUMER.DURABLE.CREATE.", API_STREAM, SECURITY_ACL_READ},
-    {"CONSUMER.CREATE.", API_STREAM, SECURITY_ACL_READ},
-    {"CONSUMER.DELETE.", API_STREAM, SECURITY_ACL_READ},
-    {"CONSUMER.PAUSE.", API_STREAM, SECURITY_ACL_READ},
-    {"CONSUMER.RESET.", API_STREAM, SECURITY_ACL_READ},
-    {"CONSUMER.UNPIN.", API_STREAM, SECURITY_ACL_READ},
+    {"CONSUMER.DURABLE.CREATE.", API_MASKABLE, SECURITY_ACL_READ},
+    {"CONSUMER.CREATE.", API_MASKABLE, SECURITY_ACL_READ},
+    {"CONSUMER.DELETE.", API_MASKABLE, SECURITY_ACL_READ},
+    {"CONSUMER.PAUSE.", API_MASKABLE, SECURITY_ACL_READ},
+    {"CONSUMER.RESET.", API_MASKABLE, SECURITY_ACL_READ},
+    {"CONSUMER.UNPIN.", API_MASKABLE, SECURITY_ACL_READ},
     {"CONSUMER.INFO.", API_STREAM, SECURITY_ACL_DESCRIBE},
     {"CONSUMER.NAMES.", API_STREAM, SECURITY_ACL_DESCRIBE},
     {"CONSUMER.LIST.", API_STREAM, SECURITY_ACL_DESCRIBE},
@@ -170,13 +173,45 @@ bool nats_authorizer_filters(const struct nats_conn *conn, struct slice subject)
 }
 
 /* The subject is $JS.ACK.<stream>..., or has two more tokens before the stream. */
-static bool is_ack_allowed(struct nats_conn *conn, struct slice rest)
+static struct slice ack_stream(struct slice rest)
 {
     struct slice tokens[3] = {SLICE_NULL, SLICE_NULL, SLICE_NULL};
     size_t count = subject_token_count(rest);
     for (size_t i = 0; i < COUNT_OF(tokens); i++)
         (void)subject_token_next(&rest, &tokens[i]);
-    return is_allowed(conn, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, tokens[count >= 9 ? 2 : 0]);
+    return tokens[count >= 9 ? 2 : 0];
+}
+
+static bool is_ack_allowed(struct nats_conn *conn, struct slice rest)
+{
+    return is_allowed(conn, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, ack_stream(rest));
+}
+
+/* Returns the stream of an acknowledgement or of a request that accepts a mask, or a null slice. */
+static struct slice maskable_stream(struct slice subject)
+{
+    struct slice rest, stream, ack = after_prefix(subject, "$JS.ACK.");
+    if (ack.data)
+        return ack_stream(ack);
+    const struct api_right *right = api_right_of(after_prefix(subject, "$JS.API."), &rest);
+    bool is_maskable = right && right->scope == API_MASKABLE && subject_token_next(&rest, &stream);
+    return is_maskable ? stream : SLICE_NULL;
+}
+
+bool nats_authorizer_is_masked(const struct nats_conn *conn, struct slice subject)
+{
+    uint8_t memory[STORED_SIZE_MAX];
+    struct broker_caller caller;
+    if (!broker_mask_has_user(conn->home->core, conn->principal) || !nats_authorizer_applies(conn))
+        return false;
+    /* Another account would serve the request without knowing the client or the mask. */
+    for (const struct nats_import_route *at = conn->import_routes; at; at = at->next)
+        if (subject_matches(subject, at->from_filter))
+            return false;
+    struct slice stream = maskable_stream(subject);
+    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    return stream.data &&
+           broker_mask_find(conn->home->core, &caller, stored_name(conn, stream, memory));
 }
 
 static bool is_jetstream_allowed(struct nats_conn *conn, struct slice subject)
@@ -204,7 +239,7 @@ static bool is_subject_allowed(struct nats_conn *conn, struct slice subject,
 bool nats_authorizer_may_publish(struct nats_conn *conn, struct slice subject)
 {
     if (subject.size > 4 && memcmp(subject.data, "$JS.", 4) == 0)
-        return is_jetstream_allowed(conn, subject);
+        return is_jetstream_allowed(conn, subject) || nats_authorizer_is_masked(conn, subject);
     /* In other accounts, the stream checks the message's run-as identity and replies itself. */
     return conn->account != 0 || is_subject_allowed(conn, subject, SECURITY_ACL_WRITE);
 }
@@ -323,8 +358,17 @@ bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_messa
 {
     /* A consumer's delivery is a record of the stream named in its ack subject. */
     struct slice ack = message->to.data ? after_prefix(message->reply, "$JS.ACK.") : SLICE_NULL;
-    return is_subject_allowed(conn, nats_conn_address(message), SECURITY_ACL_READ) &&
-           (!ack.data || !nats_authorizer_applies(conn) || is_ack_allowed(conn, ack));
+    if (!is_subject_allowed(conn, nats_conn_address(message), SECURITY_ACL_READ))
+        return false;
+    if (message->origin.is_set && nats_authorizer_applies(conn)) {
+        struct broker_caller caller;
+        broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+        enum err err = broker_mask_may_receive(conn->home->core, &caller, &message->origin.topic,
+                                               message->origin.mask);
+        if (err != ERR_NOT_FOUND)
+            return !err;
+    }
+    return !ack.data || !nats_authorizer_applies(conn) || is_ack_allowed(conn, ack);
 }
 
 void nats_authorizer_write_run_as(const struct nats_conn *conn, struct text *out)

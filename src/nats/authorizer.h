@@ -13,6 +13,9 @@ bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_messa
 /* Returns whether the response to this JetStream request is filtered to the streams that the client
  * may describe. Such a request must carry the client's run-as identity. */
 bool nats_authorizer_filters(const struct nats_conn *conn, struct slice subject);
+/* Returns whether only a mask allows the client this JetStream request or acknowledgement. Such a
+ * message must carry the client's run-as identity. */
+bool nats_authorizer_is_masked(const struct nats_conn *conn, struct slice subject);
 /* Returns whether the client may direct a reply or a trace event to the subject. Such a message
  * does not carry the client's identity, so the client must be allowed to publish there itself. */
 bool nats_authorizer_may_direct(struct nats_conn *conn, struct slice subject);

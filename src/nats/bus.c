@@ -274,7 +274,10 @@ bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
         .header_size = message->header_size,
         .payload = message->payload,
         .is_forwarded = message->is_forwarded,
+        .origin = message->origin.is_set ? &message->origin : NULL,
     };
+    if (received.origin && !sub->service->handles_trace)
+        return false; /* only streams check whether their creator may read the origin */
     if (message->to.data && message->to.data[0] == '$' && !sub->service->handles_trace)
         return false; /* a consumer's delivery is never a request, whatever its subject */
     if (message->source)
@@ -308,6 +311,7 @@ bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn
     received.payload = payload;
     received.is_forwarded = false;
     received.is_full = false;
+    received.origin = NULL;
     received.trace = NULL;
     bool is_taken = service->receive(service, &received);
     if (received.is_full)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "lib/base/map.h"
+#include "lib/bus/bus.h"
 #include "lib/security/principal.h"
 #include "lib/wire/nats_json.h"
 #include "lib/wire/nats_parser.h"
@@ -161,6 +162,7 @@ struct nats_message {
     bool is_unchecked;        /* the server's own: no import makes a JetStream request of it */
     uint8_t hops;             /* cores whose members of the group had just left */
     uint32_t run_as_size;     /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
+    struct bus_origin origin;
 };
 
 /* The subject whose subscribers get the message. */

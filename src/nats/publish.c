@@ -161,8 +161,10 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
 {
     struct buf_range payload = {buf, (uint32_t)(request->payload.data - buf->data),
                                 (uint32_t)request->payload.size};
-    bool must_vouch = conn->home->is_guarded && !begins_with(request->subject, "$JS.") &&
-                      nats_account_import_needs_run_as(conn);
+    bool must_vouch =
+        conn->home->is_guarded &&
+        (begins_with(request->subject, "$JS.") ? nats_authorizer_is_masked(conn, request->subject)
+                                               : nats_account_import_needs_run_as(conn));
     const struct nats_sub *only = only_sub(match);
     if (only && !only->conn && !must_vouch && !conn->home->trace)
         return nats_bus_receive_direct(only->service, conn, request, payload);
@@ -186,6 +188,7 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     message.is_unchecked = false;
     message.hops = 0;
     message.run_as_size = 0;
+    message.origin.is_set = false;
     if (!must_vouch)
         return spread(conn->home, &message, match);
     struct nats_message vouched;

@@ -56,7 +56,8 @@ static bool deliver_single(struct nats_core *home, const struct bus_outbound_mes
                                        outbound->subject.data ? outbound->subject : outbound->to,
                                    .reply = outbound->reply,
                                    .size_text = slice_make(start, (size_t)(end - start)),
-                                   .payload = {&payload, 0, payload.capacity}};
+                                   .payload = {&payload, 0, payload.capacity},
+                                   .origin = outbound->origin};
     bool is_taken = nats_deliver_plain(home, &message, receiver) > 0;
     if (home->finished)
         nats_subs_remove_finished(home);
@@ -89,7 +90,8 @@ bool nats_reply_publish(struct nats_reply_sender *sender,
     struct nats_message message = {.account = outbound->account,
                                    .header_size = (uint32_t)outbound->header.size,
                                    .is_last = outbound->is_last,
-                                   .is_unchecked = !outbound->is_request};
+                                   .is_unchecked = !outbound->is_request,
+                                   .origin = outbound->origin};
     struct slice to = put(&at, outbound->to);
     message.to = outbound->subject.data ? to : SLICE_NULL;
     message.subject = outbound->subject.data ? put(&at, outbound->subject) : to;

@@ -11,6 +11,7 @@
 #include "lib/base/data_format.h"
 #include "server/cluster_quotas.h"
 #include "server/settings/settings_cluster.h"
+#include "service/mask/mask.h"
 
 /* Kafka's defaults. */
 #define REPLICAS    3
@@ -62,6 +63,7 @@ enum err server_cluster_open(const struct server_options *options,
         .leaders_arg = parts->broker,
         .adopt_acls = broker_authorizer_adopt,
         .adopt_quotas = server_cluster_quotas_adopt,
+        .adopt_defaults = mask_table_adopt,
         .adopt_arg = parts->broker,
         .log_config = broker_cluster_log_config,
         .log_config_arg = parts->broker,

@@ -195,6 +195,25 @@ static enum err open_join(struct server_http *http, const struct monitor_pages_o
     return err;
 }
 
+static enum err open_masks(struct server_http *http, const struct monitor_pages_options *pages,
+                           const struct server_settings *settings, struct diag *diag)
+{
+    const struct mask_options options = {
+        .reactor = pages->reactor,
+        .broker = pages->broker,
+        .cluster = pages->cluster,
+        .schemas_find = http->registry.schemas ? server_schemas_http_find : NULL,
+        .schemas_arg = &http->registry,
+        .is_read_only = settings->console_is_read_only,
+    };
+    enum err err = mask_open(&options, &http->masks);
+    if (err)
+        diag_set(diag, "cannot start: %s", err_text(err));
+    else if (http->admin)
+        admin_add(http->admin, mask_pages(http->masks));
+    return err;
+}
+
 enum err server_http_listen(struct server_http *http, struct monitor_pages_options *pages,
                             const struct server_places *places,
                             const struct server_settings *settings, struct diag *diag)
@@ -211,6 +230,8 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     err = server_schemas_http_listen(&http->registry, http->admin, settings, diag);
     if (!err)
         warn_of_exposure(http, settings, core_logger(core));
+    if (!err)
+        err = open_masks(http, pages, settings, diag);
     if (!err && pages->cluster && settings->cluster.holds_partitions)
         err = open_join(http, pages, diag);
     if (err || !http->admin)
@@ -256,6 +277,7 @@ void server_http_stop(struct server_http *http)
         listener_close(http->listener);
     http->listener = NULL;
     join_stop(http->join);
+    mask_stop(http->masks);
     monitor_history_stop(http->tables.history);
     if (http->query)
         query_refuse(http->query);
@@ -272,5 +294,6 @@ bool server_http_close(struct server_http *http)
     monitor_history_close(http->tables.history);
     console_close(http->console);
     join_close(http->join);
+    mask_close(http->masks);
     return true;
 }

@@ -10,6 +10,7 @@
 #include "service/admin/sql.h"
 #include "service/console/console.h"
 #include "service/join/join.h"
+#include "service/mask/mask.h"
 #include "service/monitor/pages.h"
 #include "service/monitor/tables.h"
 
@@ -24,6 +25,7 @@ struct server_http {
     struct admin_sql sql;
     struct console *console; /* may be NULL */
     struct join *join;       /* NULL unless the node holds cluster partitions */
+    struct masks *masks;     /* also exists without HTTP, for masked reads */
     struct server_disconnect disconnect;
     struct server_schemas_http registry;
     struct monitor_pages pages; /* also exists without HTTP, for requests over NATS */

@@ -4,6 +4,7 @@
 
 #include "nats/creator.h"
 #include "server/certs/keystore.h"
+#include "service/mask/mask.h"
 #include "state/audit/audit.h"
 #include "state/group/group.h"
 #include "state/quota/quota.h"
@@ -14,15 +15,7 @@
 #include "state/users/token.h"
 
 const struct broker_module *const server_modules[] = {
-    &quota_module,
-    &telemetry_module,
-    &audit_module,
-    &users_module,
-    &users_token_module,
-    &group_module,
-    &transaction_module,
-    &share_module,
-    &server_keystore_module,
-    &nats_creator_module,
-    NULL,
+    &quota_module,           &telemetry_module,    &audit_module,       &users_module,
+    &users_token_module,     &group_module,        &transaction_module, &share_module,
+    &server_keystore_module, &nats_creator_module, &mask_module,        NULL,
 };

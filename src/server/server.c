@@ -167,6 +167,7 @@ static enum err open_broker(struct server *server, struct diag *diag)
         .modules = server_modules,
         .authorizer = options->settings->authorizer,
         .token_secret = options->settings->token_secret,
+        .mask_key = options->settings->mask_key,
         .cluster_id = options->settings->has_cluster_id ? &options->settings->cluster_id : NULL,
     };
     enum err err = broker_open(&broker, &server->broker, diag);

@@ -13,6 +13,7 @@ leat_talk(NAME talk_cluster_full SCRIPT full.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_coordinates SCRIPT coordinates.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_views SCRIPT views.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_queries SCRIPT queries.py LABEL talk TIMEOUT 180)
+leat_talk(NAME talk_cluster_masks SCRIPT masks.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_shares SCRIPT shares.py LABEL talk TIMEOUT 180)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180

@@ -14,6 +14,7 @@ leat_talk(NAME talk_seams_copies SCRIPT copies.py LABEL talk TIMEOUT 300
 leat_talk(NAME talk_seams_encrypted SCRIPT encrypted.py LABEL talk TIMEOUT 300
           ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_seams_rights SCRIPT rights.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_seams_masks SCRIPT masks.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_seams_protocols SCRIPT protocols.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_seams_growth SCRIPT growth.py LABEL talk TIMEOUT 300)
 leat_talk(NAME crash_seams_damage SCRIPT damage.py LABEL crash TIMEOUT 300)

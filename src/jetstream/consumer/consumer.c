@@ -381,6 +381,15 @@ static void deliver(struct jetstream_consumer *consumer, const struct jetstream_
     }
 }
 
+void jetstream_consumer_skip(struct jetstream_consumer *consumer, uint64_t seq)
+{
+    struct jetstream_unacked_message *message = jetstream_unacked_find(&consumer->unacked, seq);
+    if (message)
+        jetstream_consumer_ack_drop(consumer, message, false);
+    else
+        jetstream_consumer_advance(consumer, seq);
+}
+
 void jetstream_consumer_undelivered(struct jetstream_consumer *consumer,
                                     const struct jetstream_delivery *delivery, struct slice to)
 {

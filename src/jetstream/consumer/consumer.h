@@ -84,6 +84,8 @@ struct jetstream_delivery {
 void jetstream_consumer_ack(struct jetstream_consumer *consumer,
                             const struct jetstream_delivery *delivery, struct slice body,
                             struct slice reply, int64_t now_ns);
+/* Passes over the message for which the reader has just failed, without delivering it. */
+void jetstream_consumer_skip(struct jetstream_consumer *consumer, uint64_t seq);
 /* Reports that the message of the last step was not delivered because `to` has no subscriber. */
 void jetstream_consumer_undelivered(struct jetstream_consumer *consumer,
                                     const struct jetstream_delivery *delivery, struct slice to);

@@ -6,6 +6,7 @@
 #include "jetstream/stream/acks.h"
 
 #include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
@@ -118,6 +119,8 @@ bool jetstream_acks_receive(struct bus_service *service, struct bus_message *mes
         dispatcher = read_any(account, message->subject, &delivery);
     if (!dispatcher ||
         jetstream_consumer_config_of(dispatcher->consumer)->ack == JETSTREAM_ACK_NONE)
+        return false;
+    if (message->run_as.data && !jetstream_mask_may_use(dispatcher, message->run_as))
         return false;
     struct slice payload = buf_range_slice(message->payload);
     struct slice body =

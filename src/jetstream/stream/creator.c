@@ -19,9 +19,8 @@ bool jetstream_creator_is_stale(const struct jetstream *js,
     return cache->generation != js->users_generation || cache->until_ms <= core_wall_ms(js->core);
 }
 
-/* Whether the creator would still be allowed to make the same request. */
-static bool is_authorized(const struct jetstream_stream *stream, struct slice run_as,
-                          struct jetstream_creator_cache *cache)
+bool jetstream_creator_is_authorized(const struct jetstream_stream *stream, struct slice run_as,
+                                     struct jetstream_creator_cache *cache)
 {
     const struct jetstream *js = stream->js;
     struct jetstream_creator_cache found = {.until_ms = 0};
@@ -42,7 +41,7 @@ bool jetstream_creator_may_read(const struct jetstream_stream *stream, struct sl
 {
     return run_as.size == 0 ||
            (broker_run_as_may_read(stream->js->core, run_as, stream->account->name, topic) &&
-            is_authorized(stream, run_as, cache));
+            jetstream_creator_is_authorized(stream, run_as, cache));
 }
 
 bool jetstream_creator_may_write(const struct jetstream_stream *stream, struct slice run_as)
@@ -50,7 +49,7 @@ bool jetstream_creator_may_write(const struct jetstream_stream *stream, struct s
     return run_as.size == 0 ||
            (broker_run_as_may_write(stream->js->core, run_as, stream->account->name,
                                     stream->topic->name) &&
-            is_authorized(stream, run_as, NULL));
+            jetstream_creator_is_authorized(stream, run_as, NULL));
 }
 
 /* Checks the ACLs for a stream of the account, by name. The stream need not exist. */

@@ -8,6 +8,9 @@
  * origin's. cache keeps the result until users change; pass NULL to bypass the cache. */
 bool jetstream_creator_may_read(const struct jetstream_stream *stream, struct slice run_as,
                                 struct slice topic, struct jetstream_creator_cache *cache);
+/* Whether the creator may still log in and make the same request. cache may be NULL. */
+bool jetstream_creator_is_authorized(const struct jetstream_stream *stream, struct slice run_as,
+                                     struct jetstream_creator_cache *cache);
 /* Whether the creator may write to the stream. */
 bool jetstream_creator_may_write(const struct jetstream_stream *stream, struct slice run_as);
 /* Whether the ACLs let the stream's creator store a message with this reply subject. Storing a

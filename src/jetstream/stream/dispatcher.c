@@ -5,11 +5,13 @@
 #include <stdlib.h>
 
 #include "broker/authorizer.h"
+#include "broker/run_as.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/consumer_match.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/delivery_run.h"
 #include "jetstream/stream/limits.h"
+#include "jetstream/stream/mask.h"
 #include "jetstream/stream/retention_scan.h"
 #include "jetstream/stream/source.h"
 #include "jetstream/stream/state_store.h"
@@ -150,6 +152,7 @@ static void send_message(struct jetstream_dispatcher *dispatcher,
         .header = found->parts.header,
         .payload = headers_only ? SLICE_LITERAL("") : found->parts.payload,
         .is_last = step->is_last,
+        .origin = jetstream_mask_origin(dispatcher->stream, dispatcher->mask),
     };
     if (has_more) {
         text_init(&header);
@@ -189,13 +192,33 @@ static enum err read_message(void *arg, uint64_t seq)
 {
     struct jetstream_dispatcher *dispatcher = arg;
     list_remove(&dispatcher->wait.node);
+    const struct jetstream_read_options options = {
+        .seq = seq, .is_ahead = true, .mask = dispatcher->mask};
     enum err err =
-        jetstream_read_get(dispatcher->stream, seq, true, &dispatcher->wait, &dispatcher->found);
+        jetstream_read_masked(dispatcher->stream, &options, &dispatcher->wait, &dispatcher->found);
+    /* A work queue would remove a skipped message that no client has processed. */
+    if (err == ERR_ACCESS && dispatcher->stream->config->retention == JETSTREAM_RETENTION_WORKQUEUE)
+        err = ERR_RECORD_INVALID;
+    dispatcher->is_stopped = err == ERR_RECORD_INVALID;
     if (err == ERR_AGAIN)
         dispatcher->read_ns = jetstream_state_now_ns(dispatcher->stream->js);
     else if (err == ERR_NOT_FOUND)
         dispatcher->lost_seq = seq;
+    else if (err == ERR_ACCESS)
+        dispatcher->omitted_seq = seq;
     return err;
+}
+
+/* Removes the obstacle that read_message() met. Returns false if there is none to remove. */
+static bool pass_unreadable(struct jetstream_dispatcher *dispatcher)
+{
+    uint64_t lost_seq = dispatcher->lost_seq, omitted_seq = dispatcher->omitted_seq;
+    dispatcher->lost_seq = dispatcher->omitted_seq = 0;
+    if (lost_seq > 0)
+        jetstream_limits_drop_unreadable(dispatcher->stream, lost_seq);
+    if (omitted_seq > 0)
+        jetstream_consumer_skip(dispatcher->consumer, omitted_seq);
+    return lost_seq > 0 || omitted_seq > 0;
 }
 
 static void do_status(struct jetstream_dispatcher *dispatcher)
@@ -242,7 +265,7 @@ static void set_timer(struct jetstream_dispatcher *dispatcher)
 {
     struct core *core = dispatcher->stream->js->core;
     int64_t deadline_ns = jetstream_consumer_deadline(dispatcher->consumer);
-    if (dispatcher->is_denied || dispatcher->is_refused)
+    if (dispatcher->is_denied || dispatcher->is_refused || dispatcher->is_stopped)
         deadline_ns = MIN(deadline_ns, jetstream_state_now_ns(dispatcher->stream->js) + RETRY_NS);
     if (deadline_ns == INT64_MAX) {
         core_timer_cancel(core, &dispatcher->timer);
@@ -290,9 +313,14 @@ void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher)
     if (dispatcher->acl_generation != generation && !config->deliver_subject.data)
         jetstream_consumer_time_out(dispatcher->consumer);
     dispatcher->acl_generation = generation;
+    dispatcher->mask =
+        broker_run_as_mask(core, config->run_as, stream->account->name, stream->topic->name);
     dispatcher->is_denied =
-        has_creator && !jetstream_creator_may_read(stream, config->run_as, stream->topic->name,
-                                                   &dispatcher->creator);
+        has_creator &&
+        !(dispatcher->mask
+              ? jetstream_creator_is_authorized(stream, config->run_as, &dispatcher->creator)
+              : jetstream_creator_may_read(stream, config->run_as, stream->topic->name,
+                                           &dispatcher->creator));
     if (dispatcher->is_denied != was_denied)
         set_interest(dispatcher);
     struct slice creator = jetstream_creator_name(config->run_as);
@@ -331,10 +359,12 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     }
     jetstream_dispatcher_authorize(dispatcher);
     jetstream_ack_subject_reset(&js->ack_subject);
+    dispatcher->is_stopped = false;
     size_t left = JETSTREAM_DELIVERY_RUN_ANY;
     for (unsigned i = 1;; i++) {
-        /* A pending or failed read is handled by a single step, not by a delivery run. */
-        bool is_single = (has_read && i == 1) || !list_empty(&dispatcher->wait.node);
+        /* A pending, failed or masked read is handled by a single step, not by a delivery run. */
+        bool is_single =
+            (has_read && i == 1) || !list_empty(&dispatcher->wait.node) || dispatcher->mask;
         bool has_run = !is_single && jetstream_delivery_run_send(dispatcher, now_ns, &left) > 0;
         if (left == 0 || ((has_run || i % CLOCK_CHECK_EVERY == 0) && core_time_is_up(core))) {
             core_task_post(core, task);
@@ -344,12 +374,11 @@ static void dispatcher_run(struct core *core, struct core_task *task)
             jetstream_state_store_schedule(dispatcher);
             return;
         }
+        dispatcher->omitted_seq = 0;
         if (!jetstream_consumer_next(dispatcher->consumer, dispatcher->stream->durable_seq, now_ns,
                                      &dispatcher->step)) {
-            if (dispatcher->lost_seq == 0)
+            if (!pass_unreadable(dispatcher))
                 break;
-            jetstream_limits_drop_unreadable(dispatcher->stream, dispatcher->lost_seq);
-            dispatcher->lost_seq = 0;
             continue;
         }
         if (!do_step(dispatcher)) {

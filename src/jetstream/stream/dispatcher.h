@@ -19,8 +19,11 @@ struct jetstream_dispatcher {
     struct bus_watch watch;  /* the deliver subject of a push consumer */
     uint64_t acl_generation; /* ACL generation last checked; 0 if none */
     struct jetstream_creator_cache creator;
-    bool is_denied;                      /* push consumer whose creator may not read the stream */
-    bool is_refused;                     /* no subscriber accepted the last push delivery */
+    bool is_denied;       /* push consumer whose creator may not read the stream */
+    uint64_t mask;        /* the creator's, at acl_generation; 0 if none */
+    bool is_stopped;      /* the mask cannot parse the next message, which may not be skipped */
+    uint64_t omitted_seq; /* a message that the mask omits; 0 if none */
+    bool is_refused;      /* no subscriber accepted the last push delivery */
     struct jetstream_wait wait;          /* waits for the next message to be read */
     struct jetstream_step step;          /* the step being executed */
     struct jetstream_read_result found;  /* the message of step */

@@ -96,19 +96,32 @@ enum err jetstream_find_read(struct jetstream_request *request, struct jetstream
                              struct jetstream_read_result *out)
 {
     enum err err = find_first(stream, params, out_seq);
+    if (!err && *out_seq <= request->omitted_seq) {
+        *out_seq = request->omitted_seq + 1;
+        err = find_next(stream, params->next_by_subject, out_seq);
+    }
     if (err)
         return err;
     struct jetstream_wait *wait = jetstream_find_wait(request);
     if (!wait)
         return ERR_NO_MEMORY;
-    while (!err &&
-           (err = jetstream_read_get(stream, *out_seq, false, wait, out)) == ERR_NOT_FOUND) {
-        /* The message is damaged, so drop it from the index. Otherwise a publisher's expected last
-         * sequence would have to name a message that it cannot read. */
-        jetstream_limits_drop_unreadable(stream, *out_seq);
-        err = find_first(stream, params, out_seq);
+    while (!err) {
+        const struct jetstream_read_options options = {.seq = *out_seq,
+                                                       .mask = request->origin.mask};
+        err = jetstream_read_masked(stream, &options, wait, out);
+        if (err == ERR_ACCESS && params->next_by_subject.size > 0) {
+            request->omitted_seq = (*out_seq)++;
+            err = find_next(stream, params->next_by_subject, out_seq);
+        } else if (err == ERR_NOT_FOUND) {
+            /* The message is damaged, so drop it from the index. Otherwise a publisher's expected
+             * last sequence would have to name a message that it cannot read. */
+            jetstream_limits_drop_unreadable(stream, *out_seq);
+            err = find_first(stream, params, out_seq);
+        } else {
+            break;
+        }
     }
     if (err != ERR_AGAIN)
         jetstream_find_wait_free(wait);
-    return err;
+    return err == ERR_ACCESS ? ERR_NOT_FOUND : err;
 }

@@ -8,8 +8,9 @@
 /* Returns the sequence of the last message whose subject matches the filter, or 0. */
 uint64_t jetstream_find_last(const struct jetstream_stream *stream, struct slice filter);
 /* Reads the message of a STREAM.MSG.GET, or the first one of a DIRECT.GET. After ERR_AGAIN, the
- * request is requeued once the read completes. Other errors: ERR_NOT_FOUND, and ERR_NO_MEMORY (the
- * message may exist). */
+ * request is requeued once the read completes. The read uses the mask in request->origin. Other
+ * errors: ERR_NOT_FOUND, ERR_NO_MEMORY (the message may exist), and ERR_RECORD_INVALID (the mask
+ * stops at the message). */
 NODISCARD enum err jetstream_find_read(struct jetstream_request *request,
                                        struct jetstream_stream *stream,
                                        const struct jetstream_request_get *params,

@@ -433,6 +433,10 @@ bool jetstream_publish_receive(struct bus_service *service, struct bus_message *
     if (message->reply.size > 0 && message->reply.data[0] == '$' &&
         !jetstream_creator_may_capture(stream, message->reply))
         return false;
+    if (message->origin &&
+        !broker_run_as_may_receive(stream->js->core, stream->config->run_as, stream->account->name,
+                                   &message->origin->topic))
+        return false;
     message->is_full = size > JETSTREAM_PUBLISH_FULL_SIZE;
     if (size > JETSTREAM_PUBLISH_SIZE_MAX || !inbox_reserve(stream)) {
         metric_add(&stream->js->dropped, 1);

@@ -14,6 +14,7 @@ struct jetstream_window {
     struct jetstream_stream *stream; /* NULL if closed; the window is freed after its read */
     int64_t first;                   /* the window covers offsets first to next - 1 */
     int64_t next;
+    uint64_t mask; /* only readers with the same mask share a window */
     bool is_reading;
     bool was_slow;    /* reading one batch took more than a turn, as it does from a file */
     bool is_followed; /* the next window has been opened */
@@ -67,13 +68,14 @@ static void read_done(struct broker_call *call)
 }
 
 static struct jetstream_window *window_find(struct jetstream *js,
-                                            const struct jetstream_stream *stream, int64_t offset)
+                                            const struct jetstream_stream *stream, int64_t offset,
+                                            uint64_t mask)
 {
     list_for_each (node, &js->windows) {
         struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
         bool is_there = window->is_reading ? offset == window->first
                                            : offset >= window->first && offset < window->next;
-        if (window->stream == stream && is_there)
+        if (window->stream == stream && is_there && window->mask == mask)
             return window;
     }
     return NULL;
@@ -105,7 +107,7 @@ static void make_room(struct jetstream *js)
 }
 
 static struct jetstream_window *window_open(struct jetstream_stream *stream, int64_t offset,
-                                            bool is_ahead)
+                                            bool is_ahead, uint64_t mask)
 {
     struct jetstream *js = stream->js;
     size_t size_max = is_ahead ? JETSTREAM_READ_AHEAD_SIZE : single_size(js, stream, offset);
@@ -116,6 +118,7 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
     window->js = js;
     window->stream = stream;
     window->first = offset;
+    window->mask = mask;
     window->is_reading = true;
     window->opened_ns = core_now_ns(js->core);
     list_init(&window->waits);
@@ -129,6 +132,7 @@ static struct jetstream_window *window_open(struct jetstream_stream *stream, int
         .size_max = size_max,
         .want_one = true,
         .want_memory = true,
+        .mask = mask,
     };
     broker_read(js->core, broker_partition_at(stream->topic, 0), &window->read);
     return window;
@@ -152,6 +156,8 @@ static enum err window_get(struct jetstream_window *window, int64_t offset,
         return ERR_NOT_FOUND;
     if (window->err) { /* the next request reads again */
         window->next = window->first;
+        if (window->err == ERR_RECORD_INVALID)
+            return window->err;
         return window->err == ERR_OUT_OF_RANGE || window->err == ERR_NOT_FOUND ? ERR_NOT_FOUND
                                                                                : ERR_NO_MEMORY;
     }
@@ -178,36 +184,59 @@ static void window_follow(struct jetstream_window *window)
         return;
     window->is_followed = true;
     list_remove(&window->node); /* protects it from eviction */
-    if (!window_find(stream->js, stream, window->next))
-        (void)window_open(stream, window->next, true);
+    if (!window_find(stream->js, stream, window->next, window->mask))
+        (void)window_open(stream, window->next, true, window->mask);
     list_push_front(&stream->js->windows, &window->node);
 }
 
-enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
+static enum err message_get(struct jetstream_stream *stream,
+                            const struct jetstream_read_options *options,
                             struct jetstream_wait *wait, struct jetstream_read_result *out)
 {
     struct jetstream *js = stream->js;
-    int64_t offset = (int64_t)seq - 1;
-    if (seq > stream->durable_seq) {
+    int64_t offset = (int64_t)options->seq - 1;
+    if (options->seq > stream->durable_seq) {
         list_push_back(&stream->early, &wait->node);
         return ERR_AGAIN;
     }
-    struct jetstream_window *window = window_find(js, stream, offset);
+    struct jetstream_window *window = window_find(js, stream, offset, options->mask);
     if (window && !window->is_reading) {
         if (js->windows.next != &window->node) {
             list_remove(&window->node);
             list_push_front(&js->windows, &window->node);
         }
-        if (is_ahead)
+        if (options->is_ahead)
             window_follow(window);
         return window_get(window, offset, out);
     }
     if (!window)
-        window = window_open(stream, offset, is_ahead);
+        window = window_open(stream, offset, options->is_ahead, options->mask);
     if (!window)
         return ERR_NO_MEMORY;
     list_push_back(&window->waits, &wait->node);
     return ERR_AGAIN;
+}
+
+enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
+                            struct jetstream_wait *wait, struct jetstream_read_result *out)
+{
+    const struct jetstream_read_options options = {.seq = seq, .is_ahead = is_ahead};
+    return message_get(stream, &options, wait, out);
+}
+
+enum err jetstream_read_masked(struct jetstream_stream *stream,
+                               const struct jetstream_read_options *options,
+                               struct jetstream_wait *wait, struct jetstream_read_result *out)
+{
+    struct jetstream_message message;
+    enum err err = message_get(stream, options, wait, out);
+    if (!options->mask || (err && err != ERR_NOT_FOUND))
+        return err;
+    if (err || !jetstream_index_get(stream->index, options->seq, &message))
+        return ERR_ACCESS;
+    /* The mask may have changed the header that holds the subject. */
+    out->parts.subject = message.subject;
+    return ERR_OK;
 }
 
 static struct jetstream_window *window_used_last(struct jetstream *js)

@@ -21,6 +21,19 @@ struct jetstream_read_result {
 NODISCARD enum err jetstream_read_get(struct jetstream_stream *stream, uint64_t seq, bool is_ahead,
                                       struct jetstream_wait *wait,
                                       struct jetstream_read_result *out);
+struct jetstream_read_options {
+    uint64_t seq;
+    bool is_ahead;
+    uint64_t mask; /* for broker_read.mask */
+};
+/* Like jetstream_read_get(), but through a mask unless that is 0. A masked read cannot tell a
+ * damaged message from an omitted one, so it has these errors instead of ERR_NOT_FOUND:
+ * - ERR_ACCESS: the reader skips the message.
+ * - ERR_RECORD_INVALID: the message cannot be parsed, and the mask stops there. */
+NODISCARD enum err jetstream_read_masked(struct jetstream_stream *stream,
+                                         const struct jetstream_read_options *options,
+                                         struct jetstream_wait *wait,
+                                         struct jetstream_read_result *out);
 /* Reads the message with the next sequence, which must be durable. Call it only directly after a
  * successful jetstream_read_get() or jetstream_read_next(). If it returns false, use
  * jetstream_read_get(). */

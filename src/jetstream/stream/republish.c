@@ -8,6 +8,7 @@
 #include "jetstream/gocompat/time.h"
 #include "jetstream/index/memory.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/mask.h"
 #include "lib/base/digits.h"
 #include "lib/base/subject.h"
 
@@ -134,6 +135,7 @@ void jetstream_republish_send(struct jetstream_stream *stream)
             .to = slice_make(copy->bytes, copy->to_size),
             .header = slice_make(header, copy->header_size),
             .payload = slice_make(header + copy->header_size, copy->payload_size),
+            .origin = jetstream_mask_origin(stream, 0),
         };
         if (is_admitted(stream, outbound.to))
             (void)bus->ops->publish(bus, &outbound);

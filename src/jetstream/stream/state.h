@@ -121,9 +121,11 @@ struct jetstream_request {
     struct slice reply;
     struct slice header;
     struct slice body;
-    struct slice client; /* client info as JSON; null if unknown */
-    struct slice run_as; /* run-as identity (broker/run_as.h); null if unrestricted */
-    const char *type;    /* response type; empty if the response is not JSON */
+    struct slice client;      /* client info as JSON; null if unknown */
+    struct slice run_as;      /* run-as identity (broker/run_as.h); null if unrestricted */
+    struct bus_origin origin; /* of the messages in the response, with the mask that applies */
+    const char *type;         /* response type; empty if the response is not JSON */
+    uint64_t omitted_seq; /* a get of the next message has skipped the messages up to this one */
     bool is_counted;
     bool needs_newer_api;              /* the client requires a newer server */
     struct jetstream_direct *direct;   /* state of a DIRECT.GET with several responses */
@@ -235,6 +237,8 @@ struct jetstream_stream {
     struct subject_transform republish; /* valid if has_republish */
     bool has_republish;
     struct list copies;                     /* to republish once their messages are durable */
+    bool is_masked;                         /* a mask covers the stream, */
+    uint64_t mask_generation;               /* at this generation of the table of masks */
     bool is_republish_denied;               /* the stream's creator may not republish */
     struct jetstream_creator_cache creator; /* cached authorization of the stream's creator */
     uint8_t prefix[256 + 8];                /* storage for place.key_prefix */

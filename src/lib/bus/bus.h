@@ -7,6 +7,7 @@
 #include "lib/base/list.h"
 #include "lib/base/slice.h"
 #include "lib/base/subject_set.h"
+#include "lib/base/uuid.h"
 
 /* All calls, and all callbacks to services, run on core 0. */
 struct bus;
@@ -26,6 +27,14 @@ struct bus_trace {
     void (*done)(struct bus_trace *trace, const struct bus_store_result *stored);
 };
 
+/* The topic from which a message was read, if a mask covers that topic. Within the topic's account,
+ * such a message reaches only users who may read it in that form, whatever its subject. */
+struct bus_origin {
+    bool is_set;
+    uint64_t mask; /* the id of the mask that was applied; 0 for a clear message */
+    struct uuid topic;
+};
+
 /* A message delivered to a service's subscription. All its slices point into payload.buf. */
 struct bus_message {
     uint32_t account; /* account of the subject; 0 is $G */
@@ -39,6 +48,7 @@ struct bus_message {
     struct buf_range payload; /* headers and payload, followed in the buffer by "\r\n" */
     bool is_forwarded;        /* also delivered to a service in another account, which may reply */
     bool is_full; /* out: the service is congested; the publisher should pause briefly */
+    const struct bus_origin *origin; /* NULL unless it is set; only for handles_trace */
     /* NULL if the message is not traced. A service that takes over the trace sets this to NULL
      * immediately and calls done exactly once. */
     struct bus_trace *trace;
@@ -66,6 +76,7 @@ struct bus_outbound_message {
     bool is_last; /* the final reply to its request */
     /* may go to the JetStream API, because the sending service has authorized its client */
     bool is_request;
+    struct bus_origin origin;
 };
 
 /* Writes a run of messages directly into the output buffer of a client on this core. The sender

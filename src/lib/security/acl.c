@@ -626,6 +626,17 @@ bool security_acl_allows(const struct security_acl_set *set, const struct securi
     return (result.allow & bit) && !(result.deny & bit);
 }
 
+bool security_acl_denies(const struct security_acl_set *set, const struct security_acl_query *query)
+{
+    struct result result = {.query = query};
+    for (; set; set = set->base) {
+        result.user = user_of(set, query);
+        name_read(set, true, &result);
+        pattern_read(set, set->anything[query->resource], &result);
+    }
+    return result.deny >> query->operation & 1;
+}
+
 /* Returns whether a rule that covers the whole pattern denies the operation. */
 static bool is_denied(const struct security_acl_set *set, const struct pattern *pattern,
                       const struct security_acl_query *query)

@@ -114,6 +114,9 @@ struct security_acl_set *security_acl_set_new(const struct security_acl_options 
 void security_acl_set_free(struct security_acl_set *set);
 bool security_acl_allows(const struct security_acl_set *set,
                          const struct security_acl_query *query);
+/* Returns whether a DENY rule matches the query, even if the user is a super user. */
+bool security_acl_denies(const struct security_acl_set *set,
+                         const struct security_acl_query *query);
 /* Returns whether the user may perform the operation on at least one resource of the type, as
  * InitProducerId requires for WRITE on topics. Scans all rules, so cache the result. */
 bool security_acl_allows_any(const struct security_acl_set *set,

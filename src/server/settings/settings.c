@@ -11,6 +11,7 @@
 #include "server/settings/settings_images.h"
 #include "server/settings/settings_kafka.h"
 #include "server/settings/settings_listeners.h"
+#include "server/settings/settings_masking.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_options.h"
 #include "server/settings/settings_providers.h"
@@ -24,6 +25,8 @@ static enum err apply_known(struct server_settings_load *load, const struct conf
 {
     struct server_kafka_source source = {.map = &pair->value};
     enum err err = server_settings_options_pair(load, pair);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_masking(load->settings, pair, load->diag);
     if (err != ERR_NOT_FOUND)
         return err;
     if (conf_key_equal(pair->key, "kafka"))
@@ -310,6 +313,9 @@ static enum err finish(struct server_settings_load *load)
         err = server_diagnostics_absorb(report, choose_data(settings, diag), diag);
     if (!err)
         err = server_diagnostics_absorb(report, check_doors(settings, diag), diag);
+    if (!err)
+        err = server_diagnostics_absorb(
+            report, server_settings_masking_finish(settings, load->input->source, diag), diag);
     if (!err)
         err = server_settings_console_finish(settings, diag);
     if (!err && settings->has_kafka_variables)

@@ -176,6 +176,8 @@ struct server_settings {
         *authorizer;                      /* NULL: no authorizer, everybody may do everything */
     const struct conf_value *kafka_users; /* the block users; NULL: not given */
     struct slice token_secret;            /* of delegation tokens; null: there are none */
+    const char *mask_key_file;            /* NULL if there is none */
+    struct slice mask_key;                /* the secret of hash rules; null if there is none */
     bool kafka_anonymous;      /* Kafka clients are not asked who they are although NATS's are */
     bool kafka_has_nats_users; /* the password users of `authorization` log in with SASL, too */
     struct server_settings_java java;

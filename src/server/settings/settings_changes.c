@@ -94,6 +94,7 @@ void server_settings_changes(const struct server_settings *now, const struct ser
     note(out, same_text(now->data, read->data), "data");
     note(out, !now->encryption.key.kind == !read->encryption.key.kind, "encryption");
     note(out, now->core_count == read->core_count, "cores");
+    note(out, slice_equal(now->mask_key, read->mask_key), "masking");
     note(out, now->memory_bytes == read->memory_bytes, "memory");
     note(out, now->scrub_bytes_per_second == read->scrub_bytes_per_second, "scrub_rate");
     note(out,

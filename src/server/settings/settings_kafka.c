@@ -13,6 +13,7 @@
 #include "server/settings/settings_hint.h"
 #include "server/settings/settings_jaas.h"
 #include "server/settings/settings_listeners.h"
+#include "server/settings/settings_masking.h"
 #include "server/settings/settings_providers.h"
 #include "server/settings/settings_security.h"
 #include "server/settings/settings_topics.h"
@@ -435,6 +436,8 @@ static enum err apply_pair(struct walk *walk, const struct conf_pair *pair)
         err = server_settings_security_apply(walk->settings, pair, walk->diag);
     if (err == ERR_NOT_FOUND)
         err = server_settings_authorizer_apply(walk->settings, pair, walk->diag);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_masking(walk->settings, pair, walk->diag);
     if (err != ERR_NOT_FOUND)
         return err;
     if (!server_settings_security_is_known(pair->key))

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/mask.h"
 #include "broker/routed.h"
 #include "cluster/commits.h"
 #include "service/console/state.h"
@@ -125,12 +126,12 @@ static enum err read_offsets(struct commit *commit, const struct broker_topic *t
 static bool is_allowed(struct core *core, const struct commit *commit)
 {
     struct broker_caller caller;
+    uint64_t mask;
     console_caller(commit->call, &caller);
     return !caller.principal->permissions &&
            broker_authorizer_allows(core, &caller, SECURITY_ACL_GROUP, SECURITY_ACL_READ,
                                     commit->commit.group_id) &&
-           broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ,
-                                    commit->topic);
+           broker_mask_may_read(core, &caller, commit->topic, &mask);
 }
 
 static void start(struct core *core, struct commit *commit)

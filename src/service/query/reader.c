@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/mask.h"
 #include "service/query/find.h"
 #include "service/query/skim.h"
 
@@ -41,6 +42,8 @@ static void fetch_run(struct core *core, struct query_core_call *core_call)
     fetch->look.read.offset = fetch->offset;
     fetch->look.read.size_max = fetch->size_max;
     fetch->look.read.want_one = true;
+    fetch->look.read.mask =
+        broker_mask_find(core, fetch->source->caller, fetch->source->topic->name);
     broker_routed_read(core, &fetch->look, fetch->source->spans[fetch->partition].high);
 }
 
@@ -133,6 +136,8 @@ static enum err fetch_finish(struct query_reader *reader)
             return ERR_NOT_FOUND;
         fetch_send(reader, reader->current, offset);
     }
+    if (fetch->look.read.mask)
+        reader->options.cache = NULL; /* a masked batch may lack records before the offset read */
     if (!count_bytes(reader, fetch->look.read.store.size))
         return ERR_LIMIT;
     const struct query_batches_source source = {.os = reader->options.meter->os,
@@ -236,7 +241,9 @@ static enum err fetch_backward(struct query_reader *reader)
         }
         if (reader->size_max < QUERY_READER_FETCH_MAX)
             reader->step = MIN(reader->step * 2, STEP_MAX);
-        reader->next = MAX(range->low, MIN(from, reader->batches.first_base));
+        if (!reader->fetches[reader->current].look.read.mask)
+            from = MIN(from, reader->batches.first_base);
+        reader->next = MAX(range->low, from);
         reader->batch = reader->batches.count;
         return ERR_OK;
     }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "broker/mask.h"
 #include "lib/base/nearest.h"
 
 struct source_open {
@@ -23,9 +24,9 @@ struct source_open {
 
 static bool may_read(const struct core *core, const struct query_source *source, struct slice name)
 {
+    uint64_t mask;
     return broker_tenant_has_topic(source->caller->principal, name) &&
-           broker_authorizer_allows(core, source->caller, SECURITY_ACL_TOPIC, SECURITY_ACL_READ,
-                                    name);
+           broker_mask_may_read(core, source->caller, name, &mask);
 }
 
 bool query_source_is_allowed(const struct core *core, const struct query_source *source)

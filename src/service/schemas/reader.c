@@ -92,11 +92,14 @@ static void find_run(struct schemas_job *job, struct schemas_state *state)
     struct schemas_reader_find *find = CONTAINER_OF(job, struct schemas_reader_find, job);
     const struct schemas_schema *schema = schema_choose(state, find);
     struct schemas_reader *reader = schema ? calloc(1, sizeof(*reader)) : NULL;
+    find->has_failed = schema && !reader;
     if (!reader)
         return;
     arena_init(&reader->arena, 0);
     reader->is_of_topic = is_of_topic(state, schema, find);
-    if (reader_fill(reader, state, schema) == ERR_OK)
+    enum err err = reader_fill(reader, state, schema);
+    find->has_failed = err == ERR_NO_MEMORY;
+    if (!err)
         find->reader = reader;
     else
         schemas_reader_free(reader);
@@ -112,6 +115,7 @@ void schemas_reader_find(struct schemas *schemas, struct schemas_reader_find *fi
 {
     find->job = (struct schemas_job){.run = find_run, .done = find_done};
     find->reader = NULL;
+    find->has_failed = true; /* until the job has run */
     schemas_serve(schemas, &find->job);
 }
 

@@ -17,6 +17,7 @@ struct schemas_reader_find {
     /* Called once, on core 0. The callee owns the reader, which is NULL if there is no such
      * schema. */
     void (*done)(struct schemas_reader_find *find, struct schemas_reader *take_reader);
+    bool has_failed;               /* out: the reader is NULL because of a temporary failure */
     struct schemas_reader *reader; /* private */
 };
 /* Call on core 0. */

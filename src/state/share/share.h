@@ -50,6 +50,7 @@ struct share_call {
                                 PROTOCOL (not a share group), GROUP_ID, LIMIT, LOADING */
     struct slice group_id;
     struct slice member_id;
+    const struct broker_caller *caller; /* selects the masks of the reads; may be NULL */
     uint64_t client; /* owner of the session, which ends with share_client_gone() */
     int32_t epoch;   /* of the session; 0: open, -1: close */
     bool is_fetch;

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/mask.h"
 #include "state/share/share_state.h"
 
 #define NS_PER_MS UINT64_C(1000000)
@@ -124,17 +125,19 @@ static enum err batch_take(struct share_call_part *part, const struct batch_head
     struct share_call *call = part->call;
     struct cursor *cursor = &part->cursor->cursor;
     int64_t next = batch_last_offset(header) + 1;
+    /* A masked batch lacks the records before the offset of the read. */
+    int64_t first = MAX(header->base_offset, part->read.mask ? part->read.offset : 0);
     *taken = 0;
     if (header->attributes & BATCH_CONTROL || header->record_count == 0 ||
         (part->read.read_committed && broker_read_is_aborted(&part->read, header)))
-        return share_cursor_kill(cursor, header->base_offset, next);
+        return share_cursor_kill(cursor, first, next);
     int64_t left = call->record_max - call->records;
     struct cursor_lock lock = {.delivery = delivery,
                                .owner = call->session->owner,
                                .deadline_ms = lock_deadline_ms(call),
-                               .first = header->base_offset,
+                               .first = first,
                                .next = next,
-                               .count_max = call->is_exact ? left : next - header->base_offset,
+                               .count_max = call->is_exact ? left : next - first,
                                .split = call->is_exact ? 0 : call->split,
                                .locked = lock_told,
                                .arg = part};
@@ -355,6 +358,9 @@ static bool part_try(struct share_call *call, struct share_group *group,
                                       .want_one = call->records == 0,
                                       .read_committed = cursor->is_read_committed,
                                       .want_memory = true};
+    if (call->caller)
+        part->read.mask =
+            broker_mask_find(shares_of(call)->core, call->caller, cursor->topic->name);
     broker_read(shares_of(call)->core, broker_partition_at(cursor->topic, cursor->part.index),
                 &part->read);
     return true;

@@ -1,0 +1,23 @@
+// Changes a cluster-wide setting or adds an ACL through the active controller, on behalf of a user.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cluster/call.h"
+#include "lib/wire/kafka_create_acls.h"
+
+/* The struct and the data that it points to must stay valid until done. */
+struct cluster_alter {
+    void (*done)(struct cluster_alter *alter);      /* called once, possibly synchronously */
+    struct slice user;                              /* the controller authorizes this user */
+    struct slice address;                           /* the user's IP address; 16 bytes */
+    struct kafka_create_acls_request_creation *acl; /* if NULL, the setting is changed */
+    struct slice setting;                           /* the name of a broker setting */
+    struct slice value;                             /* null deletes the setting */
+    /* Result: ACCESS, INVALID (see the error message), NO_MEMORY, CANCELLED (the node is leaving),
+     * or TIMEOUT (no controller responded; the change may have been made). */
+    enum err err;
+    struct slice error_text; /* the error message; valid during done */
+};
+
+/* Core 0 only. */
+void cluster_alter(struct cluster *cluster, struct cluster_alter *alter);

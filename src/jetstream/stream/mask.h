@@ -1,0 +1,21 @@
+// Applies masks to the readers of streams, and labels the messages that leave a masked stream.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/stream/dispatcher.h"
+
+#define JETSTREAM_MASK_STOPS "the message cannot be parsed, and the mask stops at such messages"
+
+/* Whether the sender of a get may read the stream. If so, sets request->origin. The requests of
+ * masked users always have a run-as identity. */
+bool jetstream_mask_may_get(struct jetstream_request *request, struct jetstream_stream *stream);
+/* Whether the sender of a request may use the consumer. A masked user may use only the consumers
+ * that have the same mask. */
+bool jetstream_mask_may_use(const struct jetstream_dispatcher *dispatcher, struct slice run_as);
+/* Returns the origin of a message that was read through the mask, which is 0 for a clear message.
+ * The origin is not set unless a mask covers the stream. */
+struct bus_origin jetstream_mask_origin(struct jetstream_stream *stream, uint64_t mask);
+/* Whether a stream with this name may exist. It may not if a mask with a key rule covers the name,
+ * because the API shows the keys of a stream as its subjects. */
+bool jetstream_mask_admits(const struct jetstream_account *account, struct slice name,
+                           struct jetstream_api_error *api_error);

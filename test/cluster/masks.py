@@ -1,0 +1,134 @@
+"""Masks on cluster members: stored by the controller, and applied by the node that is asked."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import time
+import unittest
+import uuid
+
+import queries
+from lib import api
+from lib import batch
+from lib import browser
+from lib import case
+from lib import controller
+from lib import leatd
+
+WAIT_S = 20 * leatd.SLOWER
+TOPIC_ID = b"\5" * 16
+ALTER_CONFIGS, REFUSED, CLUSTER_REFUSED = 11, 29, 31
+# The nodes read from each other without a login.
+SETTINGS = """
+listeners=INTERNAL://{address},CLIENT://127.0.0.1:{port}
+advertised.listeners=INTERNAL://{address},CLIENT://127.0.0.1:{port}
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,CLIENT:SASL_PLAINTEXT
+sasl.enabled.mechanisms=PLAIN
+listener.name.client.plain.sasl.jaas.config=\
+org.apache.kafka.common.security.plain.PlainLoginModule required \
+user_admin="p" user_ana="p" user_ops="p";
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin;User:ANONYMOUS
+"""
+
+
+class Controllers(queries.Controllers):
+    """Also stores ACLs and cluster-wide settings."""
+
+    def on_createacls(self, request):
+        for acl in request["creations"]:
+            self.append(controller.record(18, "access_control_entry", 0, id=uuid.uuid4().bytes,
+                                          pattern_type=acl.pop("resource_pattern_type"), **acl))
+        return {"results": [{} for _ in request["creations"]]}
+
+    def on_incrementalalterconfigs(self, request):
+        (resource,) = request["resources"]
+        for each in resource["configs"]:
+            self.append(controller.record(
+                4, "config", 0, resource_type=resource["resource_type"],
+                resource_name=resource["resource_name"], name=each["name"],
+                value=None if each["config_operation"] else each["value"]))
+        return {"responses": [{"resource_type": resource["resource_type"]}]}
+
+
+class MasksTest(queries.Case):
+    def setUp(self):
+        self.controller = Controllers()
+        self.addCleanup(self.controller.close)
+        self.leader, self.other = self.member(7), self.member(8)
+        self.controller.add(*queries.topic("pay", TOPIC_ID, 7))
+
+    def member(self, node_id):
+        node = self.node(node=node_id)
+        node.client_port = leatd.free_port()
+        node.write(f"127.0.0.1:{self.controller.port}", "broker", node_id,
+                   SETTINGS.format(address=node.address, port=node.client_port))
+        lines = node.properties.read_text(encoding="utf-8").splitlines()
+        last = {line.split("=")[0]: line for line in lines}
+        node.properties.write_text("\n".join(last.values()), encoding="utf-8")
+        node.start()
+        self.wait_running(node)
+        return node
+
+    def kafka(self, user):
+        client = api.Client(self.leader.client_port, timeout_s=WAIT_S)
+        self.addCleanup(client.close)
+        client.login(user, "p")
+        return client
+
+    def change(self, verb, **body):
+        status, text = browser.Client(self.other.http_port, "admin", "p").post(
+            f"masks/{verb}", json.dumps({"name": "m", **body}))
+        self.assertEqual(status, 200, text)
+
+    def fetched(self):
+        """Returns what ana fetches from the leader: a value or an error code."""
+        part = self.kafka("ana").ask("Fetch", 12, session_epoch=-1, topics=[
+            {"topic": "pay", "partitions": [{"partition_max_bytes": 1000}]}]
+        )["responses"][0]["partitions"][0]
+        return part["error_code"] or [json.loads(record[2]) for each in batch.split(part["records"])
+                                      for record in each.records()]
+
+    def selected(self):
+        """Returns what ana selects at the node that does not lead the partition."""
+        status, text = browser.Client(self.other.http_port, "ana", "p").post(
+            "sql", json.dumps({"sql": "SELECT card FROM pay"}))
+        return json.loads(text) if status == 200 else status
+
+    def test_masks_of_a_cluster(self):
+        admin = self.kafka("admin")
+        records = batch.build([(None, b'{"card": "4111111111111234"}', ())],
+                              int(time.time() * 1000))
+        self.assertTrue(case.eventually(lambda: not browser.error_codes(admin.ask(
+            "Produce", 12, acks=-1, timeout_ms=10000, topic_data=[
+                {"name": "pay", "partition_data": [{"records": records}]}])), WAIT_S))
+        self.change("create", definition={"topic": "pay", "rules": ["card=last:4"]})
+        self.assertEqual((self.fetched(), self.selected()), (REFUSED, 403))
+        self.change("allow", user="ana")
+        self.assertEqual(self.selected(), {"card": "****1234"})
+        self.assertTrue(case.eventually(lambda: self.fetched() == [{"card": "****1234"}], WAIT_S))
+
+        self.controller.take_snapshot()
+        self.other.restart()
+        self.assertTrue(case.eventually(lambda: self.selected() == {"card": "****1234"}, WAIT_S))
+
+        # ALTER_CONFIGS satisfies the controller, but not a Leat node.
+        self.controller.add(controller.record(
+            18, "access_control_entry", 0, id=b"\7" * 16, resource_type=4,
+            resource_name="kafka-cluster", pattern_type=3, principal="User:ops", host="*",
+            operation=ALTER_CONFIGS, permission_type=3))
+        answer = self.kafka("ops").ask("IncrementalAlterConfigs", resources=[
+            {"resource_type": 4, "configs": [{"name": "leat.mask.m", "value": "{}"}]}])
+        self.assertEqual(browser.error_codes(answer), {CLUSTER_REFUSED})
+
+        # A second mask, which was stored through another broker, ends the access.
+        self.controller.set("leat.mask.second", json.dumps(
+            {"prefix": "p", "rules": ["id=null"], "users": ["ana"]}))
+        self.assertTrue(case.eventually(lambda: self.fetched() == REFUSED, WAIT_S))
+        self.controller.set("leat.mask.second", "not JSON")
+        self.assertTrue(case.eventually(lambda: self.selected() == {"card": "****1234"}, WAIT_S))
+        self.change("delete")
+        self.assertEqual(self.selected(), 403)
+        self.assertNotIn("have no effect on this node: leat.mask", self.leader.log.read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,700 @@
+"""Tries every read path as a masked user, who must never see a marker in the records."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# The request types and routes are read from the sources. A new one fails test_every_path_has_a_row
+# until it is listed here with what it does for a masked user.
+import base64
+import json
+import pathlib
+import re
+import tempfile
+import time
+import unittest
+import urllib.request
+from concurrent import futures
+
+import confluent_kafka
+
+from lib import api
+from lib import batch
+from lib import browser
+from lib import case
+from lib import jetstream
+from lib import leatd
+from lib import rights
+
+TIMEOUT_S = 60 * case.SLOWER
+MARKER = "zq-clear-marker-zq"
+# The marker as it appears in base64, at each of the three alignments.
+SPELLINGS = [MARKER.encode()] + [base64.b64encode(b"x" * i + MARKER.encode())[4:-4]
+                                 for i in range(3)]
+RULES = ["card=last:4", "email=hash", "header:ssn=null"]
+UNPARSABLE = b'{"card": "%s' % MARKER.encode()
+ALL, ALLOW, DENY, CORRUPT, REFUSED = 2, 3, 2, 2, 29
+
+# Kafka APIs that return masked records, that accept a mask for READ, and that insist on READ.
+KAFKA_MASKED = {"FETCH", "SHARE_FETCH"}
+KAFKA_ACCEPTED = {"OFFSET_COMMIT", "OFFSET_DELETE", "TXN_OFFSET_COMMIT", "SHARE_ACKNOWLEDGE",
+                  "ALTER_SHARE_GROUP_OFFSETS", "DELETE_SHARE_GROUP_OFFSETS"}
+KAFKA_REFUSED = {"DESCRIBE_PRODUCERS"}
+KAFKA_WITHOUT_RECORDS = set("""
+    ADD_OFFSETS_TO_TXN ADD_PARTITIONS_TO_TXN ADD_RAFT_VOTER ALTER_CLIENT_QUOTAS ALTER_CONFIGS
+    ALTER_PARTITION_REASSIGNMENTS ALTER_REPLICA_LOG_DIRS ALTER_USER_SCRAM_CREDENTIALS API_VERSIONS
+    CONSUMER_GROUP_DESCRIBE CONSUMER_GROUP_HEARTBEAT CREATE_ACLS CREATE_DELEGATION_TOKEN
+    CREATE_PARTITIONS CREATE_TOPICS DELETE_ACLS DELETE_GROUPS DELETE_RECORDS
+    DELETE_SHARE_GROUP_STATE DELETE_TOPICS DESCRIBE_ACLS DESCRIBE_CLIENT_QUOTAS DESCRIBE_CLUSTER
+    DESCRIBE_CONFIGS DESCRIBE_DELEGATION_TOKEN DESCRIBE_GROUPS DESCRIBE_LOG_DIRS DESCRIBE_QUORUM
+    DESCRIBE_SHARE_GROUP_OFFSETS DESCRIBE_TOPIC_PARTITIONS DESCRIBE_TRANSACTIONS
+    DESCRIBE_USER_SCRAM_CREDENTIALS ELECT_LEADERS END_TXN EXPIRE_DELEGATION_TOKEN FIND_COORDINATOR
+    GET_TELEMETRY_SUBSCRIPTIONS HEARTBEAT INCREMENTAL_ALTER_CONFIGS INITIALIZE_SHARE_GROUP_STATE
+    INIT_PRODUCER_ID JOIN_GROUP LEAVE_GROUP LIST_CONFIG_RESOURCES LIST_GROUPS LIST_OFFSETS
+    LIST_PARTITION_REASSIGNMENTS LIST_TRANSACTIONS METADATA OFFSET_FETCH OFFSET_FOR_LEADER_EPOCH
+    PRODUCE PUSH_TELEMETRY READ_SHARE_GROUP_STATE READ_SHARE_GROUP_STATE_SUMMARY REMOVE_RAFT_VOTER
+    RENEW_DELEGATION_TOKEN SASL_AUTHENTICATE SASL_HANDSHAKE SHARE_GROUP_DESCRIBE
+    SHARE_GROUP_HEARTBEAT STREAMS_GROUP_DESCRIBE STREAMS_GROUP_HEARTBEAT SYNC_GROUP
+    UNREGISTER_BROKER UPDATE_FEATURES WRITE_SHARE_GROUP_STATE WRITE_TXN_MARKERS""".split())
+
+# JetStream requests that a masked user may send. The server refuses all others.
+JETSTREAM_ALLOWED = {
+    "STREAM.MSG.GET.", "DIRECT.GET.", "CONSUMER.MSG.NEXT.", "CONSUMER.CREATE.",
+    "CONSUMER.DURABLE.CREATE.", "CONSUMER.DELETE.", "CONSUMER.PAUSE.", "CONSUMER.RESET.",
+    "CONSUMER.UNPIN.", "STREAM.INFO.", "CONSUMER.INFO.", "CONSUMER.NAMES.", "CONSUMER.LIST.",
+    "CONSUMER.WHY.", "INFO", "STREAM.NAMES", "STREAM.LIST"}
+JETSTREAM_REFUSED = {
+    "STREAM.SNAPSHOT.", "STREAM.CREATE.", "STREAM.RESTORE.", "STREAM.UPDATE.", "STREAM.DELETE.",
+    "STREAM.PURGE.", "STREAM.CONFIRM.", "STREAM.MSG.DELETE.", *rights.SYSTEM, *rights.SERVERS}
+
+# Routes below /api/v1/, with parameters and a body that aim at the masked stream.
+ROUTES = {
+    "sql": ("", '{{"sql": "SELECT _value, _headers, * FROM {name}"}}'),
+    "console": ("", ""), "login": ("", ""), "logout": ("", ""),
+    "acls/why": ("?user=u&operation=read&kind=topic&name={name}", ""),
+    "groups/why": ("?group=g&watch=0", ""),
+    "groups/offsets": ("?group=g&topic={name}", "0 0"),
+    "publish": ("?topic={name}", "x"),
+    "publish/nats": ("?wait=1&subject=$JS.API.DIRECT.GET.{name}", '{{"seq": 1}}'),
+    "connections/disconnect": ("?id=nats-0", ""),
+    "topics/create": ("?topic={name}", ""), "topics/delete": ("?topic={name}", ""),
+    "buckets/create": ("?bucket={name}&holds=keys", ""),
+    "objects": ("?bucket={name}&name=x&part=0", ""),
+    "kafka/describe": ("", ""), "kafka/alter": ("", ""),
+    "jetstream/describe": ("?api=STREAM.MSG.GET.{name}", '{{"seq": 1}}'),
+    "jetstream/alter": ("?api=STREAM.SNAPSHOT.{name}", '{{"deliver_subject": "x"}}'),
+    "subscribe": None,  # test_no_copy_reaches_a_masked_user reads from it
+    "cluster/join": ("", ""), "cluster/join/announce": ("", ""), "cluster/join/move": ("", ""),
+    "masks": ("", ""),
+    "masks/why": ("", '{{"user": "somebody", "topic": "{name}"}}'),
+    **{f"masks/{verb}": ("", '{{"name": "{name}", "user": "somebody"}}')
+       for verb in ("create", "allow", "revoke", "delete", "test")},
+}
+
+
+def value(number):
+    return json.dumps({"id": number, "card": f"{MARKER}-{number:04}",
+                       "email": f"{MARKER}@example.org"}).encode()
+
+
+def found(pattern, *globs):
+    return {match for glob in globs for path in (api.ROOT / "src").glob(glob)
+            if not path.name.endswith("_test.c")
+            for match in re.findall(pattern, path.read_text(encoding="utf-8"), re.M)}
+
+
+class Nats(jetstream.Client):
+    """Keeps all that the server has sent."""
+
+    heard = b""
+
+    def _more(self):
+        size = len(self.buffer)
+        result = super()._more()
+        self.heard += self.buffer[size:]
+        return result
+
+    def is_refused(self, subject, body=b""):
+        self.ask(subject, body)
+        self.send(b"PING\r\n")
+        is_refused = False
+        while (line := self.spoken()) != b"PONG":
+            is_refused |= line.startswith(b"-ERR 'Permissions Violation")
+            if not line.startswith(b"-ERR"):
+                self.take(int(line.split()[-1]) + 2)
+        return is_refused
+
+
+class RowsTest(unittest.TestCase):
+    def test_every_path_has_a_row(self):
+        self.assertEqual(found(r"^KAFKA_AUTHZ_\w+\((\w+),", "kafka/authorizer.def"),
+                         KAFKA_MASKED | KAFKA_ACCEPTED | KAFKA_REFUSED | KAFKA_WITHOUT_RECORDS)
+        self.assertEqual(found(r'^JETSTREAM_API\("([^"]+)"', "jetstream/api.def"),
+                         JETSTREAM_ALLOWED | JETSTREAM_REFUSED)
+        self.assertEqual(found(r'(?:\{|= )"/api/v1/([a-z/]+)"', "service/*/*.c", "server/*.c"),
+                         set(ROUTES))
+
+
+class MaskCase(case.ServerCase):
+    """admin is a super user, ana is masked, bob has another mask, and eve has no rights."""
+
+    start = ""  # of the names of the account's users
+    imports = ""  # another account
+
+    @classmethod
+    def setUpClass(cls):
+        cls.port, cls.nats_port, cls.http_port = (leatd.free_port() for _ in range(3))
+        folder = tempfile.TemporaryDirectory(prefix="leat-masks-")
+        cls.addClassCleanup(folder.cleanup)
+        key = pathlib.Path(folder.name) / "hash.key"
+        key.write_text("0123456789abcdef" * 2 + "\n", encoding="ascii")
+
+        def users(start):
+            return ", ".join(f"{{ user: {start}{name}, password: p }}"
+                             for name in ("admin", "ana", "bob", "eve"))
+        cls.config = f"""
+        listen: "127.0.0.1:{cls.nats_port}"
+        http: "127.0.0.1:{cls.http_port}"
+        jetstream: enabled
+        masking {{ hash_key_file: "{key}" }}
+        authorization {{ users: [ {users("")} ] }}
+        accounts {{ SHOP {{ jetstream: enabled, users: [ {users("shop-")} ]
+                            exports: [ {{ service: "$JS.API.>" }} ] }} {cls.imports} }}
+        kafka {{
+            listeners: "SASL_PLAINTEXT://127.0.0.1:{cls.port}"
+            sasl.enabled.mechanisms: PLAIN
+            nats_users: true
+            leat.audit.log: true
+            authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+            super.users: "User:admin;User:shop-admin;User:far-admin"
+        }}"""
+        cls.serve(listens=False, cores=2)
+
+    def setUp(self):
+        super().setUp()
+        self.name = self.topic_name("PAY").replace("-", "")
+        self.connect()
+        for kind in (rights.GROUP, rights.TXN):
+            self.acl("ana", "*", ALL, kind)
+
+    def connect(self):
+        self.admin, self.ana = self.kafka("admin"), self.kafka("ana")
+
+    def kafka(self, user):
+        client = api.Client(self.port, timeout_s=TIMEOUT_S)
+        self.addCleanup(client.close)
+        self.assertEqual(client.login(self.start + user, "p")["error_code"], 0)
+        return client
+
+    def nats(self, user):
+        """No user but admin may ever receive the marker."""
+        client = Nats(self.nats_port, user=self.start + user, **{"pass": "p"})
+        self.addCleanup(client.close)
+        if user != "admin":
+            self.addCleanup(lambda: self.hidden(client.heard))
+        return client
+
+    def http(self, user):
+        return browser.Client(self.http_port, self.start + user, "p")
+
+    def hidden(self, data):
+        for spelling in SPELLINGS:
+            self.assertNotIn(spelling, data)
+        return data
+
+    def acl(self, user, name, operation, kind=rights.TOPIC, permission=ALLOW):
+        answer = self.admin.ask("CreateAcls", creations=[{
+            "resource_type": kind, "resource_name": name, "resource_pattern_type": 3,
+            "principal": f"User:{self.start}{user}", "host": "*", "operation": operation,
+            "permission_type": permission}])
+        self.assertEqual(browser.error_codes(answer), set())
+
+    def revoke_read(self, user):
+        self.admin.ask("DeleteAcls", filters=[
+            rights.any_acl(f"User:{self.start}{user}") | {"operation": rights.READ}])
+
+    def masks(self, verb, status=200, **body):
+        if "user" in body:
+            body["user"] = self.start + body["user"]
+        got, text = self.http("admin").post(f"masks{verb and '/'}{verb}", json.dumps(body))
+        self.assertEqual(got, status, text)
+        return json.loads(text)
+
+    def mask(self, user="ana", name=None, rules=RULES, **definition):
+        name = name or self.name
+        if "prefix" not in definition:
+            definition.setdefault("topic", self.name)
+        self.masks("create", name=name, definition={"rules": rules, **definition}, replace=True)
+        if user:
+            self.masks("allow", name=name, user=user)
+
+    def topic(self, name=None, **settings):
+        answer = self.admin.ask("CreateTopics", topics=[{
+            "name": name or self.name, "num_partitions": 1, "replication_factor": 1,
+            "configs": [{"name": key.replace("_", "."), "value": text}
+                        for key, text in settings.items()]}])
+        self.assertEqual(browser.error_codes(answer), set())
+        self.topic_id = answer["topics"][0]["topic_id"]
+
+    def produce(self, *values, transactional_id=None, **fields):
+        now_ms = int(time.time() * 1000)
+        records = [(MARKER.encode() if fields.get("is_keyed") else b"k", each,
+                    [(b"ssn", MARKER.encode())]) for each in values]
+        answer = self.admin.ask(
+            "Produce", 12, acks=-1, timeout_ms=30000, transactional_id=transactional_id,
+            topic_data=[{"name": self.name, "partition_data": [
+                {"index": 0, "records": batch.build(records, now_ms, **fields)}]}])
+        return browser.error_codes(answer)
+
+    def fetch(self, client=None, offset=0, wait_ms=0):
+        """Returns the error code, or the records of an uncompressed topic by offset."""
+        answer = (client or self.ana).ask(
+            "Fetch", 12, max_wait_ms=wait_ms, min_bytes=1, session_epoch=-1, topics=[
+                {"topic": self.name, "partitions": [
+                    {"partition": 0, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}])
+        part = answer["responses"][0]["partitions"][0]
+        return part["error_code"] or {record[0]: record[1:] for each in batch.split(part["records"])
+                                      for record in each.records()}
+
+    def cards(self, **options):
+        records = self.fetch(**options)
+        return records if isinstance(records, int) else {
+            offset: json.loads(record[1])["card"] for offset, record in records.items()}
+
+    def sql(self, query, user="ana"):
+        status, text = self.http(user).post("sql", json.dumps({"sql": query}))
+        self.assertEqual(status, 200, text)
+        self.assertNotIn(b"@error", text)
+        return [tuple(json.loads(line).values()) for line in self.hidden(text).splitlines()]
+
+    def stream(self, count=3, **config):
+        """Creates a stream whose second message cannot be parsed; returns admin's client."""
+        admin = self.nats("admin")
+        admin.must(f"STREAM.CREATE.{self.name}", {
+            "name": self.name, "subjects": [f"{self.name}.>"], "allow_direct": True, **config})
+        for seq in range(1, count + 1):
+            admin.request(f"{self.name}.{seq}", UNPARSABLE if seq == 2 else value(seq),
+                          [("ssn", MARKER)])
+        return admin
+
+    def consumer(self, client, name, **config):
+        return client.api(f"CONSUMER.CREATE.{self.name}.{name}", {
+            "stream_name": self.name,
+            "config": {"durable_name": name, "ack_policy": "explicit", **config}})
+
+
+class PathsTest(MaskCase):
+    def consume(self, user):
+        """Reads to the end with librdkafka; returns the values by offset and the final position."""
+        consumer = confluent_kafka.Consumer({
+            "bootstrap.servers": f"127.0.0.1:{self.port}", "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": "PLAIN", "sasl.username": self.start + user, "sasl.password": "p",
+            "group.id": f"{self.name}-{user}", "enable.partition.eof": True, "check.crcs": True,
+            "fetch.wait.max.ms": 10, "enable.auto.commit": False, "log_level": 2})
+        consumer.assign([confluent_kafka.TopicPartition(self.name, 0, 0)])
+        values = {}
+        while not (message := consumer.poll(TIMEOUT_S)).error():
+            values[message.offset()] = message.value()
+        consumer.close()
+        self.assertEqual(message.error().code(), confluent_kafka.KafkaError._PARTITION_EOF)
+        return values, message.offset()
+
+    def transaction(self, client):
+        def begin():
+            answer = client.ask("InitProducerId", transactional_id=self.name,
+                                transaction_timeout_ms=60000)
+            return not answer["error_code"] and answer
+        answer = case.eventually(begin, TIMEOUT_S)
+        return {"transactional_id": self.name, "producer_id": answer["producer_id"],
+                "producer_epoch": answer["producer_epoch"]}
+
+    def test_fetch_has_the_offsets_of_a_clear_reader(self):
+        self.topic()
+        self.mask()
+        for number, codec in enumerate(("uncompressed", "gzip", "snappy", "lz4", "zstd")):
+            answer = self.admin.ask("IncrementalAlterConfigs", resources=[{
+                "resource_type": 2, "resource_name": self.name,
+                "configs": [{"name": "compression.type", "value": codec}]}])
+            self.assertEqual(browser.error_codes(answer), set())
+            self.produce(value(number), UNPARSABLE, value(number))
+        for is_committed in (False, True):
+            producer = self.transaction(self.admin)
+            self.assertEqual(self.produce(value(7), attributes=0x10, sequence=0, **producer), set())
+            self.admin.ask("EndTxn", committed=is_committed, **producer)
+        self.transaction(self.admin)  # waits until the last marker has been written
+        self.produce(UNPARSABLE)
+        clear, clear_end = self.consume("admin")
+        masked, masked_end = self.consume("ana")
+        self.hidden(repr(masked).encode())
+        self.assertEqual((masked_end, clear_end), (20, 20))
+        self.assertEqual(
+            {offset: json.loads(text)["card"] for offset, text in masked.items()},
+            {offset: "****" + json.loads(text)["card"][-4:]
+             for offset, text in clear.items() if text != UNPARSABLE})
+        self.assertEqual(len(masked), 11)
+        rows = self.sql(f"SELECT _offset, _headers FROM {self.name}")
+        self.assertEqual([offset for offset, _ in rows], list(masked))
+
+    def test_avro_needs_the_schema_of_the_topic(self):
+        self.topic()
+        self.mask(rules=["card=const:x"])
+        schema_ids = []
+        for subject, field in ((f"{self.name}-value", "card"), ("other-value", "note")):
+            schema = {"type": "record", "name": "r", "fields": [{"name": field, "type": "string"}]}
+            request = urllib.request.Request(
+                f"http://127.0.0.1:{self.http_port}/subjects/{subject}/versions",
+                json.dumps({"schema": json.dumps(schema)}).encode(), self.http("admin").headers)
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            with opener.open(request) as answer:
+                schema_ids.append(json.load(answer)["id"])
+
+        def encoded(schema_id, text):
+            return b"\0" + schema_id.to_bytes(4, "big") + batch.varint(len(text)) + text.encode()
+        self.produce(*(encoded(each, MARKER) for each in (*schema_ids, 9999, schema_ids[0])))
+        self.assertEqual({offset: record[1] for offset, record in self.fetch().items()},
+                         dict.fromkeys((0, 3), encoded(schema_ids[0], "x")))
+
+    def test_a_bucket(self):
+        self.name = f"KV_{self.name}"
+        subject = f"$KV.{self.name[3:]}.k"
+        admin = self.stream(0, subjects=[f"$KV.{self.name[3:]}.>"], max_msgs_per_subject=5)
+        self.mask(rules=["id=keep"], others="null")
+        ana = self.nats("ana")
+        admin.request(subject, value(1))
+        self.assertEqual(ana.request(f"$JS.API.DIRECT.GET.{self.name}.{subject}").json(),
+                         {"id": 1, "card": None, "email": None})
+        admin.request(subject, b"", [("KV-Operation", "DEL")])
+        watched = ana.subscribe("watched")
+        self.consumer(ana, "watch", deliver_subject="watched", filter_subject=subject,
+                      deliver_policy="last_per_subject")
+        message = ana.next(watched)
+        self.assertEqual((message.subject, message.header("KV-Operation")), (subject, "DEL"))
+
+    def test_a_batch_that_cannot_be_decompressed_is_omitted(self):
+        self.topic()
+        self.mask()
+        self.assertEqual(self.produce(b"", attributes=1, body=b"\x1f\x8b\x08" + UNPARSABLE), set())
+        self.produce(value(1))
+        self.assertEqual(self.cards(), {1: "****0001"})
+
+    def test_offsets_and_share_groups(self):
+        self.topic()
+        self.mask()
+        self.produce(value(0), UNPARSABLE, value(2))
+        topics = [{"name": self.name, "partitions": [{"partition_index": 0}]}]
+        by_id = [{"topic_id": self.topic_id, "partitions": [{"partition_index": 0}]}]
+        shared, member = f"{self.name}-share", {"group_id": f"{self.name}-share", "member_id": "m"}
+
+        def passes(name, version=None, **fields):
+            self.assertTrue(case.eventually(lambda: not browser.error_codes(
+                self.ana.ask(name, version, **fields)), TIMEOUT_S), name)
+        passes("OffsetCommit", 9, group_id=self.name, topics=topics)
+        passes("OffsetCommit", 10, group_id=self.name, topics=by_id)
+        passes("OffsetDelete", group_id=self.name, topics=topics)
+        passes("TxnOffsetCommit", 5, group_id=self.name, topics=topics,
+               **self.transaction(self.ana))
+        passes("AlterShareGroupOffsets", group_id=shared, topics=[
+            {"topic_name": self.name, "partitions": [{"partition_index": 0, "start_offset": 0}]}])
+        passes("ShareGroupHeartbeat", subscribed_topic_names=[self.name], **member)
+        answer = self.ana.ask("ShareFetch", max_wait_ms=int(TIMEOUT_S * 1000), max_records=10,
+                              batch_size=10, topics=by_id, **member)
+        part = answer["responses"][0]["partitions"][0]
+        self.assertEqual([(record[0], json.loads(record[2])["card"])
+                          for each in batch.split(self.hidden(part["records"]))
+                          for record in each.records()], [(0, "****0000"), (2, "****0002")])
+        passes("ShareAcknowledge", share_session_epoch=1, **member, topics=[
+            {"topic_id": self.topic_id, "partitions": [{"acknowledgement_batches": [
+                {"first_offset": 0, "last_offset": 2, "acknowledge_types": [1]}]}]}])
+        passes("ShareGroupHeartbeat", member_epoch=-1, **member)
+        passes("DeleteShareGroupOffsets", group_id=shared, topics=[{"topic_name": self.name}])
+        self.assertEqual(browser.error_codes(self.ana.ask("DescribeProducers", topics=[
+            {"name": self.name, "partition_indexes": [0]}])), {REFUSED})
+
+    def test_sql_sees_only_masked_bytes(self):
+        self.topic()
+        self.mask(rules=[*RULES, "key=hash"])
+        for first in range(0, 600, 200):
+            self.produce(*map(value, range(first, first + 200)), is_keyed=True)
+        self.assertEqual(self.sql(f"SELECT id, card FROM {self.name} LIMIT 1"), [(0, "****0000")])
+        self.assertEqual(len(self.sql(f"SELECT *, _key, _value, _headers FROM {self.name}")), 600)
+        for clear in (f"card = '{MARKER}-0001'", f"_key = '{MARKER}'", "_value LIKE '%clear%'"):
+            self.assertEqual(self.sql(f"SELECT count(*) FROM {self.name} WHERE {clear}"), [(0,)])
+        (key,), = self.sql(f"SELECT DISTINCT _key FROM {self.name}")
+        self.assertEqual(self.sql(f"SELECT count(*) FROM {self.name} WHERE _key = '{key}'"),
+                         [(600,)])
+        self.assertEqual(self.sql(f"SELECT id FROM {self.name} ORDER BY _offset DESC"),
+                         [(number,) for number in reversed(range(600))])
+        self.assertEqual(self.sql(f"SELECT count(*) FROM {self.name} WHERE _offset >= 250"),
+                         [(350,)])
+
+    def test_gets(self):
+        admin = self.stream()
+        self.mask()
+        ana, direct = self.nats("ana"), f"$JS.API.DIRECT.GET.{self.name}"
+        self.assertEqual(admin.request(direct, '{"seq": 1}').data, value(1))  # fills the cache
+        message = ana.must(f"STREAM.MSG.GET.{self.name}", {"seq": 1})["message"]
+        self.assertEqual(json.loads(base64.b64decode(message["data"]))["card"], "****0001")
+        self.assertEqual(ana.request(f"{direct}.{self.name}.3").json()["card"], "****0003")
+        self.assertEqual(ana.api(f"STREAM.MSG.GET.{self.name}", {"seq": 2})["error"]["code"], 404)
+        self.assertEqual(ana.request(f"{direct}.{self.name}.2").status, "404 Message Not Found")
+        self.assertEqual(ana.request(direct, '{"seq": 2, "next_by_subj": ">"}').json()["id"], 3)
+        for request in ({"seq": 1, "batch": 9}, {"multi_last": [f"{self.name}.*"]}):
+            sid = ana.ask(direct, json.dumps(request))
+            self.assertEqual([ana.next(sid).json()["id"] for _ in range(2)], [1, 3])
+            self.assertEqual(ana.next(sid).status, "204 EOB")
+        for seq, data in ((2, UNPARSABLE), (3, value(3))):  # nothing was dropped or cached masked
+            self.assertEqual(admin.request(direct, json.dumps({"seq": seq})).data, data)
+
+    def test_consumers(self):
+        admin = self.stream(count=200)
+        self.mask()
+        self.mask("bob", f"{self.name}-bob", [*RULES, "id=null"])
+        ana, bob = self.nats("ana"), self.nats("bob")
+        for client, name in ((admin, "clear"), (ana, "masked"), (bob, "other")):
+            self.assertNotIn("error", self.consumer(client, name))
+        clear, masked = (client.pull(self.name, name, 500)[0]
+                         for client, name in ((admin, "clear"), (ana, "masked")))
+        self.assertEqual([each.data for each in clear[2:]], [value(seq) for seq in range(3, 201)])
+        self.assertEqual([(each.subject, each.json()["card"]) for each in masked],
+                         [(f"{self.name}.{seq}", f"****{seq:04}") for seq in (1, *range(3, 201))])
+        self.assertIsNone(bob.pull(self.name, "other", 1)[0][0].json()["id"])
+        ana.request(masked[0].reply, "+ACK")
+        ana.publish(clear[0].reply, "+ACK")
+        for name in ("clear", "other"):
+            self.assertRegex(ana.pull(self.name, name, 1)[1], "^403 ")
+            self.assertIn("same mask", self.consumer(ana, name)["error"]["description"])
+            for verb in ("DELETE", "PAUSE", "RESET"):
+                self.assertIn("error", ana.api(f"CONSUMER.{verb}.{self.name}.{name}"))
+        self.assertEqual([admin.must(f"CONSUMER.INFO.{self.name}.{name}")["num_ack_pending"]
+                          for name in ("clear", "masked")], [200, 198])
+
+    def test_no_copy_reaches_a_masked_user(self):
+        """Replies, deliveries and copies for a clear reader pass the subscriptions of others."""
+        admin = self.stream(republish={"src": ">", "dest": f"copy{self.name}.>"})
+        self.mask()
+        self.acl("ana", f"{self.name}COPY", ALL)
+        ana, eve = self.nats("ana"), self.nats("eve")
+        ana.must(f"STREAM.CREATE.{self.name}COPY", {
+            "name": f"{self.name}COPY", "subjects": [f"copy{self.name}.>"]})
+        self.assertTrue(ana.is_refused(f"$JS.API.STREAM.UPDATE.{self.name}COPY", json.dumps(
+            {"name": f"{self.name}COPY", "sources": [{"name": self.name}]})))
+        has_console = self.http("ana").post("login")[0] != 404
+        lines = self.http("ana").subscribe(self, ">") if has_console else [{"subject": "last"}]
+        for client in (ana, eve):
+            everything = client.subscribe(">")
+            client.settle()
+        copies, pushed = admin.subscribe(f"copy{self.name}.>"), admin.subscribe("pushed")
+        admin.request(f"{self.name}.4", value(4))
+        self.assertEqual(admin.next(copies).data, value(4))
+        self.consumer(admin, "push", deliver_subject="pushed")
+        self.assertEqual(admin.next(pushed).data, value(1))
+        admin.must(f"STREAM.MSG.GET.{self.name}", {"seq": 1})
+        admin.request(f"$JS.API.DIRECT.GET.{self.name}", '{"seq": 1}')
+        chunks = admin.subscribe("chunks")
+        admin.must(f"STREAM.SNAPSHOT.{self.name}", {"deliver_subject": "chunks"})
+        self.assertTrue(admin.next(chunks).data)
+        admin.publish("last")
+        while (subject := eve.next(everything).subject) != "last":
+            self.assertNotEqual(subject, "chunks")  # compressed, so the marker would not show
+        while (subject := ana.read().subject) != "last":
+            self.assertNotEqual(subject, "chunks")
+        for line in lines:
+            self.hidden(json.dumps(line).encode())
+            if line.get("subject") == "last":
+                break
+        self.assertEqual(admin.must(f"STREAM.INFO.{self.name}COPY")["state"]["messages"], 0)
+
+    def test_every_request_and_route(self):
+        admin = self.stream()
+        self.mask()
+        self.consumer(admin, "clear")
+        ana = self.nats("ana")
+        body = json.dumps({"seq": 1, "batch": 1, "deliver_subject": "chunks"})
+        for name in JETSTREAM_ALLOWED | JETSTREAM_REFUSED:
+            ending = (self.name + ".clear" * name.startswith("CONSUMER")) * name.endswith(".")
+            self.assertEqual(ana.is_refused(f"$JS.API.{name}{ending}", body),
+                             name in JETSTREAM_REFUSED, name)
+        ana.must("INFO")
+        for path, request in ROUTES.items():
+            if request:
+                query, body = (each.format(name=self.name) for each in request)
+                status, text = self.http("ana").post(path + query, body)
+                self.hidden(text)
+                if path.startswith("masks"):
+                    self.assertEqual(status, 403, path)
+
+
+class AccountTest(PathsTest):
+    start = "shop-"
+
+    def test_accounts_have_their_own_masks(self):
+        self.topic()
+        self.mask()
+        self.start = ""
+        self.connect()
+        self.topic()
+        self.produce(value(0))
+        self.assertEqual(self.masks("")["masks"], [])
+        self.masks("delete", 404, name=self.name)
+        self.masks("delete", 404, name=f"\1SHOP.{self.name}")
+        self.assertEqual(self.fetch(), REFUSED)
+
+
+class ImportTest(MaskCase):
+    imports = """
+        IMPORTER { users: [ { user: far-admin, password: p }, { user: far-ana, password: p } ]
+                   imports: [ { service: { account: SHOP, subject: "$JS.API.>" } } ] }"""
+
+    def test_a_mask_does_not_open_an_imported_api(self):
+        """The exporting account would respond without knowing the user."""
+        self.start = "shop-"
+        self.stream()
+        self.start = "far-"
+        self.connect()
+        self.acl("ana", "*", ALL, rights.GROUP)
+        self.mask()
+        subject = f"$JS.API.DIRECT.GET.{self.name}"
+        self.assertEqual(self.nats("admin").request(subject, '{"seq": 1}').data, value(1))
+        self.assertTrue(self.nats("ana").is_refused(subject, '{"seq": 1}'))
+
+
+class ChangesTest(MaskCase):
+    def why(self, user="ana"):
+        return self.masks("why", user=user, topic=self.name)["access"]
+
+    def test_decisions(self):
+        self.topic()
+        self.produce(value(0))
+        self.mask(None, prefix=self.name)
+        self.assertEqual((self.why(), self.cards()), ("refused", REFUSED))
+        self.masks("allow", name=self.name, user="ana")
+        self.assertEqual((self.why(), self.cards()), ("masked", {0: "****0000"}))
+        self.mask(None, "second")
+        self.masks("allow", 409, name="second", user="ana")
+        self.masks("allow", 409, name="second", user="admin")
+        self.masks("create", 409, name="second", definition={"topic": "t", "rules": RULES})
+        self.masks("create", 400, name="third", definition={"topic": "t", "rules": ["a=b"]})
+        self.acl("ana", self.name, rights.READ)
+        self.assertEqual((self.why(), self.cards()), ("clear", {0: f"{MARKER}-0000"}))
+        problems = {each["name"]: each["problem"] for each in self.masks("")["masks"]}
+        self.assertIn("ana has READ", problems[self.name])
+        self.revoke_read("ana")
+        self.acl("ana", self.name, rights.READ, permission=DENY)
+        self.assertEqual((self.why(), self.cards()), ("refused", REFUSED))
+        self.revoke_read("ana")
+        self.masks("revoke", name=self.name, user="ana")
+        self.assertEqual((self.why(), self.cards()), ("refused", REFUSED))
+
+    def test_a_waiting_fetch_follows_a_change(self):
+        self.topic()
+        self.mask()
+        changes = (lambda: self.revoke_read("ana"),
+                   lambda: self.mask(None, rules=["card=const:x"]),
+                   lambda: self.masks("delete", name=self.name))
+        self.acl("ana", self.name, rights.READ)
+        results = ({0: "****0000"}, {1: "x"}, REFUSED)
+        for offset, (change, result) in enumerate(zip(changes, results, strict=True)):
+            with futures.ThreadPoolExecutor() as pool:
+                waiting = pool.submit(self.cards, offset=offset, wait_ms=int(TIMEOUT_S * 1000))
+                self.why()  # a round trip, so that the fetch usually waits by now
+                change()
+                self.produce(value(offset))
+            self.assertEqual(waiting.result(), result)
+
+    def test_a_running_consumer_and_query_follow_a_change(self):
+        admin = self.stream(count=1)
+        self.mask()
+        ana = self.nats("ana")
+        pushed = ana.subscribe("pushed")
+        self.consumer(ana, "push", deliver_subject="pushed")
+        self.assertEqual(ana.next(pushed).json()["card"], "****0001")
+        with futures.ThreadPoolExecutor() as pool:  # the response begins with the first new record
+            query = pool.submit(self.http("ana").start, "sql", json.dumps(
+                {"sql": f"SELECT id, card FROM {self.name} EMIT CHANGES"}))
+            while futures.wait([query], 0.02).not_done:
+                admin.request(f"{self.name}.1", value(1))
+        connection, rows = query.result()
+        self.addCleanup(connection.close)
+        self.assertEqual(json.loads(rows.readline()), {"id": 1, "card": "****0001"})
+        self.mask(None, rules=["card=const:x", *RULES[1:]])
+        admin.request(f"{self.name}.2", value(2))
+        for following in (lambda: ana.next(pushed).json(), lambda: json.loads(rows.readline())):
+            while (row := following())["id"] == 1:
+                pass
+            self.assertEqual(row["card"], "x")
+        self.masks("revoke", name=self.name, user="ana")
+        admin.request(f"{self.name}.3", value(3))
+        self.assertIn(b"access denied", rows.readline())
+        self.assertTrue(case.eventually(lambda: "creator may no longer" in admin.must(
+            f"CONSUMER.WHY.{self.name}.push")["why"], TIMEOUT_S))
+        self.assertEqual(ana.settle(), [])
+
+    def test_stop_at_an_unparsable_record(self):
+        self.topic()
+        self.mask(unparsable="stop")
+        self.produce(value(0), UNPARSABLE, value(2))
+        self.assertEqual([self.cards(offset=offset) for offset in range(3)],
+                         [{0: "****0000"}, CORRUPT, {2: "****0002"}])
+        text = self.http("ana").post("sql", json.dumps({"sql": f"SELECT * FROM {self.name}"}))[1]
+        self.assertIn(b"the mask stops", self.hidden(text))
+        report = self.masks("test", name=self.name)
+        self.assertEqual((report["records"], report["omitted"], report["rules"][0]["matched"]),
+                         (3, 1, 2))
+
+    def test_a_work_queue_keeps_what_the_mask_cannot_parse(self):
+        admin = self.stream(retention="workqueue")
+        self.mask()
+        ana = self.nats("ana")
+        self.consumer(ana, "jobs")
+        sid = ana.ask(f"$JS.API.CONSUMER.MSG.NEXT.{self.name}.jobs", '{"batch": 3}')
+        self.assertEqual(ana.next(sid).json()["id"], 1)
+        self.assertTrue(case.eventually(lambda: "cannot parse" in ana.must(
+            f"CONSUMER.WHY.{self.name}.jobs")["why"], TIMEOUT_S))
+        admin.must(f"STREAM.MSG.DELETE.{self.name}", {"seq": 2})
+        self.assertEqual(ana.next(sid).json()["id"], 3)
+
+    def test_key_rules_and_subjects_exclude_each_other(self):
+        admin = self.stream()
+        self.masks("create", 400, name="keys",
+                   definition={"topic": self.name, "rules": ["key=hash"]})
+        self.name += "T"
+        self.topic()
+        self.mask(rules=["key=hash"])
+        self.assertIn("key rule", admin.api(f"STREAM.CREATE.{self.name}", {"name": self.name})
+                      ["error"]["description"])
+        self.admin.ask("IncrementalAlterConfigs", resources=[{
+            "resource_type": 2, "resource_name": self.name,
+            "configs": [{"name": "nats.subjects", "value": "bound.>"}]}])
+        self.assertEqual(self.fetch(), REFUSED)
+
+    def test_changes_and_omissions_are_audited(self):
+        self.topic()
+        self.mask()
+        self.produce(UNPARSABLE)
+        self.assertEqual(self.fetch(), {})
+        self.masks("revoke", name=self.name, user="ana")
+        self.masks("delete", name=self.name)
+        query = ("SELECT _value->>'operation' FROM __audit_log WHERE "
+                 f"_value->>'resource' = 'mask' AND _value->>'name' = '{self.name}'")
+        wanted = [("create",), ("allow",), ("omit",), ("revoke",), ("delete",)]
+        self.assertTrue(case.eventually(lambda: self.sql(query, "admin") == wanted, TIMEOUT_S))
+
+    def test_restart(self):
+        self.stream()
+        self.mask()
+        self.mask("bob", "deleted")
+        self.masks("delete", name="deleted")
+        self.consumer(self.nats("ana"), "masked")
+        before = self.fetch()
+        self.server.restart(kill=True)
+        self.connect()
+        self.assertEqual((self.fetch(), self.why("bob")), (before, "refused"))
+        self.assertEqual(self.nats("ana").pull(self.name, "masked", 1)[0][0].data, before[0][1])
+        config = self.server.config
+        self.addCleanup(self.server.restart)
+        self.addCleanup(setattr, self.server, "config", config)
+        self.server.config = re.sub(r"masking \{.*\}", "", config)
+        self.server.restart()
+        self.connect()
+        self.assertEqual((self.why(), self.fetch()), ("refused", REFUSED))
+
+
+if __name__ == "__main__":
+    unittest.main()
