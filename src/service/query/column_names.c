@@ -6,11 +6,16 @@
 
 /* --- spellings -------------------------------------------------------------------------------- */
 
+struct naming {
+    struct query_fields *fields;
+    struct query_meter *meter;
+};
+
 static void name_is_used(void *arg, struct slice name, bool is_compared_with_key)
 {
-    struct query_topic *topic = arg;
-    struct query_meter *meter = topic->engine->meter;
-    struct query_field *field = query_fields_find(&topic->fields, name);
+    const struct naming *naming = arg;
+    struct query_meter *meter = naming->meter;
+    struct query_field *field = query_fields_find(naming->fields, name);
     if (!field)
         return;
     field->is_compared_with_key |= is_compared_with_key;
@@ -29,10 +34,10 @@ static void name_is_used(void *arg, struct slice name, bool is_compared_with_key
         memcpy(field->name, name.data, name.size);
 }
 
-enum err query_column_names_apply(struct query_topic *topic)
+enum err query_column_names_apply(struct query_fields *fields, char *sql, struct query_meter *meter)
 {
-    query_table_names_visit(topic->engine->text, name_is_used, topic);
-    return topic->engine->meter->err;
+    query_table_names_visit(sql, name_is_used, &(struct naming){fields, meter});
+    return meter->err;
 }
 
 /* --- fields that the sample lacks ------------------------------------------------------------- */
@@ -45,8 +50,8 @@ static enum err field_add(struct query_topic *topic, struct slice name)
 
 static bool may_add(const struct query_topic *topic, struct slice name)
 {
-    return topic->fields.count < QUERY_FIELDS_NAMED_MAX && !query_topic_is_column(name) &&
-           !query_fields_find(&topic->fields, name);
+    return !topic->fields.is_declared && topic->fields.count < QUERY_FIELDS_NAMED_MAX &&
+           !query_topic_is_column(name) && !query_fields_find(&topic->fields, name);
 }
 
 /* A name that no record has is probably a typo, so it remains an error. If a topic could not be

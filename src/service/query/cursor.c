@@ -7,10 +7,10 @@
 #include "broker/binding.h"
 #include "broker/subject.h"
 #include "jetstream/stream/record.h"
-#include "lib/json/json.h"
 #include "service/query/find.h"
 #include "service/query/lookup.h"
 #include "service/query/recent.h"
+#include "service/query/value.h"
 
 void query_cursor_init(struct query_cursor *cursor, struct query_topic *topic)
 {
@@ -447,193 +447,108 @@ int64_t query_cursor_row(const struct query_cursor *cursor)
 
 /* --- columns ---------------------------------------------------------------------------------- */
 
-/* Validates UTF-8, with a fast path for ASCII. */
-static bool is_text(struct slice bytes)
-{
-    size_t at = 0;
-    while (bytes.size - at >= 8 && !(le64_get(bytes.data + at) & UINT64_C(0x8080808080808080)))
-        at += 8;
-    while (at < bytes.size && bytes.data[at] < 0x80)
-        at++;
-    return at == bytes.size || text_is_utf8(slice_make(bytes.data + at, bytes.size - at));
-}
-
-static void result_bytes(sqlite3_context *context, struct slice bytes)
-{
-    if (!bytes.data)
-        sqlite3_result_null(context);
-    else if (is_text(bytes))
-        sqlite3_result_text64(context, (const char *)bytes.data, bytes.size, SQLITE_TRANSIENT,
-                              SQLITE_UTF8);
-    else
-        sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
-}
-
-static void result_blob(sqlite3_context *context, struct slice bytes)
-{
-    if (bytes.data)
-        sqlite3_result_blob64(context, bytes.data, bytes.size, SQLITE_TRANSIENT);
-}
-
-static void result_key(sqlite3_context *context, struct slice key)
-{
-    if (key.data && query_plan_key_is_text(key))
-        sqlite3_result_text64(context, (const char *)key.data, key.size, SQLITE_TRANSIENT,
-                              SQLITE_UTF8);
-    else
-        result_blob(context, key);
-}
-
-static void result_scratch(sqlite3_context *context, const struct text *scratch)
-{
-    if (scratch->failed)
-        sqlite3_result_error_nomem(context);
-    else
-        result_bytes(context, slice_or_empty(text_slice(scratch)));
-}
-
-static void result_headers(struct query_cursor *cursor, sqlite3_context *context)
-{
-    struct record record;
-    struct record_header header;
-    enum err err = query_reader_record(&cursor->at->reader, &record);
-    struct slice rest = err ? SLICE_NULL : record.headers;
-    struct text *out = &cursor->scratch;
-    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
-    text_clear(out);
-    json_object(w, NULL);
-    while (record_headers_next(&rest, &header) == ERR_OK) {
-        json_key_string(w, header.key);
-        if (!header.value.data)
-            json_null(w, NULL);
-        else if (!query_decode_header(&header, out))
-            json_string(w, NULL, header.value);
-    }
-    json_end(w);
-    result_scratch(context, out);
-}
-
-static void add_hex(struct text *out, struct slice bytes)
-{
-    static const char digits[] = "0123456789abcdef";
-    text_add_text(out, bytes.data ? "\"" : "null");
-    for (size_t i = 0; bytes.data && i < bytes.size; i++) {
-        const char pair[] = {digits[bytes.data[i] >> 4], digits[bytes.data[i] & 15]};
-        text_add(out, slice_make(pair, sizeof(pair)));
-    }
-    text_add_text(out, bytes.data ? "\"" : "");
-}
-
-static void result_raw_headers(struct query_cursor *cursor, sqlite3_context *context)
-{
-    struct record record;
-    struct record_header header;
-    enum err err = query_reader_record(&cursor->at->reader, &record);
-    struct slice rest = err ? SLICE_NULL : record.headers;
-    struct text *out = &cursor->scratch;
-    text_clear(out);
-    text_add_text(out, "[");
-    while (record_headers_next(&rest, &header) == ERR_OK) {
-        text_add_text(out, out->size > 1 ? ",[" : "[");
-        add_hex(out, header.key);
-        text_add_text(out, ",");
-        add_hex(out, header.value);
-        text_add_text(out, "]");
-    }
-    text_add_text(out, "]");
-    result_scratch(context, out);
-}
-
-static void result_time_types(struct query_cursor *cursor, sqlite3_context *context)
+static struct slice time_types_of(struct query_cursor *cursor)
 {
     struct slice value = value_of(cursor);
     struct slice types = query_decode_time_types(&cursor->topic->decode, &cursor->at->reader.record,
                                                  &cursor->scratch);
-    result_bytes(context, types.data && !slice_equal(types, value) ? types : SLICE_NULL);
+    return types.data && !slice_equal(types, value) ? types : SLICE_NULL;
 }
 
 /* A stream stores the subject in the record key; a key-value bucket stores it without its
  * prefix. */
-static struct slice stream_subject(struct query_cursor *cursor, const struct record *record)
+static struct slice stream_subject(const struct query_cursor_origin *origin,
+                                   const struct record *record, struct text *scratch)
 {
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
-    const struct query_source *source = &cursor->topic->source;
-    const struct broker_topic *topic = source->topic;
-    bool is_ours = cursor->at->reader.header.attributes & BATCH_DELIVERED;
+    const struct broker_topic *topic = origin->source->topic;
     const struct jetstream_record_context place = {
         .topic = topic,
-        .view_prefix = cursor->topic->engine->options->view_prefix,
+        .view_prefix = origin->view_prefix,
         .key_prefix = topic->binding || topic->stream_config
-                          ? jetstream_record_prefix(query_source_name(source), memory)
+                          ? jetstream_record_prefix(query_source_name(origin->source), memory)
                           : SLICE_NULL,
     };
-    text_clear(&cursor->scratch);
-    return is_ours || place.key_prefix.data
-               ? jetstream_record_subject(&place, is_ours, record, &cursor->scratch)
+    return origin->is_delivered || place.key_prefix.data
+               ? jetstream_record_subject(&place, origin->is_delivered, record, scratch)
                : SLICE_NULL;
 }
 
-static void result_subject(struct query_cursor *cursor, sqlite3_context *context)
+struct slice query_cursor_subject(const struct query_cursor_origin *origin, struct slice whole,
+                                  struct text *scratch)
 {
-    uint8_t scratch[BROKER_SUBJECT_VIEW_SIZE_MAX];
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
     struct record record;
-    const struct broker_topic *topic = cursor->topic->source.topic;
+    const struct broker_topic *topic = origin->source->topic;
     const struct broker_binding *binding = topic->binding;
-    struct slice prefix = cursor->topic->engine->options->view_prefix;
     const struct broker_subject_place place = {
-        .prefix = prefix.data ? prefix : SLICE_LITERAL("kafka"),
+        .prefix = origin->view_prefix.data ? origin->view_prefix : SLICE_LITERAL("kafka"),
         .topic = topic->name,
-        .partition = cursor->at->reader.options.partition,
+        .partition = origin->partition,
         .bound = binding ? binding->filters : NULL,
         .bound_count = binding ? binding->count : 0,
     };
-    if (query_reader_record(&cursor->at->reader, &record) != ERR_OK)
-        return;
-    struct slice subject = stream_subject(cursor, &record);
-    if (!subject.data && !broker_tenant_is(cursor->topic->source.caller->principal))
-        subject = broker_subject_of(&place, &record, scratch);
-    result_bytes(context, subject); /* an account's topics have subjects only if they are streams */
+    text_clear(scratch);
+    if (record_next(&whole, &record) != ERR_OK)
+        return SLICE_NULL;
+    struct slice subject = stream_subject(origin, &record, scratch);
+    /* An account's topics have subjects only if they are streams. */
+    if (subject.data || broker_tenant_is(origin->source->caller->principal))
+        return subject;
+    subject = broker_subject_of(&place, &record, memory);
+    text_clear(scratch);
+    text_add(scratch, subject);
+    return subject.data ? text_slice(scratch) : SLICE_NULL;
 }
 
-/* A number that fits in 64 unsigned bits but not in SQLite's signed integers is usually an id or a
- * hash, so it is returned as TEXT to keep all its digits. */
-static void result_number(sqlite3_context *context, struct slice value)
+static struct slice subject_of(struct query_cursor *cursor)
 {
-    int64_t integer;
-    uint64_t large;
-    double real;
-    if (query_json_integer(value, &integer))
-        sqlite3_result_int64(context, integer);
-    else if (value.size > 18 && text_parse_u64(value, &large))
-        result_bytes(context, value);
-    else if (query_json_real(value, &real))
-        sqlite3_result_double(context, real);
-    else
-        sqlite3_result_null(context);
+    const struct query_reader *reader = &cursor->at->reader;
+    const struct query_cursor_origin origin = {
+        .source = &cursor->topic->source,
+        .view_prefix = cursor->topic->engine->options->view_prefix,
+        .partition = reader->options.partition,
+        .is_delivered = reader->header.attributes & BATCH_DELIVERED,
+    };
+    return query_cursor_subject(&origin, reader->record.whole, &cursor->scratch);
 }
 
-static void result_field(struct query_cursor *cursor, sqlite3_context *context, size_t index)
+static struct query_value column_of(struct query_cursor *cursor, int column)
 {
-    struct slice value = field_of(cursor, index);
-    if (cursor->has_failed) {
-        sqlite3_result_error_nomem(context);
-        return;
-    }
-    switch (query_json_kind(value)) {
-    case QUERY_JSON_TEXT:
-        result_bytes(context, query_json_text(value, &cursor->scratch));
-        break;
-    case QUERY_JSON_NUMBER:
-        result_number(context, value);
-        break;
-    case QUERY_JSON_BOOL:
-        sqlite3_result_int(context, value.data[0] == 't');
-        break;
-    case QUERY_JSON_NESTED:
-        result_bytes(context, value);
-        break;
+    const struct query_reader *reader = &cursor->at->reader;
+    struct query_topic *topic = cursor->topic;
+    size_t field = (size_t)column - QUERY_COLUMN_FIELDS;
+    switch (column) {
+    case QUERY_COLUMN_TOPIC:
+        return query_value_bytes(query_source_name(&topic->source));
+    case QUERY_COLUMN_PARTITION:
+        return query_value_integer(reader->options.partition);
+    case QUERY_COLUMN_OFFSET:
+        return query_value_integer(reader->offset);
+    case QUERY_COLUMN_TIMESTAMP:
+        return query_value_integer(topic->engine->is_counting ? cursor->time_ms
+                                                              : reader->timestamp_ms);
+    case QUERY_COLUMN_KEY:
+        return query_value_key(query_decode_key(&topic->decode, &reader->record, &cursor->scratch));
+    case QUERY_COLUMN_RAW_KEY:
+        return query_value_blob(reader->record.key);
+    case QUERY_COLUMN_RAW_VALUE:
+        return query_value_blob(reader->record.value);
+    case QUERY_COLUMN_RAW_HEADERS:
+        return query_value_raw_headers(reader->record.whole, &cursor->scratch);
+    case QUERY_COLUMN_TIME_TYPES:
+        return query_value_bytes(time_types_of(cursor));
+    case QUERY_COLUMN_VALUE:
+        return query_value_bytes(value_of(cursor));
+    case QUERY_COLUMN_HEADERS:
+        return query_value_headers(reader->record.whole, &cursor->scratch);
+    case QUERY_COLUMN_SUBJECT:
+        return query_value_bytes(subject_of(cursor));
+    case QUERY_COLUMN_SIZE:
+        return query_value_integer((int64_t)reader->record.whole.size);
     default:
-        sqlite3_result_null(context);
+        return query_value_field(field_of(cursor, field), topic->fields.list[field].type,
+                                 &cursor->scratch);
     }
 }
 
@@ -646,50 +561,9 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
         sqlite3_result_value(context, sqlite3_column_value(rows, positions[column]));
         return;
     }
-    const struct query_reader *reader = &cursor->at->reader;
-    switch (column) {
-    case QUERY_COLUMN_TOPIC:
-        result_bytes(context, query_source_name(&cursor->topic->source));
-        break;
-    case QUERY_COLUMN_PARTITION:
-        sqlite3_result_int(context, reader->options.partition);
-        break;
-    case QUERY_COLUMN_OFFSET:
-        sqlite3_result_int64(context, reader->offset);
-        break;
-    case QUERY_COLUMN_TIMESTAMP:
-        sqlite3_result_int64(context, cursor->topic->engine->is_counting ? cursor->time_ms
-                                                                         : reader->timestamp_ms);
-        break;
-    case QUERY_COLUMN_KEY:
-        result_key(context,
-                   query_decode_key(&cursor->topic->decode, &reader->record, &cursor->scratch));
-        break;
-    case QUERY_COLUMN_RAW_KEY:
-        result_blob(context, reader->record.key);
-        break;
-    case QUERY_COLUMN_RAW_VALUE:
-        result_blob(context, reader->record.value);
-        break;
-    case QUERY_COLUMN_RAW_HEADERS:
-        result_raw_headers(cursor, context);
-        break;
-    case QUERY_COLUMN_TIME_TYPES:
-        result_time_types(cursor, context);
-        break;
-    case QUERY_COLUMN_VALUE:
-        result_bytes(context, value_of(cursor));
-        break;
-    case QUERY_COLUMN_HEADERS:
-        result_headers(cursor, context);
-        break;
-    case QUERY_COLUMN_SUBJECT:
-        result_subject(cursor, context);
-        break;
-    case QUERY_COLUMN_SIZE:
-        sqlite3_result_int64(context, (sqlite3_int64)reader->record.whole.size);
-        break;
-    default:
-        result_field(cursor, context, (size_t)column - QUERY_COLUMN_FIELDS);
-    }
+    struct query_value value = column_of(cursor, column);
+    if (cursor->has_failed || cursor->scratch.failed)
+        sqlite3_result_error_nomem(context);
+    else
+        query_value_result(context, &value);
 }

@@ -53,3 +53,13 @@ NODISCARD enum err query_cursor_next(struct query_cursor *cursor);
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column);
 /* Returns a row id that is unique within the topic. SQLite uses it to skip duplicates. */
 int64_t query_cursor_row(const struct query_cursor *cursor);
+
+struct query_cursor_origin {
+    const struct query_source *source;
+    struct slice view_prefix;
+    int32_t partition;
+    bool is_delivered; /* the batch has the attribute BATCH_DELIVERED */
+};
+/* Returns the NATS subject of a stored record, or null. It may be built in scratch. */
+struct slice query_cursor_subject(const struct query_cursor_origin *origin, struct slice whole,
+                                  struct text *scratch);

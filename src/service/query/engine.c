@@ -8,15 +8,12 @@
 #include "service/query/column_names.h"
 #include "service/query/count.h"
 #include "service/query/error.h"
-#include "service/query/functions.h"
 #include "service/query/plan.h"
 #include "service/query/system.h"
 #include "service/query/table_names.h"
 #include "service/query/tables.h"
 #include "service/query/topic.h"
 
-#define PROGRESS_STEPS 200 /* SQLite VM instructions between checks for cancellation */
-#define PROGRESS_CALLS 10  /* the limits are checked at every nth check for cancellation */
 #define NAME_SIZE_MAX  256
 #define SORT_SHARE     4   /* a sort may use this fraction (1/n) of the memory for queries */
 #define SORT_PAGES_MIN 250 /* SQLite buffers at least this many pages before it spills to files */
@@ -29,27 +26,7 @@ static int authorize(void *arg, int action, const char *first, const char *secon
                      const char *database, const char *inner)
 {
     const struct query_engine *engine = arg;
-    if (engine->is_trusted)
-        return SQLITE_OK;
-    switch (action) {
-    case SQLITE_SELECT:
-    case SQLITE_READ:
-    case SQLITE_RECURSIVE:
-        return SQLITE_OK;
-    case SQLITE_FUNCTION:
-        return query_functions_allows(second) ? SQLITE_OK : SQLITE_DENY;
-    default:
-        return SQLITE_DENY;
-    }
-}
-
-static int progress(void *arg)
-{
-    struct query_engine *engine = arg;
-    if (++engine->progress_count % PROGRESS_CALLS != 0 &&
-        !atomic_load_explicit(&engine->meter->is_cancelled, memory_order_relaxed))
-        return 0;
-    return !query_meter_check(engine->meter);
+    return engine->is_trusted ? SQLITE_OK : query_sandbox_authorize(action, second);
 }
 
 static int execute(struct query_engine *engine, const char *sql)
@@ -58,16 +35,6 @@ static int execute(struct query_engine *engine, const char *sql)
     int result = sqlite3_exec(engine->db, sql, NULL, NULL, NULL);
     engine->is_trusted = false;
     return result;
-}
-
-static void set_limits(sqlite3 *db)
-{
-    /* The thread's stack bounds how deep expressions may nest. */
-    sqlite3_limit(db, SQLITE_LIMIT_EXPR_DEPTH, 200);
-    sqlite3_limit(db, SQLITE_LIMIT_COMPOUND_SELECT, 100);
-    sqlite3_limit(db, SQLITE_LIMIT_SQL_LENGTH, QUERY_ENGINE_SQL_SIZE_MAX);
-    sqlite3_limit(db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, 1000);
-    sqlite3_limit(db, SQLITE_LIMIT_WORKER_THREADS, 0);
 }
 
 /* Sets how much a sort buffers in memory before it spills to files, and the page size of those
@@ -86,20 +53,10 @@ static int set_sort_size(struct query_engine *engine)
 
 static int configure(struct query_engine *engine)
 {
-    const char *modules[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree", NULL};
     sqlite3 *db = engine->db;
-    set_limits(db);
     sqlite3_set_authorizer(db, authorize, engine);
-    sqlite3_progress_handler(db, PROGRESS_STEPS, progress, engine);
-    int result = sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
-    /* Treat a word in double quotes as a column name, never as a string, so that a mistyped name is
-     * an error. */
-    if (!result)
-        result = sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
-    if (!result)
-        result = sqlite3_drop_modules(db, modules); /* keeps only these modules */
-    if (!result)
-        result = query_functions_bound(db, engine->meter);
+    engine->sandbox.meter = engine->meter;
+    int result = query_sandbox_apply(&engine->sandbox, db);
     if (!result)
         result = sqlite3_create_module(db, "leat_topic", &query_topic_module, engine);
     if (!result)
@@ -128,6 +85,7 @@ void query_engine_close(struct query_engine *engine)
     CHECK(sqlite3_close(engine->db) == SQLITE_OK);
     engine->db = NULL;
     free(engine->text);
+    arena_deinit(&engine->arena);
     while (engine->topics) {
         struct query_topic *topic = engine->topics;
         engine->topics = topic->next;
@@ -164,8 +122,71 @@ enum err query_engine_fail(struct query_engine *engine, int result)
         return fail(engine, ERR_CANCELLED);
     default:
         query_error_explain(engine, sqlite3_errmsg(engine->db));
+        if (at >= 0 && engine->select.has_additions)
+            engine->error_at = syntax_select_origin(&engine->select, (size_t)at);
         return fail(engine, ERR_INVALID);
     }
+}
+
+/* --- the text --------------------------------------------------------------------------------- */
+
+static enum err text_set(struct query_engine *engine, struct slice sql)
+{
+    struct text text;
+    text_init(&text);
+    if (engine->select.has_additions)
+        syntax_select_rewrite(&engine->select, &text);
+    else
+        text_add(&text, sql);
+    free(engine->text);
+    engine->text = text.data;
+    engine->sql = text_slice(&text);
+    return text.failed ? query_engine_fail(engine, SQLITE_NOMEM) : ERR_OK;
+}
+
+static enum err text_parse(struct query_engine *engine, struct slice sql)
+{
+    struct syntax_error error;
+    struct syntax_tokens *tokens = &engine->select.tokens;
+    arena_init(&engine->arena, engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE);
+    *tokens = (struct syntax_tokens){.text = sql, .arena = &engine->arena, .error = &error};
+    enum err err = syntax_select_parse(&engine->select);
+    tokens->error = NULL;
+    /* SQLite reports the errors in its own dialect. */
+    bool is_ours = engine->select.has_additions ||
+                   (err == ERR_INVALID && error.offset < sql.size &&
+                    sql.data[error.offset] != '(' && sql.data[error.offset] != ')');
+    if (!err || (err == ERR_INVALID && !is_ours))
+        return text_set(engine, sql);
+    engine->meter->diag = error.diag;
+    engine->error_at = error.offset;
+    return fail(engine, err);
+}
+
+/* Renames the tables as when the topics were opened, which was in the reverse order of the list. */
+static void text_disambiguate(struct query_engine *engine, const struct query_topic *topic)
+{
+    if (topic->next)
+        text_disambiguate(engine, topic->next);
+    query_table_names_disambiguate(engine->text, topic->table, engine->spellings,
+                                   &engine->spelling_count);
+}
+
+/* Makes each use of the newest topic, whose name is written as given, a use of LATEST. */
+static enum err text_use_latest(struct query_engine *engine, const char *name)
+{
+    struct syntax_select *select = &engine->select;
+    for (struct syntax_table *table = select->tables; table; table = table->next)
+        if (table->kind == SYNTAX_TABLE_TOPIC &&
+            slice_equal_text(syntax_token_inner(&select->tokens.list[table->name_at]), name)) {
+            table->kind = SYNTAX_TABLE_LATEST;
+            select->has_additions = true;
+        }
+    enum err err = text_set(engine, select->tokens.text);
+    engine->spelling_count = 0;
+    if (!err)
+        text_disambiguate(engine, engine->topics);
+    return err;
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -247,7 +268,9 @@ static enum err create_topic_table(struct query_engine *engine, const char *name
     query_table_names_disambiguate(engine->text, name, engine->spellings, &engine->spelling_count);
     topic->next = engine->topics;
     engine->topics = topic;
-    enum err err = query_column_names_apply(topic);
+    enum err err = topic->is_changing && !engine->is_tail ? text_use_latest(engine, real) : ERR_OK;
+    if (!err)
+        err = query_column_names_apply(&topic->fields, engine->text, engine->meter);
     return err ? err : create_table(engine, "main", name, "leat_topic");
 }
 
@@ -257,7 +280,8 @@ static enum err recreate_topic_table(struct query_engine *engine, struct query_t
     int result = sql ? execute(engine, sql) : SQLITE_NOMEM;
     sqlite3_free(sql);
     topic->is_changed = false;
-    enum err err = result ? query_engine_fail(engine, result) : query_column_names_apply(topic);
+    enum err err = result ? query_engine_fail(engine, result)
+                          : query_column_names_apply(&topic->fields, engine->text, engine->meter);
     return err ? err : create_table(engine, "main", topic->table, "leat_topic");
 }
 
@@ -346,15 +370,12 @@ static bool begins_counting(struct query_engine *engine)
 
 enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
 {
-    engine->text = calloc(1, sql.size + 1);
-    if (!engine->text)
-        return query_engine_fail(engine, SQLITE_NOMEM);
-    memcpy(engine->text, sql.data, sql.size);
-    engine->sql = sql = slice_make(engine->text, sql.size);
+    if (text_parse(engine, sql))
+        return engine->meter->err;
     while (query_meter_check(engine->meter)) {
         const char *rest;
         sqlite3_stmt *statement;
-        int result = sqlite3_prepare_v3(engine->db, (const char *)sql.data, (int)sql.size, 0,
+        int result = sqlite3_prepare_v3(engine->db, engine->text, (int)engine->sql.size, 0,
                                         &statement, &rest);
         enum err err =
             result ? create_missing(engine, result) : check_statement(engine, statement, rest);

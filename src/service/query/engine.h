@@ -6,8 +6,10 @@
 
 #include "service/query/meter.h"
 #include "service/query/query.h"
+#include "service/query/sandbox.h"
 #include "service/query/source.h"
 #include "service/query/table_names.h"
+#include "service/syntax/select.h"
 
 enum query_engine_limit {
     QUERY_ENGINE_TABLES_MAX = 64, /* per query */
@@ -37,8 +39,10 @@ struct query_engine {
     bool counts_times; /* the rows also carry a partition's minimum and maximum timestamp */
     int64_t row_count; /* number of records that the current row represents */
     struct diag note;  /* warning that the result may be incomplete; empty if none */
-    unsigned progress_count;
-    bool is_trusted; /* the engine's own statements bypass the authorizer */
+    struct query_sandbox sandbox;
+    struct arena arena;          /* holds select */
+    struct syntax_select select; /* the query as written; has_additions if text differs from it */
+    bool is_trusted;             /* the engine's own statements bypass the authorizer */
 };
 
 /* On an error, all these functions set the meter's err and diag. */

@@ -64,6 +64,42 @@ static bool object_begin(struct slice *value)
     return value->data && query_json_begin(value);
 }
 
+bool query_fields_is_object(struct slice value)
+{
+    return object_begin(&value);
+}
+
+enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source)
+{
+    if (source->column_count == 0)
+        return ERR_OK;
+    query_fields_deinit(fields);
+    fields->is_declared = true;
+    for (size_t i = 0; i < source->column_count; i++) {
+        struct query_field *field = query_fields_add(fields, source->columns[i].name);
+        if (!field)
+            return ERR_NO_MEMORY;
+        field->type = source->columns[i].type;
+        field->seen = 1u << QUERY_JSON_NULL;
+    }
+    return ERR_OK;
+}
+
+enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more)
+{
+    for (size_t i = 0; i < more->count && fields->count < QUERY_FIELDS_NAMED_MAX; i++) {
+        const struct query_field *from = &more->list[i];
+        if (query_fields_find(fields, slice_text(from->name)))
+            continue;
+        struct query_field *field = query_fields_add(fields, slice_text(from->name));
+        if (!field)
+            return ERR_NO_MEMORY;
+        field->seen = from->seen;
+        field->has_fractions = from->has_fractions;
+    }
+    return ERR_OK;
+}
+
 /* Returns the unescaped name, or null if an escape is invalid or memory runs out. */
 static struct slice name_of(const struct query_json_member *member, struct text *scratch)
 {
@@ -142,6 +178,13 @@ static enum shown shown_of(const struct query_field *field)
 
 const char *query_fields_type(const struct query_field *field)
 {
+    static const char *const declared[] = {[SYNTAX_INTEGER] = "INTEGER",
+                                           [SYNTAX_REAL] = "REAL",
+                                           [SYNTAX_TEXT] = "TEXT",
+                                           [SYNTAX_BOOLEAN] = "BOOLEAN",
+                                           [SYNTAX_JSON] = "BLOB STRING"};
+    if (field->type != SYNTAX_ANY)
+        return declared[field->type];
     enum shown shown = shown_of(field);
     return field->is_compared_with_key ? types[shown].beside_key : types[shown].declared;
 }

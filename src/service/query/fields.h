@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/query/json.h"
+#include "service/syntax/syntax.h"
 
 enum query_fields_limit {
     QUERY_FIELDS_MAX = 512,           /* fields discovered in a sample */
@@ -15,8 +16,9 @@ struct query_field {
     char *name;     /* column name: unescaped UTF-8, unique even if case is ignored */
     char *spelling; /* preferred member name in a value; may differ from name in case */
     uint32_t name_size;
-    uint32_t seen;   /* bit n: a value of enum query_json_kind n was seen */
-    uint64_t record; /* number of the last sampled record that had the field */
+    uint32_t seen;         /* bit n: a value of enum query_json_kind n was seen */
+    uint64_t record;       /* number of the last sampled record that had the field */
+    enum syntax_type type; /* as a source declares it */
     bool has_fractions;
     bool has_spellings; /* the sample has variants of the name that differ in case */
     bool is_ambiguous;  /* a single record has variants that differ in case */
@@ -29,6 +31,7 @@ struct query_fields {
     size_t count;
     size_t capacity;
     uint64_t record_count; /* number of records sampled */
+    bool is_declared;      /* the list is complete, and queries cannot add to it */
 };
 
 void query_fields_deinit(struct query_fields *fields);
@@ -39,6 +42,14 @@ NODISCARD enum err query_fields_discover(struct query_fields *fields, struct sli
 struct query_field *query_fields_find(const struct query_fields *fields, struct slice name);
 /* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
 struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
+/* Replaces the fields with the columns of a source, unless it has only a watermark. Errors:
+ * ERR_NO_MEMORY. */
+NODISCARD enum err query_fields_declare(struct query_fields *fields,
+                                        const struct syntax_statement *source);
+/* Adds the fields of another list that the first one lacks. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);
+/* Returns false if the value does not begin like a JSON object. */
+bool query_fields_is_object(struct slice value);
 /* Returns the column type to declare to SQLite. The type causes no conversions, so each value keeps
  * the type it has in its record. The exception is a field that is compared with _key: there, a
  * number equals the string of its digits. */

@@ -18,6 +18,7 @@ static const struct hint syntax[] = {
     {"show", FIRST, "To list the topics, use SELECT name FROM sys.topics."},
     {"describe", FIRST, "SELECT * FROM topic LIMIT 1 shows the columns of a topic."},
     {"desc", FIRST, "SELECT * FROM topic LIMIT 1 shows the columns of a topic."},
+    {"final", HERE, "EMIT FINAL must end the query."},
     {"changes", HERE, "EMIT CHANGES must end the query and cannot be combined with LIMIT."},
     {"interval", BEFORE, QUERY_HINTS_TIME},
     {"top", BEFORE, "Use LIMIT at the end of the query to limit the number of rows."},

@@ -2,14 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/output.h"
 
-#include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "lib/base/base64.h"
-#include "lib/base/digits.h"
 #include "lib/json/json.h"
-#include "service/query/fields.h"
+#include "service/query/value.h"
 
 /* Makes a column name unique: a second id becomes id:1, as in SQLite's subqueries. */
 static void unique_name(sqlite3_stmt *statement, int column, struct text *out)
@@ -113,25 +110,6 @@ void query_output_add_columns(struct query_output *output, sqlite3_stmt *stateme
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-static void add_integer(struct text *out, int64_t number)
-{
-    if (number < 0)
-        text_add_text(out, "-");
-    digits_add(out, number < 0 ? -(uint64_t)number : (uint64_t)number);
-}
-
-/* Uses 15 significant digits, or 17 if that is needed to read back the same number. */
-static void add_real(struct text *out, double number)
-{
-    char text[40];
-    (void)snprintf(text, sizeof(text), "%.15g", number);
-    if (strtod(text, NULL) != number)
-        (void)snprintf(text, sizeof(text), "%.17g", number);
-    text_add_text(out, text);
-    if (!strpbrk(text, ".en"))
-        text_add_text(out, ".0");
-}
-
 static struct slice text_of(sqlite3_stmt *statement, int column)
 {
     const void *data = sqlite3_column_type(statement, column) == SQLITE_BLOB
@@ -142,39 +120,21 @@ static struct slice text_of(sqlite3_stmt *statement, int column)
 
 static void add_json(struct text *out, sqlite3_stmt *statement, int column)
 {
-    switch (sqlite3_column_type(statement, column)) {
-    case SQLITE_INTEGER:
-        add_integer(out, sqlite3_column_int64(statement, column));
-        break;
-    case SQLITE_FLOAT: {
-        double number = sqlite3_column_double(statement, column);
-        if (isfinite(number))
-            add_real(out, number);
-        else
-            text_add_text(out, "null");
-        break;
-    }
-    case SQLITE_TEXT:
-        json_quote(out, text_of(statement, column), JSON_PLAIN);
-        break;
-    case SQLITE_BLOB:
-        text_add_text(out, "{\"base64\":\"");
-        base64_add(out, text_of(statement, column), BASE64_PADDED);
-        text_add_text(out, "\"}");
-        break;
-    default:
-        text_add_text(out, "null");
-    }
+    struct query_value value;
+    if (query_value_read(sqlite3_column_value(statement, column), &value))
+        query_value_add_json(out, &value);
+    else
+        out->failed = true;
 }
 
 static void add_csv(struct text *out, sqlite3_stmt *statement, int column)
 {
     switch (sqlite3_column_type(statement, column)) {
     case SQLITE_INTEGER:
-        add_integer(out, sqlite3_column_int64(statement, column));
+        add_json(out, statement, column);
         break;
     case SQLITE_FLOAT:
-        add_real(out, sqlite3_column_double(statement, column));
+        query_value_add_real(out, sqlite3_column_double(statement, column));
         break;
     case SQLITE_TEXT:
         add_csv_text(out, text_of(statement, column));

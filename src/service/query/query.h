@@ -7,6 +7,7 @@
 
 struct query;      /* the query service; all functions run on core 0 */
 struct query_call; /* a running query */
+struct query_fields;
 
 enum query_limit {
     QUERY_WORK_SECONDS_MAX = 300, /* time limit of a query, excluding waits for its client */
@@ -64,6 +65,13 @@ int64_t query_snapshot_integer(const struct query_rows *rows, size_t row, size_t
 
 /* --- The query service --- */
 
+/* What the definitions of continuous queries say about a topic. The query copies it at once. */
+struct query_declaration {
+    struct slice source;               /* the text of its CREATE SOURCE, or null */
+    const struct query_fields *fields; /* the columns of the view that writes it, or NULL */
+    bool is_changing;                  /* that view replaces rows, so FROM means LATEST */
+};
+
 struct query_options {
     struct reactor *reactor;
     const char *data_dir; /* large sorts spill to a subdirectory of it; NULL disables spilling */
@@ -72,6 +80,9 @@ struct query_options {
      * callback or its result is NULL, values are not decoded. */
     struct schemas *(*schemas_find)(void *arg, const struct security_principal *principal);
     void *schemas_arg;
+    /* Fills in the zeroed declaration of a topic; runs on core 0. May be NULL. */
+    void (*describe)(void *arg, const struct broker_topic *topic, struct query_declaration *out);
+    void *describe_arg;
     const struct query_table *tables; /* additional system tables; must outlive the service */
     size_t table_count;
 };

@@ -156,8 +156,10 @@ static int sort_file_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *oute
 {
     struct query_sort *sort = vfs->pAppData;
     struct sort_file *file = file_of(outer);
+    if (name) /* the state file of a continuous query */
+        return sort->base->xOpen(sort->base, name, outer, flags, out_flags);
     *file = (struct sort_file){.sort = sort};
-    if (name || !sort->directory) /* queries use only temporary files */
+    if (!sort->directory)
         return SQLITE_CANTOPEN;
     file->path = path_new(sort);
     if (!file->path)

@@ -2,67 +2,43 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/table_names.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
+
+#include "service/syntax/token.h"
 
 #define DEPTH_MAX 64 /* nesting of parentheses; deeper names are not renamed */
 
 struct token {
     char *start; /* for a quoted name, after the opening quote */
     size_t size;
-    char kind; /* 'n': name or keyword; 's': string; 0: end; otherwise the character */
+    char
+        kind; /* 'n': name or keyword; 's': literal or parameter; 0: end; otherwise the character */
     bool is_quoted;
 };
 
 struct scan {
-    char *at;
+    struct slice rest;
     size_t depth;
     bool is_list[DEPTH_MAX]; /* inside the table list of a FROM clause */
 };
 
-static char *skip_blanks(char *at)
-{
-    for (;;) {
-        if (isspace((unsigned char)*at)) {
-            at++;
-        } else if (at[0] == '-' && at[1] == '-') {
-            at += strcspn(at, "\n");
-        } else if (at[0] == '/' && at[1] == '*') {
-            char *end = strstr(at + 2, "*/");
-            at = end ? end + 2 : at + strlen(at);
-        } else {
-            return at;
-        }
-    }
-}
-
-static bool is_name_byte(char c)
-{
-    return isalnum((unsigned char)c) || c == '_' || c == '$' || (c & 0x80);
-}
-
 static struct token token_next(struct scan *scan)
 {
-    char *at = skip_blanks(scan->at);
-    struct token token = {.start = at, .size = 1, .kind = *at};
-    if (*at && strchr("'\"`[", *at)) {
-        char close = *at == '[' ? ']' : *at;
-        char *end = strchr(at + 1, close);
-        token = (struct token){.start = at + 1,
-                               .size = end ? (size_t)(end - at - 1) : strlen(at + 1),
-                               .kind = *at == '\'' ? 's' : 'n',
-                               .is_quoted = true};
-        scan->at = token.start + token.size + (end ? 1 : 0);
-        return token;
-    }
-    size_t size = 0;
-    while (is_name_byte(at[size]))
-        size++;
-    if (size > 0)
-        token = (struct token){.start = at, .size = size, .kind = 'n'};
-    scan->at = at + (*at ? token.size : 0);
+    struct syntax_token next = syntax_token_next(&scan->rest);
+    struct slice inner = syntax_token_inner(&next);
+    struct token token = {(char *)inner.data, inner.size, 's', next.kind == SYNTAX_QUOTED};
+    if (syntax_token_is_name(&next))
+        token.kind = 'n';
+    else if (next.kind == SYNTAX_END || next.kind == SYNTAX_SIGN)
+        token.kind = *token.start;
     return token;
+}
+
+static bool is_before_dot(const struct scan *scan)
+{
+    struct scan ahead = {.rest = scan->rest};
+    return token_next(&ahead).kind == '.';
 }
 
 static bool is_word(const struct token *token, const char *const *words)
@@ -96,7 +72,7 @@ static bool table_next(struct scan *scan, struct token *before, bool has_qualifi
         else if (is_word(&token, ends))
             scan->is_list[depth] = false;
         bool is_table = is_word(&last, begins) || (last.kind == ',' && scan->is_list[depth]);
-        bool is_qualifier = has_qualifiers && last.kind != '.' && *skip_blanks(scan->at) == '.';
+        bool is_qualifier = has_qualifiers && last.kind != '.' && is_before_dot(scan);
         *out = token;
         if (token.kind == 'n' && (is_table || is_qualifier))
             return true;
@@ -106,7 +82,7 @@ static bool table_next(struct scan *scan, struct token *before, bool has_qualifi
 /* Replaces the first byte of spelling wherever it is used as a table name. */
 static void rename_all(char *sql, const char *spelling, size_t size, char first)
 {
-    struct scan scan = {.at = sql};
+    struct scan scan = {.rest = slice_text(sql)};
     struct token before = {0}, table;
     while (table_next(&scan, &before, true, &table))
         if (table.size == size && memcmp(table.start, spelling, size) == 0)
@@ -115,7 +91,7 @@ static void rename_all(char *sql, const char *spelling, size_t size, char first)
 
 void query_table_names_disambiguate(char *sql, const char *name, char *firsts, size_t *count)
 {
-    struct scan scan = {.at = sql};
+    struct scan scan = {.rest = slice_text(sql)};
     struct token before = {0}, table;
     char spelling[256];
     size_t size = strlen(name);
@@ -138,7 +114,7 @@ void query_table_names_visit(char *sql, query_table_names_fn visit, void *arg)
     static const char *const comparisons[] = {"IN", "IS", NULL};
     static const char *const fillers[] = {"NOT", "SELECT", "DISTINCT", NULL};
     static const char *const before_others[] = {"AS", "FROM", "JOIN", NULL};
-    struct scan scan = {.at = sql};
+    struct scan scan = {.rest = slice_text(sql)};
     struct token token, last = {0};
     struct slice left = SLICE_NULL; /* the previous name */
     bool is_left_key = false, compares = false;
@@ -146,9 +122,9 @@ void query_table_names_visit(char *sql, query_table_names_fn visit, void *arg)
         bool is_comparison = strchr("=<>!", token.kind) || is_word(&token, comparisons);
         compares |= is_comparison;
         if (is_comparison || strchr("(.", token.kind) || is_word(&token, fillers) ||
-            *skip_blanks(scan.at) == '.')
+            is_before_dot(&scan))
             continue;
-        bool is_column = token.kind == 'n' && !is_word(&last, before_others) && last.kind != ':';
+        bool is_column = token.kind == 'n' && !is_word(&last, before_others);
         bool is_key = is_column && token.size == 4 && strncasecmp(token.start, "_key", 4) == 0;
         if (is_key && compares && left.data)
             visit(arg, left, true);
@@ -166,7 +142,7 @@ struct slice query_table_names_column(char *sql, const char *message)
     const char *advice = strstr(message, "\" - should this be");
     if (advice && advice > message && message[0] == '"')
         return slice_make(message + 1, (size_t)(advice - message - 1));
-    struct scan scan = {.at = sql};
+    struct scan scan = {.rest = slice_text(sql)};
     struct slice whole = slice_text(message);
     size_t size = 0;
     /* A quoted name may contain dots, so take the longest name that ends the message. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "service/query/cursor.h"
+#include "service/query/declaration.h"
 #include "service/query/hints.h"
 #include "service/query/lookup.h"
 #include "service/query/recent.h"
@@ -194,7 +195,9 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
     }
     discover_fields(topic);
     topic->table = strdup(table);
-    if (!topic->table) {
+    enum err err = topic->table ? query_declaration_apply(topic) : ERR_NO_MEMORY;
+    if (err) {
+        diag_set(&engine->meter->diag, "The topic cannot be opened: %s.", err_text(err));
         query_topic_close(topic);
         return QUERY_SOURCE_FAILED;
     }
@@ -232,28 +235,32 @@ static void add_name(struct text *out, const char *name)
     text_add_text(out, "\" ");
 }
 
+void query_topic_add_columns(const struct query_fields *fields, struct text *sql)
+{
+    for (size_t i = 0; i < COUNT_OF(columns); i++) {
+        add_name(sql, columns[i][0]);
+        text_add_format(sql, "%s%s", columns[i][1], i + 1 < COUNT_OF(columns) ? "," : "");
+    }
+    for (size_t i = 0; i < fields->count; i++) {
+        text_add_text(sql, ",");
+        add_name(sql, fields->list[i].name);
+        text_add_text(sql, query_fields_type(&fields->list[i]));
+    }
+}
+
 static int declare(sqlite3 *db, struct query_topic *topic)
 {
     struct text sql;
     text_init(&sql);
     text_add_text(&sql, "CREATE TABLE topic(");
-    for (size_t i = 0; i < COUNT_OF(columns); i++) {
-        add_name(&sql, columns[i][0]);
-        text_add_format(&sql, "%s%s", columns[i][1], i + 1 < COUNT_OF(columns) ? "," : "");
-    }
-    for (size_t i = 0; i < topic->fields.count; i++) {
-        text_add_text(&sql, ",");
-        add_name(&sql, topic->fields.list[i].name);
-        text_add_text(&sql, query_fields_type(&topic->fields.list[i]));
-    }
+    query_topic_add_columns(&topic->fields, &sql);
     text_add_text(&sql, ")");
     int result = sql.failed ? SQLITE_NOMEM : sqlite3_declare_vtab(db, sql.data);
     text_deinit(&sql);
     return result;
 }
 
-/* Drops fields that have the name of a built-in column, which they would hide. */
-static void drop_fields(struct query_fields *fields)
+void query_topic_drop_fields(struct query_fields *fields)
 {
     size_t count = 0;
     for (size_t i = 0; i < fields->count; i++) {
@@ -278,7 +285,7 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     if (!table)
         return SQLITE_NOMEM;
     table->topic = topic;
-    drop_fields(&topic->fields);
+    query_topic_drop_fields(&topic->fields);
     int result = declare(db, topic);
     if (result)
         free(table);

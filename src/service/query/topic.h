@@ -21,8 +21,9 @@ struct query_topic {
     char *table;                  /* table name in the database */
     struct query_lookup *lookups; /* see service/query/lookup.h */
     int64_t record_count;         /* estimate */
-    bool is_recent;  /* a newest-first scan (recent.h) is reading the topic, so any order will do */
-    bool is_changed; /* fields were added since the table was created */
+    bool is_recent; /* a newest-first scan (recent.h) is reading the topic, so any order will do */
+    bool is_changing;               /* a view that replaces rows writes the topic */
+    bool is_changed;                /* fields were added since the table was created */
     enum query_topic_search search; /* the result for the last missing field */
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
@@ -39,6 +40,10 @@ struct query_reader_cache *query_topic_cache(struct query_topic *topic, uint32_t
 /* Returns the name of a built-in column, or NULL if index is past the last one. */
 const char *query_topic_column(size_t index);
 bool query_topic_is_column(struct slice name);
+/* Drops fields that have the name of a built-in column, which they would hide. */
+void query_topic_drop_fields(struct query_fields *fields);
+/* Appends the definitions of the built-in columns and of the fields, separated by commas. */
+void query_topic_add_columns(const struct query_fields *fields, struct text *sql);
 /* Unlike the two functions above, these cover both the built-in columns and the JSON fields. */
 size_t query_topic_column_count(const struct query_topic *topic);
 const char *query_topic_name_of(const struct query_topic *topic, size_t column);

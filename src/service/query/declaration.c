@@ -1,0 +1,65 @@
+// Fetches the declaration of a topic from core 0.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/declaration.h"
+
+#include <stdlib.h>
+
+struct fetch {
+    struct query_core_call core_call;
+    const struct query_options *options;
+    const struct broker_topic *topic;
+    struct text source;
+    struct query_fields fields;
+    bool is_changing;
+    enum err err;
+};
+
+static void fetch_run(struct core *core, struct query_core_call *core_call)
+{
+    struct fetch *fetch = CONTAINER_OF(core_call, struct fetch, core_call);
+    struct query_declaration declaration = {0};
+    fetch->options->describe(fetch->options->describe_arg, fetch->topic, &declaration);
+    fetch->is_changing = declaration.is_changing;
+    text_add(&fetch->source, declaration.source);
+    if (declaration.fields)
+        fetch->err = query_fields_merge(&fetch->fields, declaration.fields);
+    query_core_call_reply(core_call);
+}
+
+static enum err declare(struct query_fields *fields, struct slice text)
+{
+    struct arena arena;
+    struct syntax_statement source;
+    struct syntax_error error;
+    arena_init(&arena, 0);
+    enum err err = syntax_parse(&arena, text, &source, &error);
+    if (!err)
+        err = query_fields_declare(fields, &source);
+    arena_deinit(&arena);
+    return err;
+}
+
+enum err query_declaration_apply(struct query_topic *topic)
+{
+    if (!topic->engine->options->describe)
+        return ERR_OK;
+    struct fetch *fetch = calloc(1, sizeof(*fetch));
+    if (!fetch)
+        return ERR_NO_MEMORY;
+    fetch->core_call.run = fetch_run;
+    fetch->options = topic->engine->options;
+    fetch->topic = topic->source.topic;
+    query_core_call_send(topic->engine->replies, &fetch->core_call);
+    if (!query_core_call_wait(&fetch->core_call))
+        return ERR_CLOSED; /* fetch must not be freed */
+    topic->is_changing = fetch->is_changing;
+    enum err err = fetch->source.failed ? ERR_NO_MEMORY : fetch->err;
+    if (!err)
+        err = query_fields_merge(&topic->fields, &fetch->fields);
+    if (!err)
+        err = declare(&topic->fields, text_slice(&fetch->source));
+    text_deinit(&fetch->source);
+    query_fields_deinit(&fetch->fields);
+    free(fetch);
+    return err;
+}

@@ -1,0 +1,8 @@
+// Applies the definitions of sources and views to the topics of an ad-hoc query.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/query/topic.h"
+
+/* Sets the topic's declared fields and is_changing. Errors: ERR_NO_MEMORY, ERR_CLOSED. */
+NODISCARD enum err query_declaration_apply(struct query_topic *topic);

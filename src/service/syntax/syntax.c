@@ -1,0 +1,371 @@
+// Parses CREATE, ALTER and DROP, and divides scripts into statements.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/syntax/syntax.h"
+
+#include "service/syntax/token.h"
+
+#define COMMIT_MS_MAX 30000
+
+bool syntax_script_next(struct slice *script, struct slice *out)
+{
+    struct slice statement = SLICE_NULL;
+    for (struct syntax_token token; (token = syntax_token_next(script)).kind;) {
+        if (!syntax_token_is(&token, ";")) {
+            statement.data = statement.data ? statement.data : token.text.data;
+            statement.size = (size_t)(script->data - statement.data);
+        } else if (statement.data) {
+            break;
+        }
+    }
+    if (statement.data)
+        *out = statement;
+    return statement.data != NULL;
+}
+
+bool syntax_is_definition(struct slice text)
+{
+    struct syntax_token first = syntax_token_next(&text), second = syntax_token_next(&text);
+    return syntax_token_is(&first, "CREATE ALTER DROP") ||
+           (syntax_token_is(&first, "EXPLAIN") && syntax_token_is(&second, "CREATE"));
+}
+
+/* After the first error the parser takes no more tokens, so only the end needs to check err. */
+struct parser {
+    struct syntax_tokens tokens;
+    uint32_t at;
+    enum err err;
+    struct syntax_statement *statement;
+};
+
+static const struct syntax_token *peek(const struct parser *parser)
+{
+    return &parser->tokens.list[parser->at];
+}
+
+static void refuse(struct parser *parser, uint32_t at, const char *message)
+{
+    if (!parser->err)
+        parser->err = syntax_token_fail(&parser->tokens, at, "%s", message);
+}
+
+static void expected(struct parser *parser, const char *what)
+{
+    if (!parser->err)
+        parser->err =
+            syntax_token_fail(&parser->tokens, parser->at, "Syntax error: expected %s.", what);
+}
+
+static bool take(struct parser *parser, const char *words)
+{
+    bool is_it = !parser->err && syntax_token_is(peek(parser), words);
+    parser->at += is_it;
+    return is_it;
+}
+
+static void require(struct parser *parser, const char *word)
+{
+    if (!take(parser, word))
+        expected(parser, word);
+}
+
+static size_t offset_here(const struct parser *parser)
+{
+    return (size_t)(peek(parser)->text.data - parser->tokens.text.data);
+}
+
+static struct slice take_name(struct parser *parser)
+{
+    struct slice name = syntax_token_inner(peek(parser));
+    if (!syntax_token_is_name(peek(parser)) || name.size == 0 || memchr(name.data, 0, name.size))
+        expected(parser, "a name");
+    if (parser->err)
+        return SLICE_NULL;
+    name = syntax_token_unquote(peek(parser), parser->tokens.arena);
+    if (!name.data)
+        parser->err = syntax_token_no_memory(&parser->tokens);
+    parser->at++;
+    if (syntax_token_is(peek(parser), ". -"))
+        refuse(parser, parser->at - 1, "Put a name that contains . or - in double quotes.");
+    return name;
+}
+
+static void take_object(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    if (take(parser, "SOURCE")) {
+        statement->object = SYNTAX_SOURCE;
+    } else if (take(parser, "SINK")) {
+        statement->object = SYNTAX_SINK;
+    } else if (take(parser, "MATERIALIZED")) {
+        statement->object = SYNTAX_VIEW;
+        require(parser, "VIEW");
+    } else {
+        expected(parser, "SOURCE, MATERIALIZED VIEW or SINK. Topics themselves are read-only");
+    }
+    if (statement->verb == SYNTAX_CREATE && take(parser, "IF")) {
+        require(parser, "NOT");
+        require(parser, "EXISTS");
+        statement->if_not_exists = true;
+    } else if (statement->verb == SYNTAX_DROP && take(parser, "IF")) {
+        require(parser, "EXISTS");
+        statement->if_exists = true;
+    }
+    statement->target_offset = statement->name_offset = offset_here(parser);
+    statement->target = statement->name = take_name(parser);
+}
+
+/* --- sources ---------------------------------------------------------------------------------- */
+
+static enum syntax_type take_type(struct parser *parser)
+{
+    static const char *const names[] = {
+        [SYNTAX_ANY] = "ANY",
+        [SYNTAX_INTEGER] = "INTEGER INT BIGINT SMALLINT TINYINT",
+        [SYNTAX_REAL] = "REAL DOUBLE FLOAT",
+        [SYNTAX_TEXT] = "TEXT VARCHAR STRING",
+        [SYNTAX_BOOLEAN] = "BOOLEAN BOOL",
+        [SYNTAX_JSON] = "JSON JSONB",
+    };
+    for (size_t type = 0; type < COUNT_OF(names); type++)
+        if (take(parser, names[type])) {
+            (void)take(parser, "PRECISION");
+            return (enum syntax_type)type;
+        }
+    if (!syntax_token_is(peek(parser), ", )"))
+        expected(parser, "INTEGER, REAL, TEXT, BOOLEAN, JSON or ANY. A time is an INTEGER of "
+                         "milliseconds since 1970");
+    return SYNTAX_ANY;
+}
+
+static const struct syntax_column *column_find(const struct syntax_statement *statement,
+                                               struct slice name)
+{
+    for (size_t i = 0; i < statement->column_count; i++)
+        if (syntax_token_alike(statement->columns[i].name, name))
+            return &statement->columns[i];
+    return NULL;
+}
+
+static void take_column(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    uint32_t at = parser->at;
+    struct syntax_column column = {.name = take_name(parser)};
+    column.type = take_type(parser);
+    if (column_find(statement, column.name))
+        refuse(parser, at, "This column is declared twice.");
+    else if (statement->column_count == SYNTAX_COLUMNS_MAX)
+        refuse(parser, at, "The source has too many columns.");
+    else if (!parser->err)
+        statement->columns[statement->column_count++] = column;
+}
+
+static void take_watermark(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    if (statement->time_column.data)
+        refuse(parser, parser->at, "A source has only one WATERMARK.");
+    statement->time_column = take_name(parser);
+    require(parser, "AS");
+    if (!syntax_token_is_name(peek(parser)) ||
+        !syntax_token_alike(syntax_token_inner(peek(parser)), syntax_token_inner(peek(parser) - 2)))
+        expected(parser, "the same column, as in WATERMARK FOR ts AS ts - INTERVAL '5' SECOND");
+    parser->at += !parser->err;
+    if (!take(parser, "-"))
+        return;
+    statement->delay_ms = peek(parser)->interval_ms;
+    if (peek(parser)->kind == SYNTAX_INTERVAL ||
+        (peek(parser)->kind == SYNTAX_NUMBER &&
+         syntax_token_duration(peek(parser)->text, SLICE_LITERAL("ms"), &statement->delay_ms)))
+        parser->at++;
+    else
+        expected(parser, "a delay such as INTERVAL '5' SECOND");
+}
+
+static void take_source(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    uint32_t time_at = 0;
+    statement->columns =
+        arena_alloc_array(parser->tokens.arena, MIN(parser->tokens.count, SYNTAX_COLUMNS_MAX),
+                          sizeof(*statement->columns));
+    if (!statement->columns)
+        parser->err = syntax_token_no_memory(&parser->tokens);
+    require(parser, "(");
+    do {
+        if (syntax_token_is(peek(parser) + 1, "FOR") && take(parser, "WATERMARK")) {
+            time_at = ++parser->at;
+            take_watermark(parser);
+        } else {
+            take_column(parser);
+        }
+    } while (take(parser, ","));
+    require(parser, ")");
+    if (!time_at || statement->column_count == 0 ||
+        syntax_token_alike(statement->time_column, SLICE_LITERAL("_timestamp")))
+        return;
+    const struct syntax_column *time = column_find(statement, statement->time_column);
+    if (!time || (time->type != SYNTAX_INTEGER && time->type != SYNTAX_ANY))
+        refuse(parser, time_at, "A WATERMARK needs a column of type INTEGER, or _timestamp.");
+}
+
+/* --- views and sinks -------------------------------------------------------------------------- */
+
+static bool is_value(const struct syntax_token *token, const char *word)
+{
+    return syntax_token_alike(syntax_token_inner(token), slice_text(word));
+}
+
+static bool read_duration(const struct syntax_token *token, int64_t *out_ms)
+{
+    *out_ms = token->interval_ms;
+    return (token->kind == SYNTAX_INTERVAL ||
+            syntax_token_duration(syntax_token_inner(token), SLICE_NULL, out_ms)) &&
+           *out_ms > 0;
+}
+
+/* Returns NULL, or the message for an invalid option. */
+static const char *option_set(struct syntax_options *options, const struct syntax_token *name,
+                              const struct syntax_token *value)
+{
+    int64_t number = -1;
+    bool is_number = text_parse_i64(syntax_token_inner(value), &number) && number >= 0;
+    if (is_value(name, "start")) {
+        options->start_ms = MAX(number, (int64_t)0);
+        options->start = is_number                   ? SYNTAX_AT_TIME
+                         : is_value(value, "latest") ? SYNTAX_LATEST
+                                                     : SYNTAX_EARLIEST;
+        return options->start != SYNTAX_EARLIEST || is_value(value, "earliest")
+                   ? NULL
+                   : "The option start is 'earliest', 'latest' or milliseconds since 1970.";
+    }
+    if (is_value(name, "on_error")) {
+        options->on_error = is_value(value, "skip")    ? SYNTAX_SKIP
+                            : is_value(value, "pause") ? SYNTAX_PAUSE_ON_ERROR
+                                                       : SYNTAX_DEAD_LETTER;
+        return options->on_error != SYNTAX_DEAD_LETTER || is_value(value, "dead_letter")
+                   ? NULL
+                   : "The option on_error is 'dead_letter', 'skip' or 'pause'.";
+    }
+    if (is_value(name, "parallelism")) {
+        options->parallelism = (uint32_t)number;
+        return number >= 1 && number <= SYNTAX_PARALLELISM_MAX
+                   ? NULL
+                   : "The option parallelism is a number from 1 to 256.";
+    }
+    if (is_value(name, "commit"))
+        return read_duration(value, &options->commit_ms) && options->commit_ms <= COMMIT_MS_MAX
+                   ? NULL
+                   : "The option commit is a duration from '1ms' to '30s'.";
+    if (!is_value(name, "idle") && !is_value(name, "ttl"))
+        return "The options are start, idle, on_error, parallelism, ttl and commit.";
+    return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
+                   is_value(value, "off")
+               ? NULL
+               : "This option is a duration such as '10s', or 'off'.";
+}
+
+static void take_options(struct parser *parser)
+{
+    uint32_t first = parser->at + 1;
+    require(parser, "(");
+    do {
+        uint32_t at = parser->at;
+        (void)take_name(parser);
+        require(parser, "=");
+        if (parser->err)
+            return;
+        const struct syntax_token *list = parser->tokens.list;
+        for (uint32_t i = first; i < at; i += 4)
+            if (syntax_token_alike(syntax_token_inner(&list[i]), syntax_token_inner(&list[at])))
+                refuse(parser, at, "This option is given twice.");
+        const char *message = option_set(&parser->statement->options, &list[at], peek(parser));
+        if (message)
+            refuse(parser, at, message);
+        else
+            parser->at++;
+    } while (take(parser, ","));
+    require(parser, ")");
+}
+
+static void take_query(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    if (statement->object == SYNTAX_SINK) {
+        require(parser, "INTO");
+        statement->target_offset = offset_here(parser);
+        statement->target = take_name(parser);
+    }
+    if (take(parser, "WITH"))
+        take_options(parser);
+    require(parser, "AS");
+    if (!syntax_token_is(peek(parser), "SELECT WITH"))
+        expected(parser, "SELECT");
+    const uint8_t *start = peek(parser)->text.data;
+    while (!parser->err && peek(parser)->kind && !syntax_token_is(peek(parser), ";"))
+        parser->at++;
+    if (!parser->err) {
+        struct slice last = peek(parser)[-1].text;
+        statement->select = slice_make(start, (size_t)(last.data + last.size - start));
+    }
+}
+
+static void take_create(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    statement->verb = SYNTAX_CREATE;
+    statement->or_replace = take(parser, "OR");
+    if (statement->or_replace)
+        require(parser, "REPLACE");
+    take_object(parser);
+    if (statement->or_replace && statement->if_not_exists)
+        refuse(parser, 0, "OR REPLACE and IF NOT EXISTS cannot be combined.");
+    if (statement->object != SYNTAX_SOURCE)
+        take_query(parser);
+    else if (statement->is_explain)
+        refuse(parser, 0, "EXPLAIN applies to materialized views and sinks.");
+    else
+        take_source(parser);
+}
+
+static void take_statement(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    statement->emit = syntax_token_strip_emit(&parser->tokens);
+    statement->is_explain = take(parser, "EXPLAIN");
+    if (take(parser, "CREATE")) {
+        take_create(parser);
+    } else if (take(parser, "DROP")) {
+        statement->verb = SYNTAX_DROP;
+        take_object(parser);
+    } else {
+        require(parser, "ALTER");
+        take_object(parser);
+        if (statement->object == SYNTAX_SOURCE)
+            refuse(parser, 1, "To change a source, use CREATE OR REPLACE SOURCE.");
+        statement->verb = take(parser, "PAUSE") ? SYNTAX_PAUSE : SYNTAX_RESUME;
+        if (statement->verb == SYNTAX_RESUME && !take(parser, "RESUME"))
+            expected(parser, "PAUSE or RESUME");
+    }
+    if (syntax_token_is(peek(parser), ";"))
+        refuse(parser, parser->at, "Only one statement is allowed per query.");
+    if (peek(parser)->kind || (statement->emit && !statement->select.data))
+        expected(parser, "the end of the statement");
+}
+
+enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_statement *out,
+                      struct syntax_error *error)
+{
+    struct syntax_statement statement = {
+        .text = arena_copy(arena, slice_or_empty(text)),
+        .options = {.idle_ms = 10000, .commit_ms = 100, .parallelism = 1}};
+    struct parser parser = {.tokens = {.text = statement.text, .arena = arena, .error = error},
+                            .statement = &statement};
+    if (!statement.text.data)
+        return syntax_token_no_memory(&parser.tokens);
+    if (syntax_is_definition(statement.text) && !(parser.err = syntax_token_list(&parser.tokens)))
+        take_statement(&parser);
+    if (!parser.err)
+        *out = statement;
+    return parser.err;
+}

@@ -1,0 +1,32 @@
+// Fuzzes the parsers: errors lie within the text, and a plain query is not changed by rewriting.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/syntax/select.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void parse(struct arena *arena, struct slice text)
+{
+    struct syntax_error error = {.offset = SIZE_MAX};
+    struct syntax_statement statement;
+    struct text out = {0};
+    if (!syntax_parse(arena, text, &statement, &error) && statement.select.data)
+        text = statement.select;
+    CHECK(error.offset == SIZE_MAX || error.offset <= text.size);
+    struct syntax_select select = {.tokens = {.text = text, .arena = arena, .error = &error}};
+    if (syntax_select_parse(&select))
+        return;
+    syntax_select_rewrite(&select, &out);
+    CHECK(select.has_additions || out.failed || slice_equal(text_slice(&out), text));
+    CHECK(syntax_select_origin(&select, out.size / 2) <= text.size);
+    text_deinit(&out);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (struct slice script = slice_make(data, size), text; syntax_script_next(&script, &text);)
+        parse(&arena, text);
+    arena_deinit(&arena);
+    return 0;
+}
