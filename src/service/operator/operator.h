@@ -49,6 +49,8 @@ struct slice operator_plan_saved(const struct operator_plan *plan);
 /* Errors: those of operator_plan_new(), and ERR_CORRUPT. */
 NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *meter,
                                       struct operator_plan **out, struct syntax_error *error);
+/* Returns the members of the JSON values that the query writes, for struct query_declaration. */
+const struct query_fields *operator_plan_fields(const struct operator_plan *plan);
 void operator_plan_free(struct operator_plan *plan); /* NULL is allowed */
 
 /* A topic that the query reads. A topic that is used both as a stream and through LATEST is two
@@ -142,7 +144,7 @@ NODISCARD enum err operator_commit(struct operator_task *task, struct operator_m
 NODISCARD enum err operator_rollback(struct operator_task *task);
 
 /* Sets the number of an input's partitions. Call it for each input before the first step, and
- * between steps when a topic grows. Errors: ERR_NO_MEMORY. */
+ * between steps when it changes. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err operator_set_partitions(struct operator_task *task, size_t input,
                                            uint32_t count);
 struct operator_position {
@@ -153,8 +155,9 @@ struct operator_position {
 };
 struct operator_position operator_position(const struct operator_task *task, size_t input,
                                            uint32_t partition);
-/* Returns the last operator_step.attachment; it is valid until the next call that can fail. */
-struct slice operator_attachment(const struct operator_task *task);
+/* Sets a position between steps. The next step stores it, unless that step is rolled back. Moving
+ * backwards in a table forgets the rows of that partition. */
+void operator_seek(struct operator_task *task, size_t input, uint32_t partition, int64_t offset);
 uint64_t operator_state_size(const struct operator_task *task); /* in bytes, at the last commit */
 
 /* --- Steps --- */
@@ -193,9 +196,8 @@ struct operator_read {
 struct operator_step {
     const struct operator_read *reads;
     size_t read_count;
-    int64_t wall_ms;         /* since 1970 */
-    int64_t monotonic_ms;    /* measures idle time */
-    struct slice attachment; /* the caller's own state, stored with the positions; null: keep */
+    int64_t wall_ms;      /* since 1970 */
+    int64_t monotonic_ms; /* measures idle time */
 };
 
 struct operator_output {
@@ -205,6 +207,12 @@ struct operator_output {
     struct slice subject; /* the column _subject, or null */
 };
 
+#define OPERATOR_HEADER_REASON    "Leat-Reason"
+#define OPERATOR_HEADER_MESSAGE   "Leat-Message"
+#define OPERATOR_HEADER_TOPIC     "Leat-Topic"
+#define OPERATOR_HEADER_PARTITION "Leat-Partition"
+#define OPERATOR_HEADER_OFFSET    "Leat-Offset"
+
 struct operator_dead_letter {
     struct build_record record; /* with the headers that give its origin and reason */
     /* "late", "no_time", "not_json", "unknown_schema", "sql_error" or "too_large" */
@@ -212,7 +220,7 @@ struct operator_dead_letter {
     const char *message;
     size_t input;
     uint32_t partition;
-    int64_t offset;
+    int64_t offset; /* -1 for a row of a group or window, which has no single origin */
 };
 
 struct operator_change {

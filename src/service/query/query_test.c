@@ -128,8 +128,8 @@ static void other_dialects_get_advice(void **state)
     };
     const char *const times[][2] = {
         {"SELECT * FROM orders WHERE _timestamp > now()", "There is no function now."},
-        {"SELECT * FROM orders WHERE _timestamp > 5 - INTERVAL '1 hour'",
-         "Syntax error near \"'1 hour'\"."},
+        {"SELECT * FROM orders WHERE _timestamp > 5 - INTERVAL hour",
+         "Syntax error near \"hour\"."},
         {"SELECT * FROM orders WHERE _timestamp < '2026-12-24'",
          "_timestamp is a number, not a string."},
         {"SELECT * FROM orders WHERE _timestamp > datetime('now', '-1 hour')",

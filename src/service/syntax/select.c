@@ -330,7 +330,7 @@ static struct syntax_block *read_query(struct outline *outline, struct syntax_ra
                                        struct syntax_block *parent)
 {
     struct definition *outer = outline->definitions;
-    struct syntax_block *first = NULL;
+    struct syntax_block *first = NULL, **arm = &first;
     uint32_t at = syntax_select_find(outline->select, range, "SELECT VALUES");
     uint32_t with =
         syntax_select_find(outline->select, (struct syntax_range){range.begin, at}, "WITH");
@@ -345,7 +345,8 @@ static struct syntax_block *read_query(struct outline *outline, struct syntax_ra
             .parent = parent, .at = at, .is_top = outline->depth == 1, .joiner_at = joiner_at};
         *outline->block_end = block;
         outline->block_end = &block->next;
-        first = first ? first : block;
+        *arm = block;
+        arm = &block->arm;
         range.begin = at;
         range.begin = joiner_at = syntax_select_find(outline->select, range, JOINERS);
         read_block(outline, joiner_at, block);

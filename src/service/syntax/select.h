@@ -27,6 +27,7 @@ enum syntax_clause {
 /* One SELECT keyword with its clauses: the query, a subquery, or an arm of a UNION. */
 struct syntax_block {
     struct syntax_block *next;
+    struct syntax_block *arm;    /* the next arm of the same compound, or NULL */
     struct syntax_block *parent; /* the block in which it is nested, or NULL */
     uint32_t at;                 /* the keyword */
     /* Without their keywords. An absent clause is {0, 0}. */

@@ -41,7 +41,7 @@ static const char *const templates[] = {
     [SYNTAX_TABLE_LATEST] =
         "(SELECT *$h FROM $n WHERE (+_partition, +_offset) IN (SELECT _partition, max(_offset) "
         "FROM $n WHERE _raw_key IS NOT NULL GROUP BY _partition, _raw_key) AND _raw_value IS NOT "
-        "NULL AND coalesce(_headers ->> '$.\"KV-Operation\"', '') NOT IN ('DEL', 'PURGE'))",
+        "NULL)",
     [SYNTAX_TABLE_TUMBLE] =
         "(SELECT " FLOOR " AS window_start, " FLOOR " + $s AS window_end, *$h FROM $n" HAS_TIME ")",
     [SYNTAX_TABLE_HOP] =
