@@ -104,6 +104,7 @@ PREFIXES_ALLOWED = {
 PARAMETERS_ALLOWED = {
     "src/lib/os/": "the table follows the kernel's own calls, plus the os",
     "src/service/query/": "SQLite says what its callbacks are given",
+    "src/service/operator/": "SQLite says what its callbacks are given",
 }
 GLOBALS_ALLOWED: dict[str, str] = {
     "query_allocator": "SQLite's allocator is global and has no context argument.",

@@ -14,7 +14,7 @@ struct fetch {
     enum err err;
 };
 
-static void fetch_run(struct core *core, struct query_core_call *core_call)
+static void declaration_copy(struct core *core, struct query_core_call *core_call)
 {
     struct fetch *fetch = CONTAINER_OF(core_call, struct fetch, core_call);
     struct query_declaration declaration = {0};
@@ -46,7 +46,7 @@ enum err query_declaration_apply(struct query_topic *topic)
     struct fetch *fetch = calloc(1, sizeof(*fetch));
     if (!fetch)
         return ERR_NO_MEMORY;
-    fetch->core_call.run = fetch_run;
+    fetch->core_call.run = declaration_copy;
     fetch->options = topic->engine->options;
     fetch->topic = topic->source.topic;
     query_core_call_send(topic->engine->replies, &fetch->core_call);

@@ -65,7 +65,7 @@ int64_t query_snapshot_integer(const struct query_rows *rows, size_t row, size_t
 
 /* --- The query service --- */
 
-/* What the definitions of continuous queries say about a topic. The query copies it at once. */
+/* The definitions of continuous queries that concern a topic. The query copies it at once. */
 struct query_declaration {
     struct slice source;               /* the text of its CREATE SOURCE, or null */
     const struct query_fields *fields; /* the columns of the view that writes it, or NULL */

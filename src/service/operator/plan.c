@@ -1,0 +1,510 @@
+// Makes plans: finds the inputs, completes what the operators need, and saves and explains them.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A saved plan is a list of values (values.c): the version and the statement; for each use of a
+// topic its exact name; and after the first use of an input, its time and fields.
+#include "service/operator/plan.h"
+
+#include <stdlib.h>
+
+#include "lib/base/duration.h"
+
+#define VERSION          1
+#define DELAY_MS_DEFAULT 5000
+#define PLAN_SIZE_MAX    (64 << 20)
+#define PROPERTIES_MAX   (8 + OPERATOR_INPUTS_MAX)
+
+/* --- inputs ----------------------------------------------------------------------------------- */
+
+static void source_load(struct operator_planner *planner, size_t input)
+{
+    struct operator_source *source = &planner->plan->sources[input];
+    struct slice *saved = &planner->saved;
+    source->declared_time = operator_values_take_bytes(saved);
+    if (source->declared_time.data)
+        source->declared_time = slice_text(operator_plan_format(
+            planner, "%.*s", (int)source->declared_time.size, source->declared_time.data));
+    source->delay_ms = operator_values_take_integer(saved);
+    planner->plan->summary.inputs[input].is_watermark_given = operator_values_take_integer(saved);
+    for (int64_t count = operator_values_take_integer(saved);
+         count > 0 && saved->data && !planner->err; count--) {
+        struct query_field *field =
+            query_fields_add(&source->fields, slice_or_empty(operator_values_take_bytes(saved)));
+        if (!field || source->fields.count > QUERY_FIELDS_NAMED_MAX) {
+            planner->err = syntax_token_no_memory(&planner->select.tokens);
+            return;
+        }
+        field->seen = (uint32_t)operator_values_take_integer(saved);
+        field->has_fractions = operator_values_take_integer(saved);
+        field->type =
+            (enum syntax_type)((uint64_t)operator_values_take_integer(saved) % (SYNTAX_JSON + 1));
+    }
+}
+
+static void source_save(const struct operator_plan *plan, size_t input, struct text *out)
+{
+    const struct operator_source *source = &plan->sources[input];
+    const struct query_value head[] = {
+        query_value_blob(source->declared_time), query_value_integer(source->delay_ms),
+        query_value_integer(plan->summary.inputs[input].is_watermark_given),
+        query_value_integer((int64_t)source->fields.count)};
+    operator_values_put(out, head, COUNT_OF(head));
+    for (const struct query_field *field = source->fields.list;
+         field < source->fields.list + source->fields.count; field++) {
+        const struct query_value values[] = {
+            query_value_blob(slice_text(field->name)), query_value_integer(field->seen),
+            query_value_integer(field->has_fractions), query_value_integer(field->type)};
+        operator_values_put(out, values, COUNT_OF(values));
+    }
+}
+
+static void source_describe(struct operator_planner *planner, struct operator_source *source,
+                            const struct operator_topic *topic)
+{
+    source->delay_ms = DELAY_MS_DEFAULT;
+    if (topic->source && topic->source->time_column.data) {
+        source->declared_time =
+            slice_text(operator_plan_format(planner, "%s", topic->source->time_column.data));
+        source->delay_ms = topic->source->delay_ms;
+    }
+    if ((topic->sample && query_fields_merge(&source->fields, topic->sample)) ||
+        (topic->view && query_fields_merge(&source->fields, &topic->view->fields)) ||
+        (topic->source && query_fields_declare(&source->fields, topic->source)))
+        planner->err = syntax_token_no_memory(&planner->select.tokens);
+    query_topic_drop_fields(&source->fields);
+}
+
+static void input_add(struct operator_planner *planner, struct syntax_table *table,
+                      const struct operator_plan **views)
+{
+    struct operator_plan *plan = planner->plan;
+    struct operator_summary *summary = &plan->summary;
+    struct operator_topic topic = {0};
+    struct slice name = slice_text(operator_plan_name(planner, table->name_at));
+    struct diag diag = {{0}};
+    bool is_table = table->kind == SYNTAX_TABLE_LATEST;
+    enum err err = planner->request
+                       ? planner->request->describe(planner->request->arg, name, &topic, &diag)
+                       : ERR_OK;
+    if (err) {
+        OPERATOR_REFUSE(planner, table->name_at, "%s", diag.text);
+        planner->err = err;
+    } else if (topic.view && topic.view->summary.is_changing && !is_table) {
+        OPERATOR_REFUSE(planner, table->name_at,
+                        "This view changes its rows, so it can be read only as a table: "
+                        "JOIN LATEST(%s). A view with EMIT FINAL can be read as a stream.",
+                        (const char *)name.data);
+    }
+    name = !planner->request ? slice_or_empty(operator_values_take_bytes(&planner->saved))
+           : topic.name.data ? topic.name
+                             : name;
+    while (table->tag < summary->input_count &&
+           (summary->inputs[table->tag].is_table != is_table ||
+            !slice_equal(summary->inputs[table->tag].name, name)))
+        table->tag++;
+    if (table->tag == OPERATOR_INPUTS_MAX)
+        OPERATOR_REFUSE(planner, table->name_at, "A query reads at most %d topics.",
+                        OPERATOR_INPUTS_MAX);
+    if (planner->err || table->tag < summary->input_count)
+        return;
+    struct operator_source *source = &plan->sources[summary->input_count++];
+    summary->inputs[table->tag] = (struct operator_input){
+        .name = slice_text(operator_plan_format(planner, "%.*s", (int)name.size, name.data)),
+        .is_table = is_table};
+    source->slots = operator_plan_allocate(planner, OPERATOR_COLUMNS_MAX, sizeof(*source->slots));
+    source->has_window = table->time_at != 0;
+    views[table->tag] = topic.view;
+    if (planner->request)
+        source_describe(planner, source, &topic);
+    else
+        source_load(planner, table->tag);
+}
+
+/* The time and the keys of a window are fields even if no sampled record has them. */
+static void window_field_add(struct operator_planner *planner, struct operator_source *source,
+                             uint32_t at)
+{
+    const char *name = operator_plan_name(planner, at);
+    if (operator_plan_column(source, name) >= 0)
+        return;
+    if (source->fields.is_declared || source->fields.count >= QUERY_FIELDS_NAMED_MAX)
+        OPERATOR_REFUSE(planner, at, "There is no column %s.", name);
+    else if (!query_fields_add(&source->fields, slice_text(name)))
+        planner->err = syntax_token_no_memory(&planner->select.tokens);
+}
+
+static void inputs_add(struct operator_planner *planner, const struct operator_plan **views)
+{
+    for (struct syntax_table *table = planner->select.tables; table && !planner->err;
+         table = table->next) {
+        if (table->kind == SYNTAX_TABLE_OTHER &&
+            !operator_plan_is(planner, table->name_at, "json_each json_tree"))
+            OPERATOR_REFUSE(planner, table->range.begin,
+                            "A continuous query reads only topics, json_each and json_tree. "
+                            "Put a topic name that contains a dot in double quotes.");
+        if (table->kind >= SYNTAX_TABLE_SUBQUERY)
+            continue;
+        if (table->body)
+            OPERATOR_REFUSE(planner, table->name_at,
+                            "In a continuous query, windows and LATEST take a topic. "
+                            "Put this subquery into a view of its own.");
+        input_add(planner, table, views);
+        if (planner->err)
+            return;
+        operator_plan_show(planner, table, "held");
+        if (table->time_at)
+            window_field_add(planner, &planner->plan->sources[table->tag], table->time_at);
+        for (uint32_t at = table->keys.begin; at < table->keys.end; at += 2)
+            window_field_add(planner, &planner->plan->sources[table->tag], at);
+        if (!planner->stream && operator_plan_is_stream(table))
+            planner->stream = table;
+    }
+    if (!planner->stream)
+        OPERATOR_REFUSE(
+            planner, 0,
+            "A continuous query needs a stream: a topic that is not read through LATEST.");
+}
+
+/* --- completing ------------------------------------------------------------------------------- */
+
+/* One run may read many records if they are its first loop, and nothing collects its rows. */
+static bool is_streaming(struct operator_planner *planner)
+{
+    sqlite3_stmt *rows = operator_plan_prepare(
+        planner, operator_plan_format(planner, "EXPLAIN QUERY PLAN %s", planner->plan->scan_sql));
+    int loop_count = 0, new_count = 0;
+    bool is_first = false, collects = false;
+    while (rows && sqlite3_step(rows) == SQLITE_ROW) {
+        const char *line = (const char *)sqlite3_column_text(rows, 3);
+        bool is_top = sqlite3_column_int(rows, 1) == 0, is_new = line && strstr(line, ":leat_new");
+        new_count += is_new;
+        is_first |= is_new && is_top && loop_count == 0;
+        loop_count += is_top && line &&
+                      (strncmp(line, "SCAN", 4) == 0 || strncmp(line, "SEARCH", 6) == 0 ||
+                       strncmp(line, "MULTI", 5) == 0);
+        collects |= !line || (is_top && strstr(line, "TEMP B-TREE"));
+    }
+    return sqlite3_finalize(rows) == SQLITE_OK && is_first && new_count == 1 && !collects;
+}
+
+/* A view's watermark applies to a column that is tied to its time. */
+static int64_t lag_of(const struct operator_plan *view, const char *name)
+{
+    for (size_t i = 0; i < view->column_count; i++)
+        if (sqlite3_stricmp(view->columns[i].name, name) == 0)
+            return view->columns[i].lag_ms;
+    return sqlite3_stricmp(name, "_timestamp") == 0 ? view->timestamp_lag_ms : -1;
+}
+
+static void source_complete(struct operator_planner *planner, size_t index,
+                            const struct operator_plan *view)
+{
+    struct operator_plan *plan = planner->plan;
+    struct operator_source *source = &plan->sources[index];
+    struct operator_input *input = &plan->summary.inputs[index];
+    const char *time =
+        source->declared_time.data ? (const char *)source->declared_time.data : "_timestamp";
+    source->time_column = operator_plan_column(source, time);
+    if (source->time_column < 0 && !source->fields.is_declared &&
+        query_fields_add(&source->fields, slice_text(time)))
+        source->time_column = source->column_count++;
+    source->used =
+        operator_plan_allocate(planner, (size_t)source->column_count, sizeof(*source->used));
+    if (source->time_column < 0)
+        OPERATOR_REFUSE(planner, 0, "There is no column %s.", time);
+    if (planner->err)
+        return;
+    if (view && !input->is_table && lag_of(view, time) >= 0) {
+        input->is_watermark_given = true;
+        source->delay_ms = lag_of(view, time);
+    }
+    for (size_t i = 0; index == plan->driver && i < plan->session_count; i++)
+        source->slots[plan->session_columns[i]] = 0;
+    if (plan->kind == OPERATOR_SPANS && !input->is_table && source->route_column >= 0)
+        source->slots[source->route_column] = 0;
+    for (int column = 0; column < source->column_count; column++) {
+        source->uses_fields |=
+            column >= QUERY_COLUMN_FIELDS &&
+            (source->slots[column] >= 0 ||
+             (column == source->time_column && (plan->size_ms || plan->statement.options.ttl_ms)));
+        if (source->slots[column] < 0 && column != source->time_column)
+            continue;
+        source->slots[column] = (int)source->used_count;
+        source->used[source->used_count++] = column;
+        const struct query_field *field = column >= QUERY_COLUMN_FIELDS
+                                              ? &source->fields.list[column - QUERY_COLUMN_FIELDS]
+                                              : NULL;
+        if (plan->kind >= OPERATOR_WINDOWS && !input->is_table)
+            text_add_format(&planner->signature, "%s,",
+                            field ? field->name : query_topic_column((size_t)column));
+        input->uses_value |= field || column == QUERY_COLUMN_VALUE;
+    }
+    input->uses_key = source->slots[QUERY_COLUMN_KEY] >= 0;
+    input->uses_subject = source->slots[QUERY_COLUMN_SUBJECT] >= 0;
+    input->uses_time_types = source->slots[QUERY_COLUMN_TIME_TYPES] >= 0;
+    text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
+                    plan->kind == OPERATOR_PASS ? "" : time);
+    if (plan->statement.options.parallelism > 1 && !input->is_table &&
+        (plan->kind == OPERATOR_SPANS
+             ? source->route_column < 0
+             : plan->kind == OPERATOR_WINDOWS && plan->size_ms != plan->slide_ms))
+        OPERATOR_REFUSE(
+            planner, 0,
+            "This query has no key by which tasks could share it. Remove the option parallelism, "
+            "or join all streams on one column.");
+}
+
+static void lags_set(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    const struct operator_source *source = &plan->sources[planner->stream->tag];
+    struct syntax_range rest = planner->top->clauses[SYNTAX_COLUMNS], item;
+    bool is_rowwise =
+        !plan->size_ms && planner->top->first == planner->stream && !planner->top->arm;
+    plan->timestamp_lag_ms = plan->size_ms || plan->kind == OPERATOR_SPANS ||
+                                     (is_rowwise && source->time_column == QUERY_COLUMN_TIMESTAMP)
+                                 ? 0
+                                 : -1;
+    for (size_t i = 0; i < plan->column_count && syntax_select_item(&planner->select, &rest, &item);
+         i++) {
+        uint32_t alias_at, at = operator_plan_reference(
+                               planner, item = operator_plan_unalias(planner, item, &alias_at));
+        if (operator_plan_is(planner, item.end - 1, "*"))
+            break;
+        if (at && plan->size_ms && operator_plan_is_named(planner, at, "window_end"))
+            plan->columns[i].lag_ms = 0;
+        else if (at && plan->size_ms && plan->kind != OPERATOR_SESSIONS &&
+                 operator_plan_is_named(planner, at, "window_start"))
+            plan->columns[i].lag_ms = plan->size_ms - 1;
+        else if (at && is_rowwise &&
+                 operator_plan_column(source, operator_plan_name(planner, at)) ==
+                     source->time_column &&
+                 (at == item.begin ||
+                  syntax_token_alike(planner->list[item.begin].text,
+                                     planner->list[planner->stream->alias_at].text)))
+            plan->columns[i].lag_ms = 0;
+    }
+}
+
+static void property_add(struct operator_planner *planner, const char *name, const char *value)
+{
+    struct operator_summary *summary = &planner->plan->summary;
+    if (!planner->err)
+        summary->properties[summary->property_count++] = (struct operator_property){name, value};
+}
+
+static const char *duration_of(struct operator_planner *planner, int64_t ms)
+{
+    struct text text = {0};
+    duration_add(&text, ms);
+    return operator_plan_keep(planner, &text);
+}
+
+static void explain(struct operator_planner *planner)
+{
+    static const char *const texts[][3] = {
+        [OPERATOR_PASS] = {"pass", "none", "nothing"},
+        [OPERATOR_FOLD] = {"fold", "one entry for each group and each distinct value", "nothing"},
+        [OPERATOR_RANK] = {"rank", "the best rows of each key", "nothing"},
+        [OPERATOR_WINDOWS] = {"hold",
+                              "the rows of open windows; the query sees one window at a time"},
+        [OPERATOR_SESSIONS] = {"hold", "the rows of open sessions",
+                               "the watermark to pass the end of a session"},
+        [OPERATOR_SPANS] = {"hold", "the rows within the span",
+                            "the watermark to pass the end of a driving row's span"}};
+    struct operator_plan *plan = planner->plan;
+    struct operator_summary *summary = &plan->summary;
+    summary->kind = texts[plan->kind][0];
+    summary->waits = plan->is_final || plan->kind == OPERATOR_SPANS;
+    summary->is_split = plan->kind != OPERATOR_PASS && plan->statement.options.parallelism > 1;
+    summary->properties =
+        operator_plan_allocate(planner, PROPERTIES_MAX, sizeof(*summary->properties));
+    property_add(planner, "operator", summary->kind);
+    for (size_t i = 0; i < summary->input_count; i++) {
+        const struct operator_input *input = &summary->inputs[i];
+        const struct operator_source *source = &plan->sources[i];
+        property_add(planner, input->is_table ? "table" : "stream",
+                     input->is_table
+                         ? operator_plan_format(planner, "%s, with %d indexes", input->name.data,
+                                                source->probe_count)
+                         : operator_plan_format(
+                               planner, "%s, with the time %s and a watermark %s behind %s",
+                               input->name.data,
+                               source->declared_time.data ? (const char *)source->declared_time.data
+                                                          : "_timestamp",
+                               duration_of(planner, source->delay_ms),
+                               input->is_watermark_given ? "that of its view" : "it"));
+    }
+    if (plan->kind == OPERATOR_SPANS)
+        property_add(planner, "span",
+                     operator_plan_format(planner, "%s before to %s after",
+                                          duration_of(planner, plan->before_ms),
+                                          duration_of(planner, plan->after_ms)));
+    property_add(planner, "state", texts[plan->kind][1]);
+    property_add(planner, "waits for",
+                 plan->is_final && plan->kind != OPERATOR_SESSIONS
+                     ? "the watermark to reach the end of a window"
+                     : texts[plan->kind][2]);
+    property_add(planner, "output",
+                 summary->is_changing ? "changes, which replace earlier records of their key"
+                                      : "final records");
+}
+
+static void save(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    struct text out = {0};
+    size_t count = 0;
+    const struct query_value head[] = {query_value_integer(VERSION),
+                                       query_value_blob(plan->statement.text)};
+    operator_values_put(&out, head, COUNT_OF(head));
+    for (const struct syntax_table *table = planner->select.tables; table; table = table->next) {
+        if (table->kind >= SYNTAX_TABLE_SUBQUERY)
+            continue;
+        struct query_value name = query_value_blob(plan->summary.inputs[table->tag].name);
+        operator_values_put(&out, &name, 1);
+        if (table->tag == count)
+            source_save(plan, count++, &out);
+    }
+    plan->saved.size = out.size;
+    plan->saved.data = (const uint8_t *)operator_plan_keep(planner, &out);
+}
+
+static void complete(struct operator_planner *planner, const struct operator_plan **views)
+{
+    struct operator_plan *plan = planner->plan;
+    operator_plan_connect(planner);
+    sqlite3_stmt *scan = operator_plan_prepare(planner, plan->scan_sql);
+    plan->scan_count = (size_t)sqlite3_column_count(scan);
+    sqlite3_finalize(scan);
+    if (plan->result_sql)
+        sqlite3_finalize(operator_plan_prepare(planner, plan->result_sql));
+    plan->is_streaming = is_streaming(planner);
+    for (size_t i = 0; i < plan->summary.input_count && !planner->err; i++)
+        source_complete(planner, i, views[i]);
+    if (planner->err)
+        return;
+    if (plan->is_copy &&
+        query_fields_merge(&plan->fields, &plan->sources[planner->stream->tag].fields))
+        planner->err = syntax_token_no_memory(&planner->select.tokens);
+    lags_set(planner);
+    explain(planner);
+    text_add_format(&planner->signature, "%d %d %lld %lld %lld %lld %d %u", plan->kind,
+                    plan->is_final, (long long)plan->size_ms, (long long)plan->slide_ms,
+                    (long long)plan->before_ms, (long long)plan->after_ms,
+                    plan->statement.options.ttl_ms > 0, plan->statement.options.parallelism);
+    struct text words = {.failed = planner->signature.failed};
+    struct slice rest = text_slice(&planner->signature);
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
+        text_add_format(&words, "%.*s ", (int)token.text.size, token.text.data);
+    plan->summary.signature = slice_text(operator_plan_keep(planner, &words));
+    save(planner);
+}
+
+static void plan_select(struct operator_planner *planner)
+{
+    const struct operator_plan *views[OPERATOR_INPUTS_MAX] = {0};
+    if ((planner->err = syntax_select_parse(&planner->select)))
+        return;
+    planner->list = planner->select.tokens.list;
+    planner->edits = operator_plan_allocate(planner, planner->select.tokens.count + 1ul,
+                                            sizeof(*planner->edits));
+    for (planner->top = planner->select.blocks; planner->top && !planner->top->is_top;)
+        planner->top = planner->top->next;
+    if (!planner->top || planner->select.tokens.text.size > OPERATOR_SELECT_SIZE_MAX)
+        OPERATOR_REFUSE(planner, 0, "A continuous query is a SELECT of at most 64 KiB.");
+    for (uint32_t at = 0; at < planner->select.tokens.count; at++)
+        if (operator_plan_is(planner, at, "MATCH_RECOGNIZE"))
+            OPERATOR_REFUSE(
+                planner, at,
+                "MATCH_RECOGNIZE is not supported. Write a pattern as a join or as NOT EXISTS, "
+                "with b.ts BETWEEN a.ts AND a.ts + INTERVAL '5' MINUTE.");
+    inputs_add(planner, views);
+    if (!planner->err)
+        operator_plan_resolve(planner);
+    if (!planner->err)
+        operator_plan_choose(planner);
+    if (!planner->err)
+        complete(planner, views);
+}
+
+static enum err plan_make(struct operator_planner *planner, struct slice text,
+                          struct operator_plan **out, struct syntax_error *error)
+{
+    struct operator_plan *plan = planner->plan = calloc(1, sizeof(*plan));
+    planner->select.tokens.error = error;
+    if (!plan)
+        return syntax_token_no_memory(&planner->select.tokens);
+    arena_init(&plan->arena, PLAN_SIZE_MAX);
+    plan->summary.statement = &plan->statement;
+    planner->err = syntax_parse(&plan->arena, text, &plan->statement, error);
+    if (!planner->err) {
+        struct slice select =
+            plan->statement.select.data ? plan->statement.select : plan->statement.text;
+        planner->select.tokens.text = select;
+        planner->select.tokens.arena = &plan->arena;
+        plan_select(planner);
+        if (planner->err && error->offset != SIZE_MAX)
+            error->offset += (size_t)(select.data - plan->statement.text.data);
+    }
+    CHECK(sqlite3_close(planner->connection.db) == SQLITE_OK);
+    text_deinit(&planner->signature);
+    if (planner->err)
+        operator_plan_free(plan);
+    else
+        *out = plan;
+    return planner->err;
+}
+
+enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
+                           struct syntax_error *error)
+{
+    struct operator_planner planner = {.request = request, .meter = request->meter};
+    return plan_make(&planner, request->statement->text, out, error);
+}
+
+enum err operator_plan_load(struct slice saved, struct query_meter *meter,
+                            struct operator_plan **out, struct syntax_error *error)
+{
+    struct operator_planner planner = {.saved = saved, .meter = meter};
+    struct operator_plan *plan = NULL;
+    bool is_known = operator_values_take_integer(&planner.saved) == VERSION;
+    enum err err =
+        is_known ? plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)
+                 : ERR_OK;
+    if (is_known && planner.saved.data && (err || planner.saved.size == 0)) {
+        if (!err)
+            *out = plan;
+        return err;
+    }
+    operator_plan_free(plan);
+    diag_set(&error->diag, "The saved plan is damaged, or was written by a newer version.");
+    error->offset = SIZE_MAX;
+    return ERR_CORRUPT;
+}
+
+void operator_plan_free(struct operator_plan *plan)
+{
+    if (!plan)
+        return;
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        query_fields_deinit(&plan->sources[i].fields);
+    query_fields_deinit(&plan->fields);
+    arena_deinit(&plan->arena);
+    free(plan);
+}
+
+struct slice operator_plan_saved(const struct operator_plan *plan)
+{
+    return plan->saved;
+}
+
+const struct query_fields *operator_plan_fields(const struct operator_plan *plan)
+{
+    return &plan->fields;
+}
+
+const struct operator_summary *operator_plan_summary(const struct operator_plan *plan)
+{
+    return &plan->summary;
+}

@@ -1,0 +1,96 @@
+// The state of the planner, shared by its files.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/operator/state.h"
+#include "service/query/topic.h"
+
+/* Text that is written in place of the tokens from one on. */
+struct operator_edit {
+    const char *text;
+    uint32_t end;
+};
+
+/* The planner records its first error in err, and does nothing useful after it. */
+struct operator_planner {
+    struct operator_plan *plan;
+    const struct operator_plan_request *request; /* NULL when a saved plan is loaded */
+    struct slice saved;                          /* its unread part */
+    struct query_meter *meter;
+    struct syntax_select select;
+    const struct syntax_token *list;
+    const struct syntax_block *top;
+    struct operator_edit *edits; /* one for each token */
+    struct syntax_table *stream; /* the first table that is a stream */
+    struct text signature;
+    struct operator_connection connection;
+    enum err err;
+};
+
+struct operator_call {
+    struct syntax_range range; /* with FILTER */
+    struct syntax_range arguments;
+    struct syntax_range filter;
+    bool is_window; /* OVER follows */
+};
+
+/* plan_sql.c */
+#define OPERATOR_REFUSE(planner, at, ...)                                                          \
+    ((planner)->err = (planner)->err                                                               \
+                          ? (planner)->err                                                         \
+                          : syntax_token_fail(&(planner)->select.tokens, at, __VA_ARGS__))
+void *operator_plan_allocate(struct operator_planner *planner, size_t count, size_t size);
+/* These return strings in the plan's arena, or "" after an error. */
+const char *operator_plan_keep(struct operator_planner *planner, struct text *take_text);
+const char *operator_plan_format(struct operator_planner *planner, const char *format, ...)
+    PRINTF_LIKE(2, 3);
+const char *operator_plan_sql(struct operator_planner *planner, struct syntax_range range);
+/* The same for an expression of the block's WHERE or GROUP BY, in which aliases are replaced. */
+const char *operator_plan_expression(struct operator_planner *planner,
+                                     const struct syntax_block *block, struct syntax_range range);
+const char *operator_plan_name(struct operator_planner *planner, uint32_t at);
+bool operator_plan_is(const struct operator_planner *planner, uint32_t at, const char *words);
+/* Returns the token of the name if the range is [table.]name, else 0. */
+uint32_t operator_plan_reference(const struct operator_planner *planner, struct syntax_range range);
+bool operator_plan_is_named(const struct operator_planner *planner, uint32_t at, const char *name);
+/* Returns the index of a column of an input, or -1. */
+int operator_plan_column(const struct operator_source *source, const char *name);
+/* Returns an item of a select list without its alias, whose token is stored in out_alias_at. */
+struct syntax_range operator_plan_unalias(const struct operator_planner *planner,
+                                          struct syntax_range item, uint32_t *out_alias_at);
+/* Returns the expression that a term of GROUP BY stands for. */
+struct syntax_range operator_plan_term(struct operator_planner *planner, struct syntax_range term);
+/* Takes the next call of an aggregate or window function outside subqueries. */
+bool operator_plan_next_call(const struct operator_planner *planner, struct syntax_range *rest,
+                             struct operator_call *out);
+/* Takes the next operand of the outermost ANDs. A condition with OR has none. */
+bool operator_plan_next_conjunct(const struct operator_planner *planner, struct syntax_range *rest,
+                                 struct syntax_range *out);
+void operator_plan_connect(struct operator_planner *planner);
+/* Returns NULL after an error. The caller finalizes the statement. */
+sqlite3_stmt *operator_plan_prepare(struct operator_planner *planner, const char *sql);
+/* Appends the definition of a column that has the type of a result column. */
+void operator_plan_add_column(struct operator_planner *planner, const char *name,
+                              sqlite3_stmt *statement, int column);
+/* Makes the query's names resolve, by adding fields, and reads its result columns. */
+void operator_plan_resolve(struct operator_planner *planner);
+/* Returns a SELECT that leaves out the results that are not written. */
+const char *operator_plan_prune(struct operator_planner *planner, const char *sql);
+
+/* plan_kind.c */
+bool operator_plan_is_stream(const struct syntax_table *table);
+void operator_plan_choose(struct operator_planner *planner);
+/* Makes the streams at the start of the block's FROM show new records. Refuses the query unless
+ * each row below the block comes from one of these records. */
+void operator_plan_drive(struct operator_planner *planner, const struct syntax_block *block);
+void operator_plan_show(struct operator_planner *planner, const struct syntax_table *table,
+                        const char *name);
+void operator_plan_set_time(struct operator_planner *planner, const struct syntax_table *table,
+                            uint32_t at);
+
+/* Returns NULL, or why the query is no fold. */
+const char *operator_plan_fold_obstacle(struct operator_planner *planner);
+void operator_plan_fold(struct operator_planner *planner);
+/* Returns false if the query does not have the form of a rank. */
+bool operator_plan_rank(struct operator_planner *planner);
+void operator_plan_spans(struct operator_planner *planner);

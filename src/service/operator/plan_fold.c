@@ -1,0 +1,257 @@
+// Divides a GROUP BY into a statement for each record and a statement for each group.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/operator/plan.h"
+
+static const char *const function_names[] = {"count", "sum", "total", "avg", "min", "max"};
+
+struct fold {
+    struct operator_planner *planner;
+    const char *from;   /* the clause, with its keyword */
+    const char *prefix; /* WITH */
+    struct syntax_range terms[OPERATOR_TERMS_MAX];
+    const char *columns[OPERATOR_TERMS_MAX]; /* keys and extra values */
+    size_t column_count;
+};
+
+static bool is_window_column(const struct operator_planner *planner, uint32_t at)
+{
+    return planner->plan->size_ms && (operator_plan_is_named(planner, at, "window_start") ||
+                                      operator_plan_is_named(planner, at, "window_end"));
+}
+
+static bool names_window(const struct operator_planner *planner, struct syntax_range range)
+{
+    for (uint32_t at = range.begin; at < range.end; at++)
+        if (is_window_column(planner, at))
+            return true;
+    return false;
+}
+
+/* Returns the enum operator_function of a call, or -1. */
+static int function_of(const struct operator_planner *planner, const struct operator_call *call)
+{
+    bool is_distinct = operator_plan_is(planner, call->arguments.begin, "DISTINCT");
+    for (int i = 0; i < (int)COUNT_OF(function_names) && !call->is_window; i++)
+        if (operator_plan_is_named(planner, call->range.begin, function_names[i]))
+            return !is_distinct || i >= OPERATOR_MIN ? i
+                   : i == OPERATOR_COUNT             ? OPERATOR_DISTINCT
+                                                     : -1;
+    return -1;
+}
+
+const char *operator_plan_fold_obstacle(struct operator_planner *planner)
+{
+    const struct syntax_block *top = planner->top;
+    const struct syntax_range *clauses = top->clauses;
+    bool mixes = names_window(planner, clauses[SYNTAX_WHERE]) ||
+                 names_window(planner, (struct syntax_range){top->first ? top->first->range.end : 0,
+                                                             clauses[SYNTAX_FROM].end});
+    if (top->arm || top->is_distinct || clauses[SYNTAX_ORDER].end || clauses[SYNTAX_LIMIT].end)
+        return "An aggregate cannot be kept up to date with DISTINCT, UNION, ORDER BY or LIMIT.";
+    for (uint32_t at = 0; at < planner->select.tokens.count; at++)
+        if (operator_plan_is(planner, at, "COLLATE"))
+            return "An aggregate cannot be kept up to date with COLLATE. Use lower() instead.";
+    for (int i = 0; i < 2; i++) {
+        struct syntax_range rest = clauses[i ? SYNTAX_HAVING : SYNTAX_COLUMNS];
+        for (uint32_t at = rest.begin; at < rest.end; at++)
+            if (operator_plan_is(planner, at, "SELECT") ||
+                (operator_plan_is(planner, at, "*") &&
+                 operator_plan_is(planner, at - 1, "SELECT , .")))
+                return "An aggregate cannot be kept up to date with * or a subquery in its result.";
+        for (struct operator_call call; operator_plan_next_call(planner, &rest, &call);) {
+            if (function_of(planner, &call) < 0)
+                return "Only count, sum, total, avg, min, max and count(DISTINCT) can be kept up "
+                       "to date, and "
+                       "row_number() AS n in a subquery with WHERE n <= N.";
+            mixes |= names_window(planner, call.range);
+        }
+    }
+    for (struct syntax_range rest = clauses[SYNTAX_GROUP], term;
+         syntax_select_item(&planner->select, &rest, &term);) {
+        term = operator_plan_term(planner, term);
+        mixes |= !operator_plan_reference(planner, term) && names_window(planner, term);
+    }
+    return mixes && planner->plan->size_ms != planner->plan->slide_ms
+               ? "The rows depend on their hopping window."
+               : NULL;
+}
+
+/* Returns the number of the column in leat_row, counted from the first key. */
+static size_t column_add(struct fold *fold, const char *sql)
+{
+    sql += strspn(sql, " \n\t");
+    for (size_t i = 0; i < fold->column_count; i++)
+        if (strcmp(fold->columns[i], sql) == 0)
+            return i;
+    if (fold->column_count == OPERATOR_TERMS_MAX) {
+        OPERATOR_REFUSE(fold->planner, 0, "A group has more than %d columns.", OPERATOR_TERMS_MAX);
+        return 0;
+    }
+    fold->columns[fold->column_count] = sql;
+    return fold->column_count++;
+}
+
+/* Returns the arguments, each after a comma, and makes the calls refer to leat_row. */
+static const char *take_calls(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    const char *all = "";
+    for (int i = 0; i < 2; i++) {
+        struct syntax_range rest = planner->top->clauses[i ? SYNTAX_HAVING : SYNTAX_COLUMNS];
+        for (struct operator_call call;
+             !planner->err && operator_plan_next_call(planner, &rest, &call);) {
+            if (plan->function_count == OPERATOR_TERMS_MAX) {
+                OPERATOR_REFUSE(planner, call.range.begin, "A query has at most %d aggregates.",
+                                OPERATOR_TERMS_MAX);
+                break;
+            }
+            plan->functions[plan->function_count] =
+                (enum operator_function)function_of(planner, &call);
+            call.arguments.begin += operator_plan_is(planner, call.arguments.begin, "DISTINCT ALL");
+            const char *sql =
+                operator_plan_is(planner, call.arguments.begin, "* )")
+                    ? "1"
+                    : operator_plan_expression(planner, i ? planner->top : NULL, call.arguments);
+            if (call.filter.end)
+                sql = operator_plan_format(
+                    planner, "CASE WHEN %s THEN %s END",
+                    operator_plan_expression(planner, i ? planner->top : NULL, call.filter), sql);
+            all = operator_plan_format(planner, "%s, %s", all, sql);
+            text_add_format(&planner->signature, "%d ", plan->functions[plan->function_count]);
+            planner->edits[call.range.begin] = (struct operator_edit){
+                operator_plan_format(planner, "_a%d", (int)plan->function_count++), call.range.end};
+        }
+    }
+    return all;
+}
+
+/* Returns the end of a term of GROUP BY that is repeated at the position, or 0. */
+static uint32_t term_at(const struct fold *fold, uint32_t start)
+{
+    const struct operator_planner *planner = fold->planner;
+    uint32_t end = 0;
+    for (size_t i = 0; i < planner->plan->term_count; i++)
+        for (uint32_t at = start, other = fold->terms[i].begin;; at++, other++) {
+            if (other >= fold->terms[i].end) {
+                end = MAX(end, at);
+                break;
+            }
+            at += operator_plan_is(planner, at + 1, ".") ? 2 : 0;
+            other += operator_plan_is(planner, other + 1, ".") ? 2 : 0;
+            if (!syntax_token_alike(syntax_token_inner(&planner->list[at]),
+                                    syntax_token_inner(&planner->list[other])))
+                break;
+        }
+    return end;
+}
+
+static bool is_column(const struct fold *fold, const char *sql)
+{
+    struct operator_planner *planner = fold->planner;
+    sqlite3_stmt *statement = NULL;
+    int result = sqlite3_prepare_v2(
+        planner->connection.db,
+        operator_plan_format(planner, "%s SELECT %s %s", fold->prefix, sql, fold->from), -1,
+        &statement, NULL);
+    sqlite3_finalize(statement);
+    if (result == SQLITE_NOMEM && !planner->err)
+        planner->err = syntax_token_no_memory(&planner->select.tokens);
+    return result == SQLITE_OK;
+}
+
+/* As in SQLite, a column outside the aggregates takes its value from one row of the group. */
+static void take_columns(struct fold *fold, struct syntax_range range)
+{
+    struct operator_planner *planner = fold->planner;
+    for (uint32_t at = range.begin, term_end = 0; at < range.end && !planner->err; at++) {
+        uint32_t end = term_at(fold, at);
+        term_end = MAX(term_end, end);
+        end = at + (operator_plan_is(planner, at + 1, ".") ? 3 : 1);
+        if (!planner->edits[at].text && syntax_token_is_name(&planner->list[at]) &&
+            !operator_plan_is(planner, at - 1, "AS") && !operator_plan_is(planner, end, "(") &&
+            !operator_plan_is(planner, at, "NULL TRUE FALSE END LIKE GLOB")) {
+            const char *sql = operator_plan_sql(planner, (struct syntax_range){at, end});
+            if (is_window_column(planner, end - 1))
+                planner->edits[at] =
+                    (struct operator_edit){operator_plan_name(planner, end - 1), end};
+            else if (is_column(fold, sql) && at < term_end)
+                planner->edits[at] = (struct operator_edit){
+                    operator_plan_format(planner, "_c%d", (int)column_add(fold, sql)), end};
+            else if (is_column(fold, sql))
+                OPERATOR_REFUSE(
+                    planner, at,
+                    "This column must be in GROUP BY, or in an aggregate such as max().");
+        }
+        at = planner->edits[at].text ? planner->edits[at].end - 1 : at;
+    }
+}
+
+static void take_terms(struct fold *fold)
+{
+    struct operator_planner *planner = fold->planner;
+    struct operator_plan *plan = planner->plan;
+    for (struct syntax_range rest = planner->top->clauses[SYNTAX_GROUP], term;
+         syntax_select_item(&planner->select, &rest, &term);) {
+        if (plan->term_count == OPERATOR_TERMS_MAX) {
+            OPERATOR_REFUSE(planner, term.begin, "GROUP BY has at most %d terms.",
+                            OPERATOR_TERMS_MAX);
+            return;
+        }
+        term = fold->terms[plan->term_count] = operator_plan_term(planner, term);
+        uint32_t at = operator_plan_reference(planner, term);
+        plan->terms[plan->term_count++] =
+            at && is_window_column(planner, at)
+                ? operator_plan_is_named(planner, at, "window_end")
+                : 2 + plan->function_count +
+                      column_add(fold, operator_plan_expression(planner, planner->top, term));
+    }
+    plan->key_count = fold->column_count;
+}
+
+static void declare_row(struct fold *fold)
+{
+    struct operator_planner *planner = fold->planner;
+    sqlite3_stmt *scan = operator_plan_prepare(planner, planner->plan->scan_sql);
+    planner->plan->row_columns =
+        planner->plan->size_ms ? "window_start, window_end" : "_start, _end";
+    for (size_t i = 0; i < planner->plan->function_count; i++)
+        operator_plan_add_column(planner, operator_plan_format(planner, "_a%d", (int)i), NULL, 0);
+    for (size_t i = 0; i < fold->column_count; i++)
+        operator_plan_add_column(planner, operator_plan_format(planner, "_c%d", (int)i), scan,
+                                 (int)i);
+    sqlite3_finalize(scan);
+}
+
+void operator_plan_fold(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    const struct syntax_range *clauses = planner->top->clauses;
+    uint32_t alias_at;
+    plan->kind = OPERATOR_FOLD;
+    operator_plan_drive(planner, planner->top);
+    struct fold fold = {
+        .planner = planner,
+        .from = operator_plan_format(planner, "FROM %s",
+                                     operator_plan_sql(planner, clauses[SYNTAX_FROM])),
+        .prefix = operator_plan_sql(planner, (struct syntax_range){0, planner->top->at})};
+    const char *where = clauses[SYNTAX_WHERE].end
+                            ? operator_plan_expression(planner, planner->top, clauses[SYNTAX_WHERE])
+                            : "1";
+    const char *list = take_calls(planner);
+    take_terms(&fold);
+    for (struct syntax_range rest = clauses[SYNTAX_COLUMNS], item;
+         syntax_select_item(&planner->select, &rest, &item);)
+        take_columns(&fold, operator_plan_unalias(planner, item, &alias_at));
+    take_columns(&fold, clauses[SYNTAX_HAVING]);
+    plan->extra_count = fold.column_count - plan->key_count;
+    for (size_t i = fold.column_count; i > 0; i--)
+        list = operator_plan_format(planner, ", %s%s", fold.columns[i - 1], list);
+    text_add_format(&planner->signature, "keys %zu;%s;", plan->key_count, list);
+    plan->scan_sql = operator_plan_format(planner, "%s SELECT %s %s WHERE %s", fold.prefix,
+                                          *list ? list + 1 : "1", fold.from, where);
+    declare_row(&fold);
+    plan->result_sql = operator_plan_format(
+        planner, "SELECT %s FROM leat_row_0 WHERE ?1 OR (%s)",
+        operator_plan_sql(planner, clauses[SYNTAX_COLUMNS]),
+        clauses[SYNTAX_HAVING].end ? operator_plan_sql(planner, clauses[SYNTAX_HAVING]) : "1");
+}

@@ -1,0 +1,274 @@
+// Chooses the operator for a query, and plans pass and the windows of hold.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/operator/plan.h"
+
+bool operator_plan_is_stream(const struct syntax_table *table)
+{
+    return table->kind < SYNTAX_TABLE_SUBQUERY && table->kind != SYNTAX_TABLE_LATEST;
+}
+
+void operator_plan_show(struct operator_planner *planner, const struct syntax_table *table,
+                        const char *name)
+{
+    struct slice alias = table->alias_at == table->name_at && table->name_at
+                             ? planner->list[table->name_at].text
+                             : SLICE_LITERAL("");
+    planner->edits[table->range.begin] =
+        (struct operator_edit){operator_plan_format(planner, "main.leat_%s_%d %.*s", name,
+                                                    (int)table->tag, (int)alias.size, alias.data),
+                               table->range.end};
+}
+
+void operator_plan_set_time(struct operator_planner *planner, const struct syntax_table *table,
+                            uint32_t at)
+{
+    struct operator_source *source = &planner->plan->sources[table->tag];
+    const char *name = operator_plan_name(planner, at);
+    if (source->declared_time.data && !syntax_token_alike(source->declared_time, slice_text(name)))
+        OPERATOR_REFUSE(planner, at,
+                        "The time of this topic is %s. A topic has one time, which its "
+                        "source declares with WATERMARK.",
+                        (const char *)source->declared_time.data);
+    source->declared_time = slice_text(name);
+}
+
+static bool has_calls(const struct operator_planner *planner, const struct syntax_block *block)
+{
+    struct syntax_range rest = block->clauses[SYNTAX_COLUMNS];
+    struct operator_call call;
+    return operator_plan_next_call(planner, &rest, &call) || block->clauses[SYNTAX_GROUP].end ||
+           block->clauses[SYNTAX_HAVING].end;
+}
+
+static void check_rowwise(struct operator_planner *planner, const struct syntax_block *block)
+{
+    if (block->joiner_at && !operator_plan_is(planner, block->joiner_at + 1, "ALL"))
+        OPERATOR_REFUSE(planner, block->joiner_at, "Streams can be combined only with UNION ALL.");
+    if (block->is_distinct)
+        OPERATOR_REFUSE(planner, block->at,
+                        "DISTINCT needs a window. Use GROUP BY, or keep the first record of each "
+                        "key with row_number() OVER (PARTITION BY key ORDER BY _offset).");
+    if (block->clauses[SYNTAX_ORDER].end || block->clauses[SYNTAX_LIMIT].end)
+        OPERATOR_REFUSE(
+            planner, block->at,
+            "ORDER BY and LIMIT need a window, because a stream has no end. For the top "
+            "N rows, select from a subquery with row_number() AS n WHERE n <= N.");
+}
+
+static void drive(struct operator_planner *planner, const struct syntax_block *block,
+                  unsigned depth)
+{
+    const struct syntax_table *first = block->first;
+    check_rowwise(planner, block);
+    for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
+        if (table->block == block && table->is_reversed)
+            OPERATOR_REFUSE(planner, table->range.begin,
+                            "RIGHT and FULL joins need a window. Use a LEFT JOIN.");
+        else if (first && first->body && table != first && table->body == first->body)
+            OPERATOR_REFUSE(planner, table->range.begin,
+                            "A name that WITH defines over a stream can be used only once.");
+    if (first && operator_plan_is_stream(first))
+        operator_plan_show(planner, first, "new");
+    else if (!first || !first->body || depth > OPERATOR_TERMS_MAX)
+        OPERATOR_REFUSE(planner, block->at,
+                        "FROM must begin with a stream, whose records drive the query. Write "
+                        "FROM stream JOIN LATEST(table).");
+    for (const struct syntax_block *arm = first ? first->body : NULL; arm && !planner->err;
+         arm = arm->arm) {
+        if (has_calls(planner, arm))
+            OPERATOR_REFUSE(
+                planner, arm->at,
+                "An aggregate or window function in a subquery needs a window such as "
+                "TUMBLE. For the top N rows, filter row_number() AS n with WHERE n <= N.");
+        drive(planner, arm, depth + 1);
+    }
+}
+
+void operator_plan_drive(struct operator_planner *planner, const struct syntax_block *block)
+{
+    drive(planner, block, 0);
+}
+
+static const struct syntax_table *held_stream(const struct operator_planner *planner)
+{
+    const struct syntax_table *table = planner->select.tables;
+    while (table && !(operator_plan_is_stream(table) &&
+                      strncmp(planner->edits[table->range.begin].text, "main.leat_held", 14) == 0))
+        table = table->next;
+    return table;
+}
+
+/* --- windows ---------------------------------------------------------------------------------- */
+
+static void check_windows(struct operator_planner *planner, const struct syntax_table *window)
+{
+    for (const struct syntax_table *table = planner->select.tables; table; table = table->next) {
+        if (!operator_plan_is_stream(table))
+            continue;
+        if (table->kind != window->kind || table->size_ms != window->size_ms ||
+            table->slide_ms != window->slide_ms)
+            OPERATOR_REFUSE(planner, table->range.begin,
+                            "All streams of a query with windows need the same window. "
+                            "Read a table with LATEST(topic).");
+        else if (table != window && table->kind == SYNTAX_TABLE_SESSION)
+            OPERATOR_REFUSE(planner, table->range.begin, "A query can have only one SESSION.");
+        else
+            operator_plan_set_time(planner, table, table->time_at);
+    }
+    planner->plan->size_ms = window->size_ms;
+    planner->plan->slide_ms = window->slide_ms;
+}
+
+static bool groups_by(struct operator_planner *planner, const struct syntax_block *block,
+                      const char *name)
+{
+    for (struct syntax_range rest = block->clauses[SYNTAX_GROUP], term;
+         syntax_select_item(&planner->select, &rest, &term);) {
+        uint32_t at = operator_plan_reference(
+            planner, block->is_top ? operator_plan_term(planner, term) : term);
+        if (at && operator_plan_is_named(planner, at, name))
+            return true;
+    }
+    return false;
+}
+
+static void plan_sessions(struct operator_planner *planner, const struct syntax_table *table)
+{
+    struct operator_plan *plan = planner->plan;
+    bool is_grouped = groups_by(planner, table->block, "window_start") ||
+                      groups_by(planner, table->block, "window_end");
+    plan->kind = OPERATOR_SESSIONS;
+    plan->driver = table->tag;
+    plan->after_ms = table->size_ms;
+    for (uint32_t at = table->keys.begin; at < table->keys.end; at += 2) {
+        const char *name = operator_plan_name(planner, at);
+        int column = operator_plan_column(&plan->sources[table->tag], name);
+        is_grouped &= column >= 0 && plan->session_count < OPERATOR_TERMS_MAX &&
+                      groups_by(planner, table->block, name);
+        if (is_grouped)
+            plan->session_columns[plan->session_count++] = column;
+        text_add_format(&planner->signature, "session %s;", name);
+    }
+    if (!is_grouped)
+        OPERATOR_REFUSE(planner, table->range.begin,
+                        "Sessions must be grouped by their keys and their window: GROUP BY "
+                        "key, window_start.");
+}
+
+/* The terms of GROUP BY follow the results, and become the key of the output. */
+static void plan_held_windows(struct operator_planner *planner)
+{
+    const struct syntax_block *top = planner->top;
+    struct syntax_range rest = top->clauses[SYNTAX_GROUP], term;
+    uint32_t end = top->clauses[SYNTAX_COLUMNS].end;
+    const char *sql = operator_plan_sql(planner, (struct syntax_range){0, end});
+    while (!top->arm && !top->is_distinct && syntax_select_item(&planner->select, &rest, &term)) {
+        sql = operator_plan_format(
+            planner, "%s, %s", sql,
+            operator_plan_expression(planner, top, operator_plan_term(planner, term)));
+        planner->plan->key_count++;
+    }
+    sql = operator_plan_format(
+        planner, "%s %s", sql,
+        operator_plan_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
+    planner->plan->scan_sql = planner->plan->key_count ? sql : operator_plan_prune(planner, sql);
+}
+
+static void plan_windows(struct operator_planner *planner, const struct syntax_table *window)
+{
+    struct operator_plan *plan = planner->plan;
+    check_windows(planner, window);
+    plan->kind = OPERATOR_WINDOWS;
+    plan->is_final = plan->statement.emit != SYNTAX_EMIT_CHANGES;
+    if (window->kind == SYNTAX_TABLE_SESSION)
+        plan_sessions(planner, window);
+    bool is_alone = true;
+    for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
+        is_alone &= table == window || (!operator_plan_is_stream(table) && !table->is_reversed);
+    if (plan->kind == OPERATOR_WINDOWS && is_alone && planner->top->first == window &&
+        (groups_by(planner, planner->top, "window_start") ||
+         groups_by(planner, planner->top, "window_end")) &&
+        !operator_plan_fold_obstacle(planner))
+        operator_plan_fold(planner);
+    else
+        plan_held_windows(planner);
+    if (!plan->is_final && (plan->kind != OPERATOR_FOLD || plan->size_ms != plan->slide_ms))
+        OPERATOR_REFUSE(planner, planner->select.tokens.count,
+                        "With windows, EMIT CHANGES needs TUMBLE and a GROUP BY "
+                        "with count, sum, total, avg, min or max. Use EMIT FINAL.");
+}
+
+/* --- without windows -------------------------------------------------------------------------- */
+
+/* Returns the * of a query that only copies records, and may set their other parts, or 0. */
+static struct syntax_range copied_star(const struct operator_planner *planner)
+{
+    struct syntax_range rest = planner->top->clauses[SYNTAX_COLUMNS], item, star = {0}, none = {0};
+    for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
+        if (table->block->is_top && table != planner->stream)
+            return none;
+    while (syntax_select_item(&planner->select, &rest, &item))
+        if (operator_plan_is(planner, item.end - 1, "*") && !star.end)
+            star = item;
+        else if (!operator_plan_is(planner, item.end - 1, "_key _headers _timestamp _subject"))
+            return none;
+    return star;
+}
+
+static void plan_rows(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    for (const struct syntax_block *arm = planner->top; arm; arm = arm->arm)
+        operator_plan_drive(planner, arm);
+    struct syntax_range star = copied_star(planner);
+    if (held_stream(planner)) {
+        operator_plan_spans(planner);
+    } else if (star.end && !planner->err) {
+        plan->is_copy = true;
+        planner->edits[star.begin] = (struct operator_edit){"0 AS \"_*\"", star.end};
+        operator_plan_resolve(planner);
+    }
+    plan->scan_sql = operator_plan_prune(
+        planner,
+        operator_plan_sql(planner, (struct syntax_range){0, planner->select.tokens.count}));
+}
+
+void operator_plan_choose(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    const struct syntax_table *window = planner->select.tables;
+    bool aggregates = false;
+    while (window && !window->time_at)
+        window = window->next;
+    for (const struct syntax_block *arm = planner->top; arm; arm = arm->arm)
+        aggregates |= has_calls(planner, arm);
+    if (window) {
+        plan_windows(planner, window);
+    } else if (aggregates) {
+        const char *obstacle = operator_plan_fold_obstacle(planner);
+        if (obstacle)
+            OPERATOR_REFUSE(planner, planner->top->at,
+                            "%s It works within a window, such as FROM TUMBLE(topic, "
+                            "_timestamp, INTERVAL '1' MINUTE).",
+                            obstacle);
+        else
+            operator_plan_fold(planner);
+    } else if (!operator_plan_rank(planner)) {
+        plan_rows(planner);
+    }
+    if (plan->kind < OPERATOR_WINDOWS && !planner->err && held_stream(planner))
+        OPERATOR_REFUSE(planner, held_stream(planner)->range.begin,
+                        "An aggregate or rank cannot read a join of streams. "
+                        "Put the join into a view of its own, or read a table with LATEST(topic).");
+    plan->summary.is_changing = plan->kind == OPERATOR_FOLD
+                                    ? !plan->is_final
+                                    : plan->kind == OPERATOR_RANK && !plan->is_first_only;
+    if (plan->summary.is_changing && plan->statement.emit == SYNTAX_EMIT_FINAL)
+        OPERATOR_REFUSE(planner, planner->select.tokens.count,
+                        "EMIT FINAL needs a window, because these rows keep "
+                        "changing. Use EMIT CHANGES, or TUMBLE.");
+    if (plan->statement.options.ttl_ms &&
+        (window || (plan->kind != OPERATOR_FOLD && plan->kind != OPERATOR_RANK)))
+        OPERATOR_REFUSE(planner, 0,
+                        "The option ttl applies only to aggregates and ranks without windows.");
+}

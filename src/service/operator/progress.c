@@ -1,0 +1,249 @@
+// Positions, watermarks and idleness.
+// SPDX-License-Identifier: Apache-2.0
+//
+// The changelog record 'p' is a list of values (values.c): the version, the members of struct
+// operator_progress, and for each list of partitions its count and each one's offset, watermark and
+// idleness. The positions of tables have the same form, and are only in the file.
+#include <stdlib.h>
+
+#include "service/operator/state.h"
+
+#define VERSION 1
+
+static const struct operator_partition unread = {
+    .offset_next = -1, .watermark_ms = OPERATOR_NO_TIME, .arrival_ms = OPERATOR_NO_TIME};
+
+void operator_progress_resize(struct operator_task *task, size_t input, uint32_t count)
+{
+    struct operator_partitions *partitions = &task->partitions[input];
+    struct operator_partition *list = reallocarray(partitions->list, count + 1ul, sizeof(*list));
+    if (!list) {
+        operator_file_fail(task, ERR_NO_MEMORY, NULL);
+        return;
+    }
+    for (uint32_t i = partitions->count; i < count; i++)
+        list[i] = unread;
+    partitions->list = list;
+    partitions->count = count;
+}
+
+static bool is_table(const struct operator_task *task, size_t input)
+{
+    return input < task->plan->summary.input_count && task->plan->summary.inputs[input].is_table;
+}
+
+bool operator_progress_reads(const struct operator_task *task, size_t input, uint32_t partition)
+{
+    const struct operator_plan *plan = task->plan;
+    enum operator_stage stage = task->options.stage;
+    if (is_table(task, input))
+        return stage == OPERATOR_WHOLE ||
+               (stage == OPERATOR_KEYED) == (plan->kind >= OPERATOR_WINDOWS);
+    return (stage == OPERATOR_KEYED) == (input == plan->summary.input_count) &&
+           partition % plan->statement.options.parallelism == task->options.task_index;
+}
+
+/* --- the record 'p' --------------------------------------------------------------------------- */
+
+void operator_progress_encode(const struct operator_task *task, bool is_tables, struct text *out)
+{
+    const struct operator_progress *progress = &task->progress;
+    const int64_t numbers[] = {VERSION,
+                               progress->watermark_ms,
+                               progress->output_watermark_ms,
+                               progress->done_ms,
+                               progress->done_id,
+                               progress->emitted_count,
+                               progress->piece_next,
+                               progress->has_more,
+                               progress->is_idle};
+    struct query_value key = query_value_blob(slice_or_empty(text_slice(&progress->done_key)));
+    text_clear(out);
+    for (size_t i = 0; i < COUNT_OF(numbers) && !is_tables; i++)
+        operator_values_put_integer(out, numbers[i]);
+    operator_values_put(out, &key, !is_tables);
+    for (size_t input = 0; input < task->plan->summary.input_count + 2; input++) {
+        const struct operator_partitions *partitions = &task->partitions[input];
+        if (is_table(task, input) != is_tables)
+            continue;
+        operator_values_put_integer(out, partitions->count);
+        for (uint32_t i = 0; i < partitions->count; i++) {
+            operator_values_put_integer(out, partitions->list[i].offset_next);
+            operator_values_put_integer(out, partitions->list[i].watermark_ms);
+            operator_values_put_integer(out, input > task->plan->summary.input_count &&
+                                                 partitions->list[i].is_idle);
+        }
+    }
+}
+
+static void decode_numbers(struct operator_task *task, struct slice *bytes)
+{
+    struct operator_progress *progress = &task->progress;
+    text_clear(&progress->done_key);
+    *progress = (struct operator_progress){OPERATOR_NO_TIME, OPERATOR_NO_TIME, OPERATOR_NO_TIME,
+                                           .done_key = progress->done_key};
+    if (!bytes->data)
+        return;
+    if (operator_values_take_integer(bytes) > VERSION)
+        operator_file_fail(task, ERR_INVALID, "The query's state was written by a newer version.");
+    progress->watermark_ms = operator_values_take_integer(bytes);
+    progress->output_watermark_ms = operator_values_take_integer(bytes);
+    progress->done_ms = operator_values_take_integer(bytes);
+    progress->done_id = operator_values_take_integer(bytes);
+    progress->emitted_count = operator_values_take_integer(bytes);
+    progress->piece_next = operator_values_take_integer(bytes);
+    progress->has_more = operator_values_take_integer(bytes);
+    progress->is_idle = operator_values_take_integer(bytes);
+    text_add(&progress->done_key, operator_values_take_bytes(bytes));
+    (void)operator_file_bytes(task, &progress->done_key);
+}
+
+static void decode_partitions(struct operator_task *task, size_t input, struct slice *bytes)
+{
+    struct operator_partitions *partitions = &task->partitions[input];
+    uint64_t count = (uint64_t)operator_values_take_integer(bytes);
+    count = MIN(count, (uint64_t)bytes->size);
+    if (!partitions->is_counted && count > partitions->count)
+        operator_progress_resize(task, input, (uint32_t)count);
+    for (uint64_t i = 0; i < MAX(count, (uint64_t)partitions->count); i++) {
+        struct operator_partition partition = unread;
+        if (i < count) {
+            partition.offset_next = operator_values_take_integer(bytes);
+            partition.watermark_ms = operator_values_take_integer(bytes);
+            partition.is_idle = operator_values_take_integer(bytes);
+        }
+        if (i < partitions->count) {
+            partition.arrival_ms = partitions->list[i].arrival_ms;
+            partitions->list[i] = partition;
+        }
+    }
+}
+
+void operator_progress_decode(struct operator_task *task, bool is_tables, struct slice bytes)
+{
+    bool is_present = bytes.data != NULL;
+    if (!is_tables)
+        decode_numbers(task, &bytes);
+    for (size_t input = 0; input < task->plan->summary.input_count + 2; input++)
+        if (is_table(task, input) == is_tables)
+            decode_partitions(task, input, &bytes);
+    if (is_present && (!bytes.data || bytes.size > 0))
+        operator_file_fail(task, ERR_CORRUPT, NULL);
+}
+
+/* --- time ------------------------------------------------------------------------------------- */
+
+void operator_progress_begin(struct operator_task *task)
+{
+    const struct operator_step *step = task->step;
+    for (size_t input = 0; input <= task->plan->summary.input_count; input++)
+        for (uint32_t i = 0; i < task->partitions[input].count; i++) {
+            struct operator_partition *partition = &task->partitions[input].list[i];
+            partition->is_at_end = false;
+            if (partition->arrival_ms == OPERATOR_NO_TIME)
+                partition->arrival_ms = step->monotonic_ms;
+        }
+    for (const struct operator_read *read = step->reads; read < step->reads + step->read_count;
+         read++) {
+        CHECK(read->partition < task->partitions[read->input].count);
+        if (read->count > 0)
+            task->partitions[read->input].list[read->partition].arrival_ms = step->monotonic_ms;
+    }
+}
+
+/* A summary of the partitions of all streams. */
+struct survey {
+    int64_t least_ms;    /* watermark of the active ones; OPERATOR_NEVER if all are */
+    int64_t greatest_ms; /* watermark of all */
+    int64_t arrival_ms;  /* of the last record */
+    int64_t due_ms;      /* when the next one becomes idle */
+    size_t behind_input;
+    int32_t behind_partition;
+};
+
+static void survey_watermark(struct survey *survey, const struct operator_partition *partition,
+                             size_t input, int32_t index)
+{
+    survey->greatest_ms = MAX(survey->greatest_ms, partition->watermark_ms);
+    if (partition->is_idle || partition->watermark_ms >= survey->least_ms)
+        return;
+    survey->least_ms = partition->watermark_ms;
+    survey->behind_input = input;
+    survey->behind_partition = index;
+}
+
+/* The by-key topic is quiet as soon as it is read, because its writers have waited already. */
+static void survey_keyed(const struct operator_task *task, struct survey *survey)
+{
+    size_t input = task->plan->summary.input_count;
+    const struct operator_partitions *topic = &task->partitions[input], *senders = topic + 1;
+    CHECK(task->options.task_index < topic->count);
+    const struct operator_partition *own = &topic->list[task->options.task_index];
+    for (uint32_t i = 0; i < senders->count; i++)
+        survey_watermark(survey, &senders->list[i], 0, -1);
+    survey->arrival_ms = own->arrival_ms - task->plan->statement.options.idle_ms;
+    if (survey->least_ms == OPERATOR_NEVER && !own->is_at_end)
+        survey->least_ms = OPERATOR_NO_TIME;
+}
+
+static struct survey survey_take(const struct operator_task *task)
+{
+    int64_t idle_ms = task->plan->statement.options.idle_ms;
+    struct survey survey = {
+        OPERATOR_NEVER, OPERATOR_NO_TIME, OPERATOR_NO_TIME, OPERATOR_NEVER, 0, -1};
+    if (task->options.stage == OPERATOR_KEYED)
+        survey_keyed(task, &survey);
+    for (size_t input = 0; input < task->plan->summary.input_count; input++)
+        for (uint32_t i = 0; i < task->partitions[input].count; i++) {
+            struct operator_partition *partition = &task->partitions[input].list[i];
+            if (is_table(task, input) || !operator_progress_reads(task, input, i))
+                continue;
+            bool may_idle = idle_ms > 0 && partition->is_at_end;
+            partition->is_idle =
+                may_idle && task->step->monotonic_ms >= partition->arrival_ms + idle_ms;
+            if (may_idle && !partition->is_idle)
+                survey.due_ms = MIN(survey.due_ms, partition->arrival_ms + idle_ms);
+            survey.arrival_ms = MAX(survey.arrival_ms, partition->arrival_ms);
+            survey_watermark(&survey, partition, input, (int32_t)i);
+        }
+    return survey;
+}
+
+void operator_progress_advance(struct operator_task *task, int64_t pending_ms)
+{
+    struct survey survey = survey_take(task);
+    bool is_idle = survey.least_ms == OPERATOR_NEVER;
+    int64_t watermark_ms = is_idle ? survey.greatest_ms : survey.least_ms;
+    /* The clock moves the watermark only if something waits, so an idle query writes nothing. */
+    if (is_idle && watermark_ms != OPERATOR_NO_TIME &&
+        watermark_ms + (task->step->monotonic_ms - survey.arrival_ms) >= pending_ms)
+        watermark_ms += task->step->monotonic_ms - survey.arrival_ms;
+    task->progress.watermark_ms = MAX(task->progress.watermark_ms, watermark_ms);
+    task->progress.is_idle = is_idle && task->options.stage == OPERATOR_SPLIT;
+    task->out->behind_input = survey.behind_input;
+    task->out->behind_partition = survey.behind_partition;
+}
+
+int64_t operator_progress_due(const struct operator_task *task, int64_t pending_ms)
+{
+    struct survey survey = survey_take(task);
+    if (survey.least_ms != OPERATOR_NEVER || pending_ms == OPERATOR_NEVER ||
+        survey.greatest_ms == OPERATOR_NO_TIME)
+        return survey.due_ms;
+    return survey.arrival_ms + (pending_ms - survey.greatest_ms);
+}
+
+int64_t operator_progress_open_from(const struct operator_task *task)
+{
+    int64_t done_ms = task->progress.done_ms;
+    return done_ms == OPERATOR_NO_TIME ? done_ms
+                                       : done_ms - task->plan->size_ms + task->plan->slide_ms;
+}
+
+int64_t operator_progress_window_end(const struct operator_task *task, int64_t time_ms)
+{
+    int64_t slide_ms = task->plan->slide_ms;
+    if (time_ms == OPERATOR_NEVER)
+        return time_ms;
+    return MAX(operator_state_floor(time_ms, slide_ms), task->progress.done_ms) + slide_ms;
+}
