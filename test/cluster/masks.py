@@ -39,14 +39,7 @@ class Controllers(queries.Controllers):
                                           pattern_type=acl.pop("resource_pattern_type"), **acl))
         return {"results": [{} for _ in request["creations"]]}
 
-    def on_incrementalalterconfigs(self, request):
-        (resource,) = request["resources"]
-        for each in resource["configs"]:
-            self.append(controller.record(
-                4, "config", 0, resource_type=resource["resource_type"],
-                resource_name=resource["resource_name"], name=each["name"],
-                value=None if each["config_operation"] else each["value"]))
-        return {"responses": [{"resource_type": resource["resource_type"]}]}
+    on_incrementalalterconfigs = controller.Controller.store_settings
 
 
 class MasksTest(queries.Case):

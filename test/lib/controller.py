@@ -320,6 +320,16 @@ class Controller(Node):
                            directories=[self.folder, bytes(16)]))
         return {"directories": request["directories"]}
 
+    def store_settings(self, request):
+        """A handler of IncrementalAlterConfigs, for subclasses."""
+        (resource,) = request["resources"]
+        for each in resource["configs"]:
+            self.append(record(
+                4, "config", 0, resource_type=resource["resource_type"],
+                resource_name=resource["resource_name"], name=each["name"],
+                value=None if each["config_operation"] else each["value"]))
+        return {"responses": [{"resource_type": resource["resource_type"]}]}
+
     def on_describeconfigs(self, request):
         return {"results": [{"resource_type": each["resource_type"],
                              "resource_name": each["resource_name"],

@@ -449,8 +449,36 @@ class Acls:
         self.add(site, unique())
 
 
+class Masks:
+    """Needs a server with an authorizer and, in an account, the ACLs of the workload above."""
+
+    def ask(self, site, verb, **body):
+        return json.loads(site.http("POST", f"/api/v1/masks/{verb}", body))
+
+    def create(self, site, name):
+        self.ask(site, "create", name=name, replace=True,
+                 definition={"topic": "masked", "rules": ['"größe"=last:2']})
+
+    def write(self, site):
+        site.create("masked")
+        site.produce("masked", (None, '{"größe":"übergroß"}'.encode()), (None, b"{"))
+        for name in ("kept", "deleted"):
+            self.create(site, name)
+        self.ask(site, "delete", name="deleted")
+        self.ask(site, "allow", name="kept", user="größe")
+
+    def check(self, site):
+        expect.assertEqual(self.ask(site, "why", user="größe", topic="masked")["access"], "masked")
+        expect.assertNotIn("deleted", site.http("GET", "/api/v1/masks"))
+        trial = self.ask(site, "test", name="kept")
+        expect.assertEqual((trial["omitted"], trial["rules"][0]["matched"]), (1, 1))
+
+    def use(self, site):
+        self.create(site, "replaced")
+
+
 ALL = [kind() for kind in (Records, Transactions, Compaction, Groups, CoreNats, Subjects, Streams,
-                           Consumers, Buckets, Mirrors, Schemas, Sql, Console, Acls)]
+                           Consumers, Buckets, Mirrors, Schemas, Sql, Console, Acls, Masks)]
 # The settings that the workloads need, for a block `kafka` of leat.conf.
 SETTINGS = """
     authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer

@@ -56,6 +56,8 @@ class Controller(controller.Controller):
                 pattern_type=acl.pop("resource_pattern_type"), **acl))
         return {"results": [{} for _ in request["creations"]]}
 
+    on_incrementalalterconfigs = controller.Controller.store_settings
+
     def on_deleteacls(self, request):
         for each in request["filters"]:
             self.append(controller.record(19, "remove_access_control_entry", 0,

@@ -34,6 +34,7 @@ NEEDS = {
     "Sql": [(TOPIC, "queried", READ)],
     "Console": [(TOPIC, "console", READ), (TOPIC, "console-more", WRITE)],
     "Acls": [(CLUSTER, "kafka-cluster", ALTER)],
+    "Masks": [(CLUSTER, "kafka-cluster", ALTER), (TOPIC, "masked", READ)],
 }
 
 
