@@ -6,6 +6,7 @@ import os
 import pathlib
 import subprocess
 import sys
+import time
 import types
 import unittest
 
@@ -57,7 +58,8 @@ class Manage(unittest.TestCase):
         for number in range(100):
             order = {"shop": ("Oslo", "Lima", "Pune", "Graz")[number % 4], "total": number,
                      "buyer": {"id": number}}
-            producer.produce("orders", json.dumps(order), partition=number % 2)
+            producer.produce("orders", json.dumps(order), partition=number % 2,
+                             timestamp=int(time.time() - (100 - number) ** 2 * 3) * 1000)
         self.assertEqual(producer.flush(30), 0)
         kate = api.Client(port)
         self.addCleanup(kate.close)

@@ -59,9 +59,9 @@ export function Pipeline({ stages }: { stages: Stage[] }) {
           to.inputs.map((id) => placed.has(id) && <path d={arrow(placed.get(id)!, to)} />),
         )}
         {all.map(({ id, kind, name, detail, address, isBad, x, y }) => (
-          <a key={id} href={address} aria-label={`${kind} ${name}, ${detail}`}>
+          <a key={id} href={address}>
             <g class={`of-${kind} ${isBad ? 'stopped' : ''}`} transform={`translate(${x} ${y})`}>
-              <title>{name}</title>
+              {name.length > LETTERS_MAX && <title>{name}</title>}
               <rect width={WIDTH} height={HEIGHT} rx={kind === 'query' ? 14 : 4} />
               <text x="12" y="20">
                 {name.length > LETTERS_MAX ? `${name.slice(0, LETTERS_MAX - 1)}…` : name}

@@ -236,8 +236,8 @@ export function QueryOf({ name }: { name: string }) {
         <>
           <Facts items={factsOf(item)} />
           <pre class="raw statement">{item.statement}</pre>
-          <Flow list={[item]} />
           <Output topic={item.target} />
+          <Flow list={[item]} />
         </>
       )}
     </main>
