@@ -17,6 +17,7 @@
 #include "cli/help.h"
 #include "cli/join.h"
 #include "cli/key.h"
+#include "cli/mask.h"
 #include "cli/overview.h"
 #include "cli/produce.h"
 #include "cli/profile.h"

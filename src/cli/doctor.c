@@ -9,12 +9,15 @@
 #include "cli/client/conn.h"
 #include "cli/client/error.h"
 #include "cli/client/nats.h"
+#include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/topics.h"
+#include "cli/mask.h"
 #include "cli/term/doc.h"
 #include "cli/term/escape.h"
 #include "cli/txn.h"
 #include "lib/base/duration.h"
+#include "lib/json/json.h"
 #include "lib/security/acl.h"
 #include "lib/wire/kafka_api_versions.h"
 #include "lib/wire/kafka_describe_acls.h"
@@ -78,8 +81,8 @@ static void check_certificate(struct checkup *c, const struct cli_ask *ask,
            "renew it; leatd reloads the files without a restart");
 }
 
-/* We came in without saying who we are, and no ACL holds for such clients. */
-static bool is_open(struct cli *cli)
+/* Returns the error code of a request for ACLs, or -1 if the request failed. */
+static int acls_error(struct cli *cli)
 {
     struct kafka_describe_acls_request request = {.resource_type_filter = SECURITY_ACL_CLUSTER,
                                                   .pattern_type_filter = ACL_ANY,
@@ -91,8 +94,14 @@ static bool is_open(struct cli *cli)
                                     .request = &request,
                                     .response = &response,
                                     .quiet = true};
+    return cli_cluster_call(cli, &call) ? -1 : response.error_code;
+}
+
+/* We came in without saying who we are, and no ACL holds for such clients. */
+static bool is_open(struct cli *cli)
+{
     return !cli->cluster->sasl && !*cli_property_get(cli, "ssl.certificate.location", "") &&
-           !cli_cluster_call(cli, &call) && response.error_code == SECURITY_DISABLED;
+           acls_error(cli) == SECURITY_DISABLED;
 }
 
 static void check_door(struct checkup *c, const struct cli_ask_address *address)
@@ -376,6 +385,36 @@ static void check_nats(struct checkup *c)
                place.given ? "leatd --nats-listen ADDRESS sets the NATS address" : NULL);
 }
 
+/* Masks need ACLs, and are listed on the HTTP port. The password goes only to a given address. */
+static void check_masks(struct checkup *c)
+{
+    struct cli *cli = c->cli;
+    const struct json_node *response;
+    if (acls_error(cli) != 0)
+        return;
+    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP")) {
+        report(c, CLI_ADVICE_OK, "masks are not checked without --http HOST:PORT", NULL);
+        return;
+    }
+    if (cli_mask_fetch(cli, &response) || !json_get(response, "masks")) {
+        report(c, CLI_ADVICE_WARNING, "the masks could not be checked", "run leat mask list");
+        return;
+    }
+    const struct json_node *masks = json_get(response, "masks");
+    size_t problems = c->problems;
+    for (const struct json_node *mask = masks->first; mask; mask = mask->next) {
+        struct slice problem = json_get_string(mask, "problem");
+        problem.size -= problem.size > 0 && problem.data[problem.size - 1] == '.';
+        if (problem.data)
+            report(c, CLI_ADVICE_PROBLEM,
+                   cli_words(cli, "mask %s: %s", cli_string(cli, json_get_string(mask, "name")),
+                             cli_string(cli, problem)),
+                   "leat mask why USER TOPIC shows what a user reads, and why");
+    }
+    if (masks->count > 0 && c->problems == problems)
+        report(c, CLI_ADVICE_OK, "every mask is valid, and no masked user also has READ", NULL);
+}
+
 /* What a server says must not steer the terminal. */
 static const char *shown(struct cli *cli, struct slice words)
 {
@@ -432,6 +471,7 @@ enum cli_exit cli_doctor_run(struct cli *cli)
     for (size_t i = 0; i < cli->cluster->node_count; i++)
         check_disks(&c, cli->cluster->nodes[i].id);
     check_transactions(&c);
+    check_masks(&c);
     check_nats(&c);
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE)
         print_text(&c);

@@ -29,3 +29,4 @@ leat_talk(NAME talk_cli_schemas SCRIPT schemas.py LABEL talk TIMEOUT 180
           ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_cli_queries SCRIPT queries.py LABEL talk TIMEOUT 180
           ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_cli_masks SCRIPT masks.py LABEL talk TIMEOUT 240 ENV LEAT=$<TARGET_FILE:leat>)

@@ -1,0 +1,196 @@
+// Finds e-mail addresses, card numbers, IBANs and phone numbers.
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/mask_detect.h"
+
+#include <strings.h>
+
+#define CARD_DIGITS_MAX  19
+#define PHONE_DIGITS_MAX 15 /* E.164 */
+
+/* The countries and lengths of the IBAN registry. */
+static const char IBAN_SIZES[] =
+    "AD24AE23AL28AT20AZ28BA20BE16BG22BH22BI27BR29BY28CH21CR22CY28CZ24DE22DJ27DK18DO28EE20EG29ES24"
+    "FI18FK18FO18FR27GB22GE22GI23GL18GR27GT28HN28HR21HU28IE22IL23IQ23IS26IT27JO30KW30KZ20LB28LC32"
+    "LI21LT20LU20LV21LY25MC27MD24ME22MK19MN20MR27MT31MU30NI28NL18NO15OM23PK24PL28PS29PT25QA29RO24"
+    "RS22RU33SA24SC31SD18SE24SI19SK24SM27SO23ST25SV28TL23TN24TR26UA29VA22VG24XK20YE30";
+
+/* Returns 0 outside the text. */
+static int byte_at(struct slice text, size_t at)
+{
+    return at < text.size ? text.data[at] : 0;
+}
+
+static bool is_digit(int c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static bool is_upper(int c)
+{
+    return c >= 'A' && c <= 'Z';
+}
+
+static bool is_word(int c)
+{
+    return is_digit(c) || is_upper(c & ~0x20);
+}
+
+static bool is_one_of(int c, const char *choices)
+{
+    return c != 0 && strchr(choices, c) != NULL;
+}
+
+/* `at` is the position of the at sign. */
+static bool is_email(struct slice text, size_t at)
+{
+    int before = byte_at(text, at - 1);
+    if (!is_word(before) && before < 0x80 && !is_one_of(before, "_+-"))
+        return false;
+    for (size_t i = at + 1; i < text.size; i++) {
+        int c = text.data[i];
+        if (c == '.' && i > at + 1 && is_upper(byte_at(text, i + 1) & ~0x20) &&
+            is_upper(byte_at(text, i + 2) & ~0x20))
+            return true;
+        if (!is_word(c) && c < 0x80 && c != '-' && c != '.')
+            break;
+    }
+    return false;
+}
+
+/* Checks the issuers' prefixes and lengths too, since one in ten numbers passes Luhn's check. */
+static bool card_is_valid(const int *digits, size_t count)
+{
+    int prefix = digits[0] * 10 + digits[1];
+    bool is_issued = count == 16 && (prefix >= 22 && prefix <= 69) && (prefix < 28 || prefix > 39);
+    is_issued |= digits[0] == 4 && (count == 13 || count == 19);
+    is_issued |= (prefix == 34 || prefix == 37) && count == 15;
+    is_issued |= (prefix == 30 || prefix == 36 || prefix == 38) && count == 14;
+    is_issued |= (prefix == 35 || digits[0] == 6) && count >= 16;
+    int sum = 0;
+    for (size_t i = 0; i < count; i++) {
+        int digit = digits[count - 1 - i] * (i % 2 == 1 ? 2 : 1);
+        sum += digit > 9 ? digit - 9 : digit;
+    }
+    return is_issued && sum % 10 == 0;
+}
+
+/* A card number is one run of digits, or groups of 3 to 6 with a space or a hyphen between them. */
+static bool is_card(struct slice text, size_t at)
+{
+    int digits[CARD_DIGITS_MAX] = {0};
+    if (byte_at(text, at - 1) == '.' && is_digit(byte_at(text, at - 2)))
+        return false; /* a fraction */
+    for (size_t count = 0;; at++) {
+        size_t before = count;
+        while (count < CARD_DIGITS_MAX && is_digit(byte_at(text, at)))
+            digits[count++] = text.data[at++] - '0';
+        bool is_group = count - before >= 3 && count - before <= 6;
+        if (is_word(byte_at(text, at)) || (before > 0 && !is_group))
+            return false;
+        if (card_is_valid(digits, count))
+            return true;
+        if (!is_group || !is_one_of(byte_at(text, at), " -"))
+            return false;
+    }
+}
+
+static unsigned iban_add(unsigned rest, int c)
+{
+    return (is_digit(c) ? rest * 10 + (unsigned)c - '0' : rest * 100 + (unsigned)c - 'A' + 10) % 97;
+}
+
+/* Returns the end of the IBAN at this position, or 0 if there is none. */
+static size_t iban_end(struct slice text, size_t start)
+{
+    const char *row = IBAN_SIZES;
+    unsigned rest = 0;
+    size_t at = start + 4;
+    if (!is_digit(byte_at(text, start + 2)) || !is_digit(byte_at(text, start + 3)))
+        return 0;
+    while (*row && memcmp(row, text.data + start, 2) != 0)
+        row += 4;
+    if (!*row)
+        return 0;
+    for (int left = (row[2] - '0') * 10 + row[3] - '0' - 4; left > 0; left--, at++) {
+        at += byte_at(text, at) == ' ';
+        if (!is_digit(byte_at(text, at)) && !is_upper(byte_at(text, at)))
+            return 0;
+        rest = iban_add(rest, text.data[at]);
+    }
+    for (size_t i = start; i < start + 4; i++)
+        rest = iban_add(rest, text.data[i]);
+    return rest == 1 && !is_word(byte_at(text, at)) ? at : 0;
+}
+
+/* Counts the digits of a number that may contain separators, and advances *at. */
+static size_t phone_digits(struct slice text, size_t *at, const char *separators)
+{
+    size_t count = 0;
+    for (size_t gap = 0; count <= PHONE_DIGITS_MAX && gap < 3; ++*at) {
+        int c = byte_at(text, *at);
+        if (!is_digit(c) && !is_one_of(c, separators))
+            break;
+        count += is_digit(c);
+        gap = is_digit(c) ? 0 : gap + 1;
+    }
+    return count;
+}
+
+/* In the pattern, 0 stands for any digit and 2 for a digit from 2 to 9. */
+static bool has_pattern(struct slice text, size_t at, const char *pattern)
+{
+    for (; *pattern; pattern++, at++) {
+        int c = byte_at(text, at);
+        if (is_digit(*pattern) ? !is_digit(c) || c < *pattern : c != *pattern)
+            return false;
+    }
+    return !is_word(byte_at(text, at));
+}
+
+static bool is_phone(struct slice text, size_t at)
+{
+    if (text.data[at] != '+')
+        return has_pattern(text, at, "(200) 200-0000") || has_pattern(text, at, "200-200-0000") ||
+               has_pattern(text, at, "200.200.0000");
+    at++;
+    if (!is_one_of(byte_at(text, at), "123456789"))
+        return false;
+    size_t count = phone_digits(text, &at, " -()/");
+    return count >= 8 && count <= PHONE_DIGITS_MAX;
+}
+
+static bool is_named_phone(struct slice text, struct slice name)
+{
+    static const char *const words[] = {"phone", "mobile", "msisdn"};
+    size_t end = 0;
+    size_t count = phone_digits(text, &end, " -()/.+");
+    if (end != text.size || count < 7 || count > PHONE_DIGITS_MAX)
+        return false;
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        for (size_t at = 0, size = strlen(words[i]); at + size <= name.size; at++)
+            if (strncasecmp((const char *)name.data + at, words[i], size) == 0)
+                return true;
+    return false;
+}
+
+unsigned cli_mask_detect(struct slice text, struct slice name)
+{
+    unsigned kinds = is_named_phone(text, name) ? CLI_MASK_DETECT_PHONE : 0;
+    for (size_t at = 0; at < text.size; at++) {
+        int c = text.data[at];
+        if (c == '@' && is_email(text, at))
+            kinds |= CLI_MASK_DETECT_EMAIL;
+        if (is_word(byte_at(text, at - 1)))
+            continue;
+        size_t end = is_upper(c) ? iban_end(text, at) : 0;
+        if (end > 0) {
+            kinds |= CLI_MASK_DETECT_IBAN;
+            at = end - 1; /* its digits may look like a card number */
+        } else if (is_digit(c) && is_card(text, at)) {
+            kinds |= CLI_MASK_DETECT_CARD;
+        } else if (is_phone(text, at)) {
+            kinds |= CLI_MASK_DETECT_PHONE;
+        }
+    }
+    return kinds;
+}

@@ -1,0 +1,43 @@
+// Tests the recognition of personal data, and of ordinary data that resembles it.
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/mask_detect.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static void kinds_are_recognized(void **state)
+{
+    static const struct {
+        const char *text;
+        unsigned kinds;
+    } cases[] = {
+        {"write to a.b+c@mail.example.org.", CLI_MASK_DETECT_EMAIL},
+        {"root@localhost, @example.org, left-pad@1.3.0", 0},
+        {"4111111111111111", CLI_MASK_DETECT_CARD},
+        {"no. 12 5555 5555 5555 4444 12/26", CLI_MASK_DETECT_CARD},
+        {"3782-822463-10005", CLI_MASK_DETECT_CARD},
+        {"4111111111111112 x4111111111111111 0.4111111111111111 41111111111111110000", 0},
+        {"1700000000004 41111111-1111-1111-a111-111111111111", 0},
+        {"DE89370400440532013000", CLI_MASK_DETECT_IBAN},
+        {"to GB82 WEST 1234 5698 7654 32 today", CLI_MASK_DETECT_IBAN},
+        {"DE88370400440532013000 DE89", 0},
+        {"call +49 (30) 1234-5678", CLI_MASK_DETECT_PHONE},
+        {"(415) 555-2671", CLI_MASK_DETECT_PHONE},
+        {"2026-01-02T03:04:05+02:00 +12.3456789 192.168.100.200 030 1234567", 0},
+        {"a@b.de +14155552671", CLI_MASK_DETECT_EMAIL | CLI_MASK_DETECT_PHONE},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        if (cli_mask_detect(slice_text(cases[i].text), SLICE_NULL) != cases[i].kinds)
+            fail_msg("%s", cases[i].text);
+    assert_int_equal(cli_mask_detect(SLICE_LITERAL("030 1234567"), SLICE_LITERAL("homePhone")),
+                     CLI_MASK_DETECT_PHONE);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(kinds_are_recognized)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
