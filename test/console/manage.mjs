@@ -275,6 +275,15 @@ async function users() {
   forgive(401)
 }
 
+async function masks() {
+  await go('#/users')
+  await logIn('admin', 'pä:ss')
+  await row(/^support ana pay\* card shows its last 4 characters "a=b" is replaced by “x” all/)
+    .waitFor()
+  await look('masks')
+  forgive(401)
+}
+
 async function cluster() {
   const partition = process.env.LEAT_PARTITION
   await go('#/cluster')
@@ -287,4 +296,4 @@ async function cluster() {
 }
 
 await run([login, groups, search, topics, streams, subscribe, schemas, encode, users],
-  [cluster, queries])
+  [cluster, queries, masks])

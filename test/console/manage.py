@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Administration in Chromium: topics, groups, streams, schemas, users, queries and a cluster."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import sys
 import time
 import types
 import unittest
+import urllib.request
 
 import confluent_kafka
 from confluent_kafka.admin import AdminClient
@@ -100,6 +102,21 @@ class Manage(unittest.TestCase):
             config = client.must("STREAM.INFO.KEPT")["config"]
         self.assertEqual((config["max_age"], config["max_bytes"], config["subjects"]),
                          (365 * 86400 * 10**9, 2**30, ["kept.>", "more.*"]))
+
+    def test_masks(self):
+        http, nats, kafka = (leatd.free_port() for _ in range(3))
+        server = leatd.Server(listens=False,
+                              config=CONFIG.format(nats=nats, http=http, kafka=kafka))
+        self.addCleanup(server.close)
+        server.start()
+        login = {"Authorization": "Basic " + base64.b64encode("admin:pä:ss".encode()).decode(),
+                 "Content-Type": "application/json"}
+        definition = {"prefix": "pay", "rules": ["card=last:4", '"a=b"=const:x'], "others": "null"}
+        for path, body in ("create", {"definition": definition}), ("allow", {"user": "ana"}):
+            urllib.request.urlopen(urllib.request.Request(
+                f"http://127.0.0.1:{http}/api/v1/masks/{path}",
+                json.dumps(body | {"name": "support"}).encode(), login), timeout=60).close()
+        self.run_tasks(http, LEAT_TASKS="masks")
 
     def test_cluster(self):
         mock = controller.Controller()

@@ -7,6 +7,7 @@ import { removeAcls, removeUser, UserForm } from '../access'
 import { type Fault, get, rows } from '../api'
 import { Action, Confirm } from '../confirm'
 import { Live, useLive } from '../live'
+import { Masks } from '../masks'
 import { Command, Empty, Failed, optionsOf, say, Waiting } from '../parts'
 import { ask, place } from '../route'
 import { PageHead, Section, Table } from '../table'
@@ -309,6 +310,7 @@ export function Users() {
           />
         </Section>
       )}
+      {hasAcls && <Masks />}
     </main>
   )
 }
