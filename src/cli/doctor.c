@@ -389,7 +389,7 @@ static void check_nats(struct checkup *c)
 static void check_masks(struct checkup *c)
 {
     struct cli *cli = c->cli;
-    const struct json_node *response;
+    const struct json_node *response = NULL;
     if (acls_error(cli) != 0)
         return;
     if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP")) {

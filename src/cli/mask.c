@@ -98,7 +98,7 @@ static void definition_write(struct cli *cli, struct text *out)
 enum cli_exit cli_mask_create(struct cli *cli)
 {
     const char *name = cli->arguments[0];
-    const struct json_node *response;
+    const struct json_node *response = NULL;
     struct mask_definition definition;
     struct diag diag = {"out of memory"};
     struct text body = {0};
@@ -126,7 +126,7 @@ enum cli_exit cli_mask_create(struct cli *cli)
 /* Sends a request that names the mask and, unless that is NULL, a user. */
 static enum cli_exit change(struct cli *cli, const char *path, const char *user)
 {
-    const struct json_node *response;
+    const struct json_node *response = NULL;
     struct text body = {0};
     struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     json_object(w, NULL);
@@ -182,7 +182,7 @@ static void strings_add(struct cli *cli, struct cli_doc *row, const struct json_
 
 enum cli_exit cli_mask_list(struct cli *cli)
 {
-    const struct json_node *response;
+    const struct json_node *response = NULL;
     enum cli_exit result = cli_mask_fetch(cli, &response);
     if (result)
         return result;
@@ -212,7 +212,7 @@ enum cli_exit cli_mask_list(struct cli *cli)
 
 enum cli_exit cli_mask_why(struct cli *cli)
 {
-    const struct json_node *response;
+    const struct json_node *response = NULL;
     struct text body = {0};
     struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     json_object(w, NULL);
@@ -233,7 +233,7 @@ enum cli_exit cli_mask_why(struct cli *cli)
 
 enum cli_exit cli_mask_test(struct cli *cli)
 {
-    const struct json_node *response;
+    const struct json_node *response = NULL;
     struct text body = {0};
     struct json_writer *w = JSON_WRITER(&body, JSON_PLAIN);
     uint64_t count;

@@ -386,7 +386,7 @@ static enum cli_exit topics_list(struct cli *cli, const char ***out)
 
 enum cli_exit cli_mask_scan(struct cli *cli)
 {
-    const struct json_node *server;
+    const struct json_node *server = NULL;
     const char **topics;
     uint64_t count;
     enum cli_exit result = cli_mask_records(cli, 1000, &count);

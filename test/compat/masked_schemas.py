@@ -16,11 +16,11 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField
 from confluent_kafka.serialization import SerializationContext
-from schemas import OLD_FORMAT
-from schemas import message_class
 
 from lib import case
 from lib import masked
+from schemas import OLD_FORMAT
+from schemas import message_class
 
 PAYMENT = json.dumps({"type": "record", "name": "Payment", "fields": [
     {"name": "id", "type": "long"},
