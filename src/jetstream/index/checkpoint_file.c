@@ -191,8 +191,10 @@ void jetstream_checkpoint_file_read(struct jetstream_checkpoint_file *file)
         file->mapped = jetstream_shadow_file_map(&file->shadow, &file->mapped_size);
     if (!file->mapped)
         give_up(file, err ? err : ERR_IO);
-    else if (file->is_encrypted)
-        budget_overhead_set(&file->copy, file->mapped_size);
+    if (file->is_encrypted) {
+        file->must_verify = true;
+        file->shadow.kept_size = 0; /* a copy needs no space in the file */
+    }
 }
 
 enum err jetstream_checkpoint_file_check(struct jetstream_checkpoint_file *file)

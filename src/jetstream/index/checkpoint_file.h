@@ -67,7 +67,8 @@ struct jetstream_checkpoint_file {
     bool is_map_refused;  /* the last mapping failed; not yet reported */
     /* An encrypted file is read into memory once, at startup, and is never mapped again. */
     bool is_encrypted;
-    struct budget_overhead copy; /* that memory */
+    struct budget_overhead copy; /* that memory, if the index keeps it */
+    bool is_unmapped;            /* the index has copied its pieces instead */
     bool must_verify;            /* the file must be verified before use */
     bool is_last;                /* the last checkpoint before shutdown */
     /* the path with 0 to 4 dashes appended: see checkpoint_file.c */

@@ -349,6 +349,49 @@ void jetstream_index_remap(struct jetstream_index *index, const void *mapped, si
     epoch->mapped_size = size;
 }
 
+/* Adds a mapped piece's size to *sum or, without a sum, copies the piece. Returns its address. */
+static void *unmap(struct jetstream_index *index, void *memory, size_t size, size_t *sum)
+{
+    if (!jetstream_cow_is_pinned(&index->subjects.slab.epoch, 0, memory))
+        return memory;
+    if (sum) {
+        *sum += size;
+        return memory;
+    }
+    void *copy = jetstream_cow_copy(index->budget, memory, size);
+    os_map_forget(memory, size);
+    return copy;
+}
+
+static void unmap_all(struct jetstream_index *index, size_t *sum)
+{
+    struct jetstream_slab *slab = &index->subjects.slab;
+    struct jetstream_long_subjects *names = &index->subjects.names;
+    for (size_t i = 0; i < slab->page_count; i++)
+        slab->pages[i].data = unmap(index, slab->pages[i].data, slab->pages[i].extent.size, sum);
+    for (size_t i = index->block_start; i < index->block_end; i++) {
+        struct jetstream_index_block *at = &index->blocks[i];
+        at->block = unmap(index, at->block, at->block->size, sum);
+    }
+    for (size_t i = 0; i < names->count; i++)
+        names->pages[i].bytes = unmap(index, names->pages[i].bytes, names->pages[i].size, sum);
+}
+
+bool jetstream_index_unmap(struct jetstream_index *index, size_t size_max)
+{
+    struct jetstream_cow_epoch *epoch = &index->subjects.slab.epoch;
+    size_t size = 0;
+    CHECK(!epoch->is_flushing);
+    unmap_all(index, &size);
+    if (size > size_max)
+        return false;
+    unmap_all(index, NULL);
+    budget_overhead_set(&epoch->written, 0);
+    epoch->mapped = NULL;
+    epoch->mapped_size = 0;
+    return true;
+}
+
 /* --- restoring -------------------------------------------------------------------------------- */
 
 /* Returns NULL if the piece is outside the file. */

@@ -77,6 +77,9 @@ bool jetstream_index_image_end(struct jetstream_index *index, struct jetstream_i
  * written image has ended. The mapping replaces the previous one and is owned by the index. Does
  * nothing if `mapped` is NULL. */
 void jetstream_index_remap(struct jetstream_index *index, const void *mapped, size_t size);
+/* Copies the mapped pieces, which must be verified, into memory of their own; the mapping then
+ * belongs to the caller. Does nothing and returns false if they exceed size_max bytes. */
+bool jetstream_index_unmap(struct jetstream_index *index, size_t size_max);
 
 /* Restores an index from an image whose head, pieces and unused subjects were read from the file.
  * The pieces stay in the mapping from os_map(), which the index then owns. Returns NULL if out of

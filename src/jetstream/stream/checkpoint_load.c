@@ -10,6 +10,7 @@
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/stream.h"
+#include "lib/os/map.h"
 
 int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
 {
@@ -17,7 +18,8 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
     struct jetstream_checkpoint_file *file = &checkpoint->file;
     struct jetstream_index_state state;
     const void *mapped = file->mapped;
-    file->mapped = NULL; /* now owned by the index */
+    if (!file->is_unmapped)
+        file->mapped = NULL; /* now owned by the index */
     stream->index = checkpoint->index;
     checkpoint->index = NULL;
     jetstream_index_state(stream->index, &state);
@@ -28,6 +30,9 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
         return -1; /* removal records may be missing */
     if (!jetstream_checkpoint_read_extra(checkpoint, mapped))
         return -1;
+    if (file->mapped)
+        os_map_end(file->mapped, file->mapped_size);
+    file->mapped = NULL;
     jetstream_index_delta_start(stream->index);
     file->is_chained = true;
     checkpoint->seq = stream->next_seq = seq;
@@ -63,6 +68,19 @@ void jetstream_checkpoint_discard(struct jetstream_checkpoint *checkpoint)
     jetstream_stream_read(stream);
 }
 
+/* The copy of an encrypted file can be freed only as a whole, so the index takes its pieces out of
+ * it. If they would leave less than a quarter of the budget, it keeps the copy, which counts as
+ * overhead: clients can then still connect, read and delete. */
+static void unmap_index(struct jetstream_checkpoint *checkpoint)
+{
+    struct jetstream_checkpoint_file *file = &checkpoint->file;
+    const struct budget *budget = checkpoint->js->budget;
+    size_t limit = budget->size_max - budget->size_max / 4, used = budget_used(budget);
+    file->is_unmapped = jetstream_index_unmap(checkpoint->index, limit - MIN(limit, used));
+    if (!file->is_unmapped)
+        budget_overhead_set(&file->copy, file->mapped_size);
+}
+
 /* Restores the index from the pieces, then replays the later deltas. */
 static enum err build_index(struct jetstream_checkpoint *checkpoint)
 {
@@ -86,6 +104,8 @@ static enum err build_index(struct jetstream_checkpoint *checkpoint)
         jetstream_index_release(index);
     else
         checkpoint->index = index;
+    if (!err && file->is_encrypted)
+        unmap_index(checkpoint);
     return err;
 }
 
