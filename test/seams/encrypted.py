@@ -5,9 +5,11 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import unittest
 import unittest.mock
+import urllib.request
 
 from lib import case
 from lib import command
@@ -128,8 +130,10 @@ class MarkerTest(EncryptedCase):
 
 
 class KeysTest(EncryptedCase):
-    def filled(self):
-        server = self.encrypted().start()
+    def filled(self, is_encrypted=True):
+        server = self.encrypted()
+        server.encryption = server.encryption if is_encrypted else ""
+        server.start()
         self.assertEqual(command.run(server.address, "topic", "create", "t").code, 0)
         self.assertEqual(command.run(server.address, "produce", "t", "kept").code, 0)
         return server
@@ -164,7 +168,7 @@ class KeysTest(EncryptedCase):
         key = path.read_text().strip()
         self.assertEqual(path.stat().st_mode & 0o777, 0o600)
         self.assertNotEqual(command.run(server.address, "key", "create", path).code, 0)
-        (server.folder / "saved").write_bytes(b"\xef\xbb\xbf" + key.encode() + b"\r\n")
+        (server.folder / "saved").write_bytes(b"\xef\xbb\xbf" + key.encode() + b" \r\n")
         self.enterContext(unittest.mock.patch.dict(
             os.environ, CREDENTIALS_DIRECTORY=str(server.folder), LEAT_KEY=key))
         config = server.config
@@ -201,6 +205,78 @@ class KeysTest(EncryptedCase):
         (server.data / "logs").rename(server.folder / "unmounted")
         server.encryption = f'key_file: "{self.key(server, "first")}"'
         self.assertIn("is a volume not mounted", self.refusal(server))
+
+    def stopped_plain(self):
+        """A plain directory whose next start has a key, and its only segment."""
+        server = self.filled(is_encrypted=False)
+        self.assertEqual(server.stop(), 0)
+        server.encryption = f'key_file: "{self.key(server, "first")}"'
+        return server, next(path for path in server.data.glob("logs/*/*.log")
+                            if b"kept" in path.read_bytes())
+
+    def test_a_conversion_skips_other_entries(self):
+        server, segment = self.stopped_plain()
+        log, disk = segment.parent, server.data / "logs" / "disk"
+        disk.mkdir()
+        (disk / "notes").write_text("not Leat's")
+        log.symlink_to(log.rename(disk / log.name))
+        for name in "abcdefgh":  # one of them is listed before the log
+            log.with_name(name).symlink_to(log)
+        log.with_name("dangling").symlink_to(server.folder / "none")
+        self.assert_readable(server.start())
+        self.assertNotIn(b"kept", segment.read_bytes())
+        self.assertEqual((disk / "notes").read_text(), "not Leat's")
+        self.assertIn("logs/disk is not converted", "".join(server.lines))
+
+    def test_links_that_stop_a_conversion(self):
+        server, segment = self.stopped_plain()
+        moved = segment.rename(server.folder / "segment")
+        for link, target, words in ((server.data / "indexes", "journal", "the same directory"),
+                                    (segment, moved, "symbolic link")):
+            link.symlink_to(target)
+            code, printed = leatd.run(server.command()[1:])
+            self.assertEqual(code, 1, printed)
+            self.assertIn(words, printed)
+            self.assertEqual(self.status(server)[1][0]["state"], "not encrypted")
+            link.unlink()
+
+    def test_both_plain_files_are_missing(self):
+        server = self.filled()
+        self.assertEqual(server.stop(), 0)
+        for name in ("format", "data.key"):
+            (server.data / name).unlink()
+        self.assertIn("do not use --recover", self.refusal(server))
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_root_does_not_decrypt_for_another_user(self):
+        server = self.filled()
+        self.assertEqual(server.stop(), 0)
+        os.chown(server.data / "data.key", 1, 1)
+        self.assertIn("another user", self.refusal(server, "--decrypt"))
+
+
+class IndexTest(EncryptedCase):
+    def memory(self, server):
+        with urllib.request.urlopen(f"http://127.0.0.1:{server.http_port}/metrics") as page:
+            return int(re.search(rb"^leat_memory_bytes (\d+)", page.read(), re.MULTILINE)[1])
+
+    def test_a_purge_frees_a_restored_index(self):
+        server, count, size = self.encrypted(), 20_000, 300
+        with server.start().site() as site:
+            site.nats.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+            for number in range(count):
+                site.nats.publish(f"s.{number}.{'x' * size}", b"%d" % number)
+            site.nats.request("s.last", b"")
+        with server.restart().site() as site:
+            found = site.nats.must("STREAM.MSG.GET.S", {"last_by_subj": f"s.7.{'x' * size}"})
+            self.assertEqual(found["message"]["seq"], 8)
+            self.assertNotIn("unusable", "".join(server.lines))
+            self.assertGreater(self.memory(server), count * size)
+            site.nats.must("STREAM.PURGE.S")
+            self.assertTrue(case.eventually(lambda: self.memory(server) < count * size, 30))
+        with server.restart().site() as site:
+            self.assertEqual(site.nats.request("s.last", b"").json()["seq"], count + 2)
+            self.assertLess(self.memory(server), count * size)
 
 
 if __name__ == "__main__":

@@ -9,12 +9,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "lib/base/uuid.h"
+#include "lib/os/entry.h"
 #include "lib/os/times.h"
 #include "store/crypt/crypt_name.h"
 
 #define BUFFER_SIZE ((size_t)1 << 20)
 #define PROGRESS_NS 5000000000ull
-#define DEPTH_MAX   8 /* Leat has two levels; symbolic links may form a cycle */
+#define SPACE_SPARE ((uint64_t)1 << 20) /* free bytes beside the copy of a file */
 #define SUFFIX_SIZE (sizeof(STORE_CRYPT_NAME_CONVERTED) - 1)
 
 struct walk {
@@ -22,6 +24,8 @@ struct walk {
     int (*visit)(struct walk *walk); /* for the file at path */
     struct text path;
     struct text other;
+    struct text places; /* the survey's directories of files so far, each with a zero byte */
+    const char *fault;  /* the survey's reason for a refusal, or NULL */
     uint8_t *buffer;
     uint64_t size_total;
     uint64_t size_done;
@@ -75,6 +79,44 @@ static int file_measure(struct walk *walk)
     return error;
 }
 
+static int refuse(struct walk *walk, const char *fault)
+{
+    walk->fault = fault;
+    return -EINVAL;
+}
+
+static int file_survey(struct walk *walk)
+{
+    struct os *os = walk->convert->os;
+    struct os_stat stat;
+    struct os_space space;
+    if (os_entry_is_special(os, walk->path.data))
+        return refuse(walk, "it is a special file, or a symbolic link that does not lead to a "
+                            "directory; replace it with the file itself, or mount its target");
+    int fd = os->ops->open(os, walk->path.data, OS_OPEN_READ);
+    if (fd < 0)
+        return fd;
+    int error = os->ops->fstat(os, fd, &stat);
+    (void)os->ops->close(os, fd);
+    if (error == 0 && os->ops->space(os, walk->path.data, &space) == 0 &&
+        space.free_bytes < stat.size_bytes + SPACE_SPARE)
+        return refuse(walk, "the disk has no space for a copy of this file");
+    return error;
+}
+
+/* A file's key depends on its path, so no file may have two. Log directories need no such check,
+ * because a second log name for one of them would already break the store. */
+static int place_survey(struct walk *walk)
+{
+    struct text *places = &walk->places;
+    for (size_t at = 0; at < places->size; at += strlen(places->data + at) + 1)
+        if (os_entry_is_same(walk->convert->os, walk->path.data, places->data + at))
+            return refuse(walk, "another entry of the data directory leads to the same directory; "
+                                "give each a directory of its own");
+    text_add(places, slice_make(walk->path.data, walk->path.size + 1));
+    return places->failed ? -ENOMEM : 0;
+}
+
 static void progress_report(struct walk *walk, uint64_t more)
 {
     struct os *os = walk->convert->os;
@@ -120,6 +162,8 @@ static int copy_write(struct walk *walk)
     (void)from->ops->close(from, in);
     if (out >= 0)
         (void)to->ops->close(to, out);
+    if (out >= 0 && error < 0) /* it may have filled the disk */
+        (void)to->ops->unlink(to, walk->other.data);
     return error;
 }
 
@@ -156,40 +200,71 @@ static void entry_add(void *arg, const char *name, bool is_directory)
     text_add(arg, slice_make(name, strlen(name) + 1));
 }
 
-/* Selects among the entries of the data directory: the catalogue, or all other encrypted ones. */
-static bool is_selected(const char *entry, bool is_catalogue)
+/* What a directory holds. */
+enum level { LEVEL_CATALOGUE, LEVEL_OTHERS, LEVEL_LOGS, LEVEL_LOG_FILES, LEVEL_FILES };
+
+/* TOPIC-PARTITION, which in stray/ is followed by a dot and a time. */
+static bool is_log_name(const char *name)
 {
-    enum store_crypt_name_kind kind = store_crypt_name_of_top(slice_text(entry + 1));
-    return entry[0] == 'd' && kind != STORE_CRYPT_NAME_PLAIN &&
-           kind != STORE_CRYPT_NAME_TEMPORARY &&
-           (strcmp(entry + 1, "catalogue") == 0) == is_catalogue;
+    struct uuid topic;
+    const char *rest = name + MIN(strlen(name), (size_t)UUID_TEXT_SIZE);
+    return rest[0] == '-' && rest[1] && rest[1 + strspn(rest + 1, "0123456789.")] == '\0' &&
+           uuid_from_text(slice_make(name, UUID_TEXT_SIZE), &topic);
+}
+
+/* Selects the entries that Leat creates. Any other may be a second path to one of them, which would
+ * give its files the wrong keys, or may belong to someone else on the same volume. */
+static bool is_selected(const struct walk *walk, const char *entry, enum level level)
+{
+    const char *name = entry + 1;
+    if (level <= LEVEL_OTHERS) {
+        enum store_crypt_name_kind kind = store_crypt_name_of_top(slice_text(name));
+        return kind != STORE_CRYPT_NAME_PLAIN && kind != STORE_CRYPT_NAME_TEMPORARY &&
+               (strcmp(name, "catalogue") == 0) == (level == LEVEL_CATALOGUE);
+    }
+    bool is_ours = level == LEVEL_LOGS ? is_log_name(name) : entry[0] == 'f';
+    if (!is_ours && walk->visit == file_measure && strcmp(name, "lost+found") != 0)
+        log_warn(walk->convert->logger, "store",
+                 "%s/%s is not converted, because Leat has no such entry there", walk->path.data,
+                 name);
+    return is_ours;
+}
+
+static enum level level_below(enum level level, const char *name)
+{
+    if (level == LEVEL_LOGS)
+        return LEVEL_LOG_FILES;
+    return strcmp(name, "logs") == 0 || strcmp(name, "stray") == 0 ? LEVEL_LOGS : LEVEL_FILES;
 }
 
 /* After an error, path names the place. A directory is synced even if this run changed nothing in
  * it, because an interrupted run may have. */
-static int tree_walk(struct walk *walk, unsigned depth, bool is_catalogue)
+static int tree_walk(struct walk *walk, enum level level)
 {
     struct os *os = walk->convert->os;
     struct text entries;
     size_t size = walk->path.size;
     text_init(&entries);
-    int error =
-        depth > DEPTH_MAX ? -ELOOP : os->ops->list(os, walk->path.data, entry_add, &entries);
+    int error = walk->visit == file_survey && level == LEVEL_FILES ? place_survey(walk) : 0;
+    if (error == 0)
+        error = os->ops->list(os, walk->path.data, entry_add, &entries);
     error = entries.failed ? -ENOMEM : error;
     for (size_t at = 0; at < entries.size && error == 0; at += strlen(entries.data + at) + 1) {
         const char *entry = entries.data + at;
-        if (depth == 0 && !is_selected(entry, is_catalogue))
+        if (!is_selected(walk, entry, level))
             continue;
         text_add_format(&walk->path, "/%s", entry + 1);
         if (walk->path.failed)
             error = -ENOMEM;
+        else if (entry[0] == 'd')
+            error = tree_walk(walk, level_below(level, entry + 1));
         else
-            error = entry[0] == 'd' ? tree_walk(walk, depth + 1, false) : walk->visit(walk);
+            error = walk->visit(walk);
         if (error == 0)
             walk->path.data[walk->path.size = size] = '\0';
     }
     text_deinit(&entries);
-    if (error == 0 && walk->visit != file_measure)
+    if (error == 0 && walk->visit != file_measure && walk->visit != file_survey)
         error = store_crypt_convert_sync_dir(os, walk->path.data);
     return error;
 }
@@ -199,18 +274,30 @@ static enum err walk_run(struct walk *walk, int (*visit)(struct walk *), bool is
     walk->visit = visit;
     text_init(&walk->path);
     text_init(&walk->other);
+    text_init(&walk->places);
     text_add_text(&walk->path, walk->convert->dir);
-    int error = walk->path.failed ? -ENOMEM : tree_walk(walk, 0, is_catalogue_first);
+    int error = walk->path.failed
+                    ? -ENOMEM
+                    : tree_walk(walk, is_catalogue_first ? LEVEL_CATALOGUE : LEVEL_OTHERS);
     if (error == 0)
-        error = tree_walk(walk, 0, !is_catalogue_first);
+        error = tree_walk(walk, is_catalogue_first ? LEVEL_OTHERS : LEVEL_CATALOGUE);
     if (error < 0)
-        diag_set(walk->convert->diag,
-                 "cannot convert %s: %s. No data is lost. Remove the cause and run the same "
-                 "command again, which resumes the conversion",
-                 walk->path.data ? walk->path.data : "", err_text(err_from_errno(-error)));
+        diag_set(walk->convert->diag, "cannot convert %s: %s. %s",
+                 walk->path.data ? walk->path.data : "",
+                 walk->fault ? walk->fault : err_text(err_from_errno(-error)),
+                 visit == file_survey ? "The conversion has not begun"
+                                      : "No data is lost. Remove the cause and run the same "
+                                        "command again, which resumes the conversion");
     text_deinit(&walk->path);
     text_deinit(&walk->other);
+    text_deinit(&walk->places);
     return error < 0 ? err_from_errno(-error) : ERR_OK;
+}
+
+enum err store_crypt_convert_survey(const struct store_crypt_convert *convert)
+{
+    struct walk walk = {.convert = convert};
+    return walk_run(&walk, file_survey, true);
 }
 
 enum err store_crypt_convert_copy(const struct store_crypt_convert *convert)

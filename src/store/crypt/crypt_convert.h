@@ -14,6 +14,9 @@ struct store_crypt_convert {
     struct diag *diag;
 };
 
+/* Fails, without changing anything, if a conversion could not finish or would miss plain data. It
+ * uses neither from nor to. */
+NODISCARD enum err store_crypt_convert_survey(const struct store_crypt_convert *convert);
 /* The two phases. Each may be repeated after an interruption, and is durable when it returns. The
  * first replaces each file by a converted copy with a suffix, and the second removes the suffixes.
  */

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "lib/base/data_format.h"
+#include "lib/os/entry.h"
 #include "store/crypt/crypt_convert.h"
 
 #define PATH_SIZE 4200
@@ -225,6 +226,16 @@ static bool has_content(const struct store_crypt_dir *dir)
     return is_found;
 }
 
+/* A conversion cannot be abandoned, so it begins only if nothing is known to stop it. */
+static enum err conversion_begin(struct state *state, enum store_crypt_phase phase)
+{
+    const struct store_crypt_convert convert = {
+        .os = state->dir->os, .dir = state->dir->path, .diag = state->diag};
+    enum err err = store_crypt_convert_survey(&convert);
+    state->file.log_count = log_count(state);
+    return err == ERR_OK ? key_file_write(state, phase) : err;
+}
+
 /* Runs the phases that remain of a conversion, up to the last change of a file. */
 static enum err files_convert(struct state *state, bool is_encrypting)
 {
@@ -277,6 +288,12 @@ static enum err rotate(struct state *state)
     if (!state->is_previous && !before.has_damaged_copy && before.wrap == state->dir->wrap)
         return ERR_OK;
     enum err err = key_file_write(state, before.phase);
+    if (err != ERR_OK && !state->is_previous) { /* a full disk must not end the start */
+        log_warn(state->dir->logger, "store",
+                 "cannot rewrite %s/" DATA_KEY_FILE ", the next start tries again: %s",
+                 state->dir->path, err_text(err));
+        return ERR_OK;
+    }
     if (err == ERR_OK && before.has_damaged_copy)
         log_warn(state->dir->logger, "store", "repaired a damaged copy in %s/" DATA_KEY_FILE,
                  state->dir->path);
@@ -294,8 +311,7 @@ static enum err open_locked(struct state *state, bool is_new)
     enum err err = ERR_OK;
     if (!state->has_file) {
         dir->os->ops->random(dir->os, state->key, sizeof(state->key));
-        state->file.log_count = log_count(state);
-        err = key_file_write(state, STORE_CRYPT_ENCRYPT_COPY);
+        err = conversion_begin(state, STORE_CRYPT_ENCRYPT_COPY);
     } else if (state->file.phase != STORE_CRYPT_ENCRYPTED && !is_encrypting(state)) {
         diag_set(state->diag,
                  "the decryption of %s was interrupted. Run leatd --decrypt again to finish it",
@@ -323,6 +339,11 @@ enum err store_crypt_dir_open(const struct store_crypt_dir *dir, struct store_cr
     bool is_new = !has_content(dir);
     if (!state.has_file && !is_new && dir->verify)
         err = dir->verify(dir->arg, dir->os, diag);
+    if (err == ERR_CORRUPT && state.format.version == 0)
+        log_warn(dir->logger, "store",
+                 "%s has neither " DATA_FORMAT_FILE " nor " DATA_KEY_FILE ", so it was read as "
+                 "plain data. If it is encrypted, restore both files and do not use --recover",
+                 dir->path);
     if (err == ERR_OK)
         err = lock_take(&state);
     if (err == ERR_OK)
@@ -343,10 +364,8 @@ static enum err decrypt_locked(struct state *state)
     enum err err = crypt_create(state);
     if (err == ERR_OK && is_encrypting(state))
         err = encrypt_finish(state);
-    if (err == ERR_OK && state->file.phase == STORE_CRYPT_ENCRYPTED) {
-        state->file.log_count = log_count(state);
-        err = key_file_write(state, STORE_CRYPT_DECRYPT_COPY);
-    }
+    if (err == ERR_OK && state->file.phase == STORE_CRYPT_ENCRYPTED)
+        err = conversion_begin(state, STORE_CRYPT_DECRYPT_COPY);
     if (err == ERR_OK)
         err = files_convert(state, false);
     if (err == ERR_OK)
@@ -362,7 +381,15 @@ static enum err decrypt_locked(struct state *state)
 enum err store_crypt_dir_decrypt(const struct store_crypt_dir *dir, struct diag *diag)
 {
     struct state state = {.dir = dir, .diag = diag, .lock_fd = -1};
+    char path[PATH_SIZE];
     enum err err = keys_read(&state);
+    if (err == ERR_OK && os_entry_is_borrowed(dir->os, path_of(&state, DATA_KEY_FILE, path))) {
+        diag_set(diag,
+                 "%s belongs to another user, who could not read the files that root writes. "
+                 "Nothing was changed. Run leatd --decrypt as that user, for example with sudo -u",
+                 path);
+        err = ERR_ACCESS;
+    }
     if (err == ERR_OK && state.has_file && state.file.phase == STORE_CRYPT_ENCRYPTED &&
         dir->verify) {
         err = crypt_create(&state);

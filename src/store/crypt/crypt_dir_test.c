@@ -15,12 +15,13 @@
 #include "store/crypt/crypt_convert.h"
 
 #define MARKER "a secret that is longer than one block"
+#define LOG    "/d/logs/AQEBAQEBAQEBAQEBAQEBAQ-0"
 #define KEY    SLICE_LITERAL("the first master key")
 #define OTHER  SLICE_LITERAL("the second master key")
 
-static const char *const dirs[] = {"/d", "/d/catalogue", "/d/journal", "/d/logs", "/d/logs/t-0"};
-static const char *const files[] = {"/d/catalogue/snapshot-01", "/d/journal/01.jnl",
-                                    "/d/logs/t-0/00.log", "/d/logs/t-0/00.index"};
+static const char *const dirs[] = {"/d", "/d/catalogue", "/d/journal", "/d/logs", LOG};
+static const char *const files[] = {"/d/catalogue/snapshot-01", "/d/journal/01.jnl", LOG "/00.log",
+                                    LOG "/00.index"};
 
 static struct os_fake *plain_new(uint64_t seed)
 {
@@ -193,6 +194,24 @@ static void unmounted_logs_stop_a_conversion(void **state)
     os_fake_free(fake);
 }
 
+static void a_full_disk_leaves_the_directory_usable(void **state)
+{
+    struct os_fake *fake = plain_new(1);
+    struct store_crypt_dir dir = dir_of(fake, KEY, SLICE_NULL);
+    struct store_crypt_dir keyless = dir_of(fake, SLICE_NULL, SLICE_NULL);
+    struct diag diag = {""};
+    os_fake_capacity_set(fake, (COUNT_OF(files) + 2) * 4096); /* enough for data.key */
+    assert_int_not_equal(start(&dir, &diag), ERR_OK);
+    assert_non_null(strstr(diag.text, "has not begun"));
+    assert_int_equal(start(&keyless, NULL), ERR_OK);
+    os_fake_capacity_set(fake, 8 << 20);
+    assert_int_equal(start(&dir, NULL), ERR_OK);
+    assert_int_equal(os_fake_flip(fake, "/d/data.key", 40, 1), 0);
+    os_fake_fault_add(fake, &(struct os_fake_fault){OS_FAKE_WRITE, "data.key", .error = ENOSPC});
+    assert_int_equal(start(&dir, NULL), ERR_OK);
+    os_fake_free(fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +220,7 @@ int main(void)
         cmocka_unit_test(interrupted_rotation),
         cmocka_unit_test(wrong_and_lost_keys),
         cmocka_unit_test(unmounted_logs_stop_a_conversion),
+        cmocka_unit_test(a_full_disk_leaves_the_directory_usable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

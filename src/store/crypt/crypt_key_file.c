@@ -67,8 +67,7 @@ struct slice store_crypt_key_file_master(struct slice contents)
         return contents;
     if (contents.size >= 3 && memcmp(contents.data, "\xef\xbb\xbf", 3) == 0)
         contents = slice_make(contents.data + 3, contents.size - 3);
-    while (contents.size > 0 &&
-           (contents.data[contents.size - 1] == '\n' || contents.data[contents.size - 1] == '\r'))
+    while (contents.size > 0 && memchr(" \t\r\n", contents.data[contents.size - 1], 4))
         contents.size--;
     return contents;
 }

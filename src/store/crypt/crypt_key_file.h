@@ -38,7 +38,7 @@ struct store_crypt_key_file {
 /* The text is empty if memory ran out. */
 struct store_crypt_fingerprint store_crypt_key_file_fingerprint(struct slice key);
 /* Returns the master key in the contents of a key file or the output of a key command. A byte order
- * mark and the line ends after a key that is text do not belong to it. */
+ * mark and the white space after a key that is text do not belong to it. */
 struct slice store_crypt_key_file_master(struct slice contents);
 /* Parses the contents of data.key. Returns false if both copies are damaged. */
 NODISCARD bool store_crypt_key_file_parse(struct slice bytes, struct store_crypt_key_file *out);

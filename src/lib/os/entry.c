@@ -1,0 +1,26 @@
+// Reads the type, the identity and the owner of a directory entry.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/os/entry.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+bool os_entry_is_special(struct os *os, const char *path)
+{
+    struct stat found;
+    return os == os_posix() && lstat(path, &found) == 0 && !S_ISREG(found.st_mode) &&
+           !S_ISDIR(found.st_mode);
+}
+
+bool os_entry_is_same(struct os *os, const char *path, const char *other)
+{
+    struct stat first, second;
+    return os == os_posix() && stat(path, &first) == 0 && stat(other, &second) == 0 &&
+           first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+}
+
+bool os_entry_is_borrowed(struct os *os, const char *path)
+{
+    struct stat found;
+    return os == os_posix() && geteuid() == 0 && stat(path, &found) == 0 && found.st_uid != 0;
+}

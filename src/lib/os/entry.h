@@ -1,0 +1,14 @@
+// Facts about a directory entry that the os table does not report.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/os/os.h"
+
+/* All of these return false on an error, and unless os is the real kernel. */
+
+/* Returns true for a symbolic link, a pipe, a socket or a device. */
+bool os_entry_is_special(struct os *os, const char *path);
+/* Returns true if both paths lead to the same file or directory. */
+bool os_entry_is_same(struct os *os, const char *path, const char *other);
+/* Returns true if this process runs as root and the file belongs to another user. */
+bool os_entry_is_borrowed(struct os *os, const char *path);
