@@ -10,7 +10,6 @@
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/stream.h"
-#include "lib/os/map.h"
 
 int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
 {

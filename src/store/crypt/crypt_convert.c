@@ -200,7 +200,7 @@ static void entry_add(void *arg, const char *name, bool is_directory)
     text_add(arg, slice_make(name, strlen(name) + 1));
 }
 
-/* What a directory holds. */
+/* The kinds of directories in a walk. The first two select parts of the data directory. */
 enum level { LEVEL_CATALOGUE, LEVEL_OTHERS, LEVEL_LOGS, LEVEL_LOG_FILES, LEVEL_FILES };
 
 /* TOPIC-PARTITION, which in stray/ is followed by a dot and a time. */
