@@ -5,6 +5,7 @@
 #include "cli/acl.h"
 #include "cli/backup.h"
 #include "cli/cert.h"
+#include "cli/client/client.h"
 #include "cli/client/profiles.h"
 #include "cli/completion.h"
 #include "cli/config.h"
@@ -178,8 +179,11 @@ static enum cli_exit run_row(struct cli *cli, char **argv, size_t count)
         return cli_fail(cli, CLI_USAGE, help, "usage: %s %s%s[FLAGS]", name_of(cli),
                         cli->command->arguments, *cli->command->arguments ? " " : "");
     const char *first = *cli->command->noun ? cli->command->noun : cli->command->verb;
-    if (!is_listed("profile help version completion generate cert key backup", first))
-        result = cli_profiles_apply(cli);
+    if (is_listed("profile help version completion generate cert key backup", first))
+        return cli->command->run(cli);
+    result = cli_profiles_apply(cli);
+    if (!result)
+        result = cli_client_apply_properties(cli);
     return result ? result : cli->command->run(cli);
 }
 

@@ -26,6 +26,43 @@ enum cli_exit cli_client_default(struct cli *cli, rd_kafka_conf_t **conf, const 
     return cli_property_get(cli, name, NULL) ? CLI_OK : cli_client_set(cli, conf, name, value);
 }
 
+static bool is_address(const char *name)
+{
+    return strcmp(name, "bootstrap.servers") == 0 || strcmp(name, "metadata.broker.list") == 0;
+}
+
+enum cli_exit cli_client_apply_properties(struct cli *cli)
+{
+    const char *given = cli_flags_text(&cli->flags, CLI_FLAG_BOOTSTRAP, NULL);
+    struct cli_property_iter walk = {0};
+    rd_kafka_conf_t *conf = NULL;
+    enum cli_exit result = CLI_OK;
+    const char *text;
+    while (!result && (text = cli_property_next(cli, &walk)) != NULL) {
+        char words[256];
+        const char *name = cli_string(cli, slice_make(text, strcspn(text, "=")));
+        const char *value = strchr(text, '=');
+        conf = conf ? conf : rd_kafka_conf_new();
+        if (!value++ || !*name)
+            result =
+                cli_fail(cli, CLI_USAGE, "use the form -X KEY=VALUE", "invalid setting '%s'", text);
+        else if (rd_kafka_conf_set(conf, name, value, words, sizeof(words)) ==
+                 RD_KAFKA_CONF_UNKNOWN)
+            result = cli_fail(cli, CLI_USAGE,
+                              "-b selects the server; other settings have librdkafka's names, such "
+                              "as security.protocol, sasl.username and ssl.ca.location",
+                              "%s", words);
+        else if (is_address(name) && !given)
+            cli->bootstrap = value;
+        else if (is_address(name) && walk.flag > 0 && strcmp(value, given) != 0)
+            result = cli_fail(cli, CLI_USAGE, "remove one of them",
+                              "-b and -X %s name different servers", name);
+    }
+    if (conf)
+        rd_kafka_conf_destroy(conf);
+    return result;
+}
+
 enum cli_exit cli_client_conf(struct cli *cli, rd_kafka_conf_t **out)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -40,14 +77,9 @@ enum cli_exit cli_client_conf(struct cli *cli, rd_kafka_conf_t **out)
     struct cli_property_iter walk = {0};
     const char *text;
     while (!result && (text = cli_property_next(cli, &walk)) != NULL) {
-        const char *equals = strchr(text, '=');
-        if (!equals || equals == text) {
-            rd_kafka_conf_destroy(conf);
-            return cli_fail(cli, CLI_USAGE, "use the form -X KEY=VALUE", "invalid setting '%s'",
-                            text);
-        }
-        const char *name = cli_string(cli, slice_make(text, (size_t)(equals - text)));
-        result = cli_client_set(cli, &conf, name, equals + 1);
+        const char *name = cli_string(cli, slice_make(text, strcspn(text, "=")));
+        if (!is_address(name))
+            result = cli_client_set(cli, &conf, name, text + strlen(name) + 1);
     }
     *out = conf;
     return result;
