@@ -268,6 +268,11 @@ async function users() {
   await button('Log out').waitFor()
   await go('#/topics')
   await see('1 topic')
+  for (const place of ['#/', '#/users', '#/connections', '#/log']) {
+    await go(place)
+    await see('the right to describe the cluster')
+    assert.doesNotMatch(await page.innerText('main'), /No problems|Disk free|no users|No warnings/)
+  }
   await go('#/topics/orders/partitions')
   await button('Add partitions…').click()
   await press('Add partitions')

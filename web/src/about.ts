@@ -16,6 +16,8 @@ type About = {
   cluster: boolean
   /** Whether ACLs are enforced. */
   acls: boolean
+  /** Whether the user may describe the cluster. Otherwise the server's own tables appear empty. */
+  may_describe: boolean
   read_only: boolean
 }
 
@@ -28,8 +30,12 @@ export const about = signal<About>({
   member: false,
   cluster: false,
   acls: false,
+  may_describe: true,
   read_only: true,
 })
+/** Returns the title of an empty list about the server, which may be hidden from the user. */
+export const emptyTitle = (title: string) =>
+  about.value.may_describe ? title : 'This list requires the right to describe the cluster'
 export const kafkaAddress = () => `${location.hostname}:${about.value.kafka_port}`
 export const natsAddress = () => `${location.hostname}:${about.value.nats_port}`
 

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/tenant.h"
 #include "lib/bus/bus.h"
 #include "service/console/state.h"
 
@@ -76,6 +77,9 @@ void console_about(void *arg, struct slice query, struct admin_call *call)
     const struct console *console = arg;
     const struct security_principal *principal = admin_principal(call);
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    struct core *core = reactor_core(console->options.reactor, 0);
+    struct broker_caller caller;
+    console_caller(call, &caller);
     json_object(w, NULL);
     json_text(w, "version", LEAT_VERSION);
     json_uint(w, "kafka_port", console->options.kafka_port);
@@ -87,7 +91,8 @@ void console_about(void *arg, struct slice query, struct admin_call *call)
     json_string(w, "prefix", console->options.view_prefix);
     json_bool(w, "member", console->options.is_member);
     json_bool(w, "cluster", console->options.has_cluster);
-    json_bool(w, "acls", broker_authorizer_is_enabled(reactor_core(console->options.reactor, 0)));
+    json_bool(w, "acls", broker_authorizer_is_enabled(core));
+    json_bool(w, "may_describe", broker_tenant_allows_server(core, &caller, SECURITY_ACL_DESCRIBE));
     json_bool(w, "read_only", console->options.is_read_only);
     console_respond(call, w);
 }

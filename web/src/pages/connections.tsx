@@ -63,7 +63,11 @@ export function Connections() {
       <div class="head">
         <div>
           <h1>{list ? plural(all, 'connection') : 'Connections'}</h1>
-          <p>Kafka and NATS clients in one list.</p>
+          <p>
+            {about.value.may_describe
+              ? 'Kafka and NATS clients in one list.'
+              : 'Your own clients. The full list requires the right to describe the cluster.'}
+          </p>
         </div>
       </div>
       <Failed fault={connections.fault.value} retry={() => connections.now()} />

@@ -1,5 +1,6 @@
 // The newest warnings and errors of the server's log.
 // SPDX-License-Identifier: Apache-2.0
+import { emptyTitle } from '../about'
 import { rows } from '../api'
 import { Live, useLive } from '../live'
 import { Empty, Failed, Waiting } from '../parts'
@@ -29,7 +30,7 @@ export function Log() {
       {!list ? (
         !lines.fault.value && <Waiting />
       ) : list.length === 0 ? (
-        <Empty title="No warnings or errors since the server started" />
+        <Empty title={emptyTitle('No warnings or errors since the server started')} />
       ) : (
         <table class="table">
           <thead>

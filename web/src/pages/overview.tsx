@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
+import { about } from '../about'
 import { Chart, Spark } from '../chart'
 import {
   type Group,
@@ -254,12 +255,13 @@ export function Overview() {
   const topicList = useLive(topics)?.filter(({ internal }) => !internal)
   const groupList = useLive(groups)
   const clients = now ? now.kafka + now.nats : 0
+  const seesServer = about.value.may_describe
   const fault = pulse.fault.value ?? topics.fault.value
   const warnings = now && groupList ? warningsOf(now, groupList) : []
   return (
     <main class="page">
       <div class="head">
-        {now && topicList && groupList ? (
+        {now && topicList && groupList && seesServer ? (
           <Sentence
             warnings={warnings.length}
             topicCount={topicList.length}
@@ -269,6 +271,7 @@ export function Overview() {
         ) : (
           <div>
             <h1>Overview</h1>
+            {!seesServer && <p>The server's metrics require the right to describe the cluster.</p>}
           </div>
         )}
         {!!topicList?.length && <SpanPick />}
@@ -291,7 +294,7 @@ export function Overview() {
         </section>
       )}
       {topicList?.length === 0 && <Start />}
-      {now && topicList && topicList.length > 0 && <Figures now={now} clients={clients} />}
+      {now && seesServer && !!topicList?.length && <Figures now={now} clients={clients} />}
       {topicList && topicList.length > 0 && (
         <div class="two">
           <Busiest list={topicList} />

@@ -146,7 +146,7 @@ export function Settings({ topic }: { topic: string }) {
   )
   return (
     <section class="sect">
-      <Loaded live={live} empty="No settings">
+      <Loaded live={live} empty="The settings require the right describe-configs on this topic">
         {(list) => (
           <Table
             items={list}

@@ -1,7 +1,7 @@
 // Users, their permissions as sentences, and a form that explains an ACL decision.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
-import { about } from '../about'
+import { about, emptyTitle } from '../about'
 import { type Acl, AclForm, kinds, MECHANISMS, operations } from '../access'
 import { removeAcls, removeUser, UserForm } from '../access'
 import { type Fault, get, rows } from '../api'
@@ -292,8 +292,8 @@ export function Users() {
       {!list ? (
         !people.fault.value && <Waiting />
       ) : list.length === 0 ? (
-        <Empty title="There are no users">
-          <Command text="leat user create alice" />
+        <Empty title={emptyTitle('There are no users')}>
+          {about.value.may_describe && <Command text="leat user create alice" />}
         </Empty>
       ) : (
         <Section title={plural(list.length, 'user')}>
