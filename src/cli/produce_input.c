@@ -33,7 +33,8 @@ static enum cli_exit encode(struct cli_produce_input *input, struct slice *bytes
         .json = *bytes,
         .message = slice_text(
             cli_flags_text(&cli->flags, is_key ? CLI_FLAG_KEY_MESSAGE : CLI_FLAG_MESSAGE, NULL)),
-        .has_cells = input->is_csv};
+        .has_cells = input->is_csv,
+        .decimal_mark = input->csv.decimal_mark};
     text_clear(out);
     if (!schemas_parsed_encode(input->schemas[is_key].parsed, &value, out, &diag))
         return fail(input,
@@ -88,7 +89,8 @@ enum cli_exit cli_produce_input_next(struct cli_produce_input *input, struct cli
 static enum cli_exit format_take(struct cli_produce_input *input)
 {
     static const enum cli_flag csv_flags[] = {CLI_FLAG_SEPARATOR, CLI_FLAG_KEY_COLUMN,
-                                              CLI_FLAG_STRINGS};
+                                              CLI_FLAG_STRINGS, CLI_FLAG_DECIMAL_MARK,
+                                              CLI_FLAG_ENCODING};
     struct cli *cli = input->cli;
     struct diag diag = {""};
     bool kcat = cli_flags_has(&cli->flags, CLI_FLAG_KCAT);
@@ -166,19 +168,33 @@ static enum cli_exit key_column_find(struct cli_produce_input *input, const char
                     "the header has no column '%s'", name);
 }
 
-static enum cli_exit csv_open(struct cli_produce_input *input, const char *path)
+static enum cli_exit csv_read(struct cli_produce_input *input, const char *path)
 {
     struct cli *cli = input->cli;
-    struct diag diag = {""};
-    const char *key = cli_flags_text(&cli->flags, CLI_FLAG_KEY_COLUMN, NULL);
+    const char *mark = cli_flags_text(&cli->flags, CLI_FLAG_DECIMAL_MARK, "");
+    mark = strcmp(mark, "point") == 0 ? "." : strcmp(mark, "comma") == 0 ? "," : mark;
+    if (strlen(mark) > 1 || !strchr(".,", *mark))
+        return cli_fail(cli, CLI_USAGE, "use point or comma", "invalid decimal mark '%s'", mark);
     const char *separator = cli_flags_text(&cli->flags, CLI_FLAG_SEPARATOR, "");
     if (strcmp(separator, "tab") == 0 || strcmp(separator, "\\t") == 0)
         separator = "\t";
     if (strlen(separator) > 1 || strpbrk(separator, "\"\r\n") || (uint8_t)*separator >= 0x80)
         return cli_fail(cli, CLI_USAGE, "use one ASCII character, or tab", "invalid separator '%s'",
                         separator);
-    enum cli_exit result = cli_file_read(cli, input->file, path ? path : "stdin", &input->csv_text);
-    input->csv = (struct cli_csv){.text = text_slice(&input->csv_text), .separator = *separator};
+    enum cli_exit result =
+        cli_file_read(cli, input->file, path ? path : "stdin",
+                      cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &input->csv_text);
+    input->csv = (struct cli_csv){
+        .text = text_slice(&input->csv_text), .separator = *separator, .decimal_mark = *mark};
+    return result;
+}
+
+static enum cli_exit csv_open(struct cli_produce_input *input, const char *path)
+{
+    struct cli *cli = input->cli;
+    struct diag diag = {""};
+    const char *key = cli_flags_text(&cli->flags, CLI_FLAG_KEY_COLUMN, NULL);
+    enum cli_exit result = csv_read(input, path);
     if (!result && !cli_csv_open(&input->csv, &cli->arena, &diag))
         result = cli_fail(cli, CLI_FAILED, NULL, "%s", diag.text);
     if (!result && key)
@@ -197,6 +213,9 @@ static enum cli_exit csv_open(struct cli_produce_input *input, const char *path)
     input->csv.position = first.position;
     input->csv.line_next = first.line_next;
     input->count = 0;
+    if (input->csv.is_ambiguous && (result || detects_types))
+        cli_note(cli,
+                 "To read 1.500 or 1,500 as one and a half, add --decimal-mark point or comma.");
     if (result)
         cli_note(cli, "No records were written.");
     return result;

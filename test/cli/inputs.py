@@ -32,6 +32,48 @@ class InputsTest(sql.SqlCase, command.CommandCase):
         self.assertEqual(done.out, '{"a":"1","b":"x","c":"1,500"}{"a":"n/a","b":"y","c":"2"}')
         self.assertRegex(done.err, "Column a .* line 3.\nColumn c .* line 2.\n")
 
+    def csv(self, file, *args, **more):
+        return self.leat_both("produce", "csv", "-f", "csv", "--report", "%v", *args, stdin=file,
+                              **more)
+
+    def test_a_point_may_separate_thousands(self):
+        for file, args, row in (("a;b\n1.500;2\n", (), '{"a":"1.500","b":2}'),
+                                ('a,b\n1.500,"2,5"\n', (), '{"a":"1.500","b":"2,5"}'),
+                                ("a,b\n1.500,2\n", (), '{"a":1.500,"b":2}'),
+                                ("a;b\n1.500;0.125\n", (), '{"a":1.500,"b":0.125}'),
+                                ("a;b\n1.500;2\n", ("--decimal-mark=point",), '{"a":1.500,"b":2}'),
+                                ('a,b\n1.500,"2,500"\n', ("--decimal-mark=comma",),
+                                 '{"a":"1.500","b":2.500}')):
+            done = self.csv(file, *args)
+            self.assertEqual(done.out, row)
+            self.assertEqual("Column a is written as text" in done.err, '"1.500"' in row)
+
+    def test_names_that_contain_a_separator(self):
+        self.assertEqual(self.csv("a, b, c;d\nx;1\n").out, '{"a, b, c":"x","d":1}')
+        done = self.csv("a, b;c, d\nx, y;1,5\n", code=command.FAILED)
+        self.assertIn("may be separated by ',' or by ';'", done.err)
+
+    def test_other_code_pages(self):
+        """A file that could be Windows-1252 gets a warning, and any other is refused."""
+        for name, encoding, code in (("Иван", "cp1251", command.FAILED),
+                                     ("山田", "cp932", command.OK), ("Łoś", "cp1250", command.OK)):
+            file = f"a\n{name}\n".encode(encoding)
+            self.assertIn("--encoding", self.csv(file, code=code).err)
+            self.assertEqual(self.csv(file, "--encoding", encoding).out, f'{{"a":"{name}"}}')
+        done = self.csv(b"a\n\xff\n", "--encoding", "utf-8", code=command.FAILED)
+        self.assertIn("line 2 is not valid utf-8", done.err)
+        self.csv("a\n", "--encoding", "none", code=command.USAGE)
+
+    def test_a_setting_that_names_another_server(self):
+        self.leat("topic", "create", "kept")
+        delete = ("topic", "delete", "kept", "--yes", "-X")
+        self.leat(*delete, "bootstrap.servers=127.0.0.1:1", code=command.UNREACHABLE)
+        self.leat(*delete, "brokers=127.0.0.1:1", code=command.USAGE)
+        self.leat(*delete, "metadata.broker.list=127.0.0.1:1", "-b", self.server.address,
+                  code=command.USAGE)
+        done = command.run("127.0.0.1:1", *delete, f"bootstrap.servers={self.server.address}")
+        self.assertEqual(done.code, command.OK, done.err)
+
     def test_a_wrong_table_writes_nothing(self):
         for file, words in (('a,b\n"1\n",2\n3\n', "line 4 has 1 field, but the header on line 1"),
                             ('a,b\n1,"2\n', "line 2, field 2: the quote is never closed"),

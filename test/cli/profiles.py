@@ -34,6 +34,9 @@ class ProfilesTest(sql.SqlCase):
                   "nats=nats://ann:top secret@127.0.0.1:1", stdin="top secret\n")
         self.leat("profile", "use", "p")
 
+    def test_the_encoding_of_csv_does_not_apply_to_the_file(self):
+        self.leat("produce", "t", "-f", "csv", "--encoding", "utf-16", stdin="")
+
     def test_the_file(self):
         self.assertEqual(self.file.stat().st_mode & 0o777, 0o600)
         self.assertIn("nats://(hidden)@127.0.0.1:1", self.leat("profile", "show", "--json"))

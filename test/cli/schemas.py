@@ -130,6 +130,17 @@ class SchemasTest(sql.SqlCase, command.CommandCase):
         self.assertEqual(self.read("cells", "-d", "-f", "%k%v"),
                          '7{"id":7,"zip":"01234"}8{"id":8}')
 
+    def test_csv_numbers_with_an_unknown_decimal_mark(self):
+        self.register("marks-value", '{"type":"record","name":"R","fields":['
+                      '{"name":"code","type":"string"},{"name":"n","type":["null","double"]}]}')
+        arguments = ("produce", "marks", "-f", "csv", "--schema", "topic")
+        done = self.run_leat(*arguments, stdin="code;n\n1.000;2\nx;1.500\n", code=command.FAILED)
+        self.assertIn("line 3, record 2: field n: the point in 1.500 may be a thousands", done.err)
+        self.run_leat(*arguments, "--decimal-mark", "point", stdin="code;n\na;1.500\n")
+        self.run_leat(*arguments, "--decimal-mark", "comma", stdin="code;n\nb;2,500\n")
+        self.assertEqual(self.read("marks", "-d", "-f", "%v"),
+                         '{"code":"a","n":1.5}{"code":"b","n":2.5}')
+
     def test_the_route(self):
         head = self.register("routed", AVRO)
         body = json.dumps({"records": [AVRO_VALUE, "{}", AVRO_VALUE]}).encode()

@@ -22,8 +22,9 @@ enum kind {
     KIND_GROUPED = 8, /* 1,500: the comma may be a thousands separator */
     KIND_BOOLEAN = 16,
     KIND_TEXT = 32,
-    KIND_CODE = 64,       /* 007, or too many digits */
-    KIND_FORMATTED = 128, /* 1,234.5 or 1.2E+3 */
+    KIND_CODE = 64,           /* 007, or too many digits */
+    KIND_FORMATTED = 128,     /* 1,234.5 or 1.2E+3 */
+    KIND_POINT_GROUPED = 256, /* 1.500: the point may be a thousands separator */
 };
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -137,8 +138,9 @@ bool cli_csv_next(struct cli_csv *csv)
 
 /* --- the header ------------------------------------------------------------------------------- */
 
-/* Takes Excel's line "sep=;", or else the most frequent separator in the first line with any. */
-static bool separator_find(struct cli_csv *csv, struct diag *diag)
+/* Takes Excel's line "sep=;", or else the most frequent separator in the first line with any.
+ * out_others gets the other separators of that line. */
+static void separator_find(struct cli_csv *csv, char out_others[sizeof(SEPARATORS)])
 {
     const char *text = (const char *)csv->text.data;
     size_t quotes = peek(csv) == '"';
@@ -152,7 +154,7 @@ static bool separator_find(struct cli_csv *csv, struct diag *diag)
         csv->position = 5 + 2 * quotes;
     }
     if (csv->separator)
-        return true;
+        return;
     for (size_t at = 0, lines = 0; at < csv->text.size && lines < SAMPLE_LINES; at++) {
         const char *found = is_quoted ? NULL : memchr(SEPARATORS, text[at], strlen(SEPARATORS));
         size_t index = found ? strcspn(SEPARATORS, (char[]){*found, 0}) : best;
@@ -163,14 +165,9 @@ static bool separator_find(struct cli_csv *csv, struct diag *diag)
             lines += counts[best] > 0 ? SAMPLE_LINES : at > 0 && !isspace((uint8_t)text[at - 1]);
     }
     csv->separator = SEPARATORS[best];
-    for (size_t i = 0; i < strlen(SEPARATORS); i++) {
-        if (i != best && counts[i] > 0 && counts[i] == counts[best]) {
-            diag_set(diag, "the header may be separated by '%c' or by '%c'; add --separator",
-                     SEPARATORS[best], SEPARATORS[i]);
-            return false;
-        }
-    }
-    return true;
+    for (size_t i = 0; i < strlen(SEPARATORS); i++)
+        if (i != best && counts[i] > 0)
+            *out_others++ = SEPARATORS[i];
 }
 
 static int compare(const void *a, const void *b)
@@ -252,7 +249,9 @@ static unsigned kind_of(struct slice cell)
     uint8_t mark = cell.data[sign + whole];
     if (places == 0 || sign + whole + 1 + places != cell.size || (mark != '.' && mark != ','))
         return is_formatted(cell) ? KIND_FORMATTED : KIND_TEXT;
-    return mark == '.' ? KIND_POINT : places == 3 ? KIND_GROUPED : KIND_COMMA;
+    if (mark == ',')
+        return places == 3 ? KIND_GROUPED : KIND_COMMA;
+    return places == 3 && whole <= 3 && cell.data[sign] != '0' ? KIND_POINT_GROUPED : KIND_POINT;
 }
 
 static bool row_check(struct cli_csv *csv, size_t count, size_t header_line, struct diag *diag)
@@ -265,10 +264,13 @@ static bool row_check(struct cli_csv *csv, size_t count, size_t header_line, str
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        csv->columns[i].kinds |= kind_of(trim(cli_csv_cell(csv, i)));
+        unsigned kind = kind_of(trim(cli_csv_cell(csv, i)));
+        csv->columns[i].kinds |= kind;
         if (csv->columns[i].text_line == 0 &&
-            (csv->columns[i].kinds & ~(KIND_INTEGER | KIND_POINT)))
+            (kind & ~(KIND_INTEGER | KIND_POINT | KIND_POINT_GROUPED)))
             csv->columns[i].text_line = csv->line;
+        if (csv->columns[i].point_line == 0 && kind == KIND_POINT_GROUPED)
+            csv->columns[i].point_line = csv->line;
         if (csv->columns[i].name.size == 0 && csv->columns[i].kinds) {
             diag_set(diag, "line %zu, field %zu: the column has no name; add one on line %zu",
                      csv->line, i + 1, header_line);
@@ -278,11 +280,25 @@ static bool row_check(struct cli_csv *csv, size_t count, size_t header_line, str
     return true;
 }
 
-bool cli_csv_open(struct cli_csv *csv, struct arena *arena, struct diag *diag)
+static void decimal_mark_find(struct cli_csv *csv)
+{
+    unsigned kinds = 0;
+    for (size_t i = 0; i < csv->column_count; i++)
+        kinds |= csv->columns[i].kinds;
+    if (!csv->decimal_mark && !(kinds & KIND_COMMA) &&
+        (csv->separator == ',' || (kinds & KIND_POINT)))
+        csv->decimal_mark = '.';
+    csv->is_ambiguous = !csv->decimal_mark && (kinds & (KIND_GROUPED | KIND_POINT_GROUPED));
+    for (size_t i = 0; csv->decimal_mark != '.' && i < csv->column_count; i++)
+        if (csv->columns[i].point_line > 0)
+            csv->columns[i].text_line = csv->columns[i].point_line;
+}
+
+static bool table_check(struct cli_csv *csv, struct arena *arena, struct diag *diag)
 {
     size_t count;
     csv->line_next = 1;
-    if (!separator_find(csv, diag) || !header_read(csv, arena, diag))
+    if (!header_read(csv, arena, diag))
         return false;
     const struct cli_csv first = *csv;
     do {
@@ -291,7 +307,32 @@ bool cli_csv_open(struct cli_csv *csv, struct arena *arena, struct diag *diag)
     } while (count > 0);
     csv->position = first.position;
     csv->line_next = first.line_next;
+    decimal_mark_find(csv);
     return true;
+}
+
+bool cli_csv_open(struct cli_csv *csv, struct arena *arena, struct diag *diag)
+{
+    char others[sizeof(SEPARATORS)] = "";
+    separator_find(csv, others);
+    const struct cli_csv start = *csv;
+    bool is_open = table_check(csv, arena, diag);
+    /* A name may contain another separator, so each is tried. Only one may fit all rows. */
+    for (const char *separator = others; *separator; separator++) {
+        struct cli_csv other = start;
+        other.separator = *separator;
+        bool fits = table_check(&other, arena, NULL);
+        cli_csv_close(fits && !is_open ? csv : &other);
+        if (fits && is_open) {
+            diag_set(diag, "the header may be separated by '%c' or by '%c'; add --separator",
+                     csv->separator, *separator);
+            return false;
+        }
+        if (fits)
+            *csv = other;
+        is_open |= fits;
+    }
+    return is_open;
 }
 
 void cli_csv_close(struct cli_csv *csv)
@@ -299,19 +340,23 @@ void cli_csv_close(struct cli_csv *csv)
     text_deinit(&csv->cells);
 }
 
-/* A decimal comma counts only where the comma is not the separator. */
+/* Unless the caller names it, a decimal comma counts only where the comma is not the separator. */
 static bool is_numeric(const struct cli_csv *csv, unsigned kinds)
 {
-    return (kinds & ~(KIND_INTEGER | KIND_POINT)) == 0 ||
-           (csv->separator != ',' && (kinds & KIND_COMMA) &&
-            (kinds & ~(KIND_INTEGER | KIND_COMMA | KIND_GROUPED)) == 0);
+    char mark = csv->decimal_mark;
+    bool has_points = mark ? mark == '.' : (kinds & KIND_POINT);
+    bool has_commas = mark ? mark == ',' : csv->separator != ',' && (kinds & KIND_COMMA);
+    unsigned allowed = has_points   ? KIND_POINT | KIND_POINT_GROUPED
+                       : has_commas ? KIND_COMMA | KIND_GROUPED
+                                    : 0;
+    return (kinds & ~(KIND_INTEGER | allowed)) == 0;
 }
 
 bool cli_csv_is_doubtful(const struct cli_csv *csv, size_t index)
 {
     unsigned kinds = csv->columns[index].kinds;
     return !is_numeric(csv, kinds) &&
-           ((kinds & (KIND_COMMA | KIND_GROUPED | KIND_FORMATTED)) ||
+           ((kinds & (KIND_COMMA | KIND_GROUPED | KIND_POINT_GROUPED | KIND_FORMATTED)) ||
             ((kinds & KIND_TEXT) && (kinds & (KIND_INTEGER | KIND_POINT))));
 }
 

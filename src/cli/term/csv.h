@@ -11,6 +11,7 @@
 struct cli_csv_column {
     struct slice name; /* empty if the header has none; such a column has no values either */
     size_t text_line;  /* the first line on which it is not a plain number; 0: none */
+    size_t point_line; /* private: the first line on which it has the form 1.500 */
     unsigned kinds;    /* private: the kinds of its cells */
     size_t start;      /* private: the current cell, in `cells` */
     size_t size;
@@ -19,6 +20,9 @@ struct cli_csv_column {
 struct cli_csv {
     struct slice text; /* set by the caller: the whole file in UTF-8 */
     char separator;    /* set by the caller, or 0 to detect it */
+    /* Set by the caller, or 0. Opening sets '.' if the file has no sign of decimal commas. */
+    char decimal_mark;
+    bool is_ambiguous; /* the mark is unknown, and a cell has the form 1.500 or 1,500 */
     size_t line;       /* on which the current row begins */
     struct cli_csv_column *columns;
     size_t column_count;

@@ -3,6 +3,10 @@
 #include "cli/term/file.h"
 
 #include <errno.h>
+#include <iconv.h>
+
+/* Western European text does not have this many non-ASCII characters in a row. */
+#define FOREIGN_RUN_SIZE 4
 
 /* The characters of Windows-1252 from 0x80 on. The others are those of Latin-1. */
 static const uint16_t WINDOWS_1252[32] = {
@@ -58,9 +62,16 @@ static bool convert_windows(struct slice in, struct text *out, struct diag *diag
         if (code < 0 && invalid_count++ == 0)
             first = at;
     }
-    for (size_t i = 0; i < in.size; i++)
+    for (size_t i = 0, run = 0; valid_count == 0 && i < in.size; i++) {
+        run = in.data[i] >= 0x80 ? run + 1 : 0;
+        if (run == FOREIGN_RUN_SIZE) {
+            diag_set(diag, "line %zu is neither UTF-8 nor Western European text",
+                     cli_file_line_count(slice_make(in.data, i)) + 1);
+            return false;
+        }
         add_character(out,
                       (in.data[i] & 0xe0) == 0x80 ? WINDOWS_1252[in.data[i] - 0x80] : in.data[i]);
+    }
     diag_set(diag, "line %zu is not UTF-8, but other lines are",
              cli_file_line_count(slice_make(in.data, first)) + 1);
     return valid_count == 0;
@@ -96,7 +107,37 @@ bool cli_file_convert(struct text *text, bool *out_is_guess, struct diag *diag)
     return is_converted;
 }
 
-enum cli_exit cli_file_read(struct cli *cli, FILE *file, const char *name, struct text *out)
+/* Converts the text in place from the encoding that the user has named. */
+static enum cli_exit convert_named(struct cli *cli, const char *encoding, struct text *text)
+{
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if ((intptr_t)converter == -1)
+        return cli_fail(cli, CLI_USAGE, "iconv --list shows the encodings of this system",
+                        "unknown encoding '%s'", encoding);
+    struct text out = {0};
+    char *in = text->data;
+    size_t left = text->size;
+    bool is_valid = true;
+    /* The last call, without input, writes a character that waits for a combining mark. */
+    for (bool is_over = false; is_valid && !is_over;) {
+        char part[16384];
+        char *end = part;
+        size_t room = sizeof(part);
+        is_over = left == 0;
+        is_valid = iconv(converter, is_over ? NULL : &in, &left, &end, &room) != (size_t)-1 ||
+                   errno == E2BIG;
+        text_add(&out, slice_make(part, sizeof(part) - room));
+    }
+    (void)iconv_close(converter);
+    text_deinit(text);
+    *text = out;
+    return is_valid ? CLI_OK
+                    : cli_fail(cli, CLI_FAILED, "check --encoding", "line %zu is not valid %s",
+                               cli_file_line_count(text_slice(text)) + 1, encoding);
+}
+
+enum cli_exit cli_file_read(struct cli *cli, FILE *file, const char *name, const char *encoding,
+                            struct text *out)
 {
     char part[16384];
     struct diag diag = {""};
@@ -109,13 +150,19 @@ enum cli_exit cli_file_read(struct cli *cli, FILE *file, const char *name, struc
     if (out->size > CLI_FILE_SIZE_MAX)
         return cli_fail(cli, CLI_USAGE, "split it into smaller files", "%s is larger than 1 GiB",
                         name);
+    bool is_named = encoding && *encoding && !out->failed;
+    enum cli_exit result = is_named ? convert_named(cli, encoding, out) : CLI_OK;
+    if (result)
+        return result;
+    const char *fix = encoding ? "save it as text in UTF-8, or name its encoding with --encoding"
+                               : "save it as text in UTF-8";
     if (!out->failed && !cli_file_convert(out, &is_guess, &diag))
-        return cli_fail(cli, CLI_FAILED, "save it as text in UTF-8", "cannot read %s: %s", name,
-                        diag.text);
+        return cli_fail(cli, CLI_FAILED, fix, "cannot read %s: %s", name, diag.text);
     if (out->failed)
         cli_out_of_memory();
     if (is_guess)
-        cli_note(cli, "Reading %s as Windows-1252, because it is not UTF-8.", name);
+        cli_note(cli, "Reading %s as Windows-1252, because it is not UTF-8.\nIf that is wrong, %s.",
+                 name, fix);
     return CLI_OK;
 }
 
@@ -126,7 +173,7 @@ enum cli_exit cli_file_load(struct cli *cli, const char *path, struct slice *out
     FILE *file = is_stdin ? stdin : fopen(path, "rbe");
     if (!file)
         return cli_fail(cli, CLI_NOT_FOUND, NULL, "cannot read %s: %s", path, strerror(errno));
-    enum cli_exit result = cli_file_read(cli, file, is_stdin ? "stdin" : path, &text);
+    enum cli_exit result = cli_file_read(cli, file, is_stdin ? "stdin" : path, NULL, &text);
     if (!is_stdin)
         (void)fclose(file);
     /* CR alone would not end a comment. */

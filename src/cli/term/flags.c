@@ -27,6 +27,8 @@ static const struct alias {
     {"replication-factor", CLI_FLAG_REPLICAS, NULL},
     {"config", CLI_FLAG_SET, NULL},
     {"topic-config", CLI_FLAG_SET, NULL},
+    {"use-schema-registry", CLI_FLAG_DECODE, NULL},
+    {"schema-id", CLI_FLAG_SCHEMA, NULL},
 };
 
 /* Finds a flag by its name or an alias. *out_value is the value that an alias implies, or NULL. */

@@ -111,6 +111,20 @@ bool schemas_encode_members(struct schemas_encoder *encoder, const struct json_n
 
 /* --- scalars ---------------------------------------------------------------------------------- */
 
+/* Records a doubt if the cell has the form 1.500 and the point is not known to be decimal. */
+static void point_check(struct schemas_encoder *encoder, const char *cell)
+{
+    const char *digits = cell + (*cell == '-');
+    size_t whole = strspn(digits, "0123456789");
+    struct diag *diag = encoder->diag;
+    if (encoder->decimal_mark == '.' || whole == 0 || whole > 3 || *digits == '0' ||
+        digits[whole] != '.' || strspn(digits + whole + 1, "0123456789") != 3 || digits[whole + 4])
+        return;
+    encoder->diag = &encoder->doubt;
+    (void)schemas_encode_fail(encoder, "the point in %s may be a thousands separator", cell);
+    encoder->diag = diag;
+}
+
 const struct json_node *schemas_encode_cell(struct schemas_encoder *encoder,
                                             const struct json_node *value)
 {
@@ -122,9 +136,10 @@ const struct json_node *schemas_encode_cell(struct schemas_encoder *encoder,
     char *cell = (char *)text.data;
     if (!cell)
         return value;
+    point_check(encoder, cell);
     /* A decimal comma before exactly three digits could be a thousands separator. */
     char *comma = cell + strspn(cell, "-0123456789");
-    if (*comma == ',' && strspn(comma + 1, "0123456789") != 3)
+    if (*comma == ',' && (encoder->decimal_mark == ',' || strspn(comma + 1, "0123456789") != 3))
         *comma = '.';
     while (text.size > 1 && text.data[0] == '0' && isdigit(text.data[1]))
         text = slice_make(text.data + 1, text.size - 1);

@@ -14,8 +14,10 @@ struct schemas_encoder {
     struct text path;  /* the current field, such as "lines[2].price" */
     size_t steps_left; /* bounds the search among the branches of unions */
     unsigned depth;
-    bool has_cells;  /* see struct schemas_encode_input */
-    bool is_default; /* the value is a default from an Avro schema */
+    bool has_cells; /* see struct schemas_encode_input */
+    char decimal_mark;
+    struct diag doubt; /* set if a cell is an ambiguous number, which fails the whole value */
+    bool is_default;   /* the value is a default from an Avro schema */
 };
 
 /* A number as unscaled / 10^scale. `unscaled` is big-endian, in two's complement. */

@@ -161,6 +161,7 @@ bool schemas_parsed_encode(const struct schemas_parsed *parsed,
         .diag = diag,
         .steps_left = ENCODE_STEPS_BASE + ENCODE_STEPS_PER_BYTE * input->json.size,
         .has_cells = input->has_cells,
+        .decimal_mark = input->decimal_mark,
     };
     const struct json_node bare = {.kind = JSON_STRING, .text = input->json};
     struct json_node *value;
@@ -181,6 +182,10 @@ bool schemas_parsed_encode(const struct schemas_parsed *parsed,
         out->size = start;
         encoder.diag = input->has_cells ? diag : NULL;
         is_encoded = serialize(parsed, input, &encoder, &bare);
+    }
+    if (encoder.doubt.text[0]) {
+        diag_set(diag, "%s", encoder.doubt.text);
+        is_encoded = false;
     }
     if (encoder.steps_left == 0 || out->failed)
         diag_set(diag, "the value is too large or too complex to encode");

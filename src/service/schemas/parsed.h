@@ -78,6 +78,7 @@ struct schemas_encode_input {
     struct slice message; /* Protobuf: the name of the message, or null for the first */
     /* The strings are cells of a table, and are converted to the types that the schema expects. */
     bool has_cells;
+    char decimal_mark; /* of the cells: '.', ',' or 0 if it is unknown */
 };
 /* Appends what Confluent's serializers write: a zero byte, the id and the payload. Returns false,
  * leaving partial output, if the value does not match the schema; `diag` then names the field. */
