@@ -269,6 +269,8 @@ const loginsOf = ({ users }: Person) =>
 export function Users() {
   const list = useLive(people)
   const hasAcls = about.value.acls
+  // Listing masks needs the same right as listing ACLs, and every masked user has an ACL.
+  const seesAcls = list?.some(({ sentences }) => sentences.some(({ acls }) => acls.length > 0))
   const existing = list?.filter(({ users }) => users.length > 0).map(({ name }) => name)
   return (
     <main class="page">
@@ -310,7 +312,7 @@ export function Users() {
           />
         </Section>
       )}
-      {hasAcls && <Masks />}
+      {seesAcls && <Masks />}
     </main>
   )
 }
