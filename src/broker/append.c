@@ -3,6 +3,7 @@
 #include "broker/hook.h"
 #include "broker/leader_state.h"
 #include "broker/state.h"
+#include "broker/topic_name.h"
 
 #define APPEND_QUEUE_SIZE_MAX ((size_t)16 << 20) /* of one partition, waiting for the store */
 #define APPEND_WAIT_NS_MAX    30000000000ull
@@ -111,6 +112,14 @@ static enum err append_refusal(struct core *core, const struct broker_topic *top
     return ERR_OK;
 }
 
+/* The state of a continuous query, a hidden internal topic, grows with its input. It must not fill
+ * the space that is kept for markers and coordinators. */
+static bool may_use_reserve(const struct broker_topic *topic, const struct broker_append *append)
+{
+    return append->internal && (!topic->internal || !broker_topic_name_is_hidden(topic->name) ||
+                                append->store.header.attributes & BATCH_CONTROL);
+}
+
 void broker_append(struct core *core, const struct broker_topic *topic, int32_t partition,
                    struct broker_append *append)
 {
@@ -143,7 +152,7 @@ void broker_append(struct core *core, const struct broker_topic *topic, int32_t 
     broker_topic_ref(topic);
     buf_ref(append->batch.buf);
     append->store.batch = append->batch;
-    append->store.may_use_reserve = append->internal;
+    append->store.may_use_reserve = may_use_reserve(topic, append);
     append->store.is_open = append->is_open;
     append->store.is_verified = append->is_verified || append->internal;
     append->store.verify_end =

@@ -6,9 +6,10 @@
 #include "lib/base/hash.h"
 
 /* __cluster_metadata: the log of Kafka's controllers. */
-static const char *const internal_names[] = {"__consumer_offsets",  "__transaction_state",
-                                             "__share_group_state", "__cluster_metadata",
-                                             "__jetstream",         "__audit_log"};
+static const char *const internal_names[] = {
+    "__consumer_offsets", "__transaction_state", "__share_group_state",
+    "__cluster_metadata", "__jetstream",         "__audit_log",
+    "__queries"};
 
 bool broker_topic_name_is_internal(struct slice name)
 {

@@ -385,8 +385,10 @@ static enum cli_exit tree_list(struct cli *cli, struct cli_backup_source *source
             item_measure(item_add(cli, source, name), &stat, UINT64_MAX);
     }
     for (size_t i = 0; i < dirs.count && !result; i++) {
+        /* The state files in continuous/ are a cache of the state topics. */
         if (!*path &&
-            (strcmp(dirs.names[i], "backup.links") == 0 || strcmp(dirs.names[i], "stray") == 0))
+            (strcmp(dirs.names[i], "backup.links") == 0 || strcmp(dirs.names[i], "stray") == 0 ||
+             strcmp(dirs.names[i], "continuous") == 0))
             continue;
         const char *name = cli_words(cli, "%s%s%s", path, between, dirs.names[i]);
         error = dir_add(cli, source, name);

@@ -145,12 +145,49 @@ static enum err add_console(struct server_http *http, struct reactor *reactor,
     return err;
 }
 
+static void describe_topic(void *arg, const struct broker_topic *topic,
+                           struct query_declaration *out)
+{
+    const struct server_http *http = arg;
+    continuous_describe(http->continuous, topic, out);
+}
+
+/* Runs even without HTTP, because stored continuous queries must go on. */
 static enum err open_query(struct server_http *http, const struct monitor_pages_options *pages,
                            const struct server_settings *settings)
+{
+    const struct query_options options = {
+        .reactor = pages->reactor,
+        .data_dir = pages->data_dir,
+        .view_prefix = settings->nats->view_prefix,
+        .schemas_find = http->registry.schemas ? server_schemas_http_find : NULL,
+        .schemas_arg = &http->registry,
+        .describe = describe_topic,
+        .describe_arg = http,
+        .tables = http->tables.tables,
+        .table_count = COUNT_OF(http->tables.tables),
+    };
+    enum err err = query_open(&options, &http->query);
+    const struct continuous_options continuous = {
+        .reactor = pages->reactor,
+        .query = http->query,
+        .bus = nats_bus(pages->nats),
+        .data_dir = pages->data_dir,
+        .view_prefix = settings->nats->view_prefix,
+        .is_member = settings->cluster.is_on,
+        .creator_find = server_login_find_creator,
+        .creator_arg = &http->login,
+    };
+    return err ? err : continuous_open(&continuous, &http->continuous);
+}
+
+static enum err add_sql(struct server_http *http, const struct monitor_pages_options *pages,
+                        const struct server_settings *settings)
 {
     http->tables = (struct monitor_tables){.jetstream = pages->jetstream,
                                            .nats = pages->nats,
                                            .kafka = pages->kafka,
+                                           .continuous = http->continuous,
                                            .pages = &http->pages.set,
                                            .recent = pages->recent,
                                            .authorizer = settings->authorizer};
@@ -163,22 +200,9 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .connections = &http->tables.tables[MONITOR_TABLES_CONNECTIONS],
     };
     enum err err = monitor_history_open(&history, &http->tables.history);
-    const struct query_options options = {
-        .reactor = pages->reactor,
-        .data_dir = pages->data_dir,
-        .view_prefix = settings->nats->view_prefix,
-        .schemas_find = http->registry.schemas ? server_schemas_http_find : NULL,
-        .schemas_arg = &http->registry,
-        .tables = http->tables.tables,
-        .table_count = COUNT_OF(http->tables.tables),
-    };
-    if (!err)
-        err = query_open(&options, &http->query);
-    if (err)
-        return err;
-    admin_sql_init(&http->sql, http->query);
+    admin_sql_init(&http->sql, http->query, http->continuous, settings->console_is_read_only);
     admin_add(http->admin, &http->sql.pages);
-    return ERR_OK;
+    return err;
 }
 
 /* Runs even without HTTP, because an earlier join may have to be completed. */
@@ -222,6 +246,12 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     enum err err = http->admin ? listen_at(http, settings, core, diag) : ERR_OK;
     if (err)
         return err;
+    err = open_query(http, pages, settings);
+    if (err) {
+        diag_set(diag, "cannot start: %s", err_text(err));
+        return err;
+    }
+    pages->continuous = http->continuous;
     pages->http_port = port_of(http->listener);
     pages->schemas = http->registry.schemas;
     pages->registry_metrics = &http->registry.metrics;
@@ -237,7 +267,7 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     if (err || !http->admin)
         return err;
     admin_add(http->admin, &http->pages.set);
-    err = open_query(http, pages, settings);
+    err = add_sql(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
     if (!err && console_is_available())
@@ -281,15 +311,17 @@ void server_http_stop(struct server_http *http)
     monitor_history_stop(http->tables.history);
     if (http->query)
         query_refuse(http->query);
+    continuous_stop(http->continuous);
 }
 
 bool server_http_close(struct server_http *http)
 {
-    if (query_is_abandoned(http->query))
+    if (query_is_abandoned(http->query) || continuous_is_active(http->continuous))
         return false;
     server_schemas_http_close(&http->registry);
     if (http->admin)
         admin_close(http->admin);
+    continuous_close(http->continuous);
     query_close(http->query);
     monitor_history_close(http->tables.history);
     console_close(http->console);

@@ -19,8 +19,9 @@ struct server_http {
     struct listener *listener; /* NULL without HTTP, and before server_http_listen() */
     struct server_login login;
     struct core_message review;
-    bool is_reviewing;   /* the review message is in flight */
-    struct query *query; /* NULL without HTTP */
+    bool is_reviewing; /* the review message is in flight */
+    struct query *query;
+    struct continuous *continuous; /* the queries also run without HTTP */
     struct monitor_tables tables;
     struct admin_sql sql;
     struct console *console; /* may be NULL */

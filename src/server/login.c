@@ -392,3 +392,33 @@ bool server_login_nats_admits(void *arg, const struct admin_call *call)
     nats_config_unref(config);
     return is_admitted && login->has_nats && (login->nats_asks_names || admin_verified_tls(call));
 }
+
+const struct security_principal *server_login_find_creator(void *arg,
+                                                           const struct continuous_creator *creator)
+{
+    const struct server_login *login = arg;
+    struct security_principal_options options = {.login = SECURITY_LOGIN_CERTIFICATE,
+                                                 .name = creator->name};
+    if (creator->login == CONTINUOUS_LOGIN_ANONYMOUS)
+        return server_login_is_valid(arg, &security_principal_anonymous)
+                   ? &security_principal_anonymous
+                   : NULL;
+    if (creator->login == CONTINUOUS_LOGIN_CERTIFICATE)
+        return security_principal_new(&options);
+    /* As at a login, a user of the NATS configuration hides a Kafka user of the same name. */
+    const struct security_principal user = {.login = SECURITY_LOGIN_PASSWORD,
+                                            .name = creator->name};
+    struct nats_config *config = nats_config_now(login->nats);
+    bool is_nats =
+        creator->login == CONTINUOUS_LOGIN_NATS || nats_config_user(config, creator->name);
+    const struct security_principal *found =
+        is_nats ? nats_login_renew(&user, config, config) : NULL;
+    nats_config_unref(config);
+    if (is_nats)
+        return found;
+    struct security_credential credential;
+    kafka_password_find(reactor_core(login->reactor, 0), creator->name, &credential);
+    options.login = SECURITY_LOGIN_PASSWORD;
+    options.account = credential.account;
+    return credential.password.data || credential.keys ? security_principal_new(&options) : NULL;
+}

@@ -5,6 +5,7 @@
 #include "kafka/kafka.h"
 #include "nats/nats.h"
 #include "service/admin/admin.h"
+#include "service/continuous/continuous.h"
 
 /* Lives as long as the HTTP port. */
 struct server_login {
@@ -33,3 +34,8 @@ server_login_renew(void *arg, const struct security_principal *principal, uint64
 /* Return whether the call's user could also connect to the Kafka or the NATS port; arg as above. */
 bool server_login_kafka_admits(void *arg, const struct admin_call *call);
 bool server_login_nats_admits(void *arg, const struct admin_call *call);
+
+/* Implements continuous_options.creator_find; arg as above. The result may be another user of the
+ * same name, so the caller compares the account. */
+const struct security_principal *
+server_login_find_creator(void *arg, const struct continuous_creator *creator);

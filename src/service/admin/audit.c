@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 
 #include "service/admin/state.h"
+#include "service/continuous/continuous.h"
 #include "state/audit/audit.h"
 
 #define MESSAGE "\"message\":" /* precedes the reason in the body of an error response */
@@ -70,5 +71,26 @@ void admin_audit_response(const struct admin_call *call, int status, struct slic
     add_value(call, act->more, act->more, w);
     if (is_refused)
         add_reason(body, w);
+    audit_end(core, is_refused ? AUDIT_REFUSAL : AUDIT_CHANGE, w);
+}
+
+void admin_audit_statement(const struct admin_call *call, const struct continuous_result *result)
+{
+    bool is_refused = result->err == ERR_ACCESS;
+    if (!call->admin || !(is_refused || result->is_stored))
+        return;
+    struct core *core = reactor_core(call->admin->options.reactor, 0);
+    if (!audit_is_on(core))
+        return;
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    audit_begin(w, is_refused ? "refusal" : "change", "HTTP", call->principal->name);
+    add_caller(call, w);
+    json_text(w, "operation", result->operation);
+    json_text(w, "resource", result->kind);
+    json_string(w, "name", result->name);
+    if (is_refused)
+        json_text(w, "reason", result->message.text);
+    else
+        json_string(w, "statement", result->statement);
     audit_end(core, is_refused ? AUDIT_REFUSAL : AUDIT_CHANGE, w);
 }

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "service/admin/state.h"
+#include "service/admin/statement.h"
 #include "service/query/json.h"
+#include "service/syntax/syntax.h"
 
 #define BODY_SIZE_MAX ((size_t)1 << 20)
 
@@ -180,13 +182,17 @@ static const char *parse_body(struct parsed *parsed, struct slice body)
 
 static void start(const struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
 {
-    struct running_query *running_query = calloc(1, sizeof(*running_query));
     const struct sockaddr_storage nowhere = {0};
     broker_authorizer_caller(admin_principal(call),
                              call->conn ? conn_peer_address(call->conn->conn) : &nowhere,
                              &parsed->caller);
     parsed->caller.by_subjects = true;
     parsed->request.caller = &parsed->caller;
+    if (syntax_is_definition(parsed->request.sql)) {
+        admin_statement_execute(sql, &parsed->request, call);
+        return;
+    }
+    struct running_query *running_query = calloc(1, sizeof(*running_query));
     parsed->request.output = on_rows;
     parsed->request.done = on_query_done;
     parsed->request.arg = running_query;
@@ -199,14 +205,12 @@ static void start(const struct admin_sql *sql, struct parsed *parsed, struct adm
     }
     running_query->call = call;
     running_query->is_csv = parsed->request.format == QUERY_FORMAT_CSV;
-    running_query->content_type =
-        running_query->is_csv ? "text/csv; charset=utf-8" : "application/x-ndjson";
+    running_query->content_type = running_query->is_csv ? ADMIN_SQL_CSV : ADMIN_SQL_JSON;
     admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
 }
 
-static void handle(void *arg, struct slice query, struct admin_call *call)
+static void serve(const struct admin_sql *sql, struct admin_call *call)
 {
-    const struct admin_sql *sql = arg;
     struct parsed parsed = {.request.format = QUERY_FORMAT_JSON};
     text_init(&parsed.sql);
     text_init(&parsed.scratch);
@@ -221,12 +225,45 @@ static void handle(void *arg, struct slice query, struct admin_call *call)
     text_deinit(&parsed.scratch);
 }
 
-void admin_sql_init(struct admin_sql *sql, struct query *query)
+/* A request that has arrived before the definitions of sources and views are known. */
+struct early_request {
+    struct continuous_waiter waiter;
+    const struct admin_sql *sql;
+    struct admin_call *call;
+};
+
+static void on_loaded(struct continuous_waiter *waiter)
+{
+    struct early_request *early = CONTAINER_OF(waiter, struct early_request, waiter);
+    serve(early->sql, early->call);
+    free(early);
+}
+
+static void handle(void *arg, struct slice query, struct admin_call *call)
+{
+    const struct admin_sql *sql = arg;
+    if (!continuous_is_loading(sql->continuous)) {
+        serve(sql, call);
+        return;
+    }
+    struct early_request *early = malloc(sizeof(*early));
+    if (!early) {
+        admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
+        return;
+    }
+    *early = (struct early_request){.waiter.done = on_loaded, .sql = sql, .call = call};
+    continuous_wait(sql->continuous, &early->waiter);
+}
+
+void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuous *continuous,
+                    bool is_read_only)
 {
     *sql = (struct admin_sql){
         .query = query,
+        .continuous = continuous,
+        .is_read_only = is_read_only,
         .page = {.path = "/api/v1/sql",
-                 .content_type = "application/x-ndjson",
+                 .content_type = ADMIN_SQL_JSON,
                  .fn = handle,
                  .arg = sql,
                  .methods = ADMIN_POST,

@@ -3,13 +3,19 @@
 #pragma once
 
 #include "service/admin/admin.h"
-#include "service/query/query.h"
+#include "service/continuous/continuous.h"
+
+#define ADMIN_SQL_JSON "application/x-ndjson"
+#define ADMIN_SQL_CSV  "text/csv; charset=utf-8"
 
 struct admin_sql {
     struct query *query;
+    struct continuous *continuous;
+    bool is_read_only; /* statements that change something are refused */
     struct admin_page page;
     struct admin_pages pages;
 };
 
-/* Sets up the page for admin_add(). Both sql and query must live as long as the admin server. */
-void admin_sql_init(struct admin_sql *sql, struct query *query);
+/* Sets up the page for admin_add(). All arguments must live as long as the admin server. */
+void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuous *continuous,
+                    bool is_read_only);

@@ -9,6 +9,7 @@
 #include "kafka/report.h"
 #include "lib/base/exposition.h"
 #include "nats/report.h"
+#include "service/continuous/report.h"
 #include "state/telemetry/telemetry.h"
 
 /* A scrape in flight, waiting for the topic statistics and the kernel's process statistics. */
@@ -174,6 +175,8 @@ static void add_leat(const struct metrics *metrics, struct text *out)
     nats_report_metrics(pages->options.nats, &process, out);
     if (pages->options.jetstream)
         jetstream_report_metrics(pages->options.jetstream, out);
+    if (pages->options.continuous)
+        continuous_report_metrics(pages->options.continuous, out);
     text_add(out, text_slice(&metrics->sorted));
 }
 

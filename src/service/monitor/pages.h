@@ -24,9 +24,10 @@ struct monitor_pages_options {
     struct broker *broker;
     struct kafka *kafka;
     struct nats *nats;
-    struct jetstream *jetstream; /* NULL: off */
-    struct cluster *cluster;     /* NULL: this node is in none */
-    struct schemas *schemas;     /* NULL: there is no schema registry */
+    struct jetstream *jetstream;   /* NULL: off */
+    struct cluster *cluster;       /* NULL: this node is in none */
+    struct schemas *schemas;       /* NULL: there is no schema registry */
+    struct continuous *continuous; /* may be NULL */
     const struct monitor_registry_metrics *registry_metrics;
     const bool *draining; /* clients are being sent away; core 0's */
     const bool *starting; /* clients are not let in yet; core 0's */

@@ -2,10 +2,24 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/monitor/tables.h"
 
+#include "service/continuous/report.h"
+
 static void fill_history(void *arg, struct core *core, struct query_rows *rows)
 {
     const struct monitor_tables *tables = arg;
     monitor_history_rows(tables->history, rows);
+}
+
+static void fill_queries(void *arg, struct core *core, struct query_rows *rows)
+{
+    const struct monitor_tables *tables = arg;
+    continuous_report_queries(tables->continuous, rows);
+}
+
+static void fill_sources(void *arg, struct core *core, struct query_rows *rows)
+{
+    const struct monitor_tables *tables = arg;
+    continuous_report_sources(tables->continuous, rows);
 }
 
 void monitor_tables_init(struct monitor_tables *tables)
@@ -32,6 +46,8 @@ void monitor_tables_init(struct monitor_tables *tables)
          "measure TEXT, type TEXT, name TEXT, seconds INTEGER, until INTEGER, numbers TEXT",
          fill_history, tables},
         {"errors", "time TEXT, level TEXT, room TEXT, text TEXT", monitor_tables_errors, tables},
+        {"queries", CONTINUOUS_REPORT_QUERIES, fill_queries, tables},
+        {"sources", CONTINUOUS_REPORT_SOURCES, fill_sources, tables},
     };
     memcpy(tables->tables, all, sizeof(all));
     tables->lagging = (struct query_table){

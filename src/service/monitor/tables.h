@@ -10,12 +10,13 @@
 #include "service/monitor/log_ring.h"
 #include "service/query/query.h"
 
-enum monitor_tables_limit { MONITOR_TABLES_COUNT = 8 };
+enum monitor_tables_limit { MONITOR_TABLES_COUNT = 10 };
 
 struct monitor_tables {
     struct jetstream *jetstream; /* NULL if disabled */
     struct nats *nats;
     struct kafka *kafka;
+    struct continuous *continuous;
     const struct admin_pages *pages;                    /* includes /metrics */
     const struct monitor_log_ring *recent;              /* may be NULL */
     const struct broker_authorizer_options *authorizer; /* NULL without an authorizer */

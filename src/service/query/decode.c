@@ -39,6 +39,7 @@ static struct schemas_reader *find(struct query_decode *decode, const struct sch
                                    bool is_key)
 {
     struct search *search = calloc(1, sizeof(*search));
+    decode->is_registry_unavailable |= !search;
     if (!search)
         return NULL;
     search->decode = decode;
@@ -53,6 +54,7 @@ static struct schemas_reader *find(struct query_decode *decode, const struct sch
     if (!query_core_call_wait(&search->core_call))
         return NULL; /* the server has stopped; search must not be freed */
     struct schemas_reader *reader = search->reader;
+    decode->is_registry_unavailable |= !reader && search->find.has_failed;
     free(search);
     return reader;
 }
@@ -64,7 +66,7 @@ static const struct schemas_reader *reader_of(struct query_decode *decode,
     for (size_t i = 0; i < cache->count; i++)
         if (schemas_decode_id_equal(&cache->known[i].id, id))
             return cache->known[i].reader;
-    if (cache->unknown >= QUERY_DECODE_UNKNOWN_MAX)
+    if (cache->unknown >= QUERY_DECODE_UNKNOWN_MAX && (is_key || !decode->is_exact))
         return NULL;
     size_t place = cache->count;
     if (cache->count < QUERY_DECODE_SCHEMAS_MAX)
@@ -116,6 +118,7 @@ static bool part_decode(struct query_decode *decode, const struct record *record
     if (!schemas_decode_id_take(has_header ? &input.indexes : &input.payload, &id))
         return false;
     const struct schemas_reader *reader = reader_of(decode, &id, is_key);
+    decode->has_unknown_schema |= !reader;
     /* A 64-bit integer is a common key, and its first five bytes often look like a magic byte and
      * the id of an unrelated schema. */
     bool is_doubtful = is_key && !has_header && bytes.size == sizeof(int64_t);
@@ -173,6 +176,25 @@ bool query_decode_header(const struct record_header *header, struct text *out)
         text_add_format(out, "%d", id.number);
     text_add_text(out, "\"");
     return true;
+}
+
+static void cache_refresh(struct query_decode_cache *cache)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < cache->count; i++) {
+        struct query_decode_known known = cache->known[i];
+        cache->known[i].reader = NULL;
+        if (known.reader)
+            cache->known[count++] = known;
+    }
+    cache->count = count;
+    cache->unknown = 0;
+}
+
+void query_decode_refresh(struct query_decode *decode)
+{
+    cache_refresh(&decode->keys);
+    cache_refresh(&decode->values);
 }
 
 void query_decode_deinit(struct query_decode *decode)

@@ -34,8 +34,14 @@ struct query_decode {
     const struct query_source *source; /* the topic's name selects the registry's context */
     struct query_decode_cache keys;
     struct query_decode_cache values;
+    bool is_exact; /* QUERY_DECODE_UNKNOWN_MAX does not apply to values */
+    /* The decoder sets these two, and only the caller clears them. */
+    bool has_unknown_schema;      /* something named a schema that the registry does not have */
+    bool is_registry_unavailable; /* a schema could not be looked up */
 };
 
+/* Forgets which ids were unknown, because they may have been registered since. */
+void query_decode_refresh(struct query_decode *decode);
 void query_decode_deinit(struct query_decode *decode);
 /* Returns the record's value or, if a schema decodes it, its JSON in scratch. The record may come
  * from query_skim_record(). */

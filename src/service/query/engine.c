@@ -215,10 +215,11 @@ static enum err create_system_table(struct query_engine *engine, const char *nam
 {
     const struct query_table *table = find_system(engine, name);
     if (!table) {
-        diag_set(&engine->meter->diag,
-                 "There is no table sys.%s. The system tables are topics, partitions, settings, "
-                 "groups, lag, connections, users, acls, metrics, history and errors.",
-                 name);
+        diag_set(
+            &engine->meter->diag,
+            "There is no table sys.%s. The system tables are topics, partitions, settings, "
+            "groups, lag, connections, users, acls, metrics, history, errors, queries and sources.",
+            name);
         return fail(engine, ERR_INVALID);
     }
     engine->systems[engine->system_count++] = table;

@@ -35,8 +35,7 @@ static void add_cell(struct text *out, struct slice text)
     text_add_text(out, "\"");
 }
 
-/* Prefixes an apostrophe to a string that a spreadsheet would execute as a formula. */
-static void add_csv_text(struct text *out, struct slice text)
+void query_output_add_csv_text(struct text *out, struct slice text)
 {
     bool is_formula = text.size > 0 && strchr("=+-@\t\r", text.data[0]);
     if (!is_formula) {
@@ -71,7 +70,7 @@ enum err query_output_init(struct query_output *output, enum query_format format
         text_add_text(&output->names[i], ":");
         if (format == QUERY_FORMAT_CSV) {
             text_add_text(&output->text, i ? "," : "");
-            add_csv_text(&output->text, text_slice(&name));
+            query_output_add_csv_text(&output->text, text_slice(&name));
         }
         output->text.failed |= output->names[i].failed || name.failed;
     }
@@ -137,7 +136,7 @@ static void add_csv(struct text *out, sqlite3_stmt *statement, int column)
         query_value_add_real(out, sqlite3_column_double(statement, column));
         break;
     case SQLITE_TEXT:
-        add_csv_text(out, text_of(statement, column));
+        query_output_add_csv_text(out, text_of(statement, column));
         break;
     case SQLITE_BLOB:
         base64_add(out, text_of(statement, column), BASE64_PADDED);

@@ -22,3 +22,6 @@ void query_output_deinit(struct query_output *output);
 void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement);
 /* Appends the current row. Sets text.failed if out of memory. */
 void query_output_add_row(struct query_output *output, sqlite3_stmt *statement);
+/* Appends a CSV cell, with an apostrophe before a string that a spreadsheet would execute as a
+ * formula. */
+void query_output_add_csv_text(struct text *out, struct slice text);

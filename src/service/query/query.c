@@ -6,6 +6,7 @@
 
 #include "lib/os/priority.h"
 #include "service/query/call.h"
+#include "service/query/host.h"
 #include "service/query/sort.h"
 #include "service/query/tail.h"
 
@@ -61,9 +62,7 @@ static void thread_main(void *arg)
 {
     struct worker *worker = arg;
     struct os_work *work;
-    size_t memory_max = worker->query->memory.budget->size_max / QUERY_MEMORY_SHARE;
     os_priority_lower();
-    (void)sqlite3_hard_heap_limit64((sqlite3_int64)memory_max);
     while ((work = os_queue_pop(worker->work_queue)))
         query_call_run(CONTAINER_OF(work, struct query_call, work));
 }
@@ -85,6 +84,13 @@ static enum err worker_start(struct worker *worker)
     return query_core_call_queue_close(&worker->replies) ? ERR_NO_MEMORY : ERR_BUSY;
 }
 
+void query_host_reserve(const struct query_memory *memory, size_t size)
+{
+    size_t size_max = memory->budget->size_max / QUERY_MEMORY_SHARE + size;
+    (void)sqlite3_hard_heap_limit64((sqlite3_int64)size_max);
+    (void)sqlite3_soft_heap_limit64((sqlite3_int64)size_max); /* it follows only downwards */
+}
+
 static bool sqlite_start(struct query *query)
 {
     if (query->has_sqlite)
@@ -93,7 +99,14 @@ static bool sqlite_start(struct query *query)
     if (sqlite3_initialize() == SQLITE_OK)
         query->has_sqlite =
             !query_sort_open(&query->sort, core_os(query->core), query->options.data_dir);
+    query_host_reserve(&query->memory, 0);
     return query->has_sqlite;
+}
+
+bool query_host_get(struct query *query, struct query_host *out)
+{
+    *out = (struct query_host){.options = &query->options, .memory = &query->memory};
+    return sqlite_start(query);
 }
 
 /* Returns the thread with the fewest queries, and starts another one if all are busy. Returns NULL

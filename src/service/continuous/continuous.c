@@ -1,0 +1,295 @@
+// Keeps the catalogue of definitions, and runs changes to it one at a time.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "service/continuous/change.h"
+#include "service/continuous/task.h"
+
+#define RETRY_NS UINT64_C(2000000000)
+
+/* --- the catalogue ---------------------------------------------------------------------------- */
+
+struct continuous_query *continuous_find(const struct continuous *continuous, uint8_t kind,
+                                         struct slice stored)
+{
+    uint8_t key[1 + BROKER_TOPIC_NAME_SIZE_MAX] = {kind};
+    if (stored.size == 0 || stored.size >= sizeof(key))
+        return NULL;
+    memcpy(key + 1, stored.data, stored.size);
+    struct continuous_query *query = map_get(&continuous->by_key, slice_make(key, 1 + stored.size));
+    return query && query->definition ? query : NULL;
+}
+
+struct continuous_query *continuous_view_of(const struct continuous *continuous,
+                                            const struct broker_topic *topic)
+{
+    struct continuous_query *query = continuous_find(continuous, CONTINUOUS_KEY_QUERY, topic->name);
+    return query && uuid_equal(&query->definition->target.id, &topic->id) ? query : NULL;
+}
+
+struct continuous_query *continuous_add(struct continuous *continuous, struct slice key)
+{
+    struct continuous_query *query = calloc(1, sizeof(*query));
+    if (!query)
+        return NULL;
+    CHECK(key.size <= sizeof(query->key_bytes));
+    query->continuous = continuous;
+    query->key = slice_make(memcpy(query->key_bytes, key.data, key.size), key.size);
+    list_init(&query->node);
+    list_init(&query->work_node);
+    if (map_put(&continuous->by_key, query->key, query, NULL))
+        return query;
+    free(query);
+    return NULL;
+}
+
+void continuous_define(struct continuous_query *query,
+                       struct continuous_definition *take_definition)
+{
+    struct continuous *continuous = query->continuous;
+    struct budget *budget = reactor_budget(continuous->options.reactor);
+    if (query->definition)
+        budget_release(budget, query->definition->arena.size_total);
+    else
+        list_push_back(&continuous->queries, &query->node);
+    continuous_definition_free(query->definition);
+    query->definition = take_definition;
+    if (take_definition) {
+        budget_charge_always(budget, take_definition->arena.size_total);
+        return;
+    }
+    continuous_task_free_all(query);
+    operator_plan_free(query->plan);
+    list_remove(&query->node);
+    list_remove(&query->work_node);
+    map_remove(&continuous->by_key, query->key);
+    free(query);
+}
+
+static void forget_all(struct continuous *continuous)
+{
+    list_for_each_safe (node, following, &continuous->queries)
+        continuous_define(LIST_ENTRY(node, struct continuous_query, node), NULL);
+}
+
+void continuous_describe(const struct continuous *continuous, const struct broker_topic *topic,
+                         struct query_declaration *out)
+{
+    const struct continuous_query *source =
+        continuous_find(continuous, CONTINUOUS_KEY_SOURCE, topic->name);
+    const struct continuous_query *view = continuous_view_of(continuous, topic);
+    *out = (struct query_declaration){.source =
+                                          source ? source->definition->statement.text : SLICE_NULL};
+    if (view && view->plan) {
+        out->fields = operator_plan_fields(view->plan);
+        out->is_changing = operator_plan_summary(view->plan)->is_changing;
+    }
+}
+
+/* --- loading ---------------------------------------------------------------------------------- */
+
+static enum err record_load(struct statelog_partition *partition, const struct batch_header *header,
+                            const struct record *record)
+{
+    struct continuous *continuous = CONTAINER_OF(partition->statelog, struct continuous, log);
+    struct continuous_definition *definition = NULL;
+    struct slice key = record->key;
+    if (key.size < 2 || key.size > 1 + BROKER_TOPIC_NAME_SIZE_MAX)
+        return ERR_CORRUPT;
+    enum err err =
+        record->value.data ? continuous_definition_decode(record->value, &definition) : ERR_OK;
+    if (err)
+        return err;
+    struct continuous_query *query = map_get(&continuous->by_key, key);
+    if (!query && definition)
+        query = continuous_add(continuous, key);
+    if (query)
+        continuous_define(query, definition);
+    else
+        continuous_definition_free(definition);
+    return query || !record->value.data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static void partition_loaded(struct statelog_partition *partition, enum err err)
+{
+    if (err)
+        forget_all(CONTAINER_OF(partition->statelog, struct continuous, log));
+}
+
+static void retry_later(struct continuous *continuous)
+{
+    if (!continuous->is_stopping && !core_timer_is_set(&continuous->retry))
+        core_timer_set(continuous->core, &continuous->retry,
+                       core_now_ns(continuous->core) + RETRY_NS);
+}
+
+static void all_loaded(struct statelog *log, enum err err)
+{
+    struct continuous *continuous = CONTAINER_OF(log, struct continuous, log);
+    continuous->is_reading = false;
+    continuous->load_err = err;
+    if (err)
+        retry_later(continuous);
+    list_for_each (node, &continuous->queries)
+        list_push_back(&continuous->unsettled,
+                       &LIST_ENTRY(node, struct continuous_query, node)->work_node);
+    continuous_proceed(continuous);
+}
+
+static const struct statelog_ops log_ops = {.topic = CONTINUOUS_TOPIC,
+                                            .what = "the definitions of continuous queries",
+                                            .segment_bytes = "16777216",
+                                            .partition_size = sizeof(struct statelog_partition),
+                                            .record = record_load,
+                                            .loaded = partition_loaded,
+                                            .loaded_all = all_loaded};
+
+/* A client of an earlier release may have created a topic of this name. It is not internal, and its
+ * records must not be trusted. */
+static bool has_definitions(const struct continuous *continuous)
+{
+    const struct broker_topic *topic =
+        broker_topic_find(continuous->core, BROKER_SCOPE_LOCAL, SLICE_LITERAL(CONTINUOUS_TOPIC));
+    return topic && topic->internal;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+void continuous_delay(struct continuous_query *query)
+{
+    list_remove(&query->work_node);
+    list_push_back(&query->continuous->delayed, &query->work_node);
+    retry_later(query->continuous);
+}
+
+static void retry_run(struct core *core, struct core_timer *timer)
+{
+    struct continuous *continuous = CONTAINER_OF(timer, struct continuous, retry);
+    list_splice_back(&continuous->unsettled, &continuous->delayed);
+    if (continuous->load_err)
+        continuous->load_err = ERR_LOADING;
+    continuous_proceed(continuous);
+}
+
+bool continuous_is_loading(const struct continuous *continuous)
+{
+    return continuous->is_loading;
+}
+
+void continuous_wait(struct continuous *continuous, struct continuous_waiter *waiter)
+{
+    list_push_back(&continuous->waiters, &waiter->node);
+}
+
+static void loading_end(struct continuous *continuous)
+{
+    struct list *node;
+    continuous->is_loading = false;
+    while ((node = list_pop_front(&continuous->waiters))) {
+        struct continuous_waiter *waiter = LIST_ENTRY(node, struct continuous_waiter, node);
+        waiter->done(waiter);
+    }
+}
+
+static void next_run(struct core *core, struct core_task *task)
+{
+    struct continuous *continuous = CONTAINER_OF(task, struct continuous, next);
+    if (continuous->change) {
+        continuous_settle_resume(continuous->change);
+    } else if (continuous->is_stopping) {
+        if (continuous->is_holding && !continuous_is_active(continuous)) {
+            continuous->is_holding = false;
+            broker_release(core);
+        }
+    } else if (continuous->load_err == ERR_LOADING) {
+        continuous->is_reading = true;
+        statelog_load_all(&continuous->log);
+    } else if (!list_empty(&continuous->unsettled)) {
+        continuous_change_settle(
+            LIST_ENTRY(list_pop_front(&continuous->unsettled), struct continuous_query, work_node));
+    } else {
+        loading_end(continuous);
+        continuous_change_next(continuous);
+    }
+}
+
+void continuous_proceed(struct continuous *continuous)
+{
+    core_task_post(continuous->core, &continuous->next);
+}
+
+/* --- opening and closing ---------------------------------------------------------------------- */
+
+static void topic_changed(struct broker_topic_listener *listener, const struct broker_topic *before,
+                          const struct broker_topic *after)
+{
+    struct continuous *continuous = CONTAINER_OF(listener, struct continuous, listener);
+    list_for_each (node, &continuous->queries)
+        continuous_task_notice(LIST_ENTRY(node, struct continuous_query, node),
+                               after ? after->name : before->name);
+}
+
+enum err continuous_open(const struct continuous_options *options, struct continuous **out)
+{
+    struct continuous *continuous = calloc(1, sizeof(*continuous));
+    struct core *core = reactor_core(options->reactor, 0);
+    if (!continuous)
+        return ERR_NO_MEMORY;
+    continuous->options = *options;
+    if (!options->view_prefix.data)
+        continuous->options.view_prefix = SLICE_LITERAL("kafka");
+    continuous->core = core;
+    continuous_threads_init(&continuous->threads, core);
+    statelog_init(&continuous->log, &log_ops, core, 1);
+    map_init(&continuous->by_key, core_random(core));
+    list_init(&continuous->queries);
+    list_init(&continuous->statements);
+    list_init(&continuous->unsettled);
+    list_init(&continuous->delayed);
+    list_init(&continuous->waiters);
+    core_task_init(&continuous->next, next_run);
+    core_timer_init(&continuous->retry, retry_run);
+    continuous->listener.changed = topic_changed;
+    broker_topic_listen(core, &continuous->listener);
+    if (has_definitions(continuous)) {
+        continuous->is_loading = true;
+        continuous->load_err = ERR_LOADING;
+        continuous_proceed(continuous);
+    }
+    *out = continuous;
+    return ERR_OK;
+}
+
+bool continuous_is_active(const struct continuous *continuous)
+{
+    return continuous &&
+           (continuous->change || continuous->active_count > 0 || continuous->is_reading);
+}
+
+void continuous_stop(struct continuous *continuous)
+{
+    if (!continuous || continuous->is_stopping)
+        return;
+    continuous->is_stopping = true;
+    core_timer_cancel(continuous->core, &continuous->retry);
+    loading_end(continuous);
+    continuous_change_refuse_all(continuous);
+    list_for_each (node, &continuous->queries)
+        continuous_task_stop_all(LIST_ENTRY(node, struct continuous_query, node));
+    continuous->is_holding = continuous_is_active(continuous);
+    if (continuous->is_holding)
+        broker_hold(continuous->core);
+}
+
+void continuous_close(struct continuous *continuous)
+{
+    if (!continuous)
+        return;
+    list_remove(&continuous->listener.node);
+    core_task_cancel(&continuous->next);
+    continuous_threads_deinit(&continuous->threads);
+    forget_all(continuous);
+    statelog_deinit(&continuous->log);
+    map_deinit(&continuous->by_key);
+    free(continuous);
+}

@@ -1,0 +1,371 @@
+// Plans a view or a sink on a thread, and checks that it may be created.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+
+#include "service/continuous/change.h"
+#include "service/continuous/port.h"
+#include "service/continuous/rights.h"
+#include "service/query/topic.h"
+
+static enum err fail_with_diag(struct continuous_change *change, enum err err)
+{
+    if (err == ERR_NO_MEMORY)
+        return continuous_change_fail(change, err, "The server is low on memory. Try again later.");
+    return continuous_change_fail(change, err, "%s", change->diag.text);
+}
+
+/* --- planning, on a thread -------------------------------------------------------------------- */
+
+/* The topics that the statement names, opened as for an ad-hoc query by the same caller. */
+struct planning {
+    struct continuous_change *change;
+    struct query_engine engine;
+};
+
+static struct query_topic *topic_find(const struct planning *planning, struct slice name)
+{
+    struct query_topic *topic = planning->engine.topics;
+    while (topic && !slice_equal(query_source_name(&topic->source), name))
+        topic = topic->next;
+    return topic;
+}
+
+static enum err topic_open(struct planning *planning, struct slice name, struct query_topic **out,
+                           struct diag *diag)
+{
+    struct query_engine *engine = &planning->engine;
+    enum query_source_status status = query_topic_open(engine, name, "", out);
+    if (status == QUERY_SOURCE_UNKNOWN) {
+        diag_set(diag, "There is no topic %.*s.", (int)name.size, (const char *)name.data);
+        return ERR_INVALID;
+    }
+    if (status) {
+        *diag = engine->meter->diag;
+        return status == QUERY_SOURCE_FORBIDDEN ? ERR_ACCESS : ERR_AGAIN;
+    }
+    (*out)->next = engine->topics;
+    engine->topics = *out;
+    return ERR_OK;
+}
+
+static enum err describe(void *arg, struct slice name, struct operator_topic *out,
+                         struct diag *diag)
+{
+    struct planning *planning = arg;
+    const struct continuous *continuous = planning->change->continuous;
+    struct query_topic *opened = topic_find(planning, name);
+    enum err err = opened ? ERR_OK : topic_open(planning, name, &opened, diag);
+    if (err)
+        return err;
+    const struct broker_topic *topic = opened->source.topic;
+    if (slice_equal_text(topic->name, "__transaction_state")) {
+        diag_set(diag, "A query cannot read __transaction_state, because each step writes to it.");
+        return ERR_INVALID;
+    }
+    const struct continuous_query *source =
+        continuous_find(continuous, CONTINUOUS_KEY_SOURCE, topic->name);
+    const struct continuous_query *view = continuous_view_of(continuous, topic);
+    if (view && !view->plan) {
+        diag_set(diag, "The view %.*s has not started.", (int)name.size, (const char *)name.data);
+        return ERR_AGAIN;
+    }
+    *out = (struct operator_topic){.name = query_source_name(&opened->source),
+                                   .source = source ? &source->definition->statement : NULL,
+                                   .view = view ? view->plan : NULL,
+                                   .sample = &opened->fields};
+    return ERR_OK;
+}
+
+/* Finds the first record of a partition whose timestamp is not before the option start. */
+static enum err start_find(struct continuous_change *change, const struct query_source *source,
+                           size_t partition, int64_t *out)
+{
+    const struct query_span *span = &source->spans[partition];
+    const struct query_reader_options options = {
+        .source = source,
+        .meter = &change->job.meter,
+        .partition = (int32_t)partition,
+        .range = {span->low, span->high, change->statement.options.start_ms}};
+    struct query_reader reader;
+    enum err err = query_reader_open(&reader, &options);
+    if (!err)
+        err = query_reader_next(&reader);
+    *out = err ? span->high : reader.offset;
+    query_reader_close(&reader);
+    change->diag = change->job.meter.diag;
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
+/* The start is fixed now, so that no record is missed that arrives after the answer. */
+static enum err input_fill(struct continuous_change *change, const struct query_source *source,
+                           bool is_table, struct continuous_topic *out)
+{
+    enum syntax_start start = is_table ? SYNTAX_EARLIEST : change->statement.options.start;
+    out->id = source->topic->id;
+    out->start_count = start == SYNTAX_EARLIEST ? 0 : source->topic->partition_count;
+    out->starts = arena_alloc_array(&change->arena, out->start_count, sizeof(*out->starts));
+    if (!out->starts || !continuous_definition_name(out, source->topic->name, &change->arena))
+        return ERR_NO_MEMORY;
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < out->start_count && !err; i++) {
+        out->starts[i] = source->spans[i].high;
+        if (start == SYNTAX_AT_TIME)
+            err = start_find(change, source, i, &out->starts[i]);
+    }
+    return err;
+}
+
+static enum err inputs_fill(const struct planning *planning)
+{
+    struct continuous_change *change = planning->change;
+    struct continuous_definition *draft = &change->draft;
+    const struct operator_summary *summary = operator_plan_summary(change->plan);
+    draft->input_count = summary->input_count;
+    draft->inputs = arena_alloc_array(&change->arena, draft->input_count, sizeof(*draft->inputs));
+    draft->partition_count = 1;
+    enum err err = draft->inputs ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < draft->input_count && !err; i++) {
+        const struct operator_input *input = &summary->inputs[i];
+        const struct query_topic *topic = topic_find(planning, input->name);
+        CHECK(topic);
+        if (!input->is_table)
+            draft->partition_count =
+                MAX(draft->partition_count, (int32_t)topic->source.topic->partition_count);
+        err = input_fill(change, &topic->source, input->is_table, &draft->inputs[i]);
+    }
+    return err;
+}
+
+static enum err plan_run(struct continuous_job *job)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    struct planning planning = {.change = change,
+                                .engine = {.options = change->continuous->threads.host.options,
+                                           .replies = job->replies,
+                                           .meter = &job->meter,
+                                           .caller = &change->caller}};
+    const struct operator_plan_request request = {.statement = &change->statement,
+                                                  .describe = describe,
+                                                  .arg = &planning,
+                                                  .meter = &job->meter};
+    struct syntax_error error;
+    enum err err = operator_plan_new(&request, &change->plan, &error);
+    if (err) {
+        change->diag = error.diag;
+        change->result.offset = error.offset;
+    } else if (!change->query) {
+        err = inputs_fill(&planning);
+    }
+    while (planning.engine.topics) {
+        struct query_topic *topic = planning.engine.topics;
+        planning.engine.topics = topic->next;
+        query_topic_close(topic);
+    }
+    return err;
+}
+
+/* --- the topics that the query writes --------------------------------------------------------- */
+
+static struct uuid id_new(struct core *core)
+{
+    struct os *os = core_os(core);
+    uint8_t random[16];
+    os->ops->random(os, random, sizeof(random));
+    return uuid_from_random(random);
+}
+
+/* Names a topic that the query will create, and chooses its id. */
+static enum err topic_reserve(struct continuous_change *change, struct slice name,
+                              const char *advice, struct continuous_topic *out)
+{
+    struct core *core = change->continuous->core;
+    enum err err = continuous_change_name(change, name, out);
+    if (!err)
+        err = continuous_change_authorize(change, SECURITY_ACL_CREATE, out);
+    if (!err && broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored))
+        err = continuous_change_fail(change, ERR_INVALID, "The topic %s already exists. %s",
+                                     out->name, advice);
+    out->id = id_new(core);
+    return err;
+}
+
+enum err continuous_create_dead_topic(struct continuous_change *change)
+{
+    struct continuous_definition *draft = &change->draft;
+    char name[BROKER_TOPIC_NAME_SIZE_MAX + sizeof(".dead")];
+    if (draft->statement.options.on_error != SYNTAX_DEAD_LETTER ||
+        broker_topic_find_id(change->continuous->core, BROKER_SCOPE_BOTH, &draft->dead.id))
+        return ERR_OK;
+    (void)snprintf(name, sizeof(name), "%s.dead", (const char *)draft->statement.name.data);
+    if (draft->phase == CONTINUOUS_READY)
+        draft->phase = CONTINUOUS_REPAIRING;
+    return topic_reserve(change, slice_text(name),
+                         "The query needs this name for its dead letters: delete the topic, or "
+                         "set on_error to 'skip' or 'pause'.",
+                         &draft->dead);
+}
+
+/* Finds the target of a sink. A bucket may be named without the prefix of its stream. */
+static enum err target_find(struct continuous_change *change, struct continuous_topic *out)
+{
+    struct core *core = change->continuous->core;
+    char bucket[sizeof("KV_") + BROKER_TOPIC_NAME_SIZE_MAX];
+    enum err err = continuous_change_name(change, change->statement.target, out);
+    if (err || broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored))
+        return err;
+    struct continuous_topic stream;
+    (void)snprintf(bucket, sizeof(bucket), "KV_%s", out->name);
+    err = continuous_change_name(change, slice_text(bucket), &stream);
+    if (!err && broker_topic_find(core, BROKER_SCOPE_BOTH, stream.stored))
+        *out = stream;
+    return err;
+}
+
+static enum err topics_choose(struct continuous_change *change)
+{
+    struct continuous_definition *draft = &change->draft;
+    char state[CONTINUOUS_PORT_NAME_SIZE];
+    draft->phase = CONTINUOUS_CREATING;
+    draft->state.id = id_new(change->continuous->core);
+    if (!continuous_definition_name(
+            &draft->state, continuous_port_state_name(&draft->state.id, state), &change->arena))
+        return fail_with_diag(change, ERR_NO_MEMORY);
+    if (change->statement.object == SYNTAX_SINK)
+        return target_find(change, &draft->target);
+    return topic_reserve(change, change->statement.name,
+                         "A view creates its own topic; CREATE SINK writes to an existing one.",
+                         &draft->target);
+}
+
+/* --- checks ----------------------------------------------------------------------------------- */
+
+static enum err check_replacement(struct continuous_change *change)
+{
+    const struct continuous_definition *old = change->query->definition;
+    const struct operator_plan *plan = change->query->plan;
+    const struct operator_summary *summary = operator_plan_summary(change->plan);
+    if (plan && slice_equal(operator_plan_summary(plan)->signature, summary->signature) &&
+        summary->input_count == old->input_count &&
+        slice_equal(change->statement.target, old->statement.target))
+        return ERR_OK;
+    return continuous_change_fail(
+        change, ERR_INVALID,
+        "A replacement continues with the positions and the state of the query, so it must have "
+        "the same sources, target, window, keys and aggregates. Drop the query and create it "
+        "again.");
+}
+
+static bool feeds(const struct continuous_definition *writer,
+                  const struct continuous_definition *reader)
+{
+    for (size_t i = 0; i < reader->input_count; i++)
+        if (slice_equal(reader->inputs[i].stored, writer->target.stored) ||
+            slice_equal(reader->inputs[i].stored, writer->dead.stored))
+            return true;
+    return false;
+}
+
+/* Follows the draft's output through the other queries, breadth first. */
+static enum err check_cycles(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    const struct continuous_definition **reached =
+        arena_alloc_array(&change->arena, continuous->by_key.count + 1, sizeof(void *));
+    size_t count = 0;
+    if (!reached)
+        return fail_with_diag(change, ERR_NO_MEMORY);
+    reached[count++] = &change->draft;
+    list_for_each (node, &continuous->queries)
+        LIST_ENTRY(node, struct continuous_query, node)->is_reached = false;
+    for (size_t i = 0; i < count; i++) {
+        if (feeds(reached[i], &change->draft))
+            return continuous_change_fail(
+                change, ERR_INVALID, "The query would form a cycle: it would read what %s writes.",
+                (const char *)reached[i]->statement.name.data);
+        list_for_each (node, &continuous->queries) {
+            struct continuous_query *other = LIST_ENTRY(node, struct continuous_query, node);
+            if (other->is_reached || !feeds(reached[i], other->definition))
+                continue;
+            other->is_reached = true;
+            reached[count++] = other->definition;
+        }
+    }
+    return ERR_OK;
+}
+
+static enum err check_target(struct continuous_change *change)
+{
+    const struct continuous_topic *target = &change->draft.target;
+    const struct broker_topic *topic =
+        broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, target->stored);
+    if (change->statement.object == SYNTAX_VIEW ||
+        (topic && !topic->internal && !continuous_view_of(change->continuous, topic)))
+        return ERR_OK;
+    change->result.offset = change->statement.target_offset;
+    return continuous_change_fail(change, ERR_INVALID,
+                                  topic ? "The topic %s belongs to a view, and only that writes it."
+                                        : "There is no topic, stream or bucket %s.",
+                                  target->name);
+}
+
+static enum err check(struct continuous_change *change)
+{
+    if (change->statement.options.parallelism > 1)
+        return continuous_change_fail(change, ERR_INVALID,
+                                      "A parallelism above 1 is not supported.");
+    change->draft.plan = operator_plan_saved(change->plan);
+    enum err err = change->query ? check_replacement(change) : topics_choose(change);
+    if (!err)
+        err = continuous_create_dead_topic(change);
+    if (!err &&
+        continuous_rights_check(change->continuous, &change->draft, &change->caller, &change->diag))
+        err = fail_with_diag(change, ERR_ACCESS);
+    if (!err)
+        err = check_target(change);
+    return err ? err : check_cycles(change);
+}
+
+static void explain(struct continuous_change *change)
+{
+    const struct operator_summary *summary = operator_plan_summary(change->plan);
+    struct continuous_result *result = &change->result;
+    struct text *line = &change->value;
+    result->plan = arena_alloc_array(&change->arena, summary->property_count, sizeof(struct slice));
+    bool is_whole = result->plan != NULL;
+    for (size_t i = 0; i < summary->property_count && is_whole; i++) {
+        text_clear(line);
+        text_add_format(line, "%s: %s", summary->properties[i].name, summary->properties[i].value);
+        result->plan[result->plan_count++] = arena_copy(&change->arena, text_slice(line));
+        is_whole = !line->failed && result->plan[i].data;
+    }
+    if (!is_whole)
+        (void)fail_with_diag(change, ERR_NO_MEMORY);
+}
+
+static void plan_done(struct continuous_job *job, enum err err)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    if (err) {
+        (void)fail_with_diag(change, err);
+    } else if (change->statement.is_explain) {
+        explain(change);
+    } else if (check(change) == ERR_OK) {
+        const char *note = operator_plan_summary(change->plan)->note;
+        diag_set(&change->result.message, "%s", note ? note : "");
+        continuous_settle_store(change);
+        return;
+    }
+    continuous_change_end(change);
+}
+
+void continuous_create_begin(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    change->job.run = plan_run;
+    change->job.done = plan_done;
+    enum err err = continuous_threads_start(&continuous->threads, continuous->options.query);
+    if (err)
+        plan_done(&change->job, err);
+    else
+        continuous_threads_submit(&continuous->threads, &change->job, true);
+}

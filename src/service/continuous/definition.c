@@ -1,0 +1,267 @@
+// Writes and reads definitions and the progress of tasks.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Both are JSON objects. The key of a definition in __queries is 's' for a source or 'q' for a view
+// or sink, followed by the name in the stored form of a topic name, which includes the account.
+//
+//   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
+//    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
+//    "paused":true, "skips":N, "plan":BASE64, "partitions":N,
+//    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "inputs":[TOPIC, ...]}
+//   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
+//
+// A source has only the first two lines. Progress is the record 'r' of a state topic:
+//
+//   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "topics":[UUID, ...]}
+#include "service/continuous/definition.h"
+
+#include <stdlib.h>
+
+#include "broker/account.h"
+#include "lib/base/base64.h"
+#include "lib/json/json.h"
+
+#define VERSION          1
+#define ARENA_FIRST_SIZE 2048
+
+static const char *const phases[] = {"ready", "creating", "repairing", "dropping"};
+static const char *const logins[] = {"anonymous", "nats", "kafka", "certificate"};
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static void id_encode(struct json_writer *w, const char *key, const struct uuid *id)
+{
+    char text[UUID_TEXT_SIZE + 1];
+    uuid_to_text(id, text);
+    json_text(w, key, text);
+}
+
+static void topic_encode(struct json_writer *w, const char *key,
+                         const struct continuous_topic *topic)
+{
+    if (!topic->stored.data)
+        return;
+    json_object(w, key);
+    json_string(w, "name", topic->stored);
+    id_encode(w, "id", &topic->id);
+    json_array(w, "starts");
+    for (size_t i = 0; i < topic->start_count; i++)
+        json_int(w, NULL, topic->starts[i]);
+    json_end(w);
+    json_end(w);
+}
+
+void continuous_definition_encode(const struct continuous_definition *definition, struct text *out)
+{
+    const struct continuous_creator *creator = &definition->creator;
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_int(w, "version", VERSION);
+    json_string(w, "statement", definition->statement.text);
+    json_text(w, "phase", phases[definition->phase]);
+    json_int(w, "created", definition->created_ms);
+    json_text(w, "login", logins[creator->login]);
+    json_string(w, "account", creator->account);
+    json_string(w, "user", creator->name);
+    json_base64(w, "address", slice_make(creator->address, sizeof(creator->address)));
+    if (definition->statement.object != SYNTAX_SOURCE) {
+        json_flag(w, "paused", definition->is_paused);
+        json_int(w, "skips", definition->skip_count);
+        json_base64(w, "plan", definition->plan);
+        json_int(w, "partitions", definition->partition_count);
+        topic_encode(w, "target", &definition->target);
+        topic_encode(w, "dead", &definition->dead);
+        topic_encode(w, "state", &definition->state);
+        json_array(w, "inputs");
+        for (size_t i = 0; i < definition->input_count; i++)
+            topic_encode(w, NULL, &definition->inputs[i]);
+        json_end(w);
+    }
+    json_end(w);
+}
+
+void continuous_definition_encode_progress(const struct continuous_progress *progress,
+                                           size_t input_count, struct text *out)
+{
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_int(w, "in", progress->counts.records_in);
+    json_int(w, "out", progress->counts.records_out);
+    json_int(w, "dead", progress->counts.dead_letters);
+    json_int(w, "skipped", progress->counts.skipped);
+    json_int(w, "skips", progress->skip_count);
+    json_array(w, "topics");
+    for (size_t i = 0; i < input_count; i++)
+        id_encode(w, NULL, &progress->topic_ids[i]);
+    json_end(w);
+    json_end(w);
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+bool continuous_definition_name(struct continuous_topic *topic, struct slice stored,
+                                struct arena *arena)
+{
+    uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
+    CHECK(stored.size <= sizeof(memory));
+    topic->stored = arena_copy(arena, stored);
+    topic->name = (const char *)arena_copy(arena, broker_account_topic_plain(stored, memory)).data;
+    return topic->stored.data && topic->name;
+}
+
+/* Returns count if the word is not in the list. */
+static size_t word_find(const char *const *words, size_t count, struct slice word)
+{
+    size_t index = 0;
+    while (index < count && !slice_equal_text(word, words[index]))
+        index++;
+    return index;
+}
+
+static enum err bytes_decode(struct slice text, struct arena *arena, struct slice *out)
+{
+    uint8_t *bytes = arena_alloc(arena, text.size / 4 * 3 + 2);
+    if (!bytes)
+        return ERR_NO_MEMORY;
+    out->data = bytes;
+    return text.data && base64_read(text, BASE64_PADDED, bytes, &out->size) ? ERR_OK : ERR_CORRUPT;
+}
+
+static enum err topic_decode(const struct json_node *node, struct arena *arena,
+                             struct continuous_topic *out)
+{
+    struct slice stored = json_get_string(node, "name");
+    const struct json_node *starts = json_get(node, "starts");
+    enum broker_topic_name_error validity = broker_topic_name_validate(stored);
+    if ((validity != BROKER_TOPIC_NAME_OK && validity != BROKER_TOPIC_NAME_INTERNAL) ||
+        !json_is(starts, JSON_ARRAY) || !uuid_from_text(json_get_string(node, "id"), &out->id))
+        return ERR_CORRUPT;
+    out->starts = arena_alloc_array(arena, starts->count, sizeof(*out->starts));
+    if (!out->starts || !continuous_definition_name(out, stored, arena))
+        return ERR_NO_MEMORY;
+    for (const struct json_node *start = starts->first; start; start = start->next)
+        if (!json_to_int(start, &out->starts[out->start_count++]))
+            return ERR_CORRUPT;
+    return ERR_OK;
+}
+
+static enum err query_decode(const struct json_node *root, struct continuous_definition *out)
+{
+    struct arena *arena = &out->arena;
+    const struct json_node *inputs = json_get(root, "inputs"), *dead = json_get(root, "dead");
+    int64_t partition_count = json_get_int(root, "partitions");
+    if (!json_is(inputs, JSON_ARRAY) || inputs->count > OPERATOR_INPUTS_MAX ||
+        partition_count < 1 || partition_count > INT32_MAX)
+        return ERR_CORRUPT;
+    out->is_paused = json_is(json_get(root, "paused"), JSON_TRUE);
+    out->skip_count = json_get_int(root, "skips");
+    out->partition_count = (int32_t)partition_count;
+    out->inputs = arena_alloc_array(arena, inputs->count, sizeof(*out->inputs));
+    enum err err = out->inputs ? bytes_decode(json_get_string(root, "plan"), arena, &out->plan)
+                               : ERR_NO_MEMORY;
+    if (!err)
+        err = topic_decode(json_get(root, "target"), arena, &out->target);
+    if (!err)
+        err = topic_decode(json_get(root, "state"), arena, &out->state);
+    if (!err && dead)
+        err = topic_decode(dead, arena, &out->dead);
+    for (const struct json_node *input = inputs->first; input && !err; input = input->next)
+        err = topic_decode(input, arena, &out->inputs[out->input_count++]);
+    return err;
+}
+
+static enum err creator_decode(const struct json_node *root, struct arena *arena,
+                               struct continuous_creator *out)
+{
+    struct slice account = json_get_string(root, "account"), name = json_get_string(root, "user");
+    size_t login = word_find(logins, COUNT_OF(logins), json_get_string(root, "login"));
+    struct slice address;
+    enum err err = bytes_decode(json_get_string(root, "address"), arena, &address);
+    if (err)
+        return err;
+    if (!account.data || !name.data || login == COUNT_OF(logins) ||
+        address.size != sizeof(out->address))
+        return ERR_CORRUPT;
+    out->login = (enum continuous_login)login;
+    out->account = arena_copy(arena, account);
+    out->name = arena_copy(arena, name);
+    memcpy(out->address, address.data, address.size);
+    return out->account.data && out->name.data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err root_decode(const struct json_node *root, struct continuous_definition *out)
+{
+    struct slice text = json_get_string(root, "statement");
+    size_t phase = word_find(phases, COUNT_OF(phases), json_get_string(root, "phase"));
+    struct syntax_error error;
+    if (json_get_int(root, "version") != VERSION || !text.data || phase == COUNT_OF(phases))
+        return ERR_CORRUPT;
+    out->phase = (enum continuous_phase)phase;
+    out->created_ms = json_get_int(root, "created");
+    enum err err = syntax_parse(&out->arena, text, &out->statement, &error);
+    if (!err && out->statement.verb != SYNTAX_CREATE)
+        err = ERR_CORRUPT;
+    if (!err)
+        err = creator_decode(root, &out->arena, &out->creator);
+    return err || out->statement.object == SYNTAX_SOURCE ? err : query_decode(root, out);
+}
+
+enum err continuous_definition_decode(struct slice value, struct continuous_definition **out)
+{
+    struct continuous_definition *definition = calloc(1, sizeof(*definition));
+    struct json_node *root;
+    struct arena scratch;
+    if (!definition)
+        return ERR_NO_MEMORY;
+    arena_init(&definition->arena, 0);
+    definition->arena.size_first = ARENA_FIRST_SIZE;
+    arena_init(&scratch, 0);
+    enum err err = json_parse(value, JSON_TREE_VERBATIM, &scratch, &root);
+    if (!err)
+        err = root_decode(root, definition);
+    arena_deinit(&scratch);
+    if (err)
+        continuous_definition_free(definition);
+    else
+        *out = definition;
+    return err == ERR_INVALID ? ERR_CORRUPT : err;
+}
+
+void continuous_definition_free(struct continuous_definition *definition)
+{
+    if (definition)
+        arena_deinit(&definition->arena);
+    free(definition);
+}
+
+static enum err progress_decode(const struct json_node *root, size_t input_count,
+                                struct continuous_progress *out)
+{
+    const struct json_node *topics = json_get(root, "topics");
+    struct continuous_progress progress = {.counts = {.records_in = json_get_int(root, "in"),
+                                                      .records_out = json_get_int(root, "out"),
+                                                      .dead_letters = json_get_int(root, "dead"),
+                                                      .skipped = json_get_int(root, "skipped")},
+                                           .skip_count = json_get_int(root, "skips")};
+    struct uuid *id = progress.topic_ids;
+    if (!json_is(topics, JSON_ARRAY) || topics->count != input_count)
+        return ERR_CORRUPT;
+    for (const struct json_node *topic = topics->first; topic; topic = topic->next)
+        if (!json_is(topic, JSON_STRING) || !uuid_from_text(topic->text, id++))
+            return ERR_CORRUPT;
+    *out = progress;
+    return ERR_OK;
+}
+
+enum err continuous_definition_decode_progress(struct slice value, size_t input_count,
+                                               struct continuous_progress *out)
+{
+    struct json_node *root;
+    struct arena scratch;
+    arena_init(&scratch, 0);
+    enum err err = json_parse(value, JSON_TREE_VERBATIM, &scratch, &root);
+    if (!err)
+        err = progress_decode(root, input_count, out);
+    arena_deinit(&scratch);
+    return err == ERR_INVALID ? ERR_CORRUPT : err;
+}

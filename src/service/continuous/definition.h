@@ -1,0 +1,71 @@
+// The stored forms of a query: its definition, and the progress of each of its tasks.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/continuous/continuous.h"
+#include "service/operator/operator.h"
+
+/* Each phase is stored before its work begins, so that the work continues after a crash. */
+enum continuous_phase {
+    CONTINUOUS_READY,
+    CONTINUOUS_CREATING,  /* its topics are being created */
+    CONTINUOUS_REPAIRING, /* a dead-letter topic is being created for an existing query */
+    CONTINUOUS_DROPPING,
+};
+
+struct continuous_topic {
+    struct slice stored; /* the broker's name for it; null if there is no such topic */
+    const char *name;    /* the name within the account */
+    struct uuid id;      /* zero for the target of a sink */
+    /* For an input: the first offset to read in each partition. Other partitions are read from
+     * their beginning. */
+    int64_t *starts;
+    size_t start_count;
+};
+
+struct continuous_definition {
+    struct arena arena;
+    struct syntax_statement statement;
+    struct continuous_creator creator;
+    int64_t created_ms;
+    enum continuous_phase phase;
+    /* The rest is for views and sinks. */
+    bool is_paused;
+    int64_t skip_count;      /* how often a user has agreed to skip input that is lost */
+    struct slice plan;       /* for operator_plan_load() */
+    int32_t partition_count; /* of a view's topic */
+    struct continuous_topic target;
+    struct continuous_topic dead;
+    struct continuous_topic state;
+    struct continuous_topic *inputs; /* in the order of operator_summary.inputs */
+    size_t input_count;
+};
+
+void continuous_definition_encode(const struct continuous_definition *definition, struct text *out);
+/* The result has copies of all its data. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_definition_decode(struct slice value,
+                                                struct continuous_definition **out);
+void continuous_definition_free(struct continuous_definition *definition); /* accepts NULL */
+/* Sets the names of a topic to copies in the arena. Returns false if out of memory. */
+NODISCARD bool continuous_definition_name(struct continuous_topic *topic, struct slice stored,
+                                          struct arena *arena);
+
+struct continuous_counts {
+    int64_t records_in;
+    int64_t records_out;
+    int64_t dead_letters;
+    int64_t skipped;
+};
+
+/* The record that a task stores with each step, besides the state of its operator. */
+struct continuous_progress {
+    struct continuous_counts counts;
+    int64_t skip_count;                         /* the agreements to skip that it has used */
+    struct uuid topic_ids[OPERATOR_INPUTS_MAX]; /* the topics to which the positions belong */
+};
+
+void continuous_definition_encode_progress(const struct continuous_progress *progress,
+                                           size_t input_count, struct text *out);
+/* Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_definition_decode_progress(struct slice value, size_t input_count,
+                                                         struct continuous_progress *out);

@@ -1,0 +1,206 @@
+// Opens the state file of a task and brings it up to the end of the state topic.
+// SPDX-License-Identifier: Apache-2.0
+//
+// The file's mark points at the last progress record, not after it. A start therefore always reads
+// the progress and the outbox, which the file does not contain.
+#include <errno.h>
+
+#include "service/continuous/task.h"
+#include "service/query/skim.h"
+
+#define DIRECTORY       "continuous"
+#define RECORD_OVERHEAD 256 /* of a batch with one record, beyond its key, value and headers */
+
+static void path_add(const struct continuous_query *query, uint32_t index, struct text *out)
+{
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(&query->definition->state.id, id);
+    text_add_format(out, "%s/" DIRECTORY "/%s-%u.db", query->continuous->options.data_dir, id,
+                    index);
+}
+
+enum err continuous_restore_remove_files(const struct continuous_query *query)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm", "-journal"};
+    struct os *os = core_os(query->continuous->core);
+    size_t count = continuous_task_count(query->definition) * COUNT_OF(suffixes);
+    struct text path;
+    int result = 0;
+    text_init(&path);
+    for (size_t i = 0; i < count && (result == 0 || result == -ENOENT); i++) {
+        text_clear(&path);
+        path_add(query, (uint32_t)(i / COUNT_OF(suffixes)), &path);
+        text_add_text(&path, suffixes[i % COUNT_OF(suffixes)]);
+        result = path.failed ? -ENOMEM : os->ops->unlink(os, path.data);
+    }
+    text_deinit(&path);
+    return result == 0 || result == -ENOENT ? ERR_OK : err_from_errno(-result);
+}
+
+/* --- opening ---------------------------------------------------------------------------------- */
+
+static int64_t wall_ms(const struct continuous_task *task)
+{
+    return task->job.meter.os->ops->wall_ms(task->job.meter.os);
+}
+
+/* Begins the restore at the file's mark. */
+static void begin(struct continuous_task *task)
+{
+    const struct continuous_definition *definition = task->query->definition;
+    int64_t now_ms = wall_ms(task);
+    task->mark = operator_mark(task->evaluator);
+    if (task->mark.offset == 0)
+        task->mark.time_ms = now_ms;
+    task->is_file_old =
+        now_ms - task->mark.time_ms > task->state.topic->config->delete_retention_ms / 2;
+    task->restore_offset = task->mark.offset;
+    task->progress = (struct continuous_progress){0};
+    for (size_t i = 0; i < definition->input_count; i++)
+        task->progress.topic_ids[i] = definition->inputs[i].id;
+    continuous_output_clear(task);
+}
+
+static enum err file_open(struct continuous_task *task)
+{
+    struct os *os = task->job.meter.os;
+    const struct broker_topic *target = task->target.topic;
+    int32_t size_max = target ? target->config->max_message_bytes : 0;
+    struct operator_options options = {.plan = task->query->plan,
+                                       .vfs = "leat",
+                                       .meter = &task->job.meter,
+                                       .stage = OPERATOR_WHOLE,
+                                       .task_index = task->index,
+                                       .cache_size = task->cache_size,
+                                       .step_size = task->step_size,
+                                       .record_size_max =
+                                           (size_t)MAX(size_max - RECORD_OVERHEAD, 1)};
+    struct diag diag;
+    struct text path;
+    os->ops->random(os, &options.seed, sizeof(options.seed));
+    text_init(&path);
+    text_add_format(&path, "%s/" DIRECTORY, task->query->continuous->options.data_dir);
+    int result = path.failed ? -ENOMEM : os->ops->mkdir(os, path.data);
+    text_clear(&path);
+    path_add(task->query, task->index, &path);
+    options.path = path.data;
+    enum err err = result ? err_from_errno(-result) : path.failed ? ERR_NO_MEMORY : ERR_OK;
+    diag_set(&diag, "%s", err_text(err));
+    if (!err)
+        err = operator_open(&options, &task->evaluator, &diag);
+    text_deinit(&path);
+    if (err)
+        return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
+                                    "The state file cannot be opened: %s", diag.text);
+    begin(task);
+    return ERR_OK;
+}
+
+static enum err file_reset(struct continuous_task *task)
+{
+    enum err err = operator_reset(task->evaluator);
+    if (err)
+        return continuous_step_fail(task, err);
+    begin(task);
+    return ERR_OK;
+}
+
+/* --- applying --------------------------------------------------------------------------------- */
+
+static enum err damage_fail(struct continuous_task *task, enum err err)
+{
+    if (err != ERR_CORRUPT)
+        return err;
+    return continuous_task_fail(task, CONTINUOUS_HALT_ERROR,
+                                "The state topic is damaged. Drop the query and create it again.");
+}
+
+/* Returns ERR_OUT_OF_RANGE if the file cannot be brought up to date. */
+static enum err record_apply(struct continuous_task *task, const struct record *record,
+                             int64_t offset)
+{
+    uint8_t kind = record->key.size > 0 ? record->key.data[0] : 0;
+    if (kind == CONTINUOUS_TASK_KEY_OUTBOX)
+        return damage_fail(task, continuous_output_restore(task, record->key, record->value));
+    if (kind == CONTINUOUS_TASK_KEY_PROGRESS) {
+        task->mark.offset = offset;
+        return damage_fail(task, continuous_definition_decode_progress(
+                                     record->value, task->input_count, &task->progress));
+    }
+    if (task->is_file_old)
+        return ERR_OUT_OF_RANGE;
+    task->mark.offset = offset + 1;
+    return continuous_step_fail(task,
+                                operator_restore(task->evaluator, record->key, record->value));
+}
+
+static enum err batches_apply(struct continuous_task *task, const struct query_batches *batches)
+{
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < batches->count && !err; i++) {
+        const struct query_batch *batch = &batches->list[i];
+        struct slice rest = slice_make(batch->bytes.data + BATCH_HEADER_SIZE,
+                                       batch->bytes.size - BATCH_HEADER_SIZE);
+        struct record record;
+        while (rest.size > 0 && !err) {
+            err = damage_fail(task, query_skim_record(&rest, &record));
+            if (!err && batch->header.base_offset + record.offset_delta >= task->restore_offset)
+                err = record_apply(task, &record, batch->header.base_offset + record.offset_delta);
+        }
+    }
+    return err;
+}
+
+/* Applies one fetch, and sets *out_is_end if nothing follows it. */
+static enum err fetch_apply(struct continuous_task *task, struct query_batches *batches,
+                            bool *out_is_end)
+{
+    const struct broker_read *read = &task->port.fetch.read;
+    const struct continuous_port_fetch fetch = {.topic = task->state.topic,
+                                                .partition = (int32_t)task->index,
+                                                .offset = task->restore_offset,
+                                                .size_max = task->step_size};
+    enum err err = continuous_port_fetch(task, &fetch, batches);
+    if (err == ERR_OUT_OF_RANGE && fetch.offset < read->log_start) {
+        task->restore_offset = read->log_start;
+        return ERR_OK;
+    }
+    if (!err && task->mark.offset > 0 && task->mark.offset >= read->limit)
+        err = ERR_OUT_OF_RANGE; /* the file is ahead of the topic */
+    err = err ? damage_fail(task, err) : batches_apply(task, batches);
+    if (err)
+        return err == ERR_OUT_OF_RANGE ? file_reset(task) : err;
+    task->restore_offset = read->store.offset_next;
+    *out_is_end = task->restore_offset >= read->limit || task->restore_offset == fetch.offset;
+    return ERR_OK;
+}
+
+static enum err end(struct continuous_task *task)
+{
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < task->input_count && !err; i++) {
+        const struct broker_topic *topic = task->inputs[i].source.topic;
+        if (topic)
+            err = operator_set_partitions(task->evaluator, i, topic->partition_count);
+    }
+    if (err)
+        return continuous_step_fail(task, err);
+    task->restore_offset = -1;
+    continuous_step_note(task);
+    return ERR_OK;
+}
+
+enum err continuous_restore_run(struct continuous_task *task)
+{
+    struct query_batches batches = {0};
+    bool is_end = false;
+    enum err err = task->evaluator ? ERR_OK : file_open(task);
+    if (!err)
+        err = fetch_apply(task, &batches, &is_end);
+    query_batches_deinit(&batches);
+    if (is_end)
+        task->mark.time_ms = wall_ms(task);
+    if (!err)
+        err = continuous_step_fail(task, operator_commit(task->evaluator, task->mark));
+    return err || !is_end ? err : end(task);
+}

@@ -1,0 +1,323 @@
+// Stores a definition, then creates or deletes topics until they agree with it.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A definition has the ids of its topics before they exist. A query therefore recognizes its own
+// topics after a crash at any point, and never uses or deletes another topic of the same name.
+#include "service/continuous/change.h"
+#include "service/continuous/port.h"
+#include "service/continuous/task.h"
+
+#define SETTING(name, value)                                                                       \
+    ((struct broker_setting_pair){SLICE_LITERAL(name), SLICE_LITERAL(value)})
+#define NO_LIMIT_MS "9223372036854775807"
+
+static struct continuous_change *change_of(struct broker_call *call)
+{
+    return CONTAINER_OF(call, struct continuous_change, enter);
+}
+
+/* Ends the change after an error that may pass. The query is settled again later. */
+static void postpone(struct continuous_change *change, enum err err, const char *what)
+{
+    struct continuous_query *query = change->query;
+    if (!change->result.err)
+        (void)continuous_change_fail(change, ERR_AGAIN, "%s: %s. The server keeps trying.", what,
+                                     err_text(err));
+    query->problem = change->result.message;
+    continuous_delay(query);
+    continuous_change_end(change);
+}
+
+/* --- storing ---------------------------------------------------------------------------------- */
+
+/* The previous definition stays in effect. */
+static void store_fail(struct continuous_change *change, enum err err)
+{
+    struct continuous_query *query = change->query;
+    continuous_definition_free(change->next);
+    if (!change->result.err)
+        (void)continuous_change_fail(change, err == ERR_TOO_LARGE ? ERR_INVALID : ERR_AGAIN,
+                                     "The definition cannot be stored: %s.", err_text(err));
+    if (query && query->definition)
+        continuous_delay(query);
+    else if (query)
+        continuous_define(query, NULL);
+    continuous_change_end(change);
+}
+
+static void store_done(struct broker_call *call)
+{
+    struct continuous_change *change = change_of(call);
+    struct continuous_query *query = change->query;
+    buf_unref(change->append.batch.buf);
+    if (call->err) {
+        store_fail(change, call->err);
+        return;
+    }
+    continuous_define(query, change->next);
+    change->next = NULL;
+    change->result.is_stored = true;
+    if (change->is_removing) {
+        continuous_change_end(change);
+        return;
+    }
+    if (change->plan) {
+        operator_plan_free(query->plan);
+        query->plan = change->plan;
+        change->plan = NULL;
+    }
+    change->step = 0;
+    continuous_settle(change);
+}
+
+static void enter_serve(struct core *core, struct broker_call *call)
+{
+    struct statelog_partition *partition;
+    struct continuous_change *change = change_of(call);
+    if (statelog_enter(&change->continuous->log, call, change->key, true, &partition) ==
+        STATELOG_GO)
+        broker_call_finish(core, call, ERR_OK);
+}
+
+/* Everything that can fail is done before the record is written. */
+static void enter_done(struct broker_call *call)
+{
+    struct continuous_change *change = change_of(call);
+    struct continuous *continuous = change->continuous;
+    struct build_record record = {.timestamp_ms = core_wall_ms(continuous->core),
+                                  .key = change->key};
+    enum err err = call->err;
+    if (!err && !change->is_removing) {
+        text_clear(&change->value);
+        continuous_definition_encode(&change->draft, &change->value);
+        record.value = text_slice(&change->value);
+        err = change->value.failed ? ERR_NO_MEMORY
+                                   : continuous_definition_decode(record.value, &change->next);
+    }
+    if (!err && !change->query)
+        change->query = continuous_add(continuous, change->key);
+    if (err || !change->query) {
+        store_fail(change, err ? err : ERR_NO_MEMORY);
+        return;
+    }
+    change->append = (struct broker_append){.call.done = store_done};
+    statelog_append(&continuous->log, 0, &record, &change->append);
+}
+
+void continuous_settle_resume(struct continuous_change *change)
+{
+    if (!change->is_stopping || (change->query && !continuous_task_are_stopped(change->query)))
+        return;
+    change->is_stopping = false;
+    change->enter = (struct broker_call){.done = enter_done};
+    broker_call_to_owner(change->continuous->core, &change->enter, enter_serve);
+}
+
+void continuous_settle_store(struct continuous_change *change)
+{
+    if (change->query)
+        continuous_task_stop_all(change->query);
+    change->is_stopping = true;
+    continuous_settle_resume(change);
+}
+
+static void phase_store(struct continuous_change *change, enum continuous_phase phase)
+{
+    change->draft = *change->query->definition;
+    change->draft.phase = phase;
+    continuous_settle_store(change);
+}
+
+/* --- creating --------------------------------------------------------------------------------- */
+
+enum own_topic { OWN_DEAD, OWN_TARGET, OWN_STATE, OWN_COUNT };
+
+static const struct continuous_topic *own_topic(const struct continuous_change *change)
+{
+    const struct continuous_definition *definition = change->query->definition;
+    return change->step == OWN_DEAD     ? &definition->dead
+           : change->step == OWN_TARGET ? &definition->target
+                                        : &definition->state;
+}
+
+static bool exists(const struct continuous_change *change, const struct continuous_topic *topic)
+{
+    return broker_topic_find_id(change->continuous->core, BROKER_SCOPE_BOTH, &topic->id) != NULL;
+}
+
+/* Records keep the time of their input, so no time may be refused. */
+static size_t settings_fill(struct continuous_change *change)
+{
+    struct broker_setting_pair *at = change->settings;
+    bool is_changing = operator_plan_summary(change->query->plan)->is_changing;
+    bool is_compacted = change->step == OWN_STATE || (change->step == OWN_TARGET && is_changing);
+    *at++ =
+        is_compacted ? SETTING("cleanup.policy", "compact") : SETTING("cleanup.policy", "delete");
+    *at++ = SETTING("message.timestamp.before.max.ms", NO_LIMIT_MS);
+    *at++ = SETTING("message.timestamp.after.max.ms", NO_LIMIT_MS);
+    *at++ = SETTING("leat.durability", "fsync");
+    if (change->step != OWN_TARGET)
+        *at++ = SETTING("max.message.bytes", "2147483647");
+    if (is_compacted) /* the active segment is not compacted */
+        *at++ = SETTING("segment.bytes", "67108864");
+    return (size_t)(at - change->settings);
+}
+
+static void create_done(struct broker_call *call)
+{
+    struct continuous_change *change = change_of(call);
+    const struct continuous_definition *definition = change->query->definition;
+    if (!call->err) {
+        continuous_settle(change);
+    } else if (call->err != ERR_EXISTS && call->err != ERR_INVALID && call->err != ERR_LIMIT) {
+        postpone(change, call->err, "A topic of the query cannot be created");
+    } else {
+        (void)continuous_change_fail(change, ERR_INVALID, "The topic %s cannot be created: %s.",
+                                     own_topic(change)->name,
+                                     call->diag.text[0] ? call->diag.text : err_text(call->err));
+        log_warn(core_logger(change->continuous->core), "continuous", "query %s: %s",
+                 (const char *)definition->statement.name.data, change->result.message.text);
+        phase_store(change, definition->phase == CONTINUOUS_CREATING ? CONTINUOUS_DROPPING
+                                                                     : CONTINUOUS_READY);
+    }
+}
+
+static void create_next(struct continuous_change *change)
+{
+    const struct continuous_definition *definition = change->query->definition;
+    size_t end = definition->phase == CONTINUOUS_CREATING ? OWN_COUNT : OWN_DEAD + 1;
+    while (change->step < end &&
+           (uuid_is_zero(&own_topic(change)->id) || exists(change, own_topic(change))))
+        change->step++;
+    if (change->step == end) {
+        phase_store(change, CONTINUOUS_READY);
+        return;
+    }
+    const int32_t counts[] = {[OWN_DEAD] = 1,
+                              [OWN_TARGET] = definition->partition_count,
+                              [OWN_STATE] = (int32_t)continuous_task_count(definition)};
+    change->create = (struct broker_topic_create){.call.done = create_done,
+                                                  .name = own_topic(change)->stored,
+                                                  .id = &own_topic(change)->id,
+                                                  .partition_count = counts[change->step],
+                                                  .replication_factor = -1,
+                                                  .settings = change->settings,
+                                                  .setting_count = settings_fill(change),
+                                                  .internal = change->step == OWN_STATE};
+    broker_topic_create(change->continuous->core, &change->create);
+}
+
+/* --- dropping --------------------------------------------------------------------------------- */
+
+static enum err files_run(struct continuous_job *job)
+{
+    const struct continuous_query *query = CONTAINER_OF(job, struct continuous_change, job)->query;
+    return continuous_restore_remove_files(query);
+}
+
+static void files_done(struct continuous_job *job, enum err err)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    if (err) {
+        postpone(change, err, "The state file of the query cannot be deleted");
+        return;
+    }
+    change->is_removing = true;
+    continuous_settle_store(change);
+}
+
+static void drop_done(struct broker_call *call)
+{
+    struct continuous_change *change = change_of(call);
+    if (call->err == ERR_UNSUPPORTED && !change->result.err)
+        diag_set(&change->result.message,
+                 "Its topics remain, because delete.topic.enable is false.");
+    if (call->err && call->err != ERR_UNSUPPORTED && call->err != ERR_NOT_FOUND) {
+        postpone(change, call->err, "The query cannot be dropped");
+        return;
+    }
+    change->step++;
+    continuous_settle(change);
+}
+
+/* Deletes the topics. Then it fences each task, because a transaction that a crash left open would
+ * block the readers of a sink's target. Last it deletes the files. */
+static void drop_next(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    const struct continuous_definition *definition = change->query->definition;
+    while (change->step < OWN_COUNT && !exists(change, own_topic(change)))
+        change->step++;
+    if (change->step < OWN_COUNT) {
+        change->delete =
+            (struct broker_topic_delete){.call.done = drop_done, .id = own_topic(change)->id};
+        broker_topic_delete(continuous->core, &change->delete);
+    } else if (change->step - OWN_COUNT < continuous_task_count(definition)) {
+        struct slice id = continuous_port_transactional_id(
+            &definition->state.id, (uint32_t)(change->step - OWN_COUNT), change->transactional_id);
+        continuous_port_fence(continuous->core, id, &change->fence, drop_done);
+    } else {
+        change->job.run = files_run;
+        change->job.done = files_done;
+        continuous_threads_submit(&continuous->threads, &change->job, true);
+    }
+}
+
+/* --- starting --------------------------------------------------------------------------------- */
+
+static enum err load_run(struct continuous_job *job)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    const struct continuous_definition *definition = change->query->definition;
+    struct syntax_error error;
+    enum err err = operator_plan_load(definition->plan, &job->meter, &change->plan, &error);
+    if (err) {
+        change->diag = error.diag;
+        return err;
+    }
+    diag_set(&change->diag, "It does not match the definition.");
+    return operator_plan_summary(change->plan)->input_count == definition->input_count
+               ? ERR_OK
+               : ERR_CORRUPT;
+}
+
+static void load_done(struct continuous_job *job, enum err err)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    if (err == ERR_INVALID || err == ERR_CORRUPT) {
+        diag_set(&change->query->problem, "The stored plan cannot be used. %s", change->diag.text);
+        continuous_change_end(change);
+    } else if (err) {
+        postpone(change, err, "The plan of the query cannot be loaded");
+    } else {
+        change->query->plan = change->plan;
+        change->plan = NULL;
+        continuous_settle(change);
+    }
+}
+
+void continuous_settle(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    struct continuous_query *query = change->query;
+    enum continuous_phase phase = query->definition->phase;
+    list_remove(&query->work_node);
+    query->problem.text[0] = 0;
+    if (query->definition->statement.object == SYNTAX_SOURCE) {
+        continuous_change_end(change);
+    } else if (continuous_threads_start(&continuous->threads, continuous->options.query)) {
+        postpone(change, ERR_NO_MEMORY, "No thread can be started for the query");
+    } else if (phase == CONTINUOUS_DROPPING) {
+        drop_next(change);
+    } else if (!query->plan) {
+        change->job.run = load_run;
+        change->job.done = load_done;
+        continuous_threads_submit(&continuous->threads, &change->job, true);
+    } else if (phase != CONTINUOUS_READY) {
+        create_next(change);
+    } else if (continuous_task_start_all(query)) {
+        postpone(change, ERR_NO_MEMORY, "The query cannot be started");
+    } else {
+        continuous_change_end(change);
+    }
+}

@@ -1,0 +1,127 @@
+// Evaluates one step of a task on a thread, and commits the state file after the transaction.
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+
+#include "service/continuous/task.h"
+
+#define NS_PER_MS 1000000
+
+enum err continuous_step_fail(struct continuous_task *task, enum err err)
+{
+    if (!err)
+        return ERR_OK;
+    if (err == ERR_TIMEOUT)
+        return continuous_task_fail(task, CONTINUOUS_HALT_ERROR,
+                                    "A step took longer than %d seconds.", QUERY_WORK_SECONDS_MAX);
+    enum err result = continuous_task_fail(
+        task, err == ERR_INVALID ? CONTINUOUS_HALT_ERROR : CONTINUOUS_HALT_RETRY, "%s",
+        operator_message(task->evaluator));
+    /* The next start restores the empty file, or tries again to replace the damaged one. */
+    if (err == ERR_CORRUPT)
+        (void)!operator_reset(task->evaluator);
+    return result;
+}
+
+void continuous_step_note(struct continuous_task *task)
+{
+    for (size_t i = 0; i < task->partition_count; i++) {
+        struct continuous_partition *partition = &task->partitions[i];
+        const struct continuous_input *input = partition->input;
+        struct operator_position position =
+            operator_position(task->evaluator, input->index, partition->index);
+        bool has_start = partition->index < input->stored->start_count &&
+                         uuid_equal(&input->stored->id, &input->source.topic->id);
+        task->has_moved |= position.offset_next != partition->position;
+        partition->is_read = position.is_read;
+        partition->position = position.offset_next < 0 && has_start
+                                  ? input->stored->starts[partition->index]
+                                  : position.offset_next;
+    }
+    task->state_size = operator_state_size(task->evaluator);
+}
+
+/* Ends the read of a bad record before that record. Returns false if nothing precedes it. */
+static bool read_cut(struct continuous_reads *reads, const struct operator_dead_letter *bad)
+{
+    for (size_t i = 0; i < reads->count; i++) {
+        struct operator_read *read = &reads->list[i];
+        if (read->input != bad->input || read->partition != bad->partition)
+            continue;
+        size_t count = 0;
+        while (count < read->count && read->records[count].offset < bad->offset)
+            count++;
+        if (count == 0 || count == read->count)
+            return false;
+        read->count = count;
+        read->offset_next = bad->offset;
+        read->is_at_end = reads->is_whole = false;
+        read->watermark_ms = OPERATOR_NO_TIME;
+        return true;
+    }
+    return false;
+}
+
+/* With on_error = 'pause', the records before a bad one are committed first. */
+static enum err evaluate(struct continuous_task *task, struct continuous_reads *reads)
+{
+    struct os *os = task->job.meter.os;
+    const struct operator_step step = {.reads = reads->list,
+                                       .read_count = reads->count,
+                                       .wall_ms = os->ops->wall_ms(os),
+                                       .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS)};
+    bool pauses = task->query->definition->statement.options.on_error == SYNTAX_PAUSE_ON_ERROR;
+    for (;;) {
+        enum err err = operator_step(task->evaluator, &step, &task->result);
+        if (err || !pauses || task->result.dead_letter_count == 0)
+            return continuous_step_fail(task, err);
+        const struct operator_dead_letter *bad = &task->result.dead_letters[0];
+        if (!read_cut(reads, bad))
+            return continuous_task_fail(
+                task, CONTINUOUS_HALT_ERROR,
+                "The record at offset %" PRId64 " of partition %u of %s cannot be processed (%s). "
+                "CREATE OR REPLACE with another on_error continues after it. %s",
+                bad->offset, bad->partition, task->inputs[bad->input].stored->name, bad->reason,
+                bad->message);
+        err = continuous_step_fail(task, operator_rollback(task->evaluator));
+        if (!err)
+            err = continuous_input_seek(task);
+        if (err)
+            return err;
+    }
+}
+
+static enum err commit(struct continuous_task *task)
+{
+    enum err err = continuous_step_fail(task, operator_commit(task->evaluator, task->mark));
+    if (!err)
+        continuous_step_note(task);
+    return err;
+}
+
+enum err continuous_step_run(struct continuous_task *task)
+{
+    const struct operator_result *result = &task->result;
+    int64_t skip_count = task->query->definition->skip_count;
+    struct continuous_reads reads;
+    enum err err = continuous_input_read(task, &reads);
+    if (!err)
+        err = evaluate(task, &reads);
+    /* An agreement to skip lost input lasts until the task has caught up. */
+    bool ends_skipping = reads.is_whole && task->progress.skip_count != skip_count;
+    if (ends_skipping)
+        task->progress.skip_count = skip_count;
+    task->has_moved = ends_skipping || result->change_count > 0 || result->output_count > 0 ||
+                      result->dead_letter_count > 0;
+    /* A step that only copies a table changes nothing but the file. */
+    if (!err)
+        err = task->has_moved ? continuous_output_build(task) : commit(task);
+    continuous_input_release(task, &reads);
+    return err;
+}
+
+enum err continuous_step_finish(struct continuous_task *task)
+{
+    struct os *os = task->job.meter.os;
+    task->mark = (struct operator_mark){task->port.progress_offset, os->ops->wall_ms(os)};
+    return commit(task);
+}

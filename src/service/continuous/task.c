@@ -1,0 +1,536 @@
+// Leads a task through its stages on core 0, and decides what follows a failure.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A task has at most one job or call pending. After any failure it aborts its transaction, rolls
+// its file back and forgets everything; a new start takes the committed state from the state topic.
+#include "service/continuous/task.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "service/continuous/rights.h"
+
+#define NS_PER_MS         UINT64_C(1000000)
+#define SECOND_NS         UINT64_C(1000000000)
+#define BACKOFF_NS        (100 * NS_PER_MS) /* doubles with each failure */
+#define BACKOFF_DOUBLINGS 6
+#define CACHE_SHARE       4 /* the caches of all tasks take about 1/n of the share of SQL */
+#define CACHE_SIZE_MIN    ((size_t)64 << 10)
+#define CONNECTION_SIZE   ((size_t)256 << 10) /* of an open state file, without its cache */
+#define STEP_SHARE        64 /* the steps on all threads read 1/n of the memory budget */
+#define STEP_SIZE_MIN     ((size_t)64 << 10)
+#define STEP_SIZE_MAX     ((size_t)8 << 20)
+
+static void advance(struct continuous_task *task);
+
+static struct continuous_threads *threads_of(const struct continuous_task *task)
+{
+    return &task->query->continuous->threads;
+}
+
+enum err continuous_task_fail(struct continuous_task *task, enum continuous_halt halt,
+                              const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(task->diag.text, sizeof(task->diag.text), format, arguments);
+    va_end(arguments);
+    task->failure = halt;
+    return ERR_CANCELLED;
+}
+
+/* --- the status ------------------------------------------------------------------------------- */
+
+static int64_t lag_of(const struct continuous_task *task)
+{
+    int64_t lag = 0;
+    for (size_t i = 0; i < task->partition_count; i++) {
+        const struct continuous_partition *partition = &task->partitions[i];
+        int64_t position = MAX(partition->position, partition->log_start);
+        lag += partition->is_read ? MAX(partition->stable - position, (int64_t)0) : 0;
+    }
+    return lag;
+}
+
+static void counts_publish(struct continuous_task *task)
+{
+    task->status.counts = task->progress.counts;
+    task->status.state_size = task->state_size;
+    task->status.is_known = true;
+}
+
+static void step_publish(struct continuous_task *task)
+{
+    struct continuous_status *status = &task->status;
+    const struct operator_result *result = &task->result;
+    int64_t now = (int64_t)(core_now_ns(task->core) / SECOND_NS);
+    struct continuous_second *second = &status->seconds[now % CONTINUOUS_TASK_RATE_SECONDS];
+    if (second->second != now)
+        *second = (struct continuous_second){.second = now};
+    second->records_in += task->progress.counts.records_in - status->counts.records_in;
+    second->records_out += task->progress.counts.records_out - status->counts.records_out;
+    counts_publish(task);
+    status->state = CONTINUOUS_STATE_RUNNING;
+    status->reason.text[0] = 0;
+    status->lag = lag_of(task);
+    status->watermark_ms = result->input_watermark_ms;
+    status->behind_input = result->behind_input;
+    status->behind_partition = result->behind_partition;
+    bool has_pending = result->has_pending || result->has_more || status->lag > 0;
+    bool is_news =
+        status->output_watermark_ms != result->watermark_ms || status->has_pending != has_pending;
+    status->output_watermark_ms = result->watermark_ms;
+    status->has_pending = has_pending;
+    task->failure_count = 0;
+    if (is_news)
+        continuous_topics_wake_readers(task);
+}
+
+static void halt(struct continuous_task *task, enum err err)
+{
+    struct continuous_status *status = &task->status;
+    if (!task->failure)
+        (void)continuous_task_fail(task, CONTINUOUS_HALT_RETRY, "The query cannot continue: %s.",
+                                   err_text(err));
+    task->halt = task->failure;
+    task->failure_count++;
+    task->stage = CONTINUOUS_STAGE_CLOSE;
+    bool is_retry = task->halt == CONTINUOUS_HALT_RETRY;
+    if (!task->query->definition->is_paused && strcmp(status->reason.text, task->diag.text) != 0)
+        log_warn(core_logger(task->core), "continuous", "query %s is %s: %s",
+                 (const char *)task->query->definition->statement.name.data,
+                 is_retry ? "retrying" : "paused", task->diag.text);
+    status->state = is_retry ? CONTINUOUS_STATE_RETRYING : CONTINUOUS_STATE_PAUSED;
+    status->reason = task->diag;
+    status->has_pending = true;
+}
+
+/* --- jobs ------------------------------------------------------------------------------------- */
+
+/* Tells the threads how much output the task holds. */
+static void held_update(struct continuous_task *task)
+{
+    size_t before = task->held_size;
+    task->held_size = task->output_size;
+    continuous_threads_hold(threads_of(task), task->held_size);
+    continuous_threads_release(threads_of(task), before);
+}
+
+static enum err job_run(struct continuous_job *job)
+{
+    struct continuous_task *task = CONTAINER_OF(job, struct continuous_task, job);
+    for (size_t i = 0; i < task->input_count; i++)
+        task->inputs[i].decode.replies = job->replies;
+    return task->work(task);
+}
+
+static void job_done(struct continuous_job *job, enum err err)
+{
+    struct continuous_task *task = CONTAINER_OF(job, struct continuous_task, job);
+    continuous_port_release(task);
+    held_update(task);
+    continuous_task_done(task, err);
+}
+
+static void submit(struct continuous_task *task, enum err (*work)(struct continuous_task *task))
+{
+    task->work = work;
+    task->is_busy = true;
+    continuous_threads_submit(threads_of(task), &task->job,
+                              task->stage == CONTINUOUS_STAGE_FINISH ||
+                                  task->stage == CONTINUOUS_STAGE_CLOSE);
+}
+
+static void call(struct continuous_task *task, void (*port)(struct continuous_task *task))
+{
+    task->is_busy = true;
+    port(task);
+}
+
+static enum err evaluator_close(struct continuous_task *task)
+{
+    operator_close(task->evaluator);
+    task->evaluator = NULL;
+    return ERR_OK;
+}
+
+/* --- starting and stopping -------------------------------------------------------------------- */
+
+/* Steps shrink after failures, in case memory is short. */
+static void sizes_choose(struct continuous_task *task)
+{
+    const struct continuous_threads *threads = threads_of(task);
+    size_t memory_size = threads->host.memory->budget->size_max;
+    size_t step_size = MIN(memory_size / STEP_SHARE / threads->count_max, STEP_SIZE_MAX);
+    task->step_size = MAX(step_size >> MIN(task->failure_count, BACKOFF_DOUBLINGS), STEP_SIZE_MIN);
+    task->cache_size =
+        MAX(memory_size / QUERY_MEMORY_SHARE / CACHE_SHARE / task->query->continuous->task_count,
+            CACHE_SIZE_MIN);
+}
+
+/* Open state files must not take the memory that steps and ad-hoc queries need. */
+static void reservation_change(const struct continuous_task *task, bool is_open)
+{
+    size_t *reserved_size = &task->query->continuous->reserved_size;
+    size_t size = CONNECTION_SIZE + task->cache_size;
+    *reserved_size = is_open ? *reserved_size + size : *reserved_size - size;
+    query_host_reserve(threads_of(task)->host.memory, *reserved_size);
+}
+
+static void start(struct continuous_task *task)
+{
+    task->stage = CONTINUOUS_STAGE_CLAIM;
+    task->halt = task->failure = CONTINUOUS_HALT_NONE;
+    task->must_stop = task->must_restart = false;
+    task->limit_check_ns = 0;
+    task->result = (struct operator_result){0};
+    atomic_store(&task->job.meter.is_cancelled, false);
+    if (task->status.state != CONTINUOUS_STATE_RETRYING)
+        task->status.state = CONTINUOUS_STATE_STARTING;
+    sizes_choose(task);
+    reservation_change(task, true);
+    enum err err = continuous_topics_open(task);
+    if (!err && task->query->continuous->options.is_member)
+        err = continuous_task_fail(task, CONTINUOUS_HALT_ERROR, CONTINUOUS_TASK_NO_CLUSTER);
+    if (!err && !task->state.topic)
+        err = continuous_topics_check(task);
+    if (err)
+        halt(task, err);
+}
+
+static void stop(struct continuous_task *task, bool must_restart)
+{
+    if (task->stage == CONTINUOUS_STAGE_STOPPED || (task->must_stop && must_restart))
+        return;
+    task->must_stop = true;
+    task->must_restart = must_restart;
+    atomic_store(&task->job.meter.is_cancelled, true);
+    /* The timer runs advance(), so that nothing happens within a topic listener. */
+    core_timer_set(task->core, &task->timer, 0);
+}
+
+/* Returns false while something remains to be closed; it then calls advance() again. */
+static bool close_next(struct continuous_task *task)
+{
+    task->stage = CONTINUOUS_STAGE_CLOSE;
+    core_timer_cancel(task->core, &task->timer);
+    continuous_output_clear(task);
+    held_update(task);
+    if (task->port.is_in_transaction)
+        call(task, continuous_port_claim);
+    else if (task->evaluator)
+        submit(task, evaluator_close);
+    else if (task->port.armed_count > 0)
+        continuous_port_unwatch(task);
+    else
+        return true;
+    return false;
+}
+
+static void halted_wait(struct continuous_task *task)
+{
+    uint64_t delay_ns = task->halt == CONTINUOUS_HALT_RETRY
+                            ? BACKOFF_NS << MIN(task->failure_count - 1, BACKOFF_DOUBLINGS)
+                            : SECOND_NS;
+    task->stage = CONTINUOUS_STAGE_HALTED;
+    core_timer_set(task->core, &task->timer, core_now_ns(task->core) + delay_ns);
+}
+
+/* Returns true if the task has started again. */
+static bool wind_down(struct continuous_task *task)
+{
+    if (!close_next(task))
+        return false;
+    if (!task->must_stop) {
+        halted_wait(task);
+        return false;
+    }
+    continuous_topics_close(task);
+    reservation_change(task, false);
+    if (task->must_restart) {
+        start(task);
+        return true;
+    }
+    task->stage = CONTINUOUS_STAGE_STOPPED;
+    task->query->continuous->active_count--;
+    continuous_proceed(task->query->continuous);
+    return false;
+}
+
+/* --- running ---------------------------------------------------------------------------------- */
+
+static enum err authorize(struct continuous_task *task)
+{
+    uint64_t now_ns = core_now_ns(task->core);
+    enum err err = continuous_rights_renew(task->query, &task->caller, &task->diag);
+    if (!err && now_ns >= task->limit_check_ns) {
+        err = continuous_rights_check_state(task->query, &task->diag);
+        task->limit_check_ns = err ? 0 : now_ns + SECOND_NS;
+    }
+    task->failure = err ? CONTINUOUS_HALT_RIGHTS : CONTINUOUS_HALT_NONE;
+    return err;
+}
+
+/* Checks what must hold before each read and write. The outbox of a paused query is delivered,
+ * because it is committed. */
+static enum err admit(struct continuous_task *task)
+{
+    if (task->query->definition->is_paused && list_empty(&task->outbox))
+        return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, CONTINUOUS_TASK_PAUSED);
+    enum err err = authorize(task);
+    return err ? err : continuous_topics_check(task);
+}
+
+static void look(struct continuous_task *task)
+{
+    core_timer_cancel(task->core, &task->timer);
+    task->is_woken = false;
+    task->look_ns = core_now_ns(task->core);
+    continuous_topics_follow(task);
+    call(task, continuous_port_look);
+}
+
+/* Returns the time of the next step, or UINT64_MAX if only new records call for one. */
+static uint64_t due_ns(const struct continuous_task *task)
+{
+    const struct operator_result *result = &task->result;
+    uint64_t commit_ns = (uint64_t)task->query->definition->statement.options.commit_ms * NS_PER_MS;
+    if (task->look_ns == 0 || result->has_more || (task->status.lag > 0 && task->has_moved))
+        return 0;
+    if (task->status.lag > 0)
+        return task->look_ns + MAX(commit_ns, BACKOFF_NS);
+    if (task->is_woken)
+        return task->look_ns + commit_ns;
+    if (result->due_ms >= (int64_t)(UINT64_MAX / NS_PER_MS))
+        return UINT64_MAX;
+    return MAX((uint64_t)MAX(result->due_ms, (int64_t)0) * NS_PER_MS,
+               task->look_ns + MAX(commit_ns, NS_PER_MS));
+}
+
+/* Returns true if the next step is due. */
+static bool wait_for_step(struct continuous_task *task)
+{
+    uint64_t at_ns = due_ns(task);
+    if (at_ns <= core_now_ns(task->core))
+        return true;
+    if (at_ns != UINT64_MAX)
+        core_timer_set(task->core, &task->timer, at_ns);
+    if (!task->is_woken)
+        continuous_port_watch(task);
+    return false;
+}
+
+/* Begins the work of the current stage. Returns true if another stage has been entered instead. */
+static bool stage_begin(struct continuous_task *task)
+{
+    bool is_checked =
+        task->stage == CONTINUOUS_STAGE_LOOK || task->stage == CONTINUOUS_STAGE_DELIVER;
+    enum err err = is_checked ? admit(task) : ERR_OK;
+    if (err) {
+        halt(task, err);
+        return true;
+    }
+    switch (task->stage) {
+    case CONTINUOUS_STAGE_CLAIM:
+        call(task, continuous_port_claim);
+        return false;
+    case CONTINUOUS_STAGE_RESTORE:
+        submit(task, continuous_restore_run);
+        return false;
+    case CONTINUOUS_STAGE_DELIVER:
+        call(task, continuous_port_deliver);
+        return false;
+    case CONTINUOUS_STAGE_LOOK:
+        look(task);
+        return false;
+    case CONTINUOUS_STAGE_STEP:
+        submit(task, continuous_step_run);
+        return false;
+    case CONTINUOUS_STAGE_COMMIT:
+        call(task, continuous_port_commit);
+        return false;
+    case CONTINUOUS_STAGE_FINISH:
+        submit(task, continuous_step_finish);
+        return false;
+    case CONTINUOUS_STAGE_WAIT:
+        if (!wait_for_step(task))
+            return false;
+        task->stage = CONTINUOUS_STAGE_LOOK;
+        return true;
+    default:
+        return false;
+    }
+}
+
+static void advance(struct continuous_task *task)
+{
+    bool goes_on = true;
+    while (goes_on && !task->is_busy && task->stage != CONTINUOUS_STAGE_STOPPED)
+        goes_on = task->must_stop || task->stage == CONTINUOUS_STAGE_CLOSE ? wind_down(task)
+                                                                           : stage_begin(task);
+}
+
+/* A step counts when its output has reached the target. */
+static enum continuous_stage step_end(struct continuous_task *task)
+{
+    if (!list_empty(&task->outbox))
+        return CONTINUOUS_STAGE_DELIVER;
+    continuous_output_clear(task);
+    held_update(task);
+    if (task->is_stepping)
+        step_publish(task);
+    task->is_stepping = false;
+    return CONTINUOUS_STAGE_WAIT;
+}
+
+/* Returns the stage that follows the successful work of the current one. */
+static enum continuous_stage stage_after(struct continuous_task *task)
+{
+    switch (task->stage) {
+    case CONTINUOUS_STAGE_CLAIM:
+        return CONTINUOUS_STAGE_RESTORE;
+    case CONTINUOUS_STAGE_RESTORE:
+        if (task->restore_offset >= 0)
+            return CONTINUOUS_STAGE_RESTORE;
+        counts_publish(task);
+        task->is_stepping = false;
+        task->look_ns = 0;
+        return step_end(task);
+    case CONTINUOUS_STAGE_LOOK:
+        task->is_stepping = true;
+        task->status.lag = lag_of(task);
+        return CONTINUOUS_STAGE_STEP;
+    case CONTINUOUS_STAGE_STEP:
+        return list_empty(&task->batches) ? step_end(task) : CONTINUOUS_STAGE_COMMIT;
+    case CONTINUOUS_STAGE_COMMIT:
+        return CONTINUOUS_STAGE_FINISH;
+    default:
+        return step_end(task);
+    }
+}
+
+void continuous_task_done(struct continuous_task *task, enum err err)
+{
+    task->is_busy = false;
+    if (task->stage == CONTINUOUS_STAGE_HALTED) {
+        task->status.lag = err ? -1 : lag_of(task);
+        halted_wait(task);
+    } else if (!task->must_stop && task->stage != CONTINUOUS_STAGE_CLOSE) {
+        if (err)
+            halt(task, err);
+        else
+            task->stage = stage_after(task);
+    }
+    advance(task);
+}
+
+void continuous_task_wake(struct continuous_task *task)
+{
+    task->is_woken = true;
+    if (task->stage == CONTINUOUS_STAGE_WAIT || task->stage == CONTINUOUS_STAGE_CLOSE)
+        advance(task);
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct continuous_task *task = CONTAINER_OF(timer, struct continuous_task, timer);
+    if (task->stage != CONTINUOUS_STAGE_HALTED || task->must_stop)
+        advance(task);
+    else if (task->halt == CONTINUOUS_HALT_RETRY ||
+             (task->halt == CONTINUOUS_HALT_RIGHTS && authorize(task) == ERR_OK))
+        stop(task, true);
+    else if (task->status.is_known)
+        call(task, continuous_port_look);
+}
+
+/* --- all tasks of a query --------------------------------------------------------------------- */
+
+uint32_t continuous_task_count(const struct continuous_definition *definition)
+{
+    return definition->statement.options.parallelism;
+}
+
+static enum err tasks_new(struct continuous_query *query)
+{
+    struct continuous *continuous = query->continuous;
+    uint32_t count = continuous_task_count(query->definition);
+    query->tasks = calloc(count, sizeof(*query->tasks));
+    if (!query->tasks)
+        return ERR_NO_MEMORY;
+    query->task_count = count;
+    continuous->task_count += count;
+    budget_charge_always(reactor_budget(continuous->options.reactor),
+                         count * sizeof(*query->tasks));
+    for (uint32_t i = 0; i < count; i++) {
+        struct continuous_task *task = &query->tasks[i];
+        task->query = query;
+        task->core = continuous->core;
+        task->index = i;
+        task->status = (struct continuous_status){.lag = -1,
+                                                  .watermark_ms = OPERATOR_NO_TIME,
+                                                  .behind_partition = -1,
+                                                  .output_watermark_ms = OPERATOR_NO_TIME,
+                                                  .has_pending = true};
+        task->job.run = job_run;
+        task->job.done = job_done;
+        list_init(&task->batches);
+        list_init(&task->outbox);
+        core_timer_init(&task->timer, timer_run);
+    }
+    return ERR_OK;
+}
+
+enum err continuous_task_start_all(struct continuous_query *query)
+{
+    if (!query->tasks && tasks_new(query))
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < query->task_count && !query->continuous->is_stopping; i++) {
+        struct continuous_task *task = &query->tasks[i];
+        if (task->stage != CONTINUOUS_STAGE_STOPPED)
+            continue;
+        query->continuous->active_count++;
+        task->status.state = CONTINUOUS_STATE_STARTING;
+        task->status.reason.text[0] = 0;
+        task->failure_count = 0;
+        start(task);
+        advance(task);
+    }
+    return ERR_OK;
+}
+
+void continuous_task_stop_all(struct continuous_query *query)
+{
+    for (size_t i = 0; i < query->task_count; i++)
+        stop(&query->tasks[i], false);
+}
+
+bool continuous_task_are_stopped(const struct continuous_query *query)
+{
+    for (size_t i = 0; i < query->task_count; i++)
+        if (query->tasks[i].stage != CONTINUOUS_STAGE_STOPPED)
+            return false;
+    return true;
+}
+
+void continuous_task_free_all(struct continuous_query *query)
+{
+    struct continuous *continuous = query->continuous;
+    continuous->task_count -= query->task_count;
+    budget_release(reactor_budget(continuous->options.reactor),
+                   query->task_count * sizeof(*query->tasks));
+    free(query->tasks);
+    query->tasks = NULL;
+    query->task_count = 0;
+}
+
+void continuous_task_notice(struct continuous_query *query, struct slice stored)
+{
+    const struct continuous_definition *definition = query->definition;
+    bool is_used = slice_equal(stored, definition->target.stored) ||
+                   slice_equal(stored, definition->dead.stored);
+    for (size_t i = 0; i < definition->input_count; i++)
+        is_used |= slice_equal(stored, definition->inputs[i].stored);
+    for (size_t i = 0; is_used && i < query->task_count; i++)
+        stop(&query->tasks[i], true);
+}

@@ -1,0 +1,228 @@
+// A task: the part of a query that owns one partition of its state topic.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/continuous/port.h"
+#include "service/continuous/state.h"
+#include "service/query/decode.h"
+
+#define CONTINUOUS_TASK_NO_CLUSTER   "Continuous queries do not run on the members of a cluster."
+#define CONTINUOUS_TASK_PAUSED       "A user paused the query."
+#define CONTINUOUS_TASK_RATE_SECONDS 10
+
+/* The first byte of the runtime's own keys in the state topic. Each step ends with its progress and
+ * then its outbox, whose keys go on with a big-endian 32-bit number and whose values are batches.
+ */
+#define CONTINUOUS_TASK_KEY_PROGRESS 'r'
+#define CONTINUOUS_TASK_KEY_OUTBOX   'o'
+
+/* Why a task does not run, and what makes it run again. A change to one of its topics does so in
+ * each case. */
+enum continuous_halt {
+    CONTINUOUS_HALT_NONE,
+    CONTINUOUS_HALT_RETRY,  /* a shortage: a delay */
+    CONTINUOUS_HALT_RIGHTS, /* the return of the creator's rights */
+    CONTINUOUS_HALT_ERROR,  /* an error or a user: RESUME */
+    CONTINUOUS_HALT_LOSS,   /* input is lost: RESUME, which skips it */
+};
+
+enum continuous_state {
+    CONTINUOUS_STATE_RUNNING, /* a query has the greatest state of its tasks */
+    CONTINUOUS_STATE_STARTING,
+    CONTINUOUS_STATE_RETRYING,
+    CONTINUOUS_STATE_PAUSED,
+    CONTINUOUS_STATE_DROPPING,
+};
+
+/* The committed state of a task. Core 0 owns it. */
+struct continuous_status {
+    enum continuous_state state;
+    struct diag reason;
+    bool is_known; /* the task has restored its counts */
+    struct continuous_counts counts;
+    int64_t lag; /* -1: unknown */
+    uint64_t state_size;
+    int64_t watermark_ms;
+    size_t behind_input;
+    int32_t behind_partition;    /* holds the watermark back; -1: none */
+    int64_t output_watermark_ms; /* for queries that read the view */
+    bool has_pending;            /* output is waiting for the watermark, or input to be read */
+    struct continuous_second {
+        int64_t second;
+        int64_t records_in;
+        int64_t records_out;
+    } seconds[CONTINUOUS_TASK_RATE_SECONDS];
+};
+
+struct continuous_input {
+    struct continuous_task *task;
+    size_t index;
+    const struct continuous_topic *stored;
+    const struct operator_input *planned;
+    struct query_source source; /* its topic is NULL if there is none of this name */
+    struct query_decode decode;
+    /* With planned->is_watermark_given: the status of the view before the last look. */
+    int64_t view_watermark_ms;
+    bool is_view_pending;
+};
+
+struct continuous_partition {
+    struct broker_watch watch; /* core 0 owns it at all times */
+    struct continuous_input *input;
+    uint32_t index;
+    bool is_read;     /* by this task */
+    int64_t position; /* committed; -1 if the partition is to be read from its beginning */
+    /* the results of the last look */
+    int64_t log_start;
+    int64_t stable;
+    int64_t end;
+    /* The view's watermark is given_ms, and becomes promised_ms at the offset promised_end. */
+    int64_t given_ms;
+    int64_t promised_ms;
+    int64_t promised_end;
+};
+
+/* A topic that the task writes. */
+struct continuous_destination {
+    const struct broker_topic *topic; /* a reference; NULL if it is missing or not needed */
+    struct continuous_slot {
+        struct continuous_batch *batch; /* the last one of this step */
+        int32_t sequence;
+    } * slots; /* one for each partition */
+};
+
+enum continuous_stage {
+    CONTINUOUS_STAGE_STOPPED,
+    CONTINUOUS_STAGE_CLAIM,
+    CONTINUOUS_STAGE_RESTORE,
+    CONTINUOUS_STAGE_DELIVER,
+    CONTINUOUS_STAGE_LOOK,
+    CONTINUOUS_STAGE_STEP,
+    CONTINUOUS_STAGE_COMMIT,
+    CONTINUOUS_STAGE_FINISH,
+    CONTINUOUS_STAGE_WAIT,
+    CONTINUOUS_STAGE_CLOSE,  /* after a halt, or in order to stop */
+    CONTINUOUS_STAGE_HALTED, /* only follows the lag and the rights */
+};
+
+struct continuous_task {
+    struct continuous_query *query;
+    struct core *core;
+    uint32_t index;
+    /* Core 0 owns these at all times. */
+    struct continuous_status status;
+    enum continuous_stage stage;
+    enum continuous_halt halt;
+    bool is_busy;     /* a job or a call of the port is pending */
+    bool is_woken;    /* something may have changed since the last look */
+    bool is_stepping; /* a step has begun whose output has not reached the target */
+    bool must_stop;
+    bool must_restart; /* after it has stopped */
+    unsigned failure_count;
+    uint64_t limit_check_ns; /* when the account's limit is to be checked again */
+    size_t held_size;        /* the size reported to continuous_threads_hold() */
+    struct core_timer timer;
+    /* The rest belongs to the thread while a job runs. Every failure discards it. */
+    struct continuous_job job;
+    enum err (*work)(struct continuous_task *task); /* the job's function */
+    struct continuous_port port;
+    struct broker_caller caller; /* the creator, as of the last look */
+    enum continuous_halt failure;
+    struct diag diag; /* the reason for the failure */
+    struct continuous_input *inputs;
+    size_t input_count;
+    struct continuous_partition *partitions; /* of all inputs */
+    size_t partition_count;
+    struct continuous_destination target;
+    struct continuous_destination dead;
+    struct continuous_destination state;
+    size_t cache_size;
+    size_t step_size;
+    struct operator_task *evaluator;
+    struct operator_mark mark;
+    bool is_file_old;       /* tombstones that the file lacks may have been removed */
+    int64_t restore_offset; /* the next one to apply; -1 when the task has restored all */
+    struct continuous_progress progress;
+    uint64_t state_size;
+    uint64_t look_ns;              /* 0 before the first look */
+    size_t rotation;               /* gives partitions with equal watermarks their turns */
+    struct operator_result result; /* of the last step; only its numbers stay valid */
+    bool has_moved;                /* the last step changed something */
+    struct list batches;           /* of the step's transaction */
+    struct list outbox;            /* batches for a stream, which takes no transactions */
+    size_t output_size;            /* of both lists, charged to the budget */
+};
+
+/* --- task.c: on core 0 --- */
+uint32_t continuous_task_count(const struct continuous_definition *definition);
+/* Starts the tasks of a query that is ready and has a plan. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err continuous_task_start_all(struct continuous_query *query);
+/* continuous_proceed() is called whenever one of them has stopped. */
+void continuous_task_stop_all(struct continuous_query *query);
+bool continuous_task_are_stopped(const struct continuous_query *query);
+void continuous_task_free_all(struct continuous_query *query);
+/* Restarts the query's tasks if they use the topic, which was created, changed or deleted. */
+void continuous_task_notice(struct continuous_query *query, struct slice stored);
+/* Has a step run as soon as the option commit allows. */
+void continuous_task_wake(struct continuous_task *task);
+/* Ends the pending call. An error without continuous_task_fail() counts as a shortage. */
+void continuous_task_done(struct continuous_task *task, enum err err);
+/* Records why the job or call fails, on the thread that runs it. Returns an error. */
+enum err continuous_task_fail(struct continuous_task *task, enum continuous_halt halt,
+                              const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* --- topics.c: on core 0 --- */
+/* Finds the task's topics; missing ones are left out. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err continuous_topics_open(struct continuous_task *task);
+void continuous_topics_close(struct continuous_task *task);
+/* Fails the task if a topic is missing. */
+NODISCARD enum err continuous_topics_check(struct continuous_task *task);
+/* Notes the watermarks of the views that the task reads. Call it before a look. */
+void continuous_topics_follow(struct continuous_task *task);
+/* Wakes the tasks that take their watermark from this task. */
+void continuous_topics_wake_readers(const struct continuous_task *task);
+
+/* --- restore.c and step.c: jobs --- */
+/* Opens the state file if necessary, and applies some of what it lacks. */
+NODISCARD enum err continuous_restore_run(struct continuous_task *task);
+NODISCARD enum err continuous_restore_remove_files(const struct continuous_query *query);
+/* Reads and evaluates. If that leaves batches, they must be committed before the step is finished;
+ * otherwise it is finished already. */
+NODISCARD enum err continuous_step_run(struct continuous_task *task);
+NODISCARD enum err continuous_step_finish(struct continuous_task *task);
+/* Reports an error of the operator as the task's failure. */
+enum err continuous_step_fail(struct continuous_task *task, enum err err);
+/* Copies the positions and the size of the state from the operator, after its commit. */
+void continuous_step_note(struct continuous_task *task);
+
+/* --- input.c: on a thread --- */
+/* The input of one step. */
+struct continuous_reads {
+    struct arena arena;
+    struct operator_read *list;
+    size_t count;
+    size_t size;         /* charged to the budget */
+    size_t decoded_size; /* of what schemas have decoded */
+    bool is_whole;       /* all partitions were read as far as the last look found them */
+    struct query_batches batches;
+    struct codec_output unpacked;
+    struct text scratch;
+};
+/* Moves the operator to the positions at which the step begins. */
+NODISCARD enum err continuous_input_seek(struct continuous_task *task);
+/* The caller releases the reads, also after an error. */
+NODISCARD enum err continuous_input_read(struct continuous_task *task,
+                                         struct continuous_reads *reads);
+void continuous_input_release(struct continuous_task *task, struct continuous_reads *reads);
+
+/* --- output.c --- */
+/* Turns task.result into batches and adds it to the progress. On a thread. */
+NODISCARD enum err continuous_output_build(struct continuous_task *task);
+/* Applies a record of the outbox that was found in the state topic. On a thread. */
+NODISCARD enum err continuous_output_restore(struct continuous_task *task, struct slice key,
+                                             struct slice value);
+/* Returns a batch that deletes a record of the outbox, or NULL if out of memory. */
+struct continuous_batch *continuous_output_tombstone(struct continuous_task *task, uint32_t number);
+void continuous_output_free(struct continuous_batch *take_batch);
+/* Frees all batches and releases their charge. */
+void continuous_output_clear(struct continuous_task *task);

@@ -1,0 +1,178 @@
+// Holds the topics of a task for one start, and passes watermarks from views to their readers.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "service/continuous/task.h"
+
+/* --- opening and closing ---------------------------------------------------------------------- */
+
+/* A topic that the query has created is found by its id, and any other by its name. */
+static bool destination_open(struct core *core, const struct continuous_topic *stored,
+                             struct continuous_destination *out)
+{
+    const struct broker_topic *topic = NULL;
+    if (!uuid_is_zero(&stored->id))
+        topic = broker_topic_find_id(core, BROKER_SCOPE_BOTH, &stored->id);
+    else if (stored->stored.data)
+        topic = broker_topic_find(core, BROKER_SCOPE_BOTH, stored->stored);
+    if (!topic)
+        return true;
+    out->topic = broker_topic_ref(topic);
+    out->slots = calloc(topic->partition_count, sizeof(*out->slots));
+    return out->slots != NULL;
+}
+
+static void destination_close(struct continuous_destination *destination)
+{
+    broker_topic_unref(destination->topic);
+    free(destination->slots);
+    *destination = (struct continuous_destination){0};
+}
+
+/* Returns the number of the input's partitions. */
+static size_t input_open(struct continuous_task *task, size_t index)
+{
+    struct continuous_input *input = &task->inputs[index];
+    input->task = task;
+    input->index = index;
+    input->stored = &task->query->definition->inputs[index];
+    input->planned = &operator_plan_summary(task->query->plan)->inputs[index];
+    const struct broker_topic *topic =
+        broker_topic_find(task->core, BROKER_SCOPE_BOTH, input->stored->stored);
+    input->source.topic = topic ? broker_topic_ref(topic) : NULL;
+    input->source.caller = &task->caller;
+    input->source.name_size = strlen(input->stored->name);
+    memcpy(input->source.name, input->stored->name, input->source.name_size);
+    input->decode.options = task->query->continuous->threads.host.options;
+    input->decode.is_exact = true;
+    input->decode.source = &input->source;
+    return topic ? topic->partition_count : 0;
+}
+
+static size_t inputs_size(const struct continuous_task *task)
+{
+    return task->input_count * sizeof(*task->inputs) +
+           task->partition_count * sizeof(*task->partitions);
+}
+
+static bool inputs_open(struct continuous_task *task)
+{
+    size_t count = 0, input_count = task->query->definition->input_count;
+    task->inputs = calloc(input_count + 1, sizeof(*task->inputs));
+    if (!task->inputs)
+        return false;
+    while (task->input_count < input_count)
+        count += input_open(task, task->input_count++);
+    task->partitions = calloc(count + 1, sizeof(*task->partitions));
+    for (size_t i = 0; task->partitions && i < input_count; i++) {
+        const struct broker_topic *topic = task->inputs[i].source.topic;
+        for (uint32_t j = 0; topic && j < topic->partition_count; j++)
+            task->partitions[task->partition_count++] =
+                (struct continuous_partition){.input = &task->inputs[i],
+                                              .index = j,
+                                              .position = -1,
+                                              .given_ms = OPERATOR_NO_TIME,
+                                              .promised_ms = OPERATOR_NO_TIME};
+    }
+    budget_charge_always(reactor_budget(core_reactor(task->core)), inputs_size(task));
+    return task->partitions != NULL;
+}
+
+enum err continuous_topics_open(struct continuous_task *task)
+{
+    const struct continuous_definition *definition = task->query->definition;
+    return inputs_open(task) && destination_open(task->core, &definition->target, &task->target) &&
+                   destination_open(task->core, &definition->dead, &task->dead) &&
+                   destination_open(task->core, &definition->state, &task->state)
+               ? ERR_OK
+               : ERR_NO_MEMORY;
+}
+
+void continuous_topics_close(struct continuous_task *task)
+{
+    budget_release(reactor_budget(core_reactor(task->core)), inputs_size(task));
+    for (size_t i = 0; i < task->input_count; i++) {
+        broker_topic_unref(task->inputs[i].source.topic);
+        query_decode_deinit(&task->inputs[i].decode);
+    }
+    free(task->inputs);
+    free(task->partitions);
+    task->inputs = NULL;
+    task->partitions = NULL;
+    task->input_count = task->partition_count = 0;
+    destination_close(&task->target);
+    destination_close(&task->dead);
+    destination_close(&task->state);
+    security_principal_unref(task->caller.principal);
+    task->caller.principal = NULL;
+}
+
+enum err continuous_topics_check(struct continuous_task *task)
+{
+    const struct continuous_definition *definition = task->query->definition;
+    const enum continuous_halt halt = CONTINUOUS_HALT_ERROR;
+    if (!task->state.topic)
+        return continuous_task_fail(
+            task, halt, "The state topic is missing. Drop the query and create it again.");
+    if (!task->target.topic && definition->statement.object == SYNTAX_VIEW)
+        return continuous_task_fail(
+            task, halt, "The topic of the view was deleted. Drop the view and create it again.");
+    if (!task->target.topic)
+        return continuous_task_fail(
+            task, halt, "The target %s was deleted. The query continues when it is created again.",
+            definition->target.name);
+    if (!task->dead.topic && definition->statement.options.on_error == SYNTAX_DEAD_LETTER)
+        return continuous_task_fail(task, halt,
+                                    "The dead-letter topic was deleted. RESUME creates it again.");
+    for (size_t i = 0; i < task->input_count; i++)
+        if (!task->inputs[i].source.topic)
+            return continuous_task_fail(task, halt, "The source %s was deleted.",
+                                        task->inputs[i].stored->name);
+    return ERR_OK;
+}
+
+/* --- views over views ------------------------------------------------------------------------- */
+
+static void input_follow(struct continuous_input *input)
+{
+    struct continuous_query *view =
+        continuous_view_of(input->task->query->continuous, input->source.topic);
+    input->view_watermark_ms = OPERATOR_NO_TIME;
+    input->is_view_pending = view && view->task_count == 0;
+    if (!view)
+        return;
+    view->has_readers = true;
+    for (size_t i = 0; i < view->task_count; i++) {
+        const struct continuous_status *status = &view->tasks[i].status;
+        if (i == 0 || status->output_watermark_ms < input->view_watermark_ms)
+            input->view_watermark_ms = status->output_watermark_ms;
+        input->is_view_pending |= status->has_pending;
+    }
+}
+
+void continuous_topics_follow(struct continuous_task *task)
+{
+    for (size_t i = 0; i < task->input_count; i++)
+        if (task->inputs[i].planned->is_watermark_given)
+            input_follow(&task->inputs[i]);
+}
+
+static bool follows(const struct continuous_query *reader, const struct continuous_query *view)
+{
+    for (size_t i = 0; reader->plan && i < reader->definition->input_count; i++)
+        if (operator_plan_summary(reader->plan)->inputs[i].is_watermark_given &&
+            slice_equal(reader->definition->inputs[i].stored, view->definition->target.stored))
+            return true;
+    return false;
+}
+
+void continuous_topics_wake_readers(const struct continuous_task *task)
+{
+    if (!task->query->has_readers)
+        return;
+    list_for_each (node, &task->query->continuous->queries) {
+        struct continuous_query *reader = LIST_ENTRY(node, struct continuous_query, node);
+        for (size_t i = 0; i < reader->task_count && follows(reader, task->query); i++)
+            continuous_task_wake(&reader->tasks[i]);
+    }
+}
