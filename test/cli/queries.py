@@ -5,7 +5,9 @@ import json
 import threading
 import unittest
 
+from lib import case
 from lib import command
+from lib import sql
 
 RUNNING = {"name": "v", "kind": "view", "state": "running", "sources": '["orders"]', "target": "v",
            "lag": 0, "out_rate": 0.0, "records_in": 10, "records_out": 0, "dead_letters": 0,
@@ -70,6 +72,35 @@ class StatesTest(unittest.TestCase):
                          ('ALTER SINK "a""b" PAUSE', "Paused.\n"))
         done = self.leat({"message": "Done."}, "sql", "create x; /* y */ DROP z")
         self.assertEqual((done.out, done.err), ("", "Done.\nDone.\n"))
+
+
+class ExampleTest(sql.SqlCase, command.CommandCase):
+    """A windowed sum over the demo's orders, on a real server."""
+
+    def over_http(self, *args, **more):
+        return self.leat_both(*args, "--http", f"127.0.0.1:{self.http_port}", **more)
+
+    def test_life_of_a_view(self):
+        self.leat("demo", "-n", "50", "--rate", "10000")
+        done = self.over_http("sql", stdin="""
+            CREATE SOURCE orders (shop TEXT, total REAL, ts INTEGER,
+              WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);
+            CREATE MATERIALIZED VIEW revenue AS
+              SELECT shop, window_start, sum(total) AS total
+              FROM TUMBLE(orders, ts, INTERVAL '1' MINUTE)
+              GROUP BY shop, window_start EMIT FINAL;""")
+        self.assertIn("Created materialized view revenue.", done.err)
+
+        def describe():
+            return json.loads(self.over_http("query", "describe", "revenue", "--json").out)
+
+        case.eventually(lambda: describe()["records_in"] == 50, command.TIMEOUT_S, 0.05)
+        self.assertEqual((describe()["records_in"], describe()["dead_letters"]), (50, 0))
+        self.assertIn("watermark", self.over_http("query", "why", "revenue").out)
+        self.over_http("query", "pause", "revenue")
+        self.assertIn("is paused", self.over_http("query", "why", "revenue", code=1).out)
+        self.over_http("query", "resume", "revenue")
+        self.assertRegex(self.over_http("query", "list").out, "revenue +view +(starting|running)")
 
 
 if __name__ == "__main__":
