@@ -145,7 +145,7 @@ static bool exists(const struct continuous_change *change, const struct continuo
     return broker_topic_find_id(change->continuous->core, BROKER_SCOPE_BOTH, &topic->id) != NULL;
 }
 
-/* Records keep the time of their input, so no time may be refused. */
+/* Records keep the time of their input, so no time may be refused or expire. */
 static size_t settings_fill(struct continuous_change *change)
 {
     struct broker_setting_pair *at = change->settings;
@@ -160,6 +160,8 @@ static size_t settings_fill(struct continuous_change *change)
         *at++ = SETTING("max.message.bytes", "2147483647");
     if (is_compacted) /* the active segment is not compacted */
         *at++ = SETTING("segment.bytes", "67108864");
+    else
+        *at++ = SETTING("retention.ms", "-1");
     return (size_t)(at - change->settings);
 }
 
