@@ -343,6 +343,8 @@ enum err continuous_input_read(struct continuous_task *task, struct continuous_r
 {
     *reads = (struct continuous_reads){.is_whole = true};
     arena_init(&reads->arena, 0);
+    /* malloc() keeps one large chunk for the next step, but gives many small ones to the kernel. */
+    reads->arena.size_first = task->step_size;
     codec_output_init(&reads->unpacked, task->job.meter.memory->budget->size_max / UNPACKED_SHARE);
     text_init(&reads->scratch);
     for (size_t i = 0; i < task->input_count; i++) {

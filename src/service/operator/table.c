@@ -9,6 +9,8 @@
 #include "service/operator/state.h"
 #include "service/query/topic.h"
 
+#define SHORT_TEXT_SIZE 64
+
 enum table_kind { TABLE_NEW, TABLE_HELD, TABLE_ROW };
 
 /* In the plan number of a held table, the bits below these are the probe's index plus one. */
@@ -290,6 +292,20 @@ static int cursor_eof(sqlite3_vtab_cursor *base)
     return cursor_of(base)->is_end;
 }
 
+/* SQLite reallocates a text twice to read it from a result, unless it knows of a terminator. */
+static void result_set(sqlite3_context *context, const struct query_value *value)
+{
+    char copy[SHORT_TEXT_SIZE];
+    if (value->type != SQLITE_TEXT || value->mark || value->bytes.size == 0 ||
+        value->bytes.size >= sizeof(copy) || memchr(value->bytes.data, 0, value->bytes.size)) {
+        query_value_result(context, value);
+        return;
+    }
+    memcpy(copy, value->bytes.data, value->bytes.size);
+    copy[value->bytes.size] = 0;
+    sqlite3_result_text(context, copy, -1, SQLITE_TRANSIENT);
+}
+
 static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
     struct cursor *cursor = cursor_of(base);
@@ -305,7 +321,7 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
         value = operator_scan_column(task, column);
     else if (source->slots[column] >= 0)
         value = cursor->values[source->slots[column]];
-    query_value_result(context, &value);
+    result_set(context, &value);
     return task->err ? SQLITE_ERROR : SQLITE_OK;
 }
 
