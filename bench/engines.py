@@ -1,0 +1,136 @@
+"""Runs the queries of streaming.py in leatd, in Flink and in Kafka Streams."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# A query reads the topics PREFIX_orders and PREFIX_payments, and writes PREFIX_out. The broker is
+# always leatd.
+import http.client
+import json
+import os
+import pathlib
+import subprocess
+from typing import Any
+
+import kafka
+import results
+
+FLINK_VERSION = "2.2.1"
+# The parallel collector needs the least CPU. Compiler threads must not exit, because their CPU time
+# is subtracted.
+JAVA = ["java", "-Xms2g", "-Xmx2g", "-XX:+UseParallelGC", "-XX:-UseDynamicNumberOfCompilerThreads"]
+# The columns of the output, and the query. Flink's name for the event time differs.
+QUERIES = {
+    "filter": ("id BIGINT, shop STRING, total BIGINT",
+               "SELECT id, shop, total FROM {prefix}_orders WHERE total > 900"),
+    "sum": ("shop STRING, total BIGINT",
+            "SELECT shop, sum(total) AS total FROM TABLE(TUMBLE(TABLE {prefix}_orders, "
+            "DESCRIPTOR({ts}), INTERVAL '1' MINUTE)) GROUP BY shop, window_start, window_end"),
+    "join": ("id BIGINT, total BIGINT, paid BIGINT",
+             "SELECT o.id, o.total, p.total AS paid FROM {prefix}_orders o "
+             "JOIN {prefix}_payments p ON p.id = o.id "
+             "AND p.{ts} BETWEEN o.{ts} AND o.{ts} + INTERVAL '10' SECOND"),
+}
+INPUTS = ("orders", "payments")
+
+
+def flink_path(build: pathlib.Path) -> pathlib.Path:
+    return kafka.jars_path(build).with_name(f"flink-{FLINK_VERSION}")
+
+
+def fetch_peers(build: pathlib.Path) -> bool:
+    return kafka.fetch_peer(build) and subprocess.run(
+        [results.ROOT / "tools/flink_jars", flink_path(build).parent], stdout=subprocess.DEVNULL,
+        check=False).returncode == 0
+
+
+class Leat:
+    """A new leatd with its default cores. Its queries commit at their default interval."""
+
+    name = "leatd"
+
+    def __init__(self, bench: Any) -> None:
+        self.bench = bench
+        data = bench.fresh_data()
+        config = bench.folder / "http.conf"
+        config.write_text(f'http: "127.0.0.1:{bench.link_port}"\n', encoding="utf-8")
+        self.server, _ = bench.start(
+            [bench.leatd_path, "--config", config, "--data", data, "--listen",
+             f"127.0.0.1:{bench.port}", "--nats-listen", "none"], pinned=False)
+
+    def sql(self, statement: str) -> None:
+        client = http.client.HTTPConnection("127.0.0.1", self.bench.link_port, timeout=60)
+        try:
+            client.request("POST", "/api/v1/sql", json.dumps({"sql": statement}))
+            response = client.getresponse()
+            text = response.read().decode()
+        finally:
+            client.close()
+        if response.status != 200:
+            raise self.bench.failed(f"{statement}: {text}")
+
+    def start(self, query: str, prefix: str, _commit_ms: int = 0) -> None:
+        for topic in INPUTS:
+            self.sql(f"CREATE SOURCE IF NOT EXISTS {prefix}_{topic} (ts INTEGER, id INTEGER, "
+                     "shop TEXT, total INTEGER, WATERMARK FOR ts AS ts - INTERVAL '1' SECOND)")
+        self.sql(f"CREATE SINK running INTO {prefix}_out WITH (idle = 'off') AS "
+                 + QUERIES[query][1].format(prefix=prefix, ts="ts"))
+
+    def stop(self) -> None:
+        self.sql("DROP SINK running")
+
+
+class Jvm:
+    """A Java program that takes commands from a pipe, and so stays warm from query to query."""
+
+    def __init__(self, bench: Any, jars: pathlib.Path, source: str) -> None:
+        self.bench, self.address = bench, f"127.0.0.1:{bench.port}"
+        path = bench.folder / "commands"
+        path.unlink(missing_ok=True)
+        os.mkfifo(path)
+        self.pipe = path.open("r+b", buffering=0)  # does not wait for the reader
+        self.server = bench.launch([*JAVA, f"-Djava.io.tmpdir={bench.folder}", "-cp", f"{jars}/*",
+                                    results.ROOT / source, path], pinned=False)
+
+    def send(self, *lines: str) -> None:
+        self.pipe.write("".join(f"{line}\n" for line in lines).encode())
+
+    def stop(self) -> None:
+        self.send("STOP")
+
+
+class Flink(Jvm):
+    name = "flink"
+
+    def __init__(self, bench: Any) -> None:
+        super().__init__(bench, flink_path(bench.arguments.build), "test/compat/FlinkSql.java")
+        self.send("SET pipeline.object-reuse true",
+                  f"SET execution.checkpointing.dir file://{bench.folder}/checkpoints")
+
+    def table(self, topic: str, columns: str, options: str) -> str:
+        return (f"CREATE TABLE {topic} ({columns}) WITH ('connector' = 'kafka', 'format' = 'json', "
+                f"'topic' = '{topic}', 'properties.bootstrap.servers' = '{self.address}', "
+                f"{options})")
+
+    def start(self, query: str, prefix: str, commit_ms: int) -> None:
+        output, select = QUERIES[query]
+        columns = "id BIGINT, shop STRING, total BIGINT"
+        if query != "filter":
+            columns += (", ts BIGINT, event_time AS TO_TIMESTAMP_LTZ(ts, 3), "
+                        "WATERMARK FOR event_time AS event_time - INTERVAL '1' SECOND")
+        self.send(
+            f"SET execution.checkpointing.interval {commit_ms} ms",
+            *(self.table(f"{prefix}_{topic}", columns, "'scan.startup.mode' = 'earliest-offset', "
+                         "'properties.isolation.level' = 'read_committed'") for topic in INPUTS),
+            self.table(f"{prefix}_out", output, "'sink.delivery-guarantee' = 'exactly-once', "
+                       f"'sink.transactional-id-prefix' = '{prefix}', "
+                       "'properties.transaction.timeout.ms' = '600000'"),
+            f"INSERT INTO {prefix}_out " + select.format(prefix=prefix, ts="event_time"), "START")
+
+
+class Streams(Jvm):
+    name = "streams"
+
+    def __init__(self, bench: Any) -> None:
+        super().__init__(bench, kafka.jars_path(bench.arguments.build), "bench/StreamsJobs.java")
+
+    def start(self, query: str, prefix: str, commit_ms: int) -> None:
+        self.send(f"START {query} {prefix} {self.address} {commit_ms}")
