@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The request types and routes are read from the sources. A new one fails test_every_path_has_a_row
-# until it is listed here with what it does for a masked user.
+# until mask_rows.py lists it with what it does for a masked user.
 import base64
 import json
 import pathlib
@@ -22,6 +22,7 @@ from lib import case
 from lib import jetstream
 from lib import leatd
 from lib import rights
+from seams import mask_rows
 
 TIMEOUT_S = 60 * case.SLOWER
 MARKER = "zq-clear-marker-zq"
@@ -31,62 +32,6 @@ SPELLINGS = [MARKER.encode()] + [base64.b64encode(b"x" * i + MARKER.encode())[4:
 RULES = ["card=last:4", "email=hash", "header:ssn=null"]
 UNPARSABLE = b'{"card": "%s' % MARKER.encode()
 ALL, ALLOW, DENY, CORRUPT, REFUSED = 2, 3, 2, 2, 29
-
-# Kafka APIs that return masked records, that accept a mask for READ, and that insist on READ.
-KAFKA_MASKED = {"FETCH", "SHARE_FETCH"}
-KAFKA_ACCEPTED = {"OFFSET_COMMIT", "OFFSET_DELETE", "TXN_OFFSET_COMMIT", "SHARE_ACKNOWLEDGE",
-                  "ALTER_SHARE_GROUP_OFFSETS", "DELETE_SHARE_GROUP_OFFSETS"}
-KAFKA_REFUSED = {"DESCRIBE_PRODUCERS"}
-KAFKA_WITHOUT_RECORDS = set("""
-    ADD_OFFSETS_TO_TXN ADD_PARTITIONS_TO_TXN ADD_RAFT_VOTER ALTER_CLIENT_QUOTAS ALTER_CONFIGS
-    ALTER_PARTITION_REASSIGNMENTS ALTER_REPLICA_LOG_DIRS ALTER_USER_SCRAM_CREDENTIALS API_VERSIONS
-    CONSUMER_GROUP_DESCRIBE CONSUMER_GROUP_HEARTBEAT CREATE_ACLS CREATE_DELEGATION_TOKEN
-    CREATE_PARTITIONS CREATE_TOPICS DELETE_ACLS DELETE_GROUPS DELETE_RECORDS
-    DELETE_SHARE_GROUP_STATE DELETE_TOPICS DESCRIBE_ACLS DESCRIBE_CLIENT_QUOTAS DESCRIBE_CLUSTER
-    DESCRIBE_CONFIGS DESCRIBE_DELEGATION_TOKEN DESCRIBE_GROUPS DESCRIBE_LOG_DIRS DESCRIBE_QUORUM
-    DESCRIBE_SHARE_GROUP_OFFSETS DESCRIBE_TOPIC_PARTITIONS DESCRIBE_TRANSACTIONS
-    DESCRIBE_USER_SCRAM_CREDENTIALS ELECT_LEADERS END_TXN EXPIRE_DELEGATION_TOKEN FIND_COORDINATOR
-    GET_TELEMETRY_SUBSCRIPTIONS HEARTBEAT INCREMENTAL_ALTER_CONFIGS INITIALIZE_SHARE_GROUP_STATE
-    INIT_PRODUCER_ID JOIN_GROUP LEAVE_GROUP LIST_CONFIG_RESOURCES LIST_GROUPS LIST_OFFSETS
-    LIST_PARTITION_REASSIGNMENTS LIST_TRANSACTIONS METADATA OFFSET_FETCH OFFSET_FOR_LEADER_EPOCH
-    PRODUCE PUSH_TELEMETRY READ_SHARE_GROUP_STATE READ_SHARE_GROUP_STATE_SUMMARY REMOVE_RAFT_VOTER
-    RENEW_DELEGATION_TOKEN SASL_AUTHENTICATE SASL_HANDSHAKE SHARE_GROUP_DESCRIBE
-    SHARE_GROUP_HEARTBEAT STREAMS_GROUP_DESCRIBE STREAMS_GROUP_HEARTBEAT SYNC_GROUP
-    UNREGISTER_BROKER UPDATE_FEATURES WRITE_SHARE_GROUP_STATE WRITE_TXN_MARKERS""".split())
-
-# JetStream requests that a masked user may send. The server refuses all others.
-JETSTREAM_ALLOWED = {
-    "STREAM.MSG.GET.", "DIRECT.GET.", "CONSUMER.MSG.NEXT.", "CONSUMER.CREATE.",
-    "CONSUMER.DURABLE.CREATE.", "CONSUMER.DELETE.", "CONSUMER.PAUSE.", "CONSUMER.RESET.",
-    "CONSUMER.UNPIN.", "STREAM.INFO.", "CONSUMER.INFO.", "CONSUMER.NAMES.", "CONSUMER.LIST.",
-    "CONSUMER.WHY.", "INFO", "STREAM.NAMES", "STREAM.LIST"}
-JETSTREAM_REFUSED = {
-    "STREAM.SNAPSHOT.", "STREAM.CREATE.", "STREAM.RESTORE.", "STREAM.UPDATE.", "STREAM.DELETE.",
-    "STREAM.PURGE.", "STREAM.CONFIRM.", "STREAM.MSG.DELETE.", *rights.SYSTEM, *rights.SERVERS}
-
-# Routes below /api/v1/, with parameters and a body that aim at the masked stream.
-ROUTES = {
-    "sql": ("", '{{"sql": "SELECT _value, _headers, * FROM {name}"}}'),
-    "console": ("", ""), "login": ("", ""), "logout": ("", ""),
-    "acls/why": ("?user=u&operation=read&kind=topic&name={name}", ""),
-    "groups/why": ("?group=g&watch=0", ""),
-    "groups/offsets": ("?group=g&topic={name}", "0 0"),
-    "publish": ("?topic={name}", "x"),
-    "publish/nats": ("?wait=1&subject=$JS.API.DIRECT.GET.{name}", '{{"seq": 1}}'),
-    "connections/disconnect": ("?id=nats-0", ""),
-    "topics/create": ("?topic={name}", ""), "topics/delete": ("?topic={name}", ""),
-    "buckets/create": ("?bucket={name}&holds=keys", ""),
-    "objects": ("?bucket={name}&name=x&part=0", ""),
-    "kafka/describe": ("", ""), "kafka/alter": ("", ""),
-    "jetstream/describe": ("?api=STREAM.MSG.GET.{name}", '{{"seq": 1}}'),
-    "jetstream/alter": ("?api=STREAM.SNAPSHOT.{name}", '{{"deliver_subject": "x"}}'),
-    "subscribe": None,  # test_no_copy_reaches_a_masked_user reads from it
-    "cluster/join": ("", ""), "cluster/join/announce": ("", ""), "cluster/join/move": ("", ""),
-    "masks": ("", ""),
-    "masks/why": ("", '{{"user": "somebody", "topic": "{name}"}}'),
-    **{f"masks/{verb}": ("", '{{"name": "{name}", "user": "somebody"}}')
-       for verb in ("create", "allow", "revoke", "delete", "test")},
-}
 
 
 def value(number):
@@ -125,11 +70,12 @@ class Nats(jetstream.Client):
 class RowsTest(unittest.TestCase):
     def test_every_path_has_a_row(self):
         self.assertEqual(found(r"^KAFKA_AUTHZ_\w+\((\w+),", "kafka/authorizer.def"),
-                         KAFKA_MASKED | KAFKA_ACCEPTED | KAFKA_REFUSED | KAFKA_WITHOUT_RECORDS)
+                         mask_rows.KAFKA_MASKED | mask_rows.KAFKA_ACCEPTED
+                         | mask_rows.KAFKA_REFUSED | mask_rows.KAFKA_WITHOUT_RECORDS)
         self.assertEqual(found(r'^JETSTREAM_API\("([^"]+)"', "jetstream/api.def"),
-                         JETSTREAM_ALLOWED | JETSTREAM_REFUSED)
+                         mask_rows.JETSTREAM_ALLOWED | mask_rows.JETSTREAM_REFUSED)
         self.assertEqual(found(r'(?:\{|= )"/api/v1/([a-z/]+)"', "service/*/*.c", "server/*.c"),
-                         set(ROUTES))
+                         set(mask_rows.ROUTES))
 
 
 class MaskCase(case.ServerCase):
@@ -507,12 +453,12 @@ class PathsTest(MaskCase):
         self.consumer(admin, "clear")
         ana = self.nats("ana")
         body = json.dumps({"seq": 1, "batch": 1, "deliver_subject": "chunks"})
-        for name in JETSTREAM_ALLOWED | JETSTREAM_REFUSED:
+        for name in mask_rows.JETSTREAM_ALLOWED | mask_rows.JETSTREAM_REFUSED:
             ending = (self.name + ".clear" * name.startswith("CONSUMER")) * name.endswith(".")
             self.assertEqual(ana.is_refused(f"$JS.API.{name}{ending}", body),
-                             name in JETSTREAM_REFUSED, name)
+                             name in mask_rows.JETSTREAM_REFUSED, name)
         ana.must("INFO")
-        for path, request in ROUTES.items():
+        for path, request in mask_rows.ROUTES.items():
             if request:
                 query, body = (each.format(name=self.name) for each in request)
                 status, text = self.http("ana").post(path + query, body)
@@ -625,6 +571,43 @@ class ChangesTest(MaskCase):
         self.assertTrue(case.eventually(lambda: "creator may no longer" in admin.must(
             f"CONSUMER.WHY.{self.name}.push")["why"], TIMEOUT_S))
         self.assertEqual(ana.settle(), [])
+
+    def test_continuous_queries_read_as_their_creator(self):
+        self.topic()
+        self.mask()
+        self.acl("ana", self.name, rights.READ)
+        views = {f"{self.name}_rows": f"SELECT id, card FROM {self.name}",
+                 f"{self.name}_last": f"SELECT id % 2 AS odd, max(card) AS card FROM {self.name} "
+                                      "GROUP BY id % 2"}
+        rows, last = views
+
+        def create(name, replace=""):
+            for topic in (name, f"{name}.dead"):
+                self.acl("ana", topic, ALL)
+            return self.http("ana").post("sql", json.dumps({"sql": (
+                f"CREATE {replace} MATERIALIZED VIEW {name} WITH (start = 'earliest', "
+                f"commit = '5ms') AS {views[name]}")}))[0]
+
+        def wait(name, condition):
+            self.assertTrue(case.eventually(lambda: self.sql(
+                f"SELECT 1 FROM sys.queries WHERE name = '{name}' AND {condition}"), TIMEOUT_S))
+        self.produce(value(0))
+        for name in views:
+            self.assertEqual(create(name), 200)
+            wait(name, "records_out = 1")
+        self.revoke_read("ana")
+        self.produce(value(2))
+        wait(rows, "records_out = 2")
+        self.assertEqual(self.sql(f"SELECT card FROM {rows} WHERE id = 2"), [("****0002",)])
+        wait(last, "state = 'paused' AND reason LIKE '%another form%' AND records_out = 1")
+        self.assertEqual(create(last, "OR REPLACE"), 403)
+        self.sql(f"DROP MATERIALIZED VIEW {last}")
+        self.assertEqual(create(last), 200)
+        self.server.restart()
+        self.connect()
+        self.produce(value(4))
+        wait(last, "records_in = 3")
+        self.assertEqual(self.sql(f"SELECT max(card) FROM {last}"), [("****0004",)])
 
     def test_stop_at_an_unparsable_record(self):
         self.topic()

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
+#include "broker/mask.h"
 #include "service/continuous/change.h"
 #include "service/continuous/port.h"
 #include "service/continuous/rights.h"
@@ -308,6 +309,21 @@ static enum err check_target(struct continuous_change *change)
                                   target->name);
 }
 
+/* A replacement inherits the state, and with it the masks under which the query was created. */
+static enum err check_rights(struct continuous_change *change)
+{
+    const struct continuous *continuous = change->continuous;
+    struct continuous_definition *draft = &change->draft;
+    for (size_t i = 0; !change->query && i < draft->input_count; i++)
+        draft->inputs[i].mask =
+            broker_mask_find(continuous->core, &change->caller, draft->inputs[i].stored);
+    if (continuous_rights_check(continuous, draft, &change->caller, &change->diag) ||
+        continuous_rights_check_masks(continuous, draft, change->plan, &change->caller,
+                                      &change->diag))
+        return fail_with_diag(change, ERR_ACCESS);
+    return ERR_OK;
+}
+
 static enum err check(struct continuous_change *change)
 {
     if (change->statement.options.parallelism > 1)
@@ -317,9 +333,8 @@ static enum err check(struct continuous_change *change)
     enum err err = change->query ? check_replacement(change) : topics_choose(change);
     if (!err)
         err = continuous_create_dead_topic(change);
-    if (!err &&
-        continuous_rights_check(change->continuous, &change->draft, &change->caller, &change->diag))
-        err = fail_with_diag(change, ERR_ACCESS);
+    if (!err)
+        err = check_rights(change);
     if (!err)
         err = check_target(change);
     return err ? err : check_cycles(change);

@@ -44,6 +44,7 @@ static void topic_encode(struct json_writer *w, const char *key,
     json_object(w, key);
     json_string(w, "name", topic->stored);
     id_encode(w, "id", &topic->id);
+    json_int_nonzero(w, "mask", (int64_t)topic->mask);
     json_array(w, "starts");
     for (size_t i = 0; i < topic->start_count; i++)
         json_int(w, NULL, topic->starts[i]);
@@ -136,6 +137,7 @@ static enum err topic_decode(const struct json_node *node, struct arena *arena,
     if ((validity != BROKER_TOPIC_NAME_OK && validity != BROKER_TOPIC_NAME_INTERNAL) ||
         !json_is(starts, JSON_ARRAY) || !uuid_from_text(json_get_string(node, "id"), &out->id))
         return ERR_CORRUPT;
+    out->mask = (uint64_t)json_get_int(node, "mask");
     out->starts = arena_alloc_array(arena, starts->count, sizeof(*out->starts));
     if (!out->starts || !continuous_definition_name(out, stored, arena))
         return ERR_NO_MEMORY;

@@ -21,6 +21,7 @@ struct continuous_topic {
      * their beginning. */
     int64_t *starts;
     size_t start_count;
+    uint64_t mask; /* for an input: the id of the creator's mask when the query was created, or 0 */
 };
 
 struct continuous_definition {

@@ -221,12 +221,19 @@ static enum err records_read(struct continuous_partition *partition, struct cont
                                                 .partition = (int32_t)partition->index,
                                                 .offset = partition->position,
                                                 .offset_limit = partition->stable,
+                                                .mask = partition->input->mask,
                                                 .size_max = room_of(task, reads) / 2 + 1};
     struct collection collection = {.partition = partition, .read = read};
     size_t record_count, taken = 0;
     enum err err = continuous_port_fetch(task, &fetch, &reads->batches);
     if (err == ERR_OUT_OF_RANGE) /* the next look finds the new start of the log */
         return ERR_OK;
+    if (err == ERR_RECORD_INVALID)
+        return continuous_task_fail(
+            task, CONTINUOUS_HALT_ERROR,
+            "The creator's mask stops at a record that cannot be parsed, at offset %" PRId64
+            " of partition %u of %s.",
+            fetch.offset, partition->index, partition->input->stored->name);
     if (err)
         return damage_pass(&collection, err, store->offset_next);
     size_t count = batches_count(room_of(task, reads), &reads->batches, &record_count);

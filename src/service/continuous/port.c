@@ -328,6 +328,7 @@ static void fetch_serve(struct core *core, struct query_core_call *core_call)
                                               .is_committed = true,
                                               .read = {.offset = port->asked->offset,
                                                        .size_max = port->asked->size_max,
+                                                       .mask = port->asked->mask,
                                                        .want_one = true}};
     broker_routed_read(core, &port->fetch, port->asked->offset_limit);
 }

@@ -81,6 +81,7 @@ struct continuous_port_fetch {
     int64_t offset;
     int64_t offset_limit; /* later records are left out; 0 if the end is not known */
     size_t size_max;
+    uint64_t mask; /* for broker_read.mask */
 };
 /* Reads committed batches. They and port.fetch.read are valid until the next fetch or the end of
  * the job. Errors: those of broker_routed_read() and query_batches_fill(). */

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "broker/mask.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
 #include "service/continuous/task.h"
@@ -68,6 +69,14 @@ static bool may_publish(const struct continuous *continuous,
                broker_subject_view(continuous->options.view_prefix, output->stored, -1, memory));
 }
 
+static bool may_read(const struct continuous *continuous, const struct broker_caller *caller,
+                     struct slice stored)
+{
+    uint64_t mask;
+    return broker_tenant_has_topic(caller->principal, stored) &&
+           broker_mask_may_read(continuous->core, caller, stored, &mask);
+}
+
 static bool may_write(const struct continuous *continuous, const struct broker_caller *caller,
                       const struct continuous_topic *output)
 {
@@ -91,14 +100,34 @@ enum err continuous_rights_check(const struct continuous *continuous,
                                  const struct broker_caller *caller, struct diag *diag)
 {
     for (size_t i = 0; i < definition->input_count; i++)
-        if (!continuous_rights_allows(continuous, caller, SECURITY_ACL_READ,
-                                      definition->inputs[i].stored))
+        if (!may_read(continuous, caller, definition->inputs[i].stored))
             return deny(caller, "read", &definition->inputs[i], diag);
     if (!may_write(continuous, caller, &definition->target))
         return deny(caller, "write to", &definition->target, diag);
     if (definition->statement.options.on_error == SYNTAX_DEAD_LETTER &&
         !may_write(continuous, caller, &definition->dead))
         return deny(caller, "write to", &definition->dead, diag);
+    return ERR_OK;
+}
+
+enum err continuous_rights_check_masks(const struct continuous *continuous,
+                                       const struct continuous_definition *definition,
+                                       const struct operator_plan *plan,
+                                       const struct broker_caller *caller, struct diag *diag)
+{
+    const struct operator_summary *summary = operator_plan_summary(plan);
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct continuous_topic *input = &definition->inputs[i];
+        bool is_kept = strcmp(summary->kind, "pass") != 0 || summary->inputs[i].is_table;
+        if (!is_kept || input->mask == broker_mask_find(continuous->core, caller, input->stored))
+            continue;
+        diag_set(diag,
+                 "The state of the query holds the topic %s in another form than %.*s may read "
+                 "now, because a mask or an ACL has changed. Drop the query and create it again.",
+                 input->name, (int)caller->principal->name.size,
+                 (const char *)caller->principal->name.data);
+        return ERR_ACCESS;
+    }
     return ERR_OK;
 }
 
@@ -111,8 +140,12 @@ enum err continuous_rights_renew(const struct continuous_query *query, struct br
     *caller = (struct broker_caller){
         .principal = options->creator_find(options->creator_arg, creator), .by_subjects = true};
     memcpy(caller->address, creator->address, sizeof(caller->address));
-    if (caller->principal && continuous_rights_is_creator(query->definition, caller))
-        return continuous_rights_check(query->continuous, query->definition, caller, diag);
+    if (caller->principal && continuous_rights_is_creator(query->definition, caller)) {
+        enum err err = continuous_rights_check(query->continuous, query->definition, caller, diag);
+        return err ? err
+                   : continuous_rights_check_masks(query->continuous, query->definition,
+                                                   query->plan, caller, diag);
+    }
     diag_set(diag,
              "Its creator %.*s can no longer log in. CREATE OR REPLACE gives it a new creator.",
              (int)creator->name.size, (const char *)creator->name.data);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/mask.h"
 #include "service/continuous/rights.h"
 
 #define NS_PER_MS         UINT64_C(1000000)
@@ -264,6 +265,9 @@ static enum err authorize(struct continuous_task *task)
 {
     uint64_t now_ns = core_now_ns(task->core);
     enum err err = continuous_rights_renew(task->query, &task->caller, &task->diag);
+    for (size_t i = 0; !err && i < task->input_count; i++)
+        task->inputs[i].mask =
+            broker_mask_find(task->core, &task->caller, task->inputs[i].stored->stored);
     if (!err && now_ns >= task->limit_check_ns) {
         err = continuous_rights_check_state(task->query, &task->diag);
         task->limit_check_ns = err ? 0 : now_ns + SECOND_NS;

@@ -61,6 +61,7 @@ struct continuous_input {
     const struct operator_input *planned;
     struct query_source source; /* its topic is NULL if there is none of this name */
     struct query_decode decode;
+    uint64_t mask; /* the creator's, as of the last look; 0 if none */
     /* With planned->is_watermark_given: the status of the view before the last look. */
     int64_t view_watermark_ms;
     bool is_view_pending;
