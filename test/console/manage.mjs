@@ -300,5 +300,5 @@ async function cluster() {
   await act(`Move ${partition}…`, { Nodes: '1, 7' }, 'Move')
 }
 
-await run([login, groups, search, topics, streams, subscribe, schemas, encode, users],
-  [cluster, queries, masks])
+await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, users],
+  [cluster, masks])

@@ -68,6 +68,9 @@ class PagesTest(Case):
     def test_privacy(self):
         self.follow("privacy.md")
 
+    def test_stream_processing(self):
+        self.follow("stream-processing.md")
+
     def test_sizing(self):
         self.follow("sizing.md")
 

@@ -33,7 +33,9 @@ class Block:
         found = []
         for line in re.findall(r"(?:.*\\\n)*.*\n", self.text):
             if self.language == "sh":
-                if line.strip() and not line.startswith("#"):
+                if found and found[-1][0].startswith('leat sql "') and found[-1][0].count('"') % 2:
+                    found[-1][0] += line
+                elif line.strip() and not line.startswith("#"):
                     found.append([line, None])
             elif line.startswith("$ "):
                 found.append([line[2:], ""])
