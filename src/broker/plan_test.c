@@ -26,7 +26,7 @@ static const struct broker_setting_pair LAGS[] = {PAIR("min.compaction.lag.ms", 
 static struct broker_plan_topic topic_of(const char *name, int32_t partition_count,
                                          const struct broker_setting_pair *settings, size_t count)
 {
-    return (struct broker_plan_topic){slice_text(name), partition_count, settings, count};
+    return (struct broker_plan_topic){slice_text(name), partition_count, settings, count, false};
 }
 
 #define TOPIC(name, count, settings) topic_of(name, count, settings, COUNT_OF(settings))

@@ -30,7 +30,7 @@ only while such an object exists. A group in an account other than `$G` also has
 """
 
 
-def use(server):
+def use(server, http_port):
     """Creates an object or an event for every metric. Extend this when a metric is missing."""
     def leat(*words, check=True):
         subprocess.run([os.environ["LEAT"], *words, "--bootstrap", server.address, "--timeout",
@@ -39,6 +39,9 @@ def use(server):
     leat("produce", "t", "x")
     leat("group", "seek", "g", "t", "--to", "start", "--yes")
     leat("topic", "create", "t", check=False)  # an error response
+    leat("sql", "--http", f"127.0.0.1:{http_port}",
+         "CREATE MATERIALIZED VIEW v AS SELECT window_start, count(*) AS n "
+         "FROM TUMBLE(t, _timestamp, 1000) GROUP BY window_start")
     with contextlib.closing(jetstream.Client(server.nats_port)) as client:
         client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["S"]})
         client.must("CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {
@@ -83,7 +86,7 @@ def page():
     server = leatd.Server(nats=True, cores=1, config=f"http: 127.0.0.1:{port}\n")
     with contextlib.closing(server):
         server.start()
-        use(server)
+        use(server, port)
         text = INTRODUCTION + "".join(
             tables.table(path, introduction, ["metric", "type", "labels", "meaning"],
                          scrape(port, path)) for path, introduction in PAGES.items())
