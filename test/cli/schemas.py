@@ -4,6 +4,7 @@ import base64
 import json
 import unittest
 import urllib.request
+import zlib
 
 from lib import command
 from lib import sql
@@ -151,6 +152,43 @@ class SchemasTest(sql.SqlCase, command.CommandCase):
         self.assertEqual([base64.b64decode(one).hex() for one in answer["records"]],
                          [head + AVRO_HEX])
         self.assertIn("the field id is missing", answer["error"])
+
+    def encode(self, schema, value, query=""):
+        """Returns the payload in hex, or the error."""
+        subject = f"one-{zlib.crc32(schema.encode())}"
+        kind = "protobuf" if "syntax" in schema else "avro" if '"type"' in schema[:7] else "json"
+        self.register(subject, schema, "--type", kind)
+        with urllib.request.urlopen(
+                f"http://127.0.0.1:{self.http_port}/subjects/{subject}/versions/1/encode{query}",
+                json.dumps({"records": [value]}).encode(), timeout=command.TIMEOUT_S) as response:
+            answer = json.load(response)
+        return answer.get("error") or base64.b64decode(answer["records"][0])[5:].hex()
+
+    def test_values_that_are_refused(self):
+        for schema, value, words in (
+                ('syntax = "proto3"; package google.protobuf; '
+                 'message Int32Value { Int32Value value = 1; }', "1", "too complex"),
+                ('syntax = "proto3"; import "google/protobuf/timestamp.proto"; '
+                 'message A { google.protobuf.Timestamp t = 1; }', '{"t":1700000000000000}', "9999"),
+                ('{"type":"fixed","name":"F","size":4}', '"ab"', "expected 4 bytes, found 2"),
+                ('{"properties":{"id":{"type":"integer"}}}', ' {"id":"x"}', "field id: expected"),
+                ('{"not":{"required":["a"]},"properties":{"a":{"format":"date"}}}', '{"a":"x"}',
+                 'violates "not"'),
+                *(('{"type":"int","logicalType":"time-millis"}', time, "ISO 8601")
+                  for time in ('"00:30+01:00"', '"08:30.5"', '"12:00:61"'))):
+            self.assertIn(words, self.encode(schema, value))
+
+    def test_names_of_messages_and_fields(self):
+        schema = ('syntax = "proto3"; package p; message A { message B { int32 x = 1; } } '
+                  'message B { int32 x = 2 [json_name = "Y"]; }')
+        for message, value, payload in (("B", '{"x":1}', "02021001"), ("p.B", '{"Y":1}', "02021001"),
+                                        ("A.B", '{"x":1}', "0400000801")):
+            self.assertEqual(self.encode(schema, value, f"?message={message}"), payload)
+
+    def test_an_unchecked_keyword_refuses_nothing(self):
+        for schema, value in (('{"oneOf":[{"format":"date"},{"format":"email"}]}', '"a@b.c"'),
+                              ('{"not":{"contains":{"const":1}},"properties":{}}', "[2]")):
+            self.assertEqual(self.encode(schema, value), value.encode().hex())
 
     def test_life_of_a_subject(self):
         self.register("life/1", '"int"'.encode("utf-16"))

@@ -63,7 +63,8 @@ static bool integer_write(struct schemas_encoder *encoder, TYPE *type,
     if (value->kind != JSON_STRING || (!is_date && units == 0))
         return schemas_encode_integer(encoder, value, type->kind == SCHEMAS_AVRO_LONG, &number) &&
                long_write(encoder, number);
-    bool is_time = schemas_encode_time(value->text, &number, &nanos) &&
+    bool has_zone = memmem(logical.data, logical.size, "timestamp", 9) == logical.data;
+    bool is_time = schemas_encode_time(value->text, has_zone, &number, &nanos) &&
                    (value->text.data[4] == '-') == (type->logical == SCHEMAS_AVRO_TIME);
     if (is_date)
         return is_time && number % DAY_SECONDS == 0 && nanos == 0
@@ -72,8 +73,11 @@ static bool integer_write(struct schemas_encoder *encoder, TYPE *type,
     if (!is_time || nanos % (NANOS / units) != 0 ||
         __builtin_mul_overflow(number, units, &number) ||
         __builtin_add_overflow(number, nanos / (NANOS / units), &number))
-        return schemas_encode_expected(encoder, "an integer, or ISO 8601 in the type's precision",
-                                       value);
+        return schemas_encode_expected(
+            encoder,
+            has_zone ? "an integer, or ISO 8601 in the type's precision"
+                     : "an integer, or ISO 8601 in the type's precision without an offset",
+            value);
     return long_write(encoder, number);
 }
 

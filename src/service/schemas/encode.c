@@ -275,7 +275,7 @@ bool schemas_encode_decimal(struct schemas_encoder *encoder, const struct json_n
 
 /* --- times ------------------------------------------------------------------------------------ */
 
-bool schemas_encode_time(struct slice text, int64_t *out_seconds, int32_t *out_nanos)
+bool schemas_encode_time(struct slice text, bool has_zone, int64_t *out_seconds, int32_t *out_nanos)
 {
     char copy[48] = "";
     struct tm parts = {.tm_year = 70, .tm_mday = 1};
@@ -286,16 +286,19 @@ bool schemas_encode_time(struct slice text, int64_t *out_seconds, int32_t *out_n
     const char *at = copy[4] == '-' ? strptime(copy, "%Y-%m-%d", &parts) : copy;
     if (at && *at)
         at = strptime(at + (at != copy && *at == 'T'), "%H:%M", &parts);
-    if (at && *at == ':')
+    bool has_seconds = at && *at == ':';
+    if (has_seconds)
         at = strptime(at, ":%S", &parts);
     *out_nanos = 0;
-    if (at && *at == '.') {
+    if (has_seconds && at && *at == '.') {
         at++;
         for (int32_t unit = 100000000; unit > 0 && isdigit((uint8_t)*at); unit /= 10)
             *out_nanos += unit * (*at++ - '0');
     }
     if (at && *at)
         at = strptime(at, "%z", &zone);
+    if (parts.tm_sec > 59 || (zone.tm_gmtoff != 0 && !has_zone))
+        return false;
     int day = parts.tm_mday;
     *out_seconds = timegm(&parts) - zone.tm_gmtoff;
     return at == copy + text.size && parts.tm_mday == day;

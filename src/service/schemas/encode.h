@@ -11,8 +11,9 @@ struct schemas_encoder {
     struct arena arena;
     struct text *out;
     struct diag *diag;
-    struct text path;  /* the current field, such as "lines[2].price" */
-    size_t steps_left; /* bounds the search among the branches of unions */
+    struct text path;       /* the current field, such as "lines[2].price" */
+    size_t unchecked_count; /* JSON schemas that matched, but have a keyword that is not checked */
+    size_t steps_left;      /* bounds the search among the branches of unions */
     unsigned depth;
     bool has_cells; /* see struct schemas_encode_input */
     char decimal_mark;
@@ -61,8 +62,10 @@ NODISCARD bool schemas_encode_bytes(struct schemas_encoder *encoder, const struc
 NODISCARD bool schemas_encode_decimal(struct schemas_encoder *encoder,
                                       const struct json_node *value, const int32_t *scale,
                                       struct schemas_encode_decimal *out);
-/* Parses an ISO 8601 date, time of day, or both. The default time zone is UTC. */
-NODISCARD bool schemas_encode_time(struct slice text, int64_t *out_seconds, int32_t *out_nanos);
+/* Parses an ISO 8601 date, time of day, or both. The default time zone is UTC. Without has_zone, no
+ * other is accepted. */
+NODISCARD bool schemas_encode_time(struct slice text, bool has_zone, int64_t *out_seconds,
+                                   int32_t *out_nanos);
 
 struct schemas_avro;
 struct schemas_jsonschema;

@@ -11,13 +11,33 @@
 
 static bool node_check(struct schemas_encoder *encoder, NODE *node, const struct json_node *value);
 
+static bool has_unchecked_keyword(NODE *node)
+{
+    static const char *const keywords[] = {"format",
+                                           "if",
+                                           "contains",
+                                           "propertyNames",
+                                           "dependencies",
+                                           "dependentRequired",
+                                           "dependentSchemas",
+                                           "unevaluatedItems",
+                                           "unevaluatedProperties"};
+    for (size_t i = 0; i < COUNT_OF(keywords); i++)
+        if (json_get(node->json, keywords[i]))
+            return true;
+    return false;
+}
+
 static bool child_check(struct schemas_encoder *encoder, NODE *node, const struct json_node *value,
                         struct slice name, size_t index)
 {
     size_t mark;
     if (!schemas_encode_enter(encoder, name, index, &mark))
         return false;
+    size_t before = encoder->unchecked_count;
     bool is_valid = node_check(encoder, node, value);
+    encoder->unchecked_count =
+        is_valid ? encoder->unchecked_count + has_unchecked_keyword(node) : before;
     schemas_encode_leave(encoder, mark);
     return is_valid;
 }
@@ -172,6 +192,7 @@ static bool combination_check(struct schemas_encoder *encoder, NODE *node,
         node->kind == SCHEMAS_JSONSCHEMA_ALL || node->kind == SCHEMAS_JSONSCHEMA_REFERENCE;
     size_t tried_count = 0;
     size_t valid_count = 0;
+    size_t before = encoder->unchecked_count;
     for (size_t i = 0; i < node->count; i++) {
         if (!needs_all && node->parts[i]->kind == SCHEMAS_JSONSCHEMA_NULL &&
             value->kind != JSON_NULL)
@@ -183,6 +204,9 @@ static bool combination_check(struct schemas_encoder *encoder, NODE *node,
         if (node->kind == SCHEMAS_JSONSCHEMA_ANY && valid_count > 0)
             return true;
     }
+    /* A part that seems to match might fail a keyword that is not checked. */
+    if (encoder->unchecked_count > before)
+        return true;
     if (node->kind == SCHEMAS_JSONSCHEMA_NOT)
         return valid_count == 0 || schemas_encode_fail(encoder, "the value violates \"not\"");
     if (needs_all || valid_count == 1)

@@ -152,6 +152,15 @@ static bool serialize(const struct schemas_parsed *parsed, const struct schemas_
     }
 }
 
+/* Whether the text begins like an object or an array. */
+static bool is_nested(struct slice text)
+{
+    size_t at = 0;
+    while (at < text.size && text.data[at] <= ' ')
+        at++;
+    return at < text.size && memchr("{[", text.data[at], 2);
+}
+
 bool schemas_parsed_encode(const struct schemas_parsed *parsed,
                            const struct schemas_encode_input *input, struct text *out,
                            struct diag *diag)
@@ -175,10 +184,10 @@ bool schemas_parsed_encode(const struct schemas_parsed *parsed,
     /* A cell such as 123 is text, if the schema accepts text. */
     is_json &= !input->has_cells || (is_json && value->kind == JSON_OBJECT);
     bool is_encoded = is_json && serialize(parsed, input, &encoder, value);
-    bool is_nested = input->json.size > 0 && memchr("{[", input->json.data[0], 2);
+    bool is_delimited = (is_json && value->kind == JSON_STRING) || is_nested(input->json);
     if (!is_json)
         diag_set(diag, is_text ? "the text is not valid JSON" : "the text is not valid UTF-8");
-    if (!is_encoded && is_text && !is_nested) {
+    if (!is_encoded && is_text && !is_delimited) {
         out->size = start;
         encoder.diag = input->has_cells ? diag : NULL;
         is_encoded = serialize(parsed, input, &encoder, &bare);

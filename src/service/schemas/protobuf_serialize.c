@@ -12,6 +12,10 @@
 #define FIELD const struct schemas_protobuf_field
 #define NANOS 1000000000
 
+/* A google.protobuf.Timestamp is within the years 1 to 9999. */
+#define SECONDS_MIN INT64_C(-62135596800)
+#define SECONDS_MAX INT64_C(253402300799)
+
 enum wire { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_SIZED = 2, WIRE_FIXED32 = 5 };
 
 struct writer {
@@ -251,7 +255,15 @@ static struct slice camel_of(struct arena *arena, struct slice name)
     return camel ? slice_make(camel, size) : name;
 }
 
-/* Indexes the fields by name, and by the lower camel case name of Protobuf's JSON mapping. */
+static struct slice json_name_of(struct arena *arena, FIELD *field)
+{
+    for (const struct schemas_protobuf_option *at = field->options; at; at = at->next)
+        if (slice_equal_text(at->name, "json_name") && at->value.size >= 2)
+            return slice_make(at->value.data + 1, at->value.size - 2);
+    return camel_of(arena, field->name);
+}
+
+/* Indexes the fields by name, and by their name in Protobuf's JSON mapping. */
 static bool fields_index(struct schemas_encoder *encoder, BLOCK *block, struct schemas_names *out)
 {
     size_t count = 0;
@@ -263,8 +275,8 @@ static bool fields_index(struct schemas_encoder *encoder, BLOCK *block, struct s
     for (struct schemas_protobuf_field *field = block->fields; field; field = field->next)
         schemas_names_add(out, field->name, field);
     for (struct schemas_protobuf_field *field = block->fields; field; field = field->next)
-        if (memchr(field->name.data, '_', field->name.size))
-            schemas_names_add(out, camel_of(&encoder->arena, field->name), field);
+        if (field->options || memchr(field->name.data, '_', field->name.size))
+            schemas_names_add(out, json_name_of(&encoder->arena, field), field);
     schemas_names_sort(out);
     return true;
 }
@@ -339,10 +351,17 @@ static bool wrapped_write(struct writer *writer, BLOCK *block, int64_t number,
                           const struct json_node *value)
 {
     FIELD *field = block->fields;
+    size_t mark;
     while (field && field->number != number)
         field = field->next;
-    return field ? field_write(writer, block, &(struct assignment){field, value})
-                 : object_write(writer, block, value);
+    if (!field)
+        return object_write(writer, block, value);
+    /* A schema may define its own wrapper type that contains itself. */
+    if (!schemas_encode_enter(writer->encoder, SLICE_NULL, SIZE_MAX, &mark))
+        return false;
+    bool is_written = field_write(writer, block, &(struct assignment){field, value});
+    schemas_encode_leave(writer->encoder, mark);
+    return is_written;
 }
 
 static void nonzero_write(struct text *out, int64_t number, int64_t value)
@@ -368,10 +387,13 @@ static bool timestamp_write(struct writer *writer, const struct json_node *value
     if (json_to_int(value, &ms)) {
         seconds = ms / 1000 - (ms % 1000 < 0);
         nanos = (int32_t)((ms % 1000 + 1000) % 1000) * 1000000;
-    } else if (value->kind != JSON_STRING || !schemas_encode_time(value->text, &seconds, &nanos) ||
+    } else if (value->kind != JSON_STRING ||
+               !schemas_encode_time(value->text, true, &seconds, &nanos) ||
                value->text.data[4] != '-') {
         return schemas_encode_expected(writer->encoder, "milliseconds or an ISO 8601 time", value);
     }
+    if (seconds < SECONDS_MIN || seconds > SECONDS_MAX)
+        return schemas_encode_expected(writer->encoder, "a time in the years 1 to 9999", value);
     nonzero_write(writer->out, 1, seconds);
     nonzero_write(writer->out, 2, nanos);
     return true;
@@ -468,20 +490,39 @@ static bool message_write(struct writer *writer, BLOCK *block, const struct json
 
 /* --- message indexes -------------------------------------------------------------------------- */
 
-/* Finds a message of this file by its full or simple name. Appends its indexes, innermost first. */
-static BLOCK *message_find(BLOCK *parent, struct slice name, struct text *indexes)
+static bool is_named(BLOCK *block, struct slice name)
+{
+    if (name.size > block->full.size)
+        return false;
+    size_t start = block->full.size - name.size;
+    return (start == 0 || block->full.data[start - 1] == '.') &&
+           slice_equal(slice_make(block->full.data + start, name.size), name);
+}
+
+/* Returns the message with the shortest full name that ends in `name`, so that a nested message
+ * does not hide an outer one. */
+static BLOCK *message_find(BLOCK *parent, struct slice name)
+{
+    BLOCK *best = NULL;
+    for (BLOCK *block = parent->messages; block; block = block->next) {
+        BLOCK *found = is_named(block, name) ? block : message_find(block, name);
+        if (found && (!best || found->full.size < best->full.size))
+            best = found;
+    }
+    return best;
+}
+
+/* Appends the indexes of the message, innermost first. Returns false if it is not in `parent`. */
+static bool indexes_find(BLOCK *parent, BLOCK *message, struct text *indexes)
 {
     uint32_t index = 0;
     for (BLOCK *block = parent->messages; block; block = block->next, index++) {
-        bool is_match =
-            !name.data || slice_equal(block->full, name) || slice_equal(block->name, name);
-        BLOCK *found = is_match ? block : message_find(block, name, indexes);
-        if (found) {
+        if (block == message || indexes_find(block, message, indexes)) {
             text_add(indexes, slice_make(&index, sizeof(index)));
-            return found;
+            return true;
         }
     }
-    return NULL;
+    return false;
 }
 
 bool schemas_protobuf_serialize(const struct schemas_protobuf *file, struct slice message,
@@ -491,7 +532,8 @@ bool schemas_protobuf_serialize(const struct schemas_protobuf *file, struct slic
     struct text indexes;
     uint32_t index;
     text_init(&indexes);
-    BLOCK *block = message_find(&file->root, message, &indexes);
+    BLOCK *block = message.data ? message_find(&file->root, message) : file->root.messages;
+    (void)indexes_find(&file->root, block, &indexes);
     /* The indexes are zigzag varints. The first message has the short form of an empty list. */
     size_t count = block == file->root.messages ? 0 : indexes.size / sizeof(index);
     varint_write(encoder->out, count << 1);
