@@ -387,10 +387,11 @@ static enum cli_exit say_result(struct producing *p)
                             p->topic, p->topic);
         else if (p->err == RD_KAFKA_RESP_ERR__TIMED_OUT)
             fix = "leat doctor checks for causes such as a full disk; --timeout 1m waits longer";
+        bool is_partial = p->done > 0 && !cli_flags_has(&cli->flags, CLI_FLAG_TXN);
         /* After a fatal error, the error of each record only says that it was purged. */
-        enum cli_exit result = p->done > 0 ? CLI_PARTIAL
-                               : fatal     ? cli_client_exit(fatal)
-                                           : p->result;
+        enum cli_exit result = is_partial ? CLI_PARTIAL
+                               : fatal    ? cli_client_exit(fatal)
+                                          : p->result;
         if (p->failed + p->done == 1)
             return cli_fail(cli, result, fix, "the record was not written: %s", p->trouble);
         return cli_fail(cli, result, fix, "%" PRId64 " of %" PRId64 " records %s not written: %s",

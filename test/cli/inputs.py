@@ -74,6 +74,15 @@ class InputsTest(sql.SqlCase, command.CommandCase):
         done = command.run("127.0.0.1:1", *delete, f"bootstrap.servers={self.server.address}")
         self.assertEqual(done.code, command.OK, done.err)
 
+    def test_an_unknown_setting_does_not_stop_administration(self):
+        for setting in ("no.such=1", "word", f"brokers={self.server.address}"):
+            self.assertIn("is not one", self.leat_both("topic", "list", "-X", setting).err)
+            self.leat("produce", "unknown", "x", "-X", setting, code=command.USAGE)
+
+    def test_an_aborted_transaction_is_no_partial_success(self):
+        self.leat("produce", "aborted", "--txn", "t", "-X", "batch.num.messages=1",
+                  stdin=f"a\n{'x' * 2_000_000}\n", code=command.FAILED)
+
     def test_a_wrong_table_writes_nothing(self):
         for file, words in (('a,b\n"1\n",2\n3\n', "line 4 has 1 field, but the header on line 1"),
                             ('a,b\n1,"2\n', "line 2, field 2: the quote is never closed"),

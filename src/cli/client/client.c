@@ -31,6 +31,19 @@ static bool is_address(const char *name)
     return strcmp(name, "bootstrap.servers") == 0 || strcmp(name, "metadata.broker.list") == 0;
 }
 
+/* Commands that do not use librdkafka ignore an unknown setting. If it is meant to select another
+ * server, that would send the command to the wrong one. `value` is NULL if there is none. */
+static enum cli_exit report_unknown(struct cli *cli, const char *name, const char *value)
+{
+    bool is_server = strstr(name, "bootstrap") || strcmp(name, "brokers") == 0;
+    if (is_server && value && strcmp(value, cli->bootstrap) != 0)
+        return cli_fail(cli, CLI_USAGE, "-b selects the server", "unknown setting '%s'", name);
+    /* A word without a value may be part of a password. */
+    cli_note(cli, "Settings have the form KEY=VALUE and librdkafka's names; %s is not one.",
+             value ? name : "a word in -X or LEAT_PROPERTIES");
+    return CLI_OK;
+}
+
 enum cli_exit cli_client_apply_properties(struct cli *cli)
 {
     const char *given = cli_flags_text(&cli->flags, CLI_FLAG_BOOTSTRAP, NULL);
@@ -43,15 +56,9 @@ enum cli_exit cli_client_apply_properties(struct cli *cli)
         const char *name = cli_string(cli, slice_make(text, strcspn(text, "=")));
         const char *value = strchr(text, '=');
         conf = conf ? conf : rd_kafka_conf_new();
-        if (!value++ || !*name)
-            result =
-                cli_fail(cli, CLI_USAGE, "use the form -X KEY=VALUE", "invalid setting '%s'", text);
-        else if (rd_kafka_conf_set(conf, name, value, words, sizeof(words)) ==
-                 RD_KAFKA_CONF_UNKNOWN)
-            result = cli_fail(cli, CLI_USAGE,
-                              "-b selects the server; other settings have librdkafka's names, such "
-                              "as security.protocol, sasl.username and ssl.ca.location",
-                              "%s", words);
+        if (!value++ ||
+            rd_kafka_conf_set(conf, name, value, words, sizeof(words)) == RD_KAFKA_CONF_UNKNOWN)
+            result = report_unknown(cli, name, value);
         else if (is_address(name) && !given)
             cli->bootstrap = value;
         else if (is_address(name) && walk.flag > 0 && strcmp(value, given) != 0)
@@ -78,6 +85,11 @@ enum cli_exit cli_client_conf(struct cli *cli, rd_kafka_conf_t **out)
     const char *text;
     while (!result && (text = cli_property_next(cli, &walk)) != NULL) {
         const char *name = cli_string(cli, slice_make(text, strcspn(text, "=")));
+        if (!*name || !text[strlen(name)]) {
+            rd_kafka_conf_destroy(conf);
+            return cli_fail(cli, CLI_USAGE, "use the form -X KEY=VALUE", "invalid setting '%s'",
+                            text);
+        }
         if (!is_address(name))
             result = cli_client_set(cli, &conf, name, text + strlen(name) + 1);
     }

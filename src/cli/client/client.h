@@ -6,7 +6,7 @@
 
 #include "cli/term/cli.h"
 
-/* Refuses a setting that librdkafka does not know, and moves an address among the settings to
+/* Reports a setting that librdkafka does not know, and moves an address among the settings to
  * cli->bootstrap, so that all connections of a command go to one server. */
 enum cli_exit cli_client_apply_properties(struct cli *cli);
 /* Settings of a client: the bootstrap servers, a quiet log, and what -X says. */
