@@ -188,6 +188,17 @@ class UsersTest(SetupCase):
         self.assert_refused("one password for each", "SASL_PLAINTEXT", KAFKA_CLIENT_USERS="a,b",
                             KAFKA_CLIENT_PASSWORDS="a-secret")
 
+    def test_unusable_users_of_an_image_do_not_stop_the_start(self):
+        jaas = self.jaas(f'KafkaServer {{ {PLAIN} user_a="" user_b="b-secret"; }};')
+        for words, variables in (
+                ("KAFKA_CERTIFICATE_PASSWORD_FILE", {"KAFKA_CERTIFICATE_PASSWORD_FILE": "/none"}),
+                ("client.users", {"KAFKA_CLIENT_USERS": "alice"}), ("user 'a'", jaas)):
+            self.start("SASL_PLAINTEXT",
+                       **{**variables, "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN,SCRAM-SHA-256"})
+            self.assertFalse(self.logs_in("alice", "bitnami"))
+            self.assertIn(words, self.server.tail())
+        self.assertTrue(self.logs_in("b", "b-secret"))
+
     def test_the_image_closes_the_nats_port_of_a_secured_server(self):
         self.write("leatd", f"""#!/bin/sh
             [ "$1" = --check ] && exec {leatd.BINARY} "$@"
@@ -368,6 +379,14 @@ class OthersTest(SetupCase):
         self.assertEqual(self.partitions(), {})
         self.start("PLAINTEXT", KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND="true", **variables)
         self.assertEqual(self.partitions(), {"a": 1})
+
+    def test_bitnami_cluster_id_applies_to_a_new_directory(self):
+        first = "4L6g3nShT-eMCtK--X86sw"
+        for variables in ({"KAFKA_KRAFT_CLUSTER_ID": first}, {"KAFKA_CLUSTER_ID": "A" * 21 + "Q"}):
+            self.start("PLAINTEXT", **variables)
+            client = api.Client(self.port)
+            self.addCleanup(client.close)
+            self.assertEqual(client.ask("Metadata", topics=[])["cluster_id"], first)
 
     def test_create_topics_leaves_existing_topics_alone(self):
         self.start("PLAINTEXT", KAFKA_CREATE_TOPICS="a:2:1, b:3:1:compact,c:1:3,d/e:1:1,f:x,a:4:1")

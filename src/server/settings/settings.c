@@ -114,7 +114,7 @@ static enum err apply_properties(struct server_settings_load *load,
     enum err err = ERR_OK;
     settings->java.source = load->input->source;
     if (settings->has_kafka_variables)
-        err = server_settings_images_apply(settings, properties, load->diag);
+        err = server_settings_images_apply(settings, properties);
     err =
         err ? err : server_settings_providers_apply(properties, settings->java.source, load->diag);
     if (err)
@@ -159,8 +159,8 @@ static enum err apply_files(struct server_settings_load *load)
     if (!err && settings->has_kafka_variables) {
         const char *const *variables = load->input->source->variables;
         load->has_kafka_source = true;
-        settings->has_cluster_id =
-            server_settings_variables_cluster(variables, &settings->report, &settings->cluster_id);
+        settings->has_cluster_id = server_settings_variables_cluster(
+            load->input->source, &settings->report, &settings->cluster_id);
         err = server_settings_variables(&properties, variables);
     } else if (!err && !settings->is_nats_server && load->input->source) {
         err = look_for_variables(load);

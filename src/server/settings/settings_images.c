@@ -107,12 +107,18 @@ static enum err set_default(struct server_settings *settings, struct conf_proper
 }
 
 static enum err apply_variable(struct server_settings *settings, struct conf_properties *properties,
-                               const struct variable *variable, struct diag *diag)
+                               const struct variable *variable)
 {
     const char *path = server_settings_variables_get(settings->java.source, variable->file_name);
     const char *value = server_settings_variables_get(settings->java.source, variable->name);
     struct conf_place place = {.file = path ? variable->file_name : variable->name};
-    enum err err = path ? read_value(settings, path, &place, &value, diag) : ERR_OK;
+    struct diag why = {""};
+    enum err err = path ? read_value(settings, path, &place, &value, &why) : ERR_OK;
+    if (err == ERR_INVALID) { /* the image also continues without the file */
+        server_diagnostics_ignored_once(&settings->report, place.file, why.text, &place);
+        place.file = variable->name;
+        err = ERR_OK;
+    }
     for (size_t i = 0; i < COUNT_OF(variable->settings) && variable->settings[i] && !err; i++)
         err = set_default(settings, properties, variable->settings[i], value, &place);
     return err;
@@ -132,7 +138,7 @@ static enum err apply_auth(struct server_settings *settings, struct conf_propert
 }
 
 enum err server_settings_images_apply(struct server_settings *settings,
-                                      struct conf_properties *properties, struct diag *diag)
+                                      struct conf_properties *properties)
 {
     enum err err = ERR_OK;
     for (const char *const *at = settings->java.source->variables; at && *at && !err; at++) {
@@ -143,7 +149,7 @@ enum err server_settings_images_apply(struct server_settings *settings,
             err = apply_auth(settings, properties, name, *at + name.size + 1);
     }
     for (size_t i = 0; i < COUNT_OF(bitnami) && !err; i++)
-        err = apply_variable(settings, properties, &bitnami[i], diag);
+        err = apply_variable(settings, properties, &bitnami[i]);
     return err;
 }
 

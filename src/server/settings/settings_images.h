@@ -7,11 +7,10 @@
 
 /* Returns whether server_settings_images_apply() reads the variable of this name. */
 bool server_settings_images_owns(struct slice name);
-/* Translates Bitnami's variables into settings that properties does not have yet. On ERR_INVALID,
- * diag names the variable. */
+/* Translates Bitnami's variables into settings that properties does not have yet. May return
+ * ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_images_apply(struct server_settings *settings,
-                                                struct conf_properties *properties,
-                                                struct diag *diag);
+                                                struct conf_properties *properties);
 /* Looks for a file, such as "certs/kafka.keystore.jks", in Bitnami's configuration directories.
  * *out is NULL if it is in none or the variables are not Bitnami's. May return ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_images_file(struct server_settings *settings, const char *name,

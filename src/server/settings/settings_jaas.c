@@ -81,8 +81,9 @@ static enum err load(struct server_settings *settings, struct diag *diag)
     jaas->is_read = true;
     enum err err =
         conf_encoding_read(settings->java.source, jaas->path, &settings->arena, &text, &why);
-    if (err == ERR_NOT_FOUND) {
-        diag_set(&jaas->why, "; the JAAS file %.200s does not exist", jaas->path);
+    if (err == ERR_NOT_FOUND || err == ERR_ACCESS) {
+        diag_set(&jaas->why, "; the JAAS file %.200s %s", jaas->path,
+                 err == ERR_ACCESS ? "is not readable" : "does not exist");
         server_diagnostics_ignored_once(&settings->report, PROPERTY, jaas->why.text + 2,
                                         &jaas->origin);
         return ERR_OK;

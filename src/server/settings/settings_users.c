@@ -20,6 +20,8 @@ struct walk {
     struct server_sasl *sasl;
     struct kafka_sasl_user *users;
     struct diag *diag;
+    bool
+        skips_invalid; /* a user of the JAAS file or of Bitnami's variables causes only a warning */
 };
 
 /* Makes room for count more users. */
@@ -49,15 +51,22 @@ static enum err add_user(const struct walk *walk, const struct kafka_sasl_user *
         why = "the password is empty";
     else if (other && other->password.data && !slice_equal(other->password, user->password))
         why = "NATS has a user of this name with another password: use one password per name";
+    bool is_skipped = why && walk->skips_invalid;
     for (size_t i = 0; i < sasl->user_count && !why; i++)
         if (slice_equal(sasl->users[i].name, name)) {
             if (slice_equal(sasl->users[i].password, user->password))
                 return ERR_OK;
             why = "duplicate user with different passwords";
         }
-    if (why)
-        return conf_complain(walk->diag, place, "user '%.*s': %s", (int)MIN(name.size, SHOWN),
-                             name.data ? (const char *)name.data : "", why);
+    if (why) {
+        struct diag shown;
+        diag_set(&shown, "user '%.*s'", (int)MIN(name.size, SHOWN),
+                 name.data ? (const char *)name.data : "");
+        if (!is_skipped)
+            return conf_complain(walk->diag, place, "%s: %s", shown.text, why);
+        server_diagnostics_ignored_once(&walk->settings->report, shown.text, why, place);
+        return ERR_OK;
+    }
     walk->users[sasl->user_count] = *user;
     /* The hash of a NATS password must not itself work as a password on the Kafka port. */
     walk->users[sasl->user_count++].is_plaintext &= !other;
@@ -136,7 +145,11 @@ static enum err add_clients(struct walk *walk)
     struct slice names = users ? users->value.text : SLICE_LITERAL("user");
     struct slice passwords = secrets ? secrets->value.text : SLICE_NULL;
     size_t count = count_words(names);
-    if (!users && !secrets)
+    if (users && !secrets)
+        server_diagnostics_ignored_once(
+            &walk->settings->report, "client.users",
+            "KAFKA_CLIENT_PASSWORDS is not set, and Leat has no default password", &users->place);
+    if (!secrets)
         return ERR_OK;
     const struct conf_place *place = users ? &users->place : &secrets->place;
     if (count != count_words(passwords) || count > USERS_MAX)
@@ -272,6 +285,7 @@ enum err server_settings_users(struct server_settings *settings,
     if (!err && input->setting)
         err = add_module(&walk, &input->module, &input->setting->value.place, true);
     bool has_own = settings->kafka_users || sasl->user_count > 0;
+    walk.skips_invalid = true;
     if (!err && !has_own && input->has_plain && input->allows_file)
         err = add_file(&walk);
     /* Beside a JAAS file, Bitnami's variables define only SCRAM users. */

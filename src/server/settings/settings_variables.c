@@ -31,6 +31,8 @@ static const char *const others[] = {
     "ZOOKEEPER_CLIENT_CNXN_SOCKET",
     "CREATE_TOPICS", /* read by settings_topics.c */
     "CREATE_TOPICS_SEPARATOR",
+    "CLUSTER_ID",
+    "KRAFT_CLUSTER_ID",
 };
 
 static bool is_other(struct slice name)
@@ -184,28 +186,26 @@ enum err server_settings_variables(struct conf_properties *properties, const cha
     return err ? err : listen_as_advertised(properties);
 }
 
-bool server_settings_variables_cluster(const char *const *variables,
+bool server_settings_variables_cluster(const struct conf_source *source,
                                        struct server_diagnostics *report, struct uuid *out)
 {
-    static const char name[] = "CLUSTER_ID=";
-    static const struct server_diagnostics_note note = {
-        .name = "CLUSTER_ID",
-        .words = "it is not a base64 UUID (kafka-storage.sh random-uuid creates one): Leat creates "
-                 "its own",
-        .place = {.file = "CLUSTER_ID"},
-    };
-    const char *value = NULL;
-    for (; variables && *variables; variables++)
-        if (strncmp(*variables, name, sizeof(name) - 1) == 0)
-            value = *variables + sizeof(name) - 1;
-    struct slice text = slice_text(value);
+    static const char *const names[] = {"CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"};
+    struct conf_place place = {0};
+    struct slice text = SLICE_NULL;
+    for (size_t i = 0; i < COUNT_OF(names) && !text.data; i++) {
+        place.file = names[i];
+        text = slice_text(server_settings_variables_get(source, names[i]));
+    }
     while (text.size > 0 && text.data[text.size - 1] == '=')
         text.size--; /* strip base64 padding */
     if (text.size == 0)
         return false;
     if (uuid_from_text(text, out))
         return true;
-    server_diagnostics_ignored(report, &note);
+    server_diagnostics_ignored_once(
+        report, place.file,
+        "it is not a base64 UUID (kafka-storage.sh random-uuid creates one): Leat creates its own",
+        &place);
     return false;
 }
 

@@ -12,9 +12,9 @@
  * ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_variables(struct conf_properties *properties,
                                              const char *const *variables);
-/* Reads the cluster id from CLUSTER_ID. Returns false if it is unset or not in Kafka's format; the
- * latter is reported as ignored. */
-bool server_settings_variables_cluster(const char *const *variables,
+/* Reads the cluster id from CLUSTER_ID or Bitnami's variables. Returns false if it is unset or not
+ * in Kafka's format; the latter is reported as ignored. */
+bool server_settings_variables_cluster(const struct conf_source *source,
                                        struct server_diagnostics *report, struct uuid *out);
 /* Returns the value of an environment variable, or NULL if it is not set. source may be NULL. */
 const char *server_settings_variables_find(const struct conf_source *source, const char *name);
