@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "lib/base/subject.h"
+#include "service/console/nats_line.h"
 #include "service/console/relay.h"
 
 #define REPLY_SIZE_MAX   ((size_t)128 << 20)
@@ -17,7 +18,6 @@
 #define BACKLOG_SIZE_MAX ((size_t)1 << 20)  /* unread output above which messages are skipped */
 #define RATE_MAX         1000               /* messages in a second; further ones are skipped */
 #define HEARTBEAT_TICKS  15
-#define LINE_WORDS_MAX   6
 
 struct nats_relay {
     struct console_relay relay;
@@ -116,42 +116,31 @@ static void respond(struct console_relay *relay, const struct message *reply)
 
 /* --- input from this server's NATS front end -------------------------------------------------- */
 
-/* The line is "MSG subject sid [reply] size" or "HMSG subject sid [reply] header_size size". */
 static struct conn_taken take_message(struct nats_relay *nats, struct slice line,
                                       struct slice bytes)
 {
-    struct slice words[LINE_WORDS_MAX] = {{0}};
-    size_t count = 0, number_count = line.data[0] == 'H' ? 2 : 1;
-    uint64_t size = 0, header_size = 0;
-    for (size_t at = 0; at < line.size && count < LINE_WORDS_MAX; count++) {
-        const uint8_t *blank = memchr(line.data + at, ' ', line.size - at);
-        words[count] =
-            slice_make(line.data + at, blank ? (size_t)(blank - line.data) - at : line.size - at);
-        at += words[count].size + 1;
-    }
-    if (count < 3 + number_count || !text_parse_u64(words[count - 1], &size) ||
-        (number_count == 2 && !text_parse_u64(words[count - 2], &header_size)) ||
-        header_size > size) {
+    struct console_nats_line head;
+    if (!console_nats_line_parse(line, &head)) {
         console_relay_fail(&nats->relay, 502, "A message could not be parsed.");
         return (struct conn_taken){.consumed = bytes.size};
     }
     size_t start = line.size + 2;
-    size_t kept = MIN(size, nats->relay.tick ? SHOWN_SIZE_MAX : REPLY_SIZE_MAX);
+    size_t kept = MIN(head.size, nats->relay.tick ? SHOWN_SIZE_MAX : REPLY_SIZE_MAX);
     if (bytes.size < start + kept)
         return (struct conn_taken){.wanted = start + kept};
-    size_t header_kept = MIN(header_size, kept);
+    size_t header_kept = MIN(head.header_size, kept);
     const struct message message = {
-        .subject = words[1],
-        .reply = count > 3 + number_count ? words[3] : SLICE_NULL,
+        .subject = head.subject,
+        .reply = head.reply,
         .header = slice_make(bytes.data + start, header_kept),
         .data = slice_make(bytes.data + start + header_kept, kept - header_kept),
-        .size = size - header_size,
+        .size = head.size - head.header_size,
     };
     if (nats->relay.tick)
         stream_message(nats, &message);
     else
         respond(&nats->relay, &message);
-    nats->unread = size - kept + 2;
+    nats->unread = head.size - kept + 2;
     return (struct conn_taken){.consumed = start + kept};
 }
 
