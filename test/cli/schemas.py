@@ -169,7 +169,8 @@ class SchemasTest(sql.SqlCase, command.CommandCase):
                 ('syntax = "proto3"; package google.protobuf; '
                  'message Int32Value { Int32Value value = 1; }', "1", "too complex"),
                 ('syntax = "proto3"; import "google/protobuf/timestamp.proto"; '
-                 'message A { google.protobuf.Timestamp t = 1; }', '{"t":1700000000000000}', "9999"),
+                 'message A { google.protobuf.Timestamp t = 1; }', '{"t":1700000000000000}',
+                 "years 1 to 9999"),
                 ('{"type":"fixed","name":"F","size":4}', '"ab"', "expected 4 bytes, found 2"),
                 ('{"properties":{"id":{"type":"integer"}}}', ' {"id":"x"}', "field id: expected"),
                 ('{"not":{"required":["a"]},"properties":{"a":{"format":"date"}}}', '{"a":"x"}',
@@ -181,7 +182,8 @@ class SchemasTest(sql.SqlCase, command.CommandCase):
     def test_names_of_messages_and_fields(self):
         schema = ('syntax = "proto3"; package p; message A { message B { int32 x = 1; } } '
                   'message B { int32 x = 2 [json_name = "Y"]; }')
-        for message, value, payload in (("B", '{"x":1}', "02021001"), ("p.B", '{"Y":1}', "02021001"),
+        for message, value, payload in (("B", '{"x":1}', "02021001"),
+                                        ("p.B", '{"Y":1}', "02021001"),
                                         ("A.B", '{"x":1}', "0400000801")):
             self.assertEqual(self.encode(schema, value, f"?message={message}"), payload)
 
