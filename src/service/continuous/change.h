@@ -26,7 +26,7 @@ struct continuous_change {
     size_t step;       /* the next topic to create or delete, or the next task to fence */
     struct text value; /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
-    struct broker_setting_pair settings[6];
+    struct broker_setting_pair settings[10];
     union {
         struct broker_call enter;
         struct broker_append append;

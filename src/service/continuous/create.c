@@ -222,14 +222,24 @@ static enum err target_find(struct continuous_change *change, struct continuous_
     return err;
 }
 
+/* Chooses the id and the hidden name of a topic that only the query's tasks use. */
+static bool hidden_reserve(struct continuous_change *change, const char *suffix,
+                           struct continuous_topic *out)
+{
+    char state[CONTINUOUS_PORT_NAME_SIZE], name[2 * CONTINUOUS_PORT_NAME_SIZE];
+    out->id = id_new(change->continuous->core);
+    (void)continuous_port_state_name(&change->draft.state.id, state);
+    (void)snprintf(name, sizeof(name), "%s%s", state, suffix);
+    return continuous_definition_name(out, slice_text(name), &change->arena);
+}
+
 static enum err topics_choose(struct continuous_change *change)
 {
     struct continuous_definition *draft = &change->draft;
-    char state[CONTINUOUS_PORT_NAME_SIZE];
     draft->phase = CONTINUOUS_CREATING;
-    draft->state.id = id_new(change->continuous->core);
-    if (!continuous_definition_name(
-            &draft->state, continuous_port_state_name(&draft->state.id, state), &change->arena))
+    if (!hidden_reserve(change, "", &draft->state) ||
+        (operator_plan_summary(change->plan)->is_split &&
+         !hidden_reserve(change, ".by-key", &draft->by_key)))
         return fail_with_diag(change, ERR_NO_MEMORY);
     if (change->statement.object == SYNTAX_SINK)
         return target_find(change, &draft->target);
@@ -326,9 +336,6 @@ static enum err check_rights(struct continuous_change *change)
 
 static enum err check(struct continuous_change *change)
 {
-    if (change->statement.options.parallelism > 1)
-        return continuous_change_fail(change, ERR_INVALID,
-                                      "A parallelism above 1 is not supported.");
     change->draft.plan = operator_plan_saved(change->plan);
     enum err err = change->query ? check_replacement(change) : topics_choose(change);
     if (!err)

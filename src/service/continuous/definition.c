@@ -7,7 +7,7 @@
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
 //    "paused":true, "skips":N, "plan":BASE64, "partitions":N,
-//    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "inputs":[TOPIC, ...]}
+//    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...]}
 //   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
@@ -73,6 +73,7 @@ void continuous_definition_encode(const struct continuous_definition *definition
         topic_encode(w, "target", &definition->target);
         topic_encode(w, "dead", &definition->dead);
         topic_encode(w, "state", &definition->state);
+        topic_encode(w, "by_key", &definition->by_key);
         json_array(w, "inputs");
         for (size_t i = 0; i < definition->input_count; i++)
             topic_encode(w, NULL, &definition->inputs[i]);
@@ -151,6 +152,7 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
 {
     struct arena *arena = &out->arena;
     const struct json_node *inputs = json_get(root, "inputs"), *dead = json_get(root, "dead");
+    const struct json_node *by_key = json_get(root, "by_key");
     int64_t partition_count = json_get_int(root, "partitions");
     if (!json_is(inputs, JSON_ARRAY) || inputs->count > OPERATOR_INPUTS_MAX ||
         partition_count < 1 || partition_count > INT32_MAX)
@@ -167,6 +169,8 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
         err = topic_decode(json_get(root, "state"), arena, &out->state);
     if (!err && dead)
         err = topic_decode(dead, arena, &out->dead);
+    if (!err && by_key)
+        err = topic_decode(by_key, arena, &out->by_key);
     for (const struct json_node *input = inputs->first; input && !err; input = input->next)
         err = topic_decode(input, arena, &out->inputs[out->input_count++]);
     return err;

@@ -38,6 +38,7 @@ struct continuous_definition {
     struct continuous_topic target;
     struct continuous_topic dead;
     struct continuous_topic state;
+    struct continuous_topic by_key;  /* only if the query has two stages */
     struct continuous_topic *inputs; /* in the order of operator_summary.inputs */
     size_t input_count;
 };
@@ -61,8 +62,9 @@ struct continuous_counts {
 /* The record that a task stores with each step, besides the state of its operator. */
 struct continuous_progress {
     struct continuous_counts counts;
-    int64_t skip_count;                         /* the agreements to skip that it has used */
-    struct uuid topic_ids[OPERATOR_INPUTS_MAX]; /* the topics to which the positions belong */
+    int64_t skip_count; /* the agreements to skip that it has used */
+    /* The topics to which the positions belong: the inputs, and then the by-key topic. */
+    struct uuid topic_ids[OPERATOR_INPUTS_MAX + 1];
 };
 
 void continuous_definition_encode_progress(const struct continuous_progress *progress,

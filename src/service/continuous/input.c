@@ -334,14 +334,16 @@ static enum err partitions_read(struct continuous_task *task, struct continuous_
                                                      (i + task->rotation) % task->partition_count};
     }
     qsort(candidates, count, sizeof(*candidates), candidate_compare);
-    bool are_tables_whole = true;
+    /* Whatever is read ahead of an unfinished partition would only wait in the state. */
+    bool waits = operator_plan_summary(task->query->plan)->waits;
+    bool may_read_streams = true;
     enum err err = ERR_OK;
     for (size_t i = 0; i < count && !err; i++) {
         bool is_table = candidates[i].partition->input->planned->is_table;
         err = partition_read(candidates[i].partition, reads,
                              !task->result.has_more && room_of(task, reads) > 0 &&
-                                 (is_table || are_tables_whole));
-        are_tables_whole = is_table ? reads->is_whole : are_tables_whole;
+                                 (is_table || may_read_streams));
+        may_read_streams = is_table || waits ? reads->is_whole : may_read_streams;
     }
     return err;
 }

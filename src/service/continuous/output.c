@@ -380,7 +380,10 @@ enum err continuous_output_build(struct continuous_task *task)
     building_init(&building, task);
     task->progress.counts.records_in += (int64_t)result->record_count;
     for (size_t i = 0; i < result->output_count && !err; i++)
-        err = output_add(&building, &result->outputs[i]);
+        err = task->role == OPERATOR_SPLIT
+                  ? record_add(task, &task->by_key, (uint32_t)result->outputs[i].partition,
+                               &result->outputs[i].record)
+                  : output_add(&building, &result->outputs[i]);
     for (size_t i = 0; i < result->dead_letter_count && !err; i++)
         err = dead_letter_add(&building, &result->dead_letters[i].record);
     for (size_t i = 0; i < result->change_count && !err; i++)
@@ -394,6 +397,7 @@ enum err continuous_output_build(struct continuous_task *task)
     destination_end(&task->target);
     destination_end(&task->dead);
     destination_end(&task->state);
+    destination_end(&task->by_key);
     size_t size = size_of(&task->batches) + size_of(&task->outbox);
     if (err || !budget_charge_passing(task->job.meter.memory->budget, size))
         return err ? err : ERR_NO_MEMORY;

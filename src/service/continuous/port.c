@@ -225,6 +225,25 @@ void continuous_port_deliver(struct continuous_task *task)
     batch_append(batch, deliver_done);
 }
 
+/* --- the by-key topic ------------------------------------------------------------------------- */
+
+/* After an error, the trim that follows the next step deletes these records too. */
+static void trim_done(struct broker_call *call)
+{
+    continuous_task_done(TASK_OF(call, trim.call), ERR_OK);
+}
+
+void continuous_port_trim(struct continuous_task *task)
+{
+    const struct continuous_partition *own = &task->partitions[task->partition_count - 1];
+    task->port.trim = (struct broker_trim){.call.done = trim_done, .offset = own->position};
+    if (own->position > own->log_start)
+        broker_trim(task->core, broker_partition_at(task->by_key.topic, (int32_t)own->index),
+                    &task->port.trim);
+    else
+        continuous_task_done(task, ERR_OK);
+}
+
 /* --- offsets and watches ---------------------------------------------------------------------- */
 
 static void looks_done(struct broker_routed_batch *looks)

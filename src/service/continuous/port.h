@@ -39,6 +39,7 @@ struct continuous_port {
         struct transaction_init init;
         struct transaction_add add;
         struct transaction_end end;
+        struct broker_trim trim;
     };
     struct broker_routed_batch looks;
     size_t armed_count; /* watches */
@@ -57,7 +58,7 @@ struct slice continuous_port_transactional_id(const struct uuid *state_id, uint3
 void continuous_port_fence(struct core *core, struct slice id, struct transaction_init *init,
                            void (*done)(struct broker_call *call));
 
-/* --- On core 0. Each of these four ends with continuous_task_done(). --- */
+/* --- On core 0. Each of these five ends with continuous_task_done(). --- */
 /* Takes the task's transactional id. */
 void continuous_port_claim(struct continuous_task *task);
 /* Finds the current offsets of all partitions of the inputs. */
@@ -66,6 +67,8 @@ void continuous_port_look(struct continuous_task *task);
 void continuous_port_commit(struct continuous_task *task);
 /* Appends the first batch of the outbox to the target, then deletes it from the state topic. */
 void continuous_port_deliver(struct continuous_task *task);
+/* Deletes the records of the by-key topic that a keyed task has committed. */
+void continuous_port_trim(struct continuous_task *task);
 
 /* Has continuous_task_wake() called when an input grows beyond what the last look found. */
 void continuous_port_watch(struct continuous_task *task);

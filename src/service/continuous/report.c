@@ -28,7 +28,8 @@ struct summary {
     int64_t state_size;
     double in_rate;
     double out_rate;
-    const struct continuous_status *behind; /* the task with the lowest watermark, or NULL */
+    int64_t watermark_ms;
+    const struct continuous_status *behind; /* the task that holds the watermark back, or NULL */
 };
 
 static void task_add(struct summary *summary, const struct continuous_status *status, int64_t now)
@@ -44,7 +45,8 @@ static void task_add(struct summary *summary, const struct continuous_status *st
     summary->counts.skipped += status->counts.skipped;
     summary->lag = summary->lag < 0 || status->lag < 0 ? -1 : summary->lag + status->lag;
     summary->state_size += (int64_t)status->state_size;
-    if (!summary->behind || status->watermark_ms < summary->behind->watermark_ms)
+    if (status->behind_partition >= 0 &&
+        (!summary->behind || status->watermark_ms < summary->behind->watermark_ms))
         summary->behind = status;
     for (size_t i = 0; i < COUNT_OF(status->seconds); i++) {
         if (now - status->seconds[i].second >= CONTINUOUS_TASK_RATE_SECONDS)
@@ -61,7 +63,8 @@ static struct summary summary_of(struct continuous_query *query)
     struct summary summary = {.state =
                                   has_tasks ? CONTINUOUS_STATE_RUNNING : CONTINUOUS_STATE_STARTING,
                               .is_known = has_tasks,
-                              .lag = has_tasks ? 0 : -1};
+                              .lag = has_tasks ? 0 : -1,
+                              .watermark_ms = continuous_parallel_watermark(query, false)};
     for (size_t i = 0; i < query->task_count; i++)
         task_add(&summary, &query->tasks[i].status, now);
     if (query->definition->phase == CONTINUOUS_DROPPING) {
@@ -76,11 +79,6 @@ static struct summary summary_of(struct continuous_query *query)
         summary.reason = query->problem.text;
     }
     return summary;
-}
-
-static int64_t watermark_of(const struct summary *summary)
-{
-    return summary->behind ? summary->behind->watermark_ms : OPERATOR_NO_TIME;
 }
 
 /* --- system tables ---------------------------------------------------------------------------- */
@@ -151,7 +149,6 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     struct summary summary = summary_of(query);
     bool has_dead = statement->options.on_error == SYNTAX_DEAD_LETTER;
     bool is_held = query->plan && operator_plan_summary(query->plan)->waits && summary.behind &&
-                   summary.behind->behind_partition >= 0 &&
                    summary.behind->behind_input < definition->input_count;
     query_rows_add_text(rows, statement->name);
     query_rows_add_text(rows, slice_text(statement->object == SYNTAX_VIEW ? "view" : "sink"));
@@ -170,7 +167,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     number_add(rows, summary.is_known, summary.counts.dead_letters);
     number_add(rows, summary.is_known, summary.counts.skipped);
     query_rows_add_text(rows, slice_text(has_dead ? definition->dead.name : NULL));
-    number_add(rows, watermark_of(&summary) != OPERATOR_NO_TIME, watermark_of(&summary));
+    number_add(rows, summary.watermark_ms != OPERATOR_NO_TIME, summary.watermark_ms);
     query_rows_add_text(
         rows, slice_text(is_held ? definition->inputs[summary.behind->behind_input].name : NULL));
     number_add(rows, is_held, is_held ? summary.behind->behind_partition : 0);
@@ -255,10 +252,10 @@ static void samples_add(struct text *out, enum family family, struct continuous_
             text_add_format(out, ",state=\"%s\"} %d\n", states[i], i == summary.state);
         }
     } else if (family == WATERMARK) {
-        if (watermark_of(&summary) == OPERATOR_NO_TIME)
+        if (summary.watermark_ms == OPERATOR_NO_TIME)
             return;
         sample_begin(out, family, query->definition);
-        text_add_format(out, "} %.3f\n", (double)watermark_of(&summary) / 1000);
+        text_add_format(out, "} %.3f\n", (double)summary.watermark_ms / 1000);
     } else if (summary.is_known && values[family] >= 0) {
         sample_begin(out, family, query->definition);
         text_add_format(out, "} %" PRId64 "\n", values[family]);

@@ -47,7 +47,6 @@ static int64_t wall_ms(const struct continuous_task *task)
 /* Begins the restore at the file's mark. */
 static void begin(struct continuous_task *task)
 {
-    const struct continuous_definition *definition = task->query->definition;
     int64_t now_ms = wall_ms(task);
     task->mark = operator_mark(task->evaluator);
     if (task->mark.offset == 0)
@@ -56,8 +55,8 @@ static void begin(struct continuous_task *task)
         now_ms - task->mark.time_ms > task->state.topic->config->delete_retention_ms / 2;
     task->restore_offset = task->mark.offset;
     task->progress = (struct continuous_progress){0};
-    for (size_t i = 0; i < definition->input_count; i++)
-        task->progress.topic_ids[i] = definition->inputs[i].id;
+    for (size_t i = 0; i < task->input_count; i++)
+        task->progress.topic_ids[i] = task->inputs[i].stored->id;
     continuous_output_clear(task);
 }
 
@@ -65,12 +64,13 @@ static enum err file_open(struct continuous_task *task)
 {
     struct os *os = task->job.meter.os;
     const struct broker_topic *target = task->target.topic;
+    uint32_t parallelism = task->query->definition->statement.options.parallelism;
     int32_t size_max = target ? target->config->max_message_bytes : 0;
     struct operator_options options = {.plan = task->query->plan,
                                        .vfs = "leat",
                                        .meter = &task->job.meter,
-                                       .stage = OPERATOR_WHOLE,
-                                       .task_index = task->index,
+                                       .stage = task->role,
+                                       .task_index = task->index % parallelism,
                                        .cache_size = task->cache_size,
                                        .step_size = task->step_size,
                                        .record_size_max =

@@ -130,14 +130,15 @@ static void phase_store(struct continuous_change *change, enum continuous_phase 
 
 /* --- creating --------------------------------------------------------------------------------- */
 
-enum own_topic { OWN_DEAD, OWN_TARGET, OWN_STATE, OWN_COUNT };
+enum own_topic { OWN_DEAD, OWN_TARGET, OWN_STATE, OWN_BY_KEY, OWN_COUNT };
 
 static const struct continuous_topic *own_topic(const struct continuous_change *change)
 {
     const struct continuous_definition *definition = change->query->definition;
     return change->step == OWN_DEAD     ? &definition->dead
            : change->step == OWN_TARGET ? &definition->target
-                                        : &definition->state;
+           : change->step == OWN_STATE  ? &definition->state
+                                        : &definition->by_key;
 }
 
 static bool exists(const struct continuous_change *change, const struct continuous_topic *topic)
@@ -158,10 +159,12 @@ static size_t settings_fill(struct continuous_change *change)
     *at++ = SETTING("leat.durability", "fsync");
     if (change->step != OWN_TARGET)
         *at++ = SETTING("max.message.bytes", "2147483647");
-    if (is_compacted) /* the active segment is not compacted */
+    if (is_compacted || change->step == OWN_BY_KEY) /* the active segment cannot shrink */
         *at++ = SETTING("segment.bytes", "67108864");
-    else
+    if (!is_compacted)
         *at++ = SETTING("retention.ms", "-1");
+    if (change->step == OWN_BY_KEY)
+        *at++ = SETTING("retention.bytes", "-1");
     return (size_t)(at - change->settings);
 }
 
@@ -197,7 +200,8 @@ static void create_next(struct continuous_change *change)
     }
     const int32_t counts[] = {[OWN_DEAD] = 1,
                               [OWN_TARGET] = definition->partition_count,
-                              [OWN_STATE] = (int32_t)continuous_task_count(definition)};
+                              [OWN_STATE] = (int32_t)continuous_task_count(definition),
+                              [OWN_BY_KEY] = (int32_t)definition->statement.options.parallelism};
     change->create = (struct broker_topic_create){.call.done = create_done,
                                                   .name = own_topic(change)->stored,
                                                   .id = &own_topic(change)->id,
@@ -205,7 +209,7 @@ static void create_next(struct continuous_change *change)
                                                   .replication_factor = -1,
                                                   .settings = change->settings,
                                                   .setting_count = settings_fill(change),
-                                                  .internal = change->step == OWN_STATE};
+                                                  .internal = change->step >= OWN_STATE};
     broker_topic_create(change->continuous->core, &change->create);
 }
 
@@ -278,7 +282,9 @@ static enum err load_run(struct continuous_job *job)
         return err;
     }
     diag_set(&change->diag, "It does not match the definition.");
-    return operator_plan_summary(change->plan)->input_count == definition->input_count
+    const struct operator_summary *summary = operator_plan_summary(change->plan);
+    return summary->input_count == definition->input_count &&
+                   summary->is_split == (definition->by_key.stored.data != NULL)
                ? ERR_OK
                : ERR_CORRUPT;
 }

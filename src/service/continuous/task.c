@@ -75,6 +75,8 @@ static void step_publish(struct continuous_task *task)
     status->state = CONTINUOUS_STATE_RUNNING;
     status->reason.text[0] = 0;
     status->lag = lag_of(task);
+    bool has_idled = status->behind_partition >= 0 && result->behind_partition < 0;
+    status->previous_watermark_ms = status->watermark_ms;
     status->watermark_ms = result->input_watermark_ms;
     status->behind_input = result->behind_input;
     status->behind_partition = result->behind_partition;
@@ -84,8 +86,9 @@ static void step_publish(struct continuous_task *task)
     status->output_watermark_ms = result->watermark_ms;
     status->has_pending = has_pending;
     task->failure_count = 0;
-    if (is_news)
+    if (is_news || has_idled)
         continuous_topics_wake_readers(task);
+    continuous_parallel_wake(task);
 }
 
 static void halt(struct continuous_task *task, enum err err)
@@ -300,6 +303,8 @@ static uint64_t due_ns(const struct continuous_task *task)
 {
     const struct operator_result *result = &task->result;
     uint64_t commit_ns = (uint64_t)task->query->definition->statement.options.commit_ms * NS_PER_MS;
+    if (task->look_ns != 0 && continuous_parallel_is_ahead(task))
+        return core_now_ns(task->core) + SECOND_NS;
     if (task->look_ns == 0 || result->has_more || (task->status.lag > 0 && task->has_moved))
         return 0;
     if (task->status.lag > 0)
@@ -357,6 +362,9 @@ static bool stage_begin(struct continuous_task *task)
     case CONTINUOUS_STAGE_FINISH:
         submit(task, continuous_step_finish);
         return false;
+    case CONTINUOUS_STAGE_TRIM:
+        call(task, continuous_port_trim);
+        return false;
     case CONTINUOUS_STAGE_WAIT:
         if (!wait_for_step(task))
             return false;
@@ -409,6 +417,8 @@ static enum continuous_stage stage_after(struct continuous_task *task)
         return list_empty(&task->batches) ? step_end(task) : CONTINUOUS_STAGE_COMMIT;
     case CONTINUOUS_STAGE_COMMIT:
         return CONTINUOUS_STAGE_FINISH;
+    case CONTINUOUS_STAGE_FINISH:
+        return task->role == OPERATOR_KEYED ? CONTINUOUS_STAGE_TRIM : step_end(task);
     default:
         return step_end(task);
     }
@@ -452,7 +462,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 uint32_t continuous_task_count(const struct continuous_definition *definition)
 {
-    return definition->statement.options.parallelism;
+    return definition->statement.options.parallelism * (definition->by_key.stored.data ? 2 : 1);
 }
 
 static enum err tasks_new(struct continuous_query *query)
@@ -471,6 +481,7 @@ static enum err tasks_new(struct continuous_query *query)
         task->query = query;
         task->core = continuous->core;
         task->index = i;
+        task->role = continuous_parallel_role(query->definition, i);
         task->status = (struct continuous_status){.lag = -1,
                                                   .watermark_ms = OPERATOR_NO_TIME,
                                                   .behind_partition = -1,

@@ -43,6 +43,7 @@ struct continuous_status {
     int64_t lag; /* -1: unknown */
     uint64_t state_size;
     int64_t watermark_ms;
+    int64_t previous_watermark_ms; /* before the last step */
     size_t behind_input;
     int32_t behind_partition;    /* holds the watermark back; -1: none */
     int64_t output_watermark_ms; /* for queries that read the view */
@@ -101,6 +102,7 @@ enum continuous_stage {
     CONTINUOUS_STAGE_STEP,
     CONTINUOUS_STAGE_COMMIT,
     CONTINUOUS_STAGE_FINISH,
+    CONTINUOUS_STAGE_TRIM,
     CONTINUOUS_STAGE_WAIT,
     CONTINUOUS_STAGE_CLOSE,  /* after a halt, or in order to stop */
     CONTINUOUS_STAGE_HALTED, /* only follows the lag and the rights */
@@ -110,6 +112,7 @@ struct continuous_task {
     struct continuous_query *query;
     struct core *core;
     uint32_t index;
+    enum operator_stage role;
     /* Core 0 owns these at all times. */
     struct continuous_status status;
     enum continuous_stage stage;
@@ -129,14 +132,15 @@ struct continuous_task {
     struct continuous_port port;
     struct broker_caller caller; /* the creator, as of the last look */
     enum continuous_halt failure;
-    struct diag diag; /* the reason for the failure */
-    struct continuous_input *inputs;
+    struct diag diag;                /* the reason for the failure */
+    struct continuous_input *inputs; /* the last one of a keyed task is the by-key topic */
     size_t input_count;
     struct continuous_partition *partitions; /* of all inputs */
     size_t partition_count;
     struct continuous_destination target;
     struct continuous_destination dead;
     struct continuous_destination state;
+    struct continuous_destination by_key;
     size_t cache_size;
     size_t step_size;
     struct operator_task *evaluator;
@@ -182,6 +186,16 @@ NODISCARD enum err continuous_topics_check(struct continuous_task *task);
 void continuous_topics_follow(struct continuous_task *task);
 /* Wakes the tasks that take their watermark from this task. */
 void continuous_topics_wake_readers(const struct continuous_task *task);
+
+/* --- parallel.c: on core 0 --- */
+enum operator_stage continuous_parallel_role(const struct continuous_definition *definition,
+                                             uint32_t index);
+/* Combines the watermarks of the query's tasks: those of their input, or of their output. */
+int64_t continuous_parallel_watermark(const struct continuous_query *query, bool is_output);
+/* Returns true if the task must let another task of the first stage catch up in event time. */
+bool continuous_parallel_is_ahead(const struct continuous_task *task);
+/* Wakes the tasks that may have waited for this one to catch up. */
+void continuous_parallel_wake(const struct continuous_task *task);
 
 /* --- restore.c and step.c: jobs --- */
 /* Opens the state file if necessary, and applies some of what it lacks. */

@@ -32,11 +32,14 @@ static void destination_close(struct continuous_destination *destination)
 /* Returns the number of the input's partitions. */
 static size_t input_open(struct continuous_task *task, size_t index)
 {
+    static const struct operator_input by_key = {0};
+    const struct continuous_definition *definition = task->query->definition;
+    bool is_by_key = index == definition->input_count;
     struct continuous_input *input = &task->inputs[index];
     input->task = task;
     input->index = index;
-    input->stored = &task->query->definition->inputs[index];
-    input->planned = &operator_plan_summary(task->query->plan)->inputs[index];
+    input->stored = is_by_key ? &definition->by_key : &definition->inputs[index];
+    input->planned = is_by_key ? &by_key : &operator_plan_summary(task->query->plan)->inputs[index];
     const struct broker_topic *topic =
         broker_topic_find(task->core, BROKER_SCOPE_BOTH, input->stored->stored);
     input->source.topic = topic ? broker_topic_ref(topic) : NULL;
@@ -57,7 +60,8 @@ static size_t inputs_size(const struct continuous_task *task)
 
 static bool inputs_open(struct continuous_task *task)
 {
-    size_t count = 0, input_count = task->query->definition->input_count;
+    size_t count = 0,
+           input_count = task->query->definition->input_count + (task->role == OPERATOR_KEYED);
     task->inputs = calloc(input_count + 1, sizeof(*task->inputs));
     if (!task->inputs)
         return false;
@@ -66,7 +70,12 @@ static bool inputs_open(struct continuous_task *task)
     task->partitions = calloc(count + 1, sizeof(*task->partitions));
     for (size_t i = 0; task->partitions && i < input_count; i++) {
         const struct broker_topic *topic = task->inputs[i].source.topic;
-        for (uint32_t j = 0; topic && j < topic->partition_count; j++)
+        uint32_t first = 0, end = topic ? topic->partition_count : 0;
+        if (i == task->query->definition->input_count) { /* only its own by-key partition */
+            first = task->index - task->query->definition->statement.options.parallelism;
+            end = MIN(end, first + 1);
+        }
+        for (uint32_t j = first; j < end; j++)
             task->partitions[task->partition_count++] =
                 (struct continuous_partition){.input = &task->inputs[i],
                                               .index = j,
@@ -83,7 +92,8 @@ enum err continuous_topics_open(struct continuous_task *task)
     const struct continuous_definition *definition = task->query->definition;
     return inputs_open(task) && destination_open(task->core, &definition->target, &task->target) &&
                    destination_open(task->core, &definition->dead, &task->dead) &&
-                   destination_open(task->core, &definition->state, &task->state)
+                   destination_open(task->core, &definition->state, &task->state) &&
+                   destination_open(task->core, &definition->by_key, &task->by_key)
                ? ERR_OK
                : ERR_NO_MEMORY;
 }
@@ -103,6 +113,7 @@ void continuous_topics_close(struct continuous_task *task)
     destination_close(&task->target);
     destination_close(&task->dead);
     destination_close(&task->state);
+    destination_close(&task->by_key);
     security_principal_unref(task->caller.principal);
     task->caller.principal = NULL;
 }
@@ -111,7 +122,7 @@ enum err continuous_topics_check(struct continuous_task *task)
 {
     const struct continuous_definition *definition = task->query->definition;
     const enum continuous_halt halt = CONTINUOUS_HALT_ERROR;
-    if (!task->state.topic)
+    if (!task->state.topic || (task->role != OPERATOR_WHOLE && !task->by_key.topic))
         return continuous_task_fail(
             task, halt, "The state topic is missing. Drop the query and create it again.");
     if (!task->target.topic && definition->statement.object == SYNTAX_VIEW)
@@ -142,12 +153,9 @@ static void input_follow(struct continuous_input *input)
     if (!view)
         return;
     view->has_readers = true;
-    for (size_t i = 0; i < view->task_count; i++) {
-        const struct continuous_status *status = &view->tasks[i].status;
-        if (i == 0 || status->output_watermark_ms < input->view_watermark_ms)
-            input->view_watermark_ms = status->output_watermark_ms;
-        input->is_view_pending |= status->has_pending;
-    }
+    input->view_watermark_ms = continuous_parallel_watermark(view, true);
+    for (size_t i = 0; i < view->task_count; i++)
+        input->is_view_pending |= view->tasks[i].status.has_pending;
 }
 
 void continuous_topics_follow(struct continuous_task *task)

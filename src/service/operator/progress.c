@@ -136,7 +136,7 @@ void operator_progress_decode(struct operator_task *task, bool is_tables, struct
 void operator_progress_begin(struct operator_task *task)
 {
     const struct operator_step *step = task->step;
-    for (size_t input = 0; input <= task->plan->summary.input_count; input++)
+    for (size_t input = 0; input < task->plan->summary.input_count + 2; input++)
         for (uint32_t i = 0; i < task->partitions[input].count; i++) {
             struct operator_partition *partition = &task->partitions[input].list[i];
             partition->is_at_end = false;
@@ -172,6 +172,28 @@ static void survey_watermark(struct survey *survey, const struct operator_partit
     survey->behind_partition = index;
 }
 
+static bool has_partitions(const struct operator_task *task, uint32_t sender)
+{
+    for (size_t input = 0; input < task->plan->summary.input_count; input++)
+        if (!is_table(task, input) && sender < task->partitions[input].count)
+            return true;
+    return false;
+}
+
+/* After a start, a sender that was idle may have a backlog. It gets the idle time to report that.
+ */
+static void survey_sender(const struct operator_task *task, struct survey *survey, uint32_t index)
+{
+    struct operator_partition sender =
+        task->partitions[task->plan->summary.input_count + 1].list[index];
+    int64_t due_ms = sender.arrival_ms + task->plan->statement.options.idle_ms;
+    if (sender.is_idle && task->step->monotonic_ms < due_ms && has_partitions(task, index)) {
+        sender.is_idle = false;
+        survey->due_ms = due_ms;
+    }
+    survey_watermark(survey, &sender, 0, -1);
+}
+
 /* The by-key topic is quiet as soon as it is read, because its writers have waited already. */
 static void survey_keyed(const struct operator_task *task, struct survey *survey)
 {
@@ -180,7 +202,7 @@ static void survey_keyed(const struct operator_task *task, struct survey *survey
     CHECK(task->options.task_index < topic->count);
     const struct operator_partition *own = &topic->list[task->options.task_index];
     for (uint32_t i = 0; i < senders->count; i++)
-        survey_watermark(survey, &senders->list[i], 0, -1);
+        survey_sender(task, survey, i);
     survey->arrival_ms = own->arrival_ms - task->plan->statement.options.idle_ms;
     if (survey->least_ms == OPERATOR_NEVER && !own->is_at_end)
         survey->least_ms = OPERATOR_NO_TIME;
