@@ -13,6 +13,8 @@ leat_talk(NAME talk_sql_windows SCRIPT windows.py LABEL talk TIMEOUT 120)
 leat_talk(NAME talk_sql_continuous SCRIPT continuous.py LABEL talk TIMEOUT 400)
 leat_talk(NAME talk_sql_nexmark SCRIPT nexmark.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_sql_generated SCRIPT generated.py LABEL talk TIMEOUT 400)
+leat_talk(NAME talk_sql_forms SCRIPT forms.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_sql_large SCRIPT large.py LABEL talk TIMEOUT 400)
 if(TARGET leat)
   leat_talk(NAME talk_sql_monitoring SCRIPT monitoring.py LABEL talk TIMEOUT 300
     ENV LEAT=$<TARGET_FILE:leat>)

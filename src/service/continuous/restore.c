@@ -19,6 +19,21 @@ static void path_add(const struct continuous_query *query, uint32_t index, struc
                     index);
 }
 
+/* Without this, a power cut could bring back files that no definition names any more. */
+static int directory_sync(const struct continuous *continuous, struct text *path)
+{
+    struct os *os = core_os(continuous->core);
+    text_clear(path);
+    text_add_format(path, "%s/" DIRECTORY, continuous->options.data_dir);
+    int fd =
+        path->failed ? -ENOMEM : os->ops->open(os, path->data, OS_OPEN_READ | OS_OPEN_DIRECTORY);
+    if (fd < 0)
+        return fd;
+    int result = os->ops->fsync(os, fd);
+    (void)os->ops->close(os, fd);
+    return result;
+}
+
 enum err continuous_restore_remove_files(const struct continuous_query *query)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm", "-journal"};
@@ -33,6 +48,8 @@ enum err continuous_restore_remove_files(const struct continuous_query *query)
         text_add_text(&path, suffixes[i % COUNT_OF(suffixes)]);
         result = path.failed ? -ENOMEM : os->ops->unlink(os, path.data);
     }
+    if (result == 0 || result == -ENOENT)
+        result = directory_sync(query->continuous, &path);
     text_deinit(&path);
     return result == 0 || result == -ENOENT ? ERR_OK : err_from_errno(-result);
 }

@@ -25,6 +25,10 @@ static void source_load(struct operator_planner *planner, size_t input)
         source->declared_time = slice_text(operator_plan_format(
             planner, "%.*s", (int)source->declared_time.size, source->declared_time.data));
     source->delay_ms = operator_values_take_integer(saved);
+    if (source->delay_ms < 0 || source->delay_ms > OPERATOR_TIME_MS_MAX) {
+        source->delay_ms = 0;
+        *saved = SLICE_NULL;
+    }
     planner->plan->summary.inputs[input].is_watermark_given = operator_values_take_integer(saved);
     for (int64_t count = operator_values_take_integer(saved);
          count > 0 && saved->data && !planner->err; count--) {

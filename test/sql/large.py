@@ -1,0 +1,84 @@
+"""Continuous queries whose state, history or tables exceed memory. LEAT_LARGE=1: the full size."""
+# SPDX-License-Identifier: Apache-2.0
+import hashlib
+import os
+import unittest
+
+import confluent_kafka
+import continuous
+
+from lib import case
+
+IS_LARGE = bool(os.environ.get("LEAT_LARGE"))
+MEMORY_BYTES = 64 << 20
+PAD = "x" * 800
+
+
+class LargeTest(continuous.ContinuousCase):
+    memory = "64m"
+
+    def load(self, topic, records):
+        """Produces triples of a partition, a key and a value."""
+        producer = confluent_kafka.Producer({**self.client_settings(), "batch.size": 65536})
+        for number, (partition, key, value) in enumerate(records):
+            producer.produce(topic, value, key, partition)
+            if number % 20000 == 0:
+                producer.flush(continuous.TIMEOUT_S)
+        self.assertEqual(producer.flush(continuous.TIMEOUT_S), 0)
+
+    def finish(self, name, records_out):
+        """Waits for as long as the query makes progress, and returns its row."""
+        row = self.status(name)
+        while row["records_out"] != records_out or row["lag"] != 0:
+            self.assertTrue(case.eventually(lambda lag=row["lag"]: self.status(name)["lag"] != lag,
+                                            continuous.TIMEOUT_S, 0.1), row)
+            row = self.status(name)
+        if case.SLOWER == 1:  # Sanitizers need memory of their own.
+            self.assertLess(self.server.rss_peak_bytes(), MEMORY_BYTES)
+        return row
+
+    def test_state_larger_than_memory(self):
+        count = 750000 if IS_LARGE else 5000
+        self.make_topic(name="wide")
+        self.rows("CREATE SOURCE wide (k TEXT, n INTEGER)")
+        self.load("wide", ((0, None, f'{{"k":"{hashlib.sha1(b"%d" % n).hexdigest()}","n":{n}}}')
+                           for _ in range(2) for n in range(count)))
+        self.rows("CREATE MATERIALIZED VIEW twice AS SELECT min(n) AS _key, sum(n) AS s FROM wide "
+                  f"GROUP BY k || '{PAD}' HAVING count(*) = 2")
+        row = self.finish("twice", count)
+        self.assertGreater(row["state_size"], 10 * MEMORY_BYTES if IS_LARGE else count * len(PAD))
+        self.assertEqual(self.rows("SELECT count(*) AS n, sum(s = 2 * _key) AS ok FROM twice"),
+                         [{"n": count, "ok": count}])
+
+    def test_a_backfill_does_not_hold_its_history(self):
+        count = 400000 if IS_LARGE else 24000
+        self.make_topic(2, name="history")
+        self.rows("CREATE SOURCE history (p TEXT, ts INTEGER, WATERMARK FOR ts AS ts - 0)")
+        # Partition 1 has a quarter of the records, so at the same speed it would run ahead.
+        self.load("history", ((int(ts % 4 == 0), None, f'{{"p":"{PAD}","ts":{ts}}}')
+                              for ts in range(count)))
+        for tasks in (1, 2):
+            before = set(self.server.data.glob("continuous/*.db"))
+            self.rows(f"CREATE MATERIALIZED VIEW held{tasks} WITH (parallelism = {tasks}, "
+                      "idle = 'off') AS SELECT window_start, length(group_concat(p)) AS n "
+                      "FROM TUMBLE(history, ts, 100) GROUP BY 1")
+            self.finish(f"held{tasks}", count // 100 - 1)
+            self.server.restart()  # A state file keeps its greatest size, once it is closed.
+            files = set(self.server.data.glob("continuous/*.db")) - before
+            self.assertLess(sum(path.stat().st_size for path in files), 3 << 20)
+
+    def test_a_table_is_complete_before_the_first_join(self):
+        count = 1000000 if IS_LARGE else 20000
+        self.make_topic(3, name="people", settings={"cleanup.policy": "compact"})
+        self.make_topic(name="visits")
+        self.load("people", ((n % 3, f"p{n}", f'{{"n":{n}}}') for n in range(count)))
+        self.load("visits", ((0, None, f'{{"who":"p{n}"}}') for n in range(count - 1, 0, -100)))
+        self.rows("CREATE MATERIALIZED VIEW named WITH (parallelism = 2) AS SELECT who, n "
+                  "FROM visits LEFT JOIN LATEST(people) p ON who = p._key")
+        self.finish("named", count // 100)
+        self.assertEqual(self.rows("SELECT count(*) AS n FROM named WHERE who = 'p' || n"),
+                         [{"n": count // 100}])
+
+
+if __name__ == "__main__":
+    unittest.main()
