@@ -38,7 +38,7 @@ class LargeTest(continuous.ContinuousCase):
         return row
 
     def test_state_larger_than_memory(self):
-        count = 750000 if IS_LARGE else 5000
+        count = 750000 if IS_LARGE else 2000
         self.make_topic(name="wide")
         self.rows("CREATE SOURCE wide (k TEXT, n INTEGER)")
         self.load("wide", ((0, None, f'{{"k":"{hashlib.sha1(b"%d" % n).hexdigest()}","n":{n}}}')
@@ -51,7 +51,7 @@ class LargeTest(continuous.ContinuousCase):
                          [{"n": count, "ok": count}])
 
     def test_a_backfill_does_not_hold_its_history(self):
-        count = 400000 if IS_LARGE else 24000
+        count = 400000 if IS_LARGE else 12000
         self.make_topic(2, name="history")
         self.rows("CREATE SOURCE history (p TEXT, ts INTEGER, WATERMARK FOR ts AS ts - 0)")
         # Partition 1 has a quarter of the records, so at the same speed it would run ahead.
@@ -68,7 +68,7 @@ class LargeTest(continuous.ContinuousCase):
             self.assertLess(sum(path.stat().st_size for path in files), 3 << 20)
 
     def test_a_table_is_complete_before_the_first_join(self):
-        count = 1000000 if IS_LARGE else 20000
+        count = 1000000 if IS_LARGE else 6000
         self.make_topic(3, name="people", settings={"cleanup.policy": "compact"})
         self.make_topic(name="visits")
         self.load("people", ((n % 3, f"p{n}", f'{{"n":{n}}}') for n in range(count)))

@@ -493,7 +493,6 @@ int main(void)
     budget_init(&world.budget, 256 << 20);
     broker_settings_init(&world.settings);
     world.settings.transaction_state_log_num_partitions = 1;
-    world.settings.log_retention_ms = -1;
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     os_fake_free(world.fake);
     return failed;

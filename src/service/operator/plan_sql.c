@@ -342,6 +342,8 @@ static sqlite3_stmt *prepare_adding(struct operator_planner *planner, const char
                    *start = starts[message[0] == 'c'];
         if (result == SQLITE_ERROR && strncmp(message, start, strlen(start)) == 0)
             add_field(planner, sql, message + strlen(start));
+        else if (result == SQLITE_OK && !statement)
+            OPERATOR_REFUSE(planner, 0, "The query is empty.");
         else
             fail(planner, result);
     }
