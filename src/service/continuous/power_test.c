@@ -27,7 +27,7 @@
 #define OPTIONS   "idle = 'off', commit = '1ms') AS "
 #define ODD       "SELECT ts FROM t WHERE ts % 2"
 #define SUMS      "SELECT k, sum(ts) AS s FROM t GROUP BY k"
-#define WINDOWS   "SELECT k, window_start, count(*) AS n FROM TUMBLE(t, ts, 10) WHERE k GROUP BY 1, 2"
+#define WINDOWS   "SELECT k, window_start, count(*) n FROM TUMBLE(t, ts, 10) WHERE k GROUP BY 1, 2"
 #define PAIRS                                                                                      \
     "SELECT a.ts, b.ts AS b FROM t a JOIN t b ON a.k = b.k AND b.ts BETWEEN a.ts AND a.ts + 9 "    \
     "WHERE a.k"
