@@ -220,6 +220,9 @@ static void emit(struct operator_task *task, struct group *group, int64_t start_
                                          .key_count = plan->term_count,
                                          .timestamp_ms = plan->size_ms ? row[1].integer - 1
                                                                        : group->timestamp_ms};
+    /* Topics refuse timestamps that are far in the future, as the end of an open window can be. */
+    if (plan->size_ms && !plan->is_final)
+        defaults.timestamp_ms = MIN(defaults.timestamp_ms, task->step->wall_ms);
     task->result_row = row;
     bool is_visible = evaluate(task, &defaults);
     defaults.is_tombstone = true;

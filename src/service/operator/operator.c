@@ -351,8 +351,10 @@ static void describe(struct operator_task *task, struct operator_result *out)
     out->watermark_ms = task->progress.output_watermark_ms;
     out->has_more = task->progress.has_more;
     out->has_pending = out->has_more || (task->plan->summary.waits && pending_ms != OPERATOR_NEVER);
-    out->due_ms =
-        out->has_more ? task->step->monotonic_ms : operator_progress_due(task, pending_ms);
+    /* A step that became full has not noted which partitions are at their ends. */
+    out->due_ms = out->has_more || task->read_index < task->step->read_count
+                      ? task->step->monotonic_ms
+                      : operator_progress_due(task, pending_ms);
 }
 
 enum err operator_step(struct operator_task *task, const struct operator_step *step,
@@ -362,6 +364,7 @@ enum err operator_step(struct operator_task *task, const struct operator_step *s
     task->step = step;
     task->out = &result;
     task->produced_size = 0;
+    task->read_index = step->read_count;
     arena_reset(&task->arena);
     text_clear(&task->outputs);
     text_clear(&task->dead_letters);

@@ -476,6 +476,16 @@ static void examples_give_their_records(void **state)
             "7={\"v\":2,\"k\":7,\"z\":0} ");
     example("", "SELECT group_concat(json(k)) AS _value FROM TUMBLE(t, ts, 10)",
             R(1, 0, 1) R(x, 0, 2) R(2, 0, 3) "10000", "=1,2 sql_error ");
+    example("", "SELECT window_start AS w FROM HOP(t, ts, 10, 30) WHERE w >= 0 GROUP BY w",
+            R(a, 0, 1) "10000", "0={\"w\":0} ");
+    example("", "SELECT *, v - _timestamp FROM t", R(a, 1, 1),
+            "={\"k\":\"a\",\"v\":1,\"ts\":1,\"v - _timestamp\":1} ");
+    example("", "SELECT k || v AS _key, min(ts) AS _start FROM t GROUP BY k, v HAVING _start = 7",
+            R(a, 1, 7), "a1={\"_start\":7} ");
+    example("",
+            "SELECT j.window_start AS _value FROM TUMBLE(t, ts, 10) JOIN (SELECT 5 AS "
+            "window_start) j GROUP BY t.window_start, 1",
+            R(a, 0, 1) "10000", "[0,5]=5 ");
     example("WITH (ttl = '1s')",
             "SELECT v AS _value FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY "
             "_offset) AS n FROM t) WHERE n = 1",
@@ -509,6 +519,32 @@ static void state_stays_level_over_100_spans(void **state)
     operator_plan_free(plan);
 }
 
+static void a_full_step_is_followed_by_another(void **state)
+{
+    static const uint8_t bytes[5000] = {0};
+    const struct slice bad = slice_make(bytes, sizeof(bytes));
+    const struct operator_record record = {.whole = bad, .value = bad, .raw_value = bad};
+    const struct operator_read read = {0, 0, &record, 1, 1, true, OPERATOR_NO_TIME};
+    struct syntax_error error;
+    const struct operator_step step = {&read, .read_count = 1};
+    struct operator_result result;
+    struct topic input = {0};
+    struct job job;
+    struct operator_plan *plan =
+        plan_of("", "SELECT count(*) FROM TUMBLE(t, ts, 10) GROUP BY window_start", &error);
+    job_init(&job, plan, 0, NULL);
+    job.options.step_size = 4096;
+    job.inputs[0] = &input;
+    job_start(&job, 0);
+    assert_int_equal(operator_step(job.task, &step, &result), ERR_OK);
+    assert_int_equal(result.due_ms, 0);
+    job_deinit(&job);
+    operator_plan_free(plan);
+}
+
+#define RANKED(columns, over)                                                                      \
+    "(SELECT " columns "*, row_number() OVER (" over ") AS n FROM t) WHERE n <= 2"
+
 static void refusals_give_their_reason(void **state)
 {
     static const char *const all[][2] = {
@@ -529,6 +565,22 @@ static void refusals_give_their_reason(void **state)
         {"SELECT nothing_like_it FROM t", "no column nothing_like_it"},
         {"SELECT load_extension(k) FROM t", "load_extension"},
         {"SELECT _value, k FROM t", "would be lost"},
+        {"SELECT t.v FROM t RIGHT NATURAL JOIN LATEST(c)", "Use a LEFT JOIN"},
+        {"SELECT t.v FROM t RIGHT JOIN (LATEST(c) JOIN json_each('[1]'))", "Use a LEFT JOIN"},
+        {"WITH x AS (SELECT v FROM t) SELECT v FROM x WHERE v + 1 IN x", "IN (SELECT"},
+        {"SELECT (SELECT max(t.v) FROM LATEST(c)) FROM t", "column of that subquery"},
+        {"SELECT x FROM (SELECT (SELECT count(v)) AS x FROM t)", "column of that subquery"},
+        {"SELECT (SELECT max(n)) FROM " RANKED("", "ORDER BY v"), "column of that subquery"},
+        {"SELECT a.v FROM t a JOIN u b ON b.ts BETWEEN a.ts AND a.ts = 0 AND b.ts < a.ts",
+         "needs a span"},
+        {"SELECT _key, count(*) FROM t GROUP BY _key, k", "must include k"},
+        {"SELECT _key, v FROM " RANKED("", "PARTITION BY _key ORDER BY v"), "must include n"},
+        {"SELECT v AS _key FROM " RANKED("", "PARTITION BY k ORDER BY v"), "must include k"},
+        {"SELECT v FROM " RANKED("k AS n, ", "ORDER BY v"), "two columns named n"},
+        {"SELECT v FROM " RANKED("", "ORDER BY (k COLLATE NOCASE)"), "COLLATE"},
+        {"SELECT v FROM (SELECT v, row_number() OVER (w ORDER BY v) AS n FROM t WINDOW w AS "
+         "(PARTITION BY k)) WHERE n = 1",
+         "named window"},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         struct syntax_error error = {0};
@@ -542,6 +594,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(refusals_give_their_reason),
                                        cmocka_unit_test(examples_give_their_records),
                                        cmocka_unit_test(generated_queries_equal_the_batch_query),
+                                       cmocka_unit_test(a_full_step_is_followed_by_another),
                                        cmocka_unit_test(state_stays_level_over_100_spans)};
     (void)!text_parse_u64(slice_text(getenv("LEAT_SEED")), &seed);
     budget_init(&budget, 1 << 30);

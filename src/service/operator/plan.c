@@ -423,6 +423,8 @@ static void plan_select(struct operator_planner *planner)
                 planner, at,
                 "MATCH_RECOGNIZE is not supported. Write a pattern as a join or as NOT EXISTS, "
                 "with b.ts BETWEEN a.ts AND a.ts + INTERVAL '5' MINUTE.");
+        else if (operator_plan_is(planner, at, "IN") && !operator_plan_is(planner, at + 1, "("))
+            OPERATOR_REFUSE(planner, at, "In a continuous query, write IN (SELECT ... FROM name).");
     inputs_add(planner, views);
     if (!planner->err)
         operator_plan_resolve(planner);

@@ -60,6 +60,9 @@ struct syntax_range operator_plan_unalias(const struct operator_planner *planner
                                           struct syntax_range item, uint32_t *out_alias_at);
 /* Returns the expression that a term of GROUP BY stands for. */
 struct syntax_range operator_plan_term(struct operator_planner *planner, struct syntax_range term);
+/* Returns the first token that is one of the words, also in parentheses, or range.end. */
+uint32_t operator_plan_search(const struct operator_planner *planner, struct syntax_range range,
+                              const char *words);
 /* Takes the next call of an aggregate or window function outside subqueries. */
 bool operator_plan_next_call(const struct operator_planner *planner, struct syntax_range *rest,
                              struct operator_call *out);
@@ -67,6 +70,8 @@ bool operator_plan_next_call(const struct operator_planner *planner, struct synt
 bool operator_plan_next_conjunct(const struct operator_planner *planner, struct syntax_range *rest,
                                  struct syntax_range *out);
 void operator_plan_connect(struct operator_planner *planner);
+/* Returns true if SQLite accepts the statement. */
+bool operator_plan_is_valid(struct operator_planner *planner, const char *sql);
 /* Returns NULL after an error. The caller finalizes the statement. */
 sqlite3_stmt *operator_plan_prepare(struct operator_planner *planner, const char *sql);
 /* Appends the definition of a column that has the type of a result column. */
@@ -83,6 +88,11 @@ void operator_plan_choose(struct operator_planner *planner);
 /* Makes the streams at the start of the block's FROM show new records. Refuses the query unless
  * each row below the block comes from one of these records. */
 void operator_plan_drive(struct operator_planner *planner, const struct syntax_block *block);
+/* Refuses a block that a subquery in its result makes an aggregate. */
+void operator_plan_check_subqueries(struct operator_planner *planner,
+                                    const struct syntax_block *block);
+/* Refuses a changing view whose column _key does not use the columns that the range names. */
+void operator_plan_check_key(struct operator_planner *planner, struct syntax_range range);
 void operator_plan_show(struct operator_planner *planner, const struct syntax_table *table,
                         const char *name);
 void operator_plan_set_time(struct operator_planner *planner, const struct syntax_table *table,

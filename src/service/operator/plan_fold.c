@@ -15,16 +15,37 @@ struct fold {
 
 static bool is_window_column(const struct operator_planner *planner, uint32_t at)
 {
-    return planner->plan->size_ms && (operator_plan_is_named(planner, at, "window_start") ||
-                                      operator_plan_is_named(planner, at, "window_end"));
+    /* A joined table can have columns of these names too. */
+    return planner->plan->size_ms &&
+           (operator_plan_is_named(planner, at, "window_start") ||
+            operator_plan_is_named(planner, at, "window_end")) &&
+           (!operator_plan_is(planner, at - 1, ".") ||
+            syntax_token_alike(syntax_token_inner(&planner->list[at - 2]),
+                               syntax_token_inner(&planner->list[planner->top->first->alias_at])));
 }
 
-static bool names_window(const struct operator_planner *planner, struct syntax_range range)
+static bool has_window_column(const struct operator_planner *planner, struct syntax_range range)
 {
     for (uint32_t at = range.begin; at < range.end; at++)
         if (is_window_column(planner, at))
             return true;
     return false;
+}
+
+/* Returns true if the range uses a column of the window, directly or through an alias. */
+static bool names_window(struct operator_planner *planner, struct syntax_range range)
+{
+    for (struct syntax_range rest = planner->top->clauses[SYNTAX_COLUMNS], item;
+         syntax_select_item(&planner->select, &rest, &item);) {
+        uint32_t alias_at;
+        if (!has_window_column(planner, operator_plan_unalias(planner, item, &alias_at)))
+            continue;
+        for (uint32_t at = range.begin; alias_at && at < range.end; at++)
+            if (syntax_token_alike(syntax_token_inner(&planner->list[at]),
+                                   syntax_token_inner(&planner->list[alias_at])))
+                return true;
+    }
+    return has_window_column(planner, range);
 }
 
 /* Returns the enum operator_function of a call, or -1. */
@@ -147,16 +168,9 @@ static uint32_t term_at(const struct fold *fold, uint32_t start)
 
 static bool is_column(const struct fold *fold, const char *sql)
 {
-    struct operator_planner *planner = fold->planner;
-    sqlite3_stmt *statement = NULL;
-    int result = sqlite3_prepare_v2(
-        planner->connection.db,
-        operator_plan_format(planner, "%s SELECT %s %s", fold->prefix, sql, fold->from), -1,
-        &statement, NULL);
-    sqlite3_finalize(statement);
-    if (result == SQLITE_NOMEM && !planner->err)
-        planner->err = syntax_token_no_memory(&planner->select.tokens);
-    return result == SQLITE_OK;
+    return operator_plan_is_valid(
+        fold->planner,
+        operator_plan_format(fold->planner, "%s SELECT %s %s", fold->prefix, sql, fold->from));
 }
 
 /* As in SQLite, a column outside the aggregates takes its value from one row of the group. */
@@ -198,6 +212,7 @@ static void take_terms(struct fold *fold)
             return;
         }
         term = fold->terms[plan->term_count] = operator_plan_term(planner, term);
+        operator_plan_check_key(planner, term);
         uint32_t at = operator_plan_reference(planner, term);
         plan->terms[plan->term_count++] =
             at && is_window_column(planner, at)
@@ -213,7 +228,7 @@ static void declare_row(struct fold *fold)
     struct operator_planner *planner = fold->planner;
     sqlite3_stmt *scan = operator_plan_prepare(planner, planner->plan->scan_sql);
     planner->plan->row_columns =
-        planner->plan->size_ms ? "window_start, window_end" : "_start, _end";
+        planner->plan->size_ms ? "window_start, window_end" : "leat_start, leat_end";
     for (size_t i = 0; i < planner->plan->function_count; i++)
         operator_plan_add_column(planner, operator_plan_format(planner, "_a%d", (int)i), NULL, 0);
     for (size_t i = 0; i < fold->column_count; i++)

@@ -55,11 +55,76 @@ static void check_rowwise(struct operator_planner *planner, const struct syntax_
             "N rows, select from a subquery with row_number() AS n WHERE n <= N.");
 }
 
+/* An aggregate whose arguments name only outer columns belongs to the outer query. SQLite accepts
+ * HAVING only in a query that has an aggregate. */
+void operator_plan_check_subqueries(struct operator_planner *planner,
+                                    const struct syntax_block *block)
+{
+    struct syntax_range columns = block->clauses[SYNTAX_COLUMNS];
+    uint32_t at = operator_plan_search(planner, columns, "SELECT VALUES"),
+             end = MAX(block->clauses[SYNTAX_FROM].end, block->clauses[SYNTAX_WHERE].end);
+    if (at == columns.end || planner->err)
+        return;
+    const char *sql = operator_plan_format(
+        planner, "%s HAVING 1 %s", operator_plan_sql(planner, (struct syntax_range){0, end}),
+        operator_plan_sql(planner, (struct syntax_range){end, planner->select.tokens.count}));
+    if (operator_plan_is_valid(planner, sql))
+        OPERATOR_REFUSE(planner, at,
+                        "An aggregate in a subquery must use a column of that subquery. "
+                        "Otherwise it aggregates the stream, which needs GROUP BY or a window.");
+}
+
+/* Returns the expression that sets _key, or an empty range if * or nothing does. */
+static struct syntax_range key_expression(const struct operator_planner *planner)
+{
+    for (struct syntax_range rest = planner->top->clauses[SYNTAX_COLUMNS], item;
+         syntax_select_item(&planner->select, &rest, &item);) {
+        uint32_t at;
+        item = operator_plan_unalias(planner, item, &at);
+        if (operator_plan_is_named(planner, at ? at : operator_plan_reference(planner, item),
+                                   "_key"))
+            return item;
+    }
+    return (struct syntax_range){0};
+}
+
+static bool is_bound(const struct operator_planner *planner, uint32_t at)
+{
+    return operator_plan_is_named(planner, at, "window_start") ||
+           operator_plan_is_named(planner, at, "window_end");
+}
+
+void operator_plan_check_key(struct operator_planner *planner, struct syntax_range range)
+{
+    const struct operator_plan *plan = planner->plan;
+    bool has_key = false;
+    for (size_t i = 0; i < plan->column_count; i++)
+        has_key |= plan->columns[i].role == OPERATOR_KEY;
+    if (!has_key || plan->statement.object != SYNTAX_VIEW || plan->is_final || plan->is_first_only)
+        return;
+    struct syntax_range key = key_expression(planner);
+    for (uint32_t at = range.begin; at < range.end && !planner->err; at++) {
+        if (!syntax_token_is_name(&planner->list[at]) || operator_plan_is(planner, at + 1, ". ("))
+            continue;
+        const char *name = operator_plan_name(planner, at);
+        bool is_used = !key.end && operator_plan_is_named(planner, at, "_key");
+        for (uint32_t i = key.begin; i < key.end && !is_used; i++)
+            is_used = operator_plan_is_named(planner, i, name) ||
+                      (is_bound(planner, i) && is_bound(planner, at));
+        if (!is_used)
+            OPERATOR_REFUSE(planner, key.begin,
+                            "The view keeps one row for each _key, so _key must include %s. "
+                            "To keep the default key, give the column another name with AS.",
+                            name);
+    }
+}
+
 static void drive(struct operator_planner *planner, const struct syntax_block *block,
                   unsigned depth)
 {
     const struct syntax_table *first = block->first;
     check_rowwise(planner, block);
+    operator_plan_check_subqueries(planner, block);
     for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
         if (table->block == block && table->is_reversed)
             OPERATOR_REFUSE(planner, table->range.begin,
@@ -207,11 +272,15 @@ static struct syntax_range copied_star(const struct operator_planner *planner)
     for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
         if (table->block->is_top && table != planner->stream)
             return none;
-    while (syntax_select_item(&planner->select, &rest, &item))
+    while (syntax_select_item(&planner->select, &rest, &item)) {
+        uint32_t at;
+        item = operator_plan_unalias(planner, item, &at);
         if (operator_plan_is(planner, item.end - 1, "*") && !star.end)
             star = item;
-        else if (!operator_plan_is(planner, item.end - 1, "_key _headers _timestamp _subject"))
+        else if (!operator_plan_is(planner, at ? at : operator_plan_reference(planner, item),
+                                   "_key _headers _timestamp _subject"))
             return none;
+    }
     return star;
 }
 

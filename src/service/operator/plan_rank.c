@@ -27,11 +27,15 @@ static const char *take_over(struct operator_planner *planner, struct syntax_ran
     uint32_t order_at = syntax_select_find(&planner->select, over, "ORDER");
     struct syntax_range keys = {over.begin + 2, order_at}, orders = {order_at + 2, over.end}, term;
     const char *list = "";
-    if (order_at == over.end ||
-        syntax_select_find(&planner->select, over, "COLLATE ROWS RANGE GROUPS") < over.end)
+    const struct syntax_range all = {0, planner->select.tokens.count};
+    if (order_at == over.end || !operator_plan_is(planner, over.begin, "PARTITION ORDER") ||
+        syntax_select_find(&planner->select, over, "ROWS RANGE GROUPS") < over.end)
         OPERATOR_REFUSE(
             planner, over.begin,
-            "Write OVER (PARTITION BY keys ORDER BY terms), without COLLATE or a frame.");
+            "Write OVER (PARTITION BY keys ORDER BY terms), without a named window or a frame.");
+    if (operator_plan_search(planner, all, "COLLATE") < all.end)
+        OPERATOR_REFUSE(planner, operator_plan_search(planner, all, "COLLATE"),
+                        "A rank cannot be kept up to date with COLLATE. Use lower() instead.");
     for (; syntax_select_item(&planner->select, &keys, &term); plan->key_count++)
         list = operator_plan_format(planner, "%s, %s", list, operator_plan_sql(planner, term));
     while (!planner->err && syntax_select_item(&planner->select, &orders, &term)) {
@@ -49,6 +53,7 @@ static const char *take_over(struct operator_planner *planner, struct syntax_ran
         if (plan->extra_count == OPERATOR_TERMS_MAX)
             OPERATOR_REFUSE(planner, term.begin, "ORDER BY has too many terms.");
     }
+    operator_plan_check_key(planner, (struct syntax_range){over.begin + 2, order_at});
     return list;
 }
 
@@ -70,6 +75,7 @@ static void write_scan(struct operator_planner *planner, const struct syntax_blo
     int count = sqlite3_column_count(columns),
         term_count = (int)(plan->key_count + plan->extra_count);
     struct text names = {0}, results = {0};
+    const char *twin = operator_plan_format(planner, "%s:1", place); /* as SQLite renames it */
     bool has_star = false;
     while (syntax_select_item(&planner->select, &rest, &item))
         has_star |= operator_plan_is(planner, item.end - 1, "*");
@@ -84,6 +90,10 @@ static void write_scan(struct operator_planner *planner, const struct syntax_blo
         text_add_format(&results, is_used ? ",c%d" : ",%d", i);
         text_add_format(&planner->signature, "%s,", is_used ? name : "");
         plan->place_column = sqlite3_stricmp(name, place) == 0 ? (size_t)i : plan->place_column;
+        if (sqlite3_stricmp(name, twin) == 0)
+            OPERATOR_REFUSE(
+                planner, inner->at,
+                "The subquery has two columns named %s. Give row_number() another name.", place);
         operator_plan_add_column(planner, name, columns, i);
     }
     sqlite3_finalize(columns);
@@ -110,8 +120,8 @@ bool operator_plan_rank(struct operator_planner *planner)
         !operator_plan_is(planner, call.range.end + 1, "("))
         return false;
     struct syntax_range over = {call.range.end + 2, planner->list[call.range.end + 1].last};
-    const char *place =
-        operator_plan_name(planner, over.end + 1 + operator_plan_is(planner, over.end + 1, "AS"));
+    uint32_t place_at = over.end + 1 + operator_plan_is(planner, over.end + 1, "AS");
+    const char *place = operator_plan_name(planner, place_at);
     plan->kind = OPERATOR_RANK;
     plan->place_count = place_limit(planner, place);
     if (plan->place_count < 1 || plan->place_count > OPERATOR_PLACES_MAX)
@@ -129,8 +139,11 @@ bool operator_plan_rank(struct operator_planner *planner)
         OPERATOR_REFUSE(planner, top->at,
                         "The outer query of a rank can only filter and compute columns. Move joins "
                         "into the subquery, and remove DISTINCT, ORDER BY and LIMIT.");
+    operator_plan_check_subqueries(planner, top);
     operator_plan_drive(planner, inner);
     const char *list = take_over(planner, over);
+    if (plan->place_count > 1)
+        operator_plan_check_key(planner, (struct syntax_range){place_at, place_at + 1});
     text_add_format(&planner->signature, "places %d;%s;", (int)plan->place_count,
                     operator_plan_sql(planner, over));
     planner->edits[call.range.begin] = (struct operator_edit){"0", over.end + 1};

@@ -110,8 +110,10 @@ static void read_condition(struct spans *spans, struct syntax_range rest)
             !read_operand(spans, (struct syntax_range){at + 1, and_at}, &right))
             continue;
         bool has_interval = left.has_interval || right.has_interval;
-        if (operator_plan_is(planner, at, "BETWEEN") &&
-            read_operand(spans, (struct syntax_range){and_at + 1, term.end}, &high)) {
+        if (operator_plan_is(planner, at, "BETWEEN")) {
+            /* An operator after the upper bound can negate the whole comparison. */
+            if (!read_operand(spans, (struct syntax_range){and_at + 1, term.end}, &high))
+                continue;
             has_interval |= high.has_interval;
             bound(spans, &left, &high, has_interval);
         }

@@ -116,12 +116,7 @@ static struct syntax_range aliased(struct operator_planner *planner,
             operator_plan_sql(planner, (struct syntax_range){0, planner->top->at}),
             (int)planner->list[at].text.size, planner->list[at].text.data,
             operator_plan_sql(planner, block->clauses[SYNTAX_FROM]));
-        sqlite3_stmt *statement = NULL;
-        int result = sqlite3_prepare_v2(planner->connection.db, sql, -1, &statement, NULL);
-        sqlite3_finalize(statement);
-        if (result == SQLITE_NOMEM)
-            no_memory(planner);
-        return result == SQLITE_ERROR ? item : none;
+        return operator_plan_is_valid(planner, sql) ? none : item;
     }
     return none;
 }
@@ -170,6 +165,14 @@ struct syntax_range operator_plan_term(struct operator_planner *planner, struct 
         else if (--number == 0)
             return operator_plan_unalias(planner, item, &alias_at);
     return term;
+}
+
+uint32_t operator_plan_search(const struct operator_planner *planner, struct syntax_range range,
+                              const char *words)
+{
+    while (range.begin < range.end && !operator_plan_is(planner, range.begin, words))
+        range.begin++;
+    return range.begin;
 }
 
 bool operator_plan_next_call(const struct operator_planner *planner, struct syntax_range *rest,
@@ -263,6 +266,16 @@ void operator_plan_connect(struct operator_planner *planner)
     if (!result)
         result = operator_table_add_all(connection);
     fail(planner, result ? result : sqlite3_set_authorizer(connection->db, authorize, NULL));
+}
+
+bool operator_plan_is_valid(struct operator_planner *planner, const char *sql)
+{
+    sqlite3_stmt *statement = NULL;
+    int result = sqlite3_prepare_v2(planner->connection.db, sql, -1, &statement, NULL);
+    sqlite3_finalize(statement);
+    if (result == SQLITE_NOMEM)
+        no_memory(planner);
+    return result == SQLITE_OK;
 }
 
 sqlite3_stmt *operator_plan_prepare(struct operator_planner *planner, const char *sql)

@@ -238,26 +238,25 @@ static uint32_t table_end(const struct outline *outline, struct syntax_range ran
 {
     /* Most words of a join are also valid names of columns. */
     uint32_t end = syntax_select_find(outline->select, range, ", JOIN");
-    if (is(outline, end, "JOIN") && end > range.begin + 1 && is(outline, end - 1, JOINS) &&
-        !syntax_token_is(&outline->list[end - 2], "."))
-        return end - 1 - (is(outline, end - 1, "OUTER") && end > range.begin + 2);
+    bool is_join = is(outline, end, "JOIN");
+    while (is_join && end > range.begin + 1 && is(outline, end - 1, JOINS) &&
+           !is(outline, end - 2, ". AS"))
+        end--;
     return end;
 }
 
 static void read_from(struct outline *outline, struct syntax_range range,
-                      struct syntax_block *block)
+                      struct syntax_block *block, bool is_reversed)
 {
-    bool is_reversed = false;
     for (uint32_t at = range.begin; at < range.end && !outline->err;) {
         if (at > range.begin && is(outline, at, JOINS)) {
             is_reversed |= is(outline, at++, "RIGHT FULL");
             continue;
         }
         struct syntax_range item = {at, table_end(outline, (struct syntax_range){at, range.end})};
-        item.end -= item.end > at + 1 && is(outline, item.end - 1, "NATURAL");
         if (is(outline, at, "(") && !is_query(outline, at)) {
             if (enter(outline, at))
-                read_from(outline, inside(outline, at), block);
+                read_from(outline, inside(outline, at), block, is_reversed);
             outline->depth--;
             read_expressions(outline, (struct syntax_range){outline->list[at].last, item.end},
                              block);
@@ -300,7 +299,7 @@ static void read_block(struct outline *outline, uint32_t end, struct syntax_bloc
             continue;
         block->clauses[clause] = (struct syntax_range){MIN(begin, at), at};
         if (clause == SYNTAX_FROM)
-            read_from(outline, block->clauses[clause], block);
+            read_from(outline, block->clauses[clause], block, false);
         else
             read_expressions(outline, block->clauses[clause], block);
         clause = next;
