@@ -204,6 +204,16 @@ class QueriesTest(ContinuousCase):
         self.until("m_pause", records_out=2, dead_letters=1)
         self.assertEqual(self.values("m_pause"), [{"a": 1}, {"a": 2}])
 
+    def test_timestamps_that_the_target_refuses(self):
+        self.make_topic(name="times")
+        self.make_topic(name="timely")
+        self.write("times", [{"ts": 2**50}, {"ts": 1}])
+        self.rows("CREATE SINK stamped INTO timely AS SELECT ts AS _timestamp, ts FROM times")
+        self.until("stamped", records_out=1, dead_letters=1)
+        self.rows("CREATE SINK open INTO timely AS SELECT count(*) FROM TUMBLE(times, _timestamp, "
+                  "INTERVAL '10000' WEEK) GROUP BY window_start EMIT CHANGES")
+        self.until("open", records_in=2, dead_letters=0)
+
     def test_avro(self):
         self.make_topic(name="typed")
         schema = {"type": "record", "name": "r", "fields": [{"name": "n", "type": "int"}]}

@@ -167,6 +167,14 @@ static bool is_bucket_key(struct slice key)
 static const char *output_problem(const struct building *building,
                                   const struct operator_output *output)
 {
+    const struct broker_topic *topic = building->task->target.topic;
+    int64_t age_ms = building->wall_ms - output->record.timestamp_ms;
+    if ((age_ms > topic->config->message_timestamp_before_max_ms ||
+         -age_ms > topic->config->message_timestamp_after_max_ms) &&
+        !topic->stream_config &&
+        strcmp(topic->config->message_timestamp_type, "LogAppendTime") != 0)
+        return "The timestamp of the row is outside the range that message.timestamp.before.max.ms "
+               "and message.timestamp.after.max.ms of the target allow.";
     if (building->bucket.data && !is_bucket_key(output->record.key))
         return "The key of a bucket must consist of letters, digits and -/_=. and must not start "
                "or end with a dot.";
