@@ -22,6 +22,7 @@ static const char *const states[] = {[CONTINUOUS_STATE_RUNNING] = "running",
 struct summary {
     enum continuous_state state;
     const char *reason;
+    const char *task_reason; /* it may quote a record */
     bool is_known;
     struct continuous_counts counts;
     int64_t lag;
@@ -37,6 +38,7 @@ static void task_add(struct summary *summary, const struct continuous_status *st
     if (status->state > summary->state) {
         summary->state = status->state;
         summary->reason = status->state == CONTINUOUS_STATE_STARTING ? NULL : status->reason.text;
+        summary->task_reason = summary->reason;
     }
     summary->is_known &= status->is_known;
     summary->counts.records_in += status->counts.records_in;
@@ -95,6 +97,22 @@ static bool is_visible(const struct continuous_query *query, const struct broker
         may = continuous_rights_allows(query->continuous, caller, SECURITY_ACL_DESCRIBE,
                                        definition->inputs[i].stored);
     return may || continuous_rights_is_creator(definition, caller);
+}
+
+/* A caller who reads an input through a mask, or not at all, must not see a part of its records. */
+static const char *reason_for(const struct continuous_query *query, const struct summary *summary,
+                              const struct broker_caller *caller)
+{
+    const struct continuous_definition *definition = query->definition;
+    if (!summary->reason || summary->reason != summary->task_reason ||
+        continuous_rights_is_creator(definition, caller))
+        return summary->reason;
+    for (size_t i = 0; i < definition->input_count; i++)
+        if (!continuous_rights_allows(query->continuous, caller, SECURITY_ACL_READ,
+                                      definition->inputs[i].stored))
+            return "The reason may quote a record, so only the query's creator and users with READ "
+                   "on its sources see it.";
+    return summary->reason;
 }
 
 static void number_add(struct query_rows *rows, bool is_known, int64_t number)
@@ -157,7 +175,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     query_rows_add_text(rows, slice_text(definition->target.name));
     query_rows_add_text(rows, slice_text(target_kind(core, &definition->target)));
     query_rows_add_text(rows, slice_text(states[summary.state]));
-    query_rows_add_text(rows, slice_text(summary.reason));
+    query_rows_add_text(rows, slice_text(reason_for(query, &summary, query_rows_caller(rows))));
     query_rows_add_integer(rows, broker_node_id(broker_of(core)));
     number_add(rows, summary.lag >= 0, summary.lag);
     query_rows_add_real(rows, summary.in_rate);
