@@ -188,6 +188,23 @@ static void finish(struct jetstream_dispatcher *dispatcher)
     }
 }
 
+/* Replaces a bucket's entry that the mask omits with a delete marker, since a get does not find it
+ * either. A watcher would otherwise keep the key's earlier value, or wait forever for the last
+ * pending entry. Returns false if the message is not such an entry. */
+static bool marker_substitute(struct jetstream_dispatcher *dispatcher, uint64_t seq)
+{
+    const struct jetstream_stream *stream = dispatcher->stream;
+    struct jetstream_message message;
+    if (!stream->place.key_prefix.data || !jetstream_index_get(stream->index, seq, &message))
+        return false;
+    dispatcher->found = (struct jetstream_read_result){
+        .parts = {.subject = message.subject,
+                  .header = SLICE_LITERAL("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"),
+                  .payload = SLICE_LITERAL("")},
+        .time_ms = message.time_ms};
+    return true;
+}
+
 static enum err read_message(void *arg, uint64_t seq)
 {
     struct jetstream_dispatcher *dispatcher = arg;
@@ -199,6 +216,8 @@ static enum err read_message(void *arg, uint64_t seq)
     /* A work queue would remove a skipped message that no client has processed. */
     if (err == ERR_ACCESS && dispatcher->stream->config->retention == JETSTREAM_RETENTION_WORKQUEUE)
         err = ERR_RECORD_INVALID;
+    else if (err == ERR_ACCESS && marker_substitute(dispatcher, seq))
+        err = ERR_OK;
     dispatcher->is_stopped = err == ERR_RECORD_INVALID;
     if (err == ERR_AGAIN)
         dispatcher->read_ns = jetstream_state_now_ns(dispatcher->stream->js);
