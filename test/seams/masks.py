@@ -4,6 +4,7 @@
 # The request types and routes are read from the sources. A new one fails test_every_path_has_a_row
 # until mask_rows.py lists it with what it does for a masked user.
 import base64
+import gzip
 import json
 import pathlib
 import re
@@ -312,6 +313,10 @@ class PathsTest(MaskCase):
                       deliver_policy="last_per_subject")
         message = ana.next(watched)
         self.assertEqual((message.subject, message.header("KV-Operation")), (subject, "DEL"))
+        admin.request(subject, UNPARSABLE)  # a watcher waits until no entry is pending
+        message = ana.next(watched)
+        self.assertEqual((message.subject, message.header("KV-Operation"), message.data),
+                         (subject, "DEL", b""))
 
     def test_a_batch_that_cannot_be_decompressed_is_omitted(self):
         self.topic()
@@ -608,6 +613,33 @@ class ChangesTest(MaskCase):
         self.produce(value(4))
         wait(last, "records_in = 3")
         self.assertEqual(self.sql(f"SELECT max(card) FROM {last}"), [("****0004",)])
+
+    def test_the_reason_for_a_pause_needs_read(self):
+        self.topic()
+        self.mask()
+        self.produce(value(0))
+        view = f"{self.name}_paths"
+        for user, topic, right in (("ana", view, rights.DESCRIBE), ("bob", view, rights.DESCRIBE),
+                                   ("bob", self.name, rights.READ)):
+            self.acl(user, topic, right)
+        self.sql(f"CREATE MATERIALIZED VIEW {view} WITH (start = 'earliest', on_error = 'pause') "
+                 f"AS SELECT json_extract('{{}}', card) AS x FROM {self.name}", "admin")
+        query = f"SELECT reason FROM sys.queries WHERE name = '{view}' AND state = 'paused'"
+        self.assertIn("may quote", case.eventually(lambda: self.sql(query), TIMEOUT_S)[0][0])
+        self.assertIn(MARKER.encode(), self.http("bob").post("sql", json.dumps({"sql": query}))[1])
+
+    def test_large_batches_leave_no_memory_behind(self):
+        prefix, size = self.name, 16 << 20
+        self.mask(rules=["header:ssn=null"], prefix=prefix)
+        body = gzip.compress(batch.record(0, b"k", bytes(size), []), 1)
+        before = self.server.rss_bytes()
+        for number in range(6):
+            self.name = f"{prefix}x{number}"
+            self.topic()
+            self.assertEqual(self.produce(b"", attributes=1, body=body), set())
+            self.assertEqual(self.sql(f"SELECT count(*) FROM {self.name}"), [(1,)])
+        if not leatd.SANITIZER:
+            self.assertLess(self.server.rss_bytes() - before, 10 * size)
 
     def test_stop_at_an_unparsable_record(self):
         self.topic()

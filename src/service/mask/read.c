@@ -144,6 +144,7 @@ static void job_run(struct core_work *work)
             break;
         err = batch_omit(job);
     }
+    mask_rewrite_trim(job->rewriter->rewriter);
     job->err = err;
 }
 

@@ -13,6 +13,8 @@
 
 /* Beyond this number, the schemas are forgotten after a batch. */
 #define SCHEMAS_KEPT_MAX 1024
+/* Scratch memory beyond this size is not kept between runs. */
+#define SCRATCH_KEPT_MAX ((size_t)4 << 20)
 
 struct schema {
     uint8_t name[1 + 1 + SCHEMAS_DECODE_UUID_SIZE]; /* is_key, and the id as in a record */
@@ -392,13 +394,8 @@ struct mask_rewriter *mask_rewrite_new(const struct mask_definition *definition,
     return NULL;
 }
 
-void mask_rewrite_free(struct mask_rewriter *rewriter)
+static void scratch_free(struct mask_rewriter *rewriter)
 {
-    if (!rewriter)
-        return;
-    schemas_forget(rewriter);
-    EVP_MAC_CTX_free(rewriter->walk.mac);
-    free(rewriter->walk.hits);
     text_deinit(&rewriter->walk.input);
     text_deinit(&rewriter->walk.result);
     text_deinit(&rewriter->part);
@@ -407,5 +404,24 @@ void mask_rewrite_free(struct mask_rewriter *rewriter)
     text_deinit(&rewriter->records);
     codec_output_deinit(&rewriter->plain);
     codec_output_deinit(&rewriter->batch);
+}
+
+void mask_rewrite_trim(struct mask_rewriter *rewriter)
+{
+    size_t size = rewriter->walk.input.capacity + rewriter->walk.result.capacity +
+                  rewriter->part.capacity + rewriter->headers.capacity + rewriter->body.capacity +
+                  rewriter->records.capacity + rewriter->plain.capacity + rewriter->batch.capacity;
+    if (size > SCRATCH_KEPT_MAX)
+        scratch_free(rewriter);
+}
+
+void mask_rewrite_free(struct mask_rewriter *rewriter)
+{
+    if (!rewriter)
+        return;
+    schemas_forget(rewriter);
+    EVP_MAC_CTX_free(rewriter->walk.mac);
+    free(rewriter->walk.hits);
+    scratch_free(rewriter);
     free(rewriter);
 }

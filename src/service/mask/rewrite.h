@@ -14,6 +14,8 @@ struct mask_rewriter;
  * needs it. Returns NULL if out of memory. */
 struct mask_rewriter *mask_rewrite_new(const struct mask_definition *definition,
                                        struct slice hash_key);
+/* Releases the scratch memory if a large batch has made it grow. */
+void mask_rewrite_trim(struct mask_rewriter *rewriter);
 /* Accepts NULL. */
 void mask_rewrite_free(struct mask_rewriter *rewriter);
 
