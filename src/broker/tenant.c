@@ -66,6 +66,11 @@ void broker_tenant_announce(struct core *core, bool has_tenants)
     broker_core(core)->has_tenants = has_tenants;
 }
 
+bool broker_tenant_exists(const struct core *core)
+{
+    return broker_core(core)->has_tenants;
+}
+
 bool broker_tenant_is_exposed_by(const struct core *core,
                                  const struct security_principal *principal, struct slice topic)
 {

@@ -25,6 +25,7 @@ struct slice broker_tenant_plain(const struct security_principal *principal, str
 bool broker_tenant_has_topic(const struct security_principal *principal, struct slice stored);
 /* Records on the core whether the server has accounts other than $G and the system account. */
 void broker_tenant_announce(struct core *core, bool has_tenants);
+bool broker_tenant_exists(const struct core *core);
 /* Whether the topic is internal and holds records about tenants, and the user is outside the system
  * account. Only an authorizer can let such a user read it. */
 bool broker_tenant_is_exposed_by(const struct core *core,

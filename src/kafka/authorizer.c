@@ -3,6 +3,7 @@
 #include "kafka/authorizer.h"
 
 #include "broker/mask.h"
+#include "broker/tenant.h"
 #include "kafka/account.h"
 #include "kafka/audit.h"
 #include "kafka/conn.h"
@@ -233,8 +234,8 @@ static bool is_allowed(const struct kafka_request *request, const struct cluster
 bool kafka_authorizer_admits(struct kafka_request *request)
 {
     bool is_audited = audit_is_on(request->core);
-    bool needs_caller =
-        broker_authorizer_is_enabled(request->core) || is_audited || request->account;
+    bool needs_caller = broker_authorizer_is_enabled(request->core) || is_audited ||
+                        request->account || broker_tenant_exists(request->core);
     if (!needs_caller || !request->frame.api)
         return true;
     broker_authorizer_caller(security_principal_ref(kafka_conn_principal(request->conn)),

@@ -256,6 +256,10 @@ class AccountsTest(case.ServerCase):
                          root.ask("DescribeUserScramCredentials")])
             self.assertNotIn("SHOP", shown)
 
+    def test_internal_topics_need_the_system_account(self):
+        self.assertTrue(Owned(self.login("ann")).producer)
+        self.assertEqual(self.login("root").fetch("__transaction_state", 0, 0)[0], 29)
+
     def test_names(self):
         """Errors about an invalid name use the name as the account sees it."""
         ann = self.login("ann")
