@@ -501,6 +501,17 @@ class RightsTest(ContinuousCase):
             "SELECT 1 FROM __audit_log WHERE _value ->> 'statement' = :text "
             "AND _value ->> 'principal' LIKE '%alice'", text=create), TIMEOUT_S))
 
+    def test_an_error_shows_a_record_only_to_its_readers(self):
+        self.make_topic(name="cards")
+        self.write("cards", [{"number": "private"}])
+        self.rows("CREATE MATERIALIZED VIEW cards_failing WITH (on_error = 'pause') AS "
+                  "SELECT json_extract('{}', number) AS x FROM cards")
+        self.addCleanup(self.rows, "DROP MATERIALIZED VIEW cards_failing")
+        for operation in ("describe", "read"):
+            self.acl("bob", operation, "cards")
+            reason = self.as_user("bob", self.until, "cards_failing", state="paused")["reason"]
+            self.assertEqual("private" in reason, operation == "read", reason)
+
     def test_permissions_on_subjects(self):
         self.make_topic(name="feed")
         self.make_topic(name="news", settings={"nats.subjects": "news.*"})

@@ -43,6 +43,11 @@ struct continuous_query *continuous_add(struct continuous *continuous, struct sl
     return NULL;
 }
 
+uint64_t continuous_damage(const struct continuous *continuous)
+{
+    return statelog_partition_at(&continuous->log, 0)->damage;
+}
+
 void continuous_define(struct continuous_query *query,
                        struct continuous_definition *take_definition)
 {
@@ -56,6 +61,7 @@ void continuous_define(struct continuous_query *query,
     query->definition = take_definition;
     if (take_definition) {
         budget_charge_always(budget, take_definition->arena.size_total);
+        query->damage = continuous_damage(continuous);
         return;
     }
     continuous_task_free_all(query);

@@ -66,7 +66,7 @@ static void begin(struct continuous_task *task)
 {
     int64_t now_ms = wall_ms(task);
     task->mark = operator_mark(task->evaluator);
-    if (task->mark.offset == 0)
+    if (task->mark.time_ms == 0)
         task->mark.time_ms = now_ms;
     task->is_file_old =
         now_ms - task->mark.time_ms > task->state.topic->config->delete_retention_ms / 2;
@@ -75,6 +75,27 @@ static void begin(struct continuous_task *task)
     for (size_t i = 0; i < task->input_count; i++)
         task->progress.topic_ids[i] = task->inputs[i].stored->id;
     continuous_output_clear(task);
+}
+
+static enum err file_reset(struct continuous_task *task)
+{
+    enum err err = operator_reset(task->evaluator);
+    if (err)
+        return continuous_step_fail(task, err);
+    begin(task);
+    return ERR_OK;
+}
+
+/* Returns the age up to which the file's copies of tables cannot have missed a tombstone. */
+static int64_t table_age_max_ms(const struct continuous_task *task)
+{
+    int64_t age_ms = INT64_MAX;
+    for (size_t i = 0; i < task->input_count; i++) {
+        const struct broker_topic *topic = task->inputs[i].source.topic;
+        if (topic && task->inputs[i].planned->is_table)
+            age_ms = MIN(age_ms, topic->config->delete_retention_ms / 2);
+    }
+    return age_ms;
 }
 
 static enum err file_open(struct continuous_task *task)
@@ -110,16 +131,7 @@ static enum err file_open(struct continuous_task *task)
         return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
                                     "The state file cannot be opened: %s", diag.text);
     begin(task);
-    return ERR_OK;
-}
-
-static enum err file_reset(struct continuous_task *task)
-{
-    enum err err = operator_reset(task->evaluator);
-    if (err)
-        return continuous_step_fail(task, err);
-    begin(task);
-    return ERR_OK;
+    return wall_ms(task) - task->mark.time_ms > table_age_max_ms(task) ? file_reset(task) : ERR_OK;
 }
 
 /* --- applying --------------------------------------------------------------------------------- */
@@ -128,8 +140,9 @@ static enum err damage_fail(struct continuous_task *task, enum err err)
 {
     if (err != ERR_CORRUPT)
         return err;
-    return continuous_task_fail(task, CONTINUOUS_HALT_ERROR,
-                                "The state topic is damaged. Drop the query and create it again.");
+    return continuous_task_fail(
+        task, CONTINUOUS_HALT_ERROR,
+        "The state topic is damaged. Restore a backup, or drop the query and create it again.");
 }
 
 /* Returns ERR_OUT_OF_RANGE if the file cannot be brought up to date. */
@@ -215,7 +228,7 @@ enum err continuous_restore_run(struct continuous_task *task)
     if (!err)
         err = fetch_apply(task, &batches, &is_end);
     query_batches_deinit(&batches);
-    if (is_end)
+    if (is_end && table_age_max_ms(task) == INT64_MAX) /* only steps update the copies of tables */
         task->mark.time_ms = wall_ms(task);
     if (!err)
         err = continuous_step_fail(task, operator_commit(task->evaluator, task->mark));

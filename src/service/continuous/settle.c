@@ -321,6 +321,11 @@ void continuous_settle(struct continuous_change *change)
         change->job.run = load_run;
         change->job.done = load_done;
         continuous_threads_submit(&continuous->threads, &change->job, true);
+    } else if (query->damage != continuous_damage(continuous)) {
+        diag_set(&query->problem,
+                 "Later records of " CONTINUOUS_TOPIC " are damaged, so the query may have been "
+                 "paused, replaced or dropped. RESUME confirms this definition.");
+        continuous_change_end(change);
     } else if (phase != CONTINUOUS_READY) {
         create_next(change);
     } else if (continuous_task_start_all(query)) {

@@ -22,6 +22,7 @@ struct continuous_query {
     struct continuous_task *tasks; /* task i owns partition i of the state topic */
     size_t task_count;
     struct diag problem; /* why its tasks cannot start, or why its phase does not end */
+    uint64_t damage;     /* continuous_damage() when its definition was read or stored */
     bool has_readers;    /* another query takes its watermark from this view */
     bool is_reached;     /* used in the search for cycles */
     struct slice key;
@@ -66,6 +67,8 @@ struct continuous_query *continuous_add(struct continuous *continuous, struct sl
 /* Replaces the entry's definition. With NULL it removes and frees the entry. */
 void continuous_define(struct continuous_query *query,
                        struct continuous_definition *take_definition);
+/* Returns a number that changes with each damaged record that is passed in __queries. */
+uint64_t continuous_damage(const struct continuous *continuous);
 /* Has the query settled again after a delay. */
 void continuous_delay(struct continuous_query *query);
 /* Call when a task has stopped or a change has ended. */

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The file is a SQLite database. Every column named data ends with the little-endian CRC-32C of
-// its other bytes, because SQLite does not notice damage inside a value.
+// its other bytes, because SQLite does not notice damage inside a value. The server's VFS also
+// checks each page, which covers the keys.
 //   meta     the schema, the progress, and the caller's mark
 //   entries  the changelog records 'g'
 //   rows_I   the rows in the changelog records 'h' of input I, or the copy of a table
@@ -11,6 +12,7 @@
 
 #include "lib/base/crc32c.h"
 #include "service/operator/state.h"
+#include "service/query/vfs.h"
 
 struct operator_prepared {
     struct operator_prepared *next;
@@ -290,6 +292,10 @@ void operator_file_open(struct operator_task *task)
     int result = sqlite3_open_v2(task->options.path, &connection->db,
                                  SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
                                  task->options.vfs);
+    int reserved_size = QUERY_VFS_CHECKSUM_SIZE;
+    if (!result)
+        result = sqlite3_file_control(connection->db, "main", SQLITE_FCNTL_RESERVE_BYTES,
+                                      &reserved_size);
     char *pragmas =
         sqlite3_mprintf("PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL;"
                         "PRAGMA synchronous = NORMAL; PRAGMA secure_delete = OFF;"

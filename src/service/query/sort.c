@@ -157,7 +157,7 @@ static int sort_file_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *oute
     struct query_sort *sort = vfs->pAppData;
     struct sort_file *file = file_of(outer);
     if (name) /* the state file of a continuous query */
-        return sort->base->xOpen(sort->base, name, outer, flags, out_flags);
+        return sort->own.xOpen(&sort->own, name, outer, flags, out_flags);
     *file = (struct sort_file){.sort = sort};
     if (!sort->directory)
         return SQLITE_CANTOPEN;
@@ -184,24 +184,15 @@ static void remove_left(void *arg, const char *name, bool is_directory)
     text_deinit(&path);
 }
 
-/* As root, SQLite gives a write-ahead log the owner of its database. The server created both, so
- * that changes nothing, and the system call filter of the service forbids it. */
-static int keep_owner(int fd, uid_t user, gid_t group)
-{
-    return 0;
-}
-
 enum err query_sort_open(struct query_sort *sort, struct os *os, const char *data_dir)
 {
     struct text directory;
     *sort = (struct query_sort){.os = os, .base = sqlite3_vfs_find(NULL)};
     if (!sort->base)
         return ERR_NO_MEMORY;
-    (void)sort->base->xSetSystemCall(sort->base, "fchown", (sqlite3_syscall_ptr)keep_owner);
-    if (store_crypt_is_on(os)) {
-        query_vfs_init(&sort->encrypted, sort->base, os);
-        sort->base = &sort->encrypted;
-    }
+    query_vfs_init(&sort->own, sort->base, os);
+    if (store_crypt_is_on(os))
+        sort->base = &sort->own;
     text_init(&directory);
     if (data_dir)
         text_add_format(&directory, "%s/queries", data_dir);

@@ -11,8 +11,8 @@
 #define QUERY_SORT_FREE_SHARE 4 /* use at most 1/n of the free disk space */
 
 struct query_sort {
-    sqlite3_vfs encrypted; /* the base if the data is encrypted */
-    sqlite3_vfs vfs;       /* SQLite's default VFS, except for opening temporary files */
+    sqlite3_vfs own; /* opens named files, and is the base if the data is encrypted */
+    sqlite3_vfs vfs; /* the base, except for opening files */
     sqlite3_vfs *base;
     struct os *os;
     char *directory;       /* NULL: there is no directory, and such sorts fail */

@@ -5,10 +5,15 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "lib/base/crc32c.h"
+
+#define PAGE_SIZE_MIN 512 /* shorter reads of a database are of its header */
+
 struct vfs_file {
     sqlite3_file outer;
     struct os *os;
     int fd;
+    bool has_checksums;
 };
 
 static struct vfs_file *file_of(sqlite3_file *outer)
@@ -31,6 +36,12 @@ static int file_close(sqlite3_file *outer)
     return result_of(file->os->ops->close(file->os, file->fd), SQLITE_IOERR_CLOSE);
 }
 
+/* The checksum includes the page's position, so that a misplaced page is noticed too. */
+static uint32_t page_checksum(const void *page, int size, sqlite3_int64 offset)
+{
+    return crc32c((uint32_t)(offset / size), page, (size_t)size - QUERY_VFS_CHECKSUM_SIZE);
+}
+
 static int file_read(sqlite3_file *outer, void *data, int size, sqlite3_int64 offset)
 {
     struct vfs_file *file = file_of(outer);
@@ -45,12 +56,19 @@ static int file_read(sqlite3_file *outer, void *data, int size, sqlite3_int64 of
         }
         done += (size_t)got;
     }
-    return SQLITE_OK;
+    bool is_damaged = file->has_checksums && size >= PAGE_SIZE_MIN &&
+                      le32_get((const uint8_t *)data + size - QUERY_VFS_CHECKSUM_SIZE) !=
+                          page_checksum(data, size, offset);
+    return is_damaged ? SQLITE_CORRUPT : SQLITE_OK;
 }
 
 static int file_write(sqlite3_file *outer, const void *data, int size, sqlite3_int64 offset)
 {
     struct vfs_file *file = file_of(outer);
+    /* SQLite writes a database in whole pages, and leaves their reserved bytes to the VFS. */
+    if (file->has_checksums)
+        le32_put((uint8_t *)(uintptr_t)data + size - QUERY_VFS_CHECKSUM_SIZE,
+                 page_checksum(data, size, offset));
     for (size_t done = 0; done < (size_t)size;) {
         struct iovec part = {(char *)(uintptr_t)data + done, (size_t)size - done};
         ssize_t put = file->os->ops->pwritev(file->os, file->fd, &part, 1, (uint64_t)offset + done);
@@ -151,7 +169,8 @@ static int vfs_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *outer, int
         error = parent_sync(os, path);
     if (fd >= 0 && error < 0)
         (void)os->ops->close(os, fd);
-    *file_of(outer) = (struct vfs_file){{error < 0 ? NULL : &file_methods}, os, fd};
+    *file_of(outer) = (struct vfs_file){
+        {error < 0 ? NULL : &file_methods}, os, fd, (flags & SQLITE_OPEN_MAIN_DB) != 0};
     if (out_flags)
         *out_flags = flags;
     return result_of(error, SQLITE_CANTOPEN);

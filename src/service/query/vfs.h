@@ -6,6 +6,11 @@
 
 #include "lib/os/os.h"
 
+/* Each page of a database ends with a checksum, and a read of a damaged page fails with
+ * SQLITE_CORRUPT. Reserve this many bytes with SQLITE_FCNTL_RESERVE_BYTES before the first write.
+ */
+#define QUERY_VFS_CHECKSUM_SIZE 4
+
 /* Fills out with a VFS that is not registered. It has neither locks nor shared memory: one
  * connection uses a file at a time, and a write-ahead log needs locking_mode = EXCLUSIVE. Paths
  * must be absolute. */
