@@ -403,6 +403,33 @@ class Sql:
     use = check
 
 
+class ContinuousQueries:
+    SELECT = "SELECT k, max(n) AS n, count(*) AS c FROM counted GROUP BY k"
+
+    def write(self, site):
+        site.create("counted")
+        site.create("counted-copy")
+        site.produce("counted", (b"\0\xff", f'{{"k":"größe","n":{2**53 + 1}}}'.encode()))
+        for statement in (f"CREATE MATERIALIZED VIEW counts WITH (commit = '5ms') AS {self.SELECT}",
+                          'CREATE SINK copying INTO "counted-copy" AS SELECT * FROM counted',
+                          "ALTER SINK copying PAUSE",
+                          "CREATE MATERIALIZED VIEW dropped AS SELECT k FROM counted",
+                          "DROP MATERIALIZED VIEW dropped"):
+            site.sql(statement)
+        self.use(site)
+
+    def check(self, site):
+        expect.assertEqual(site.sql("SELECT n, c FROM counts WHERE k = 'größe'"), [[2**53 + 1, 1]])
+        site.sql('SELECT count(*) FROM counted, "counted-copy"')
+        expect.assertEqual(
+            site.sql("SELECT name, reason IS 'A user paused the query.' FROM sys.queries "
+                     "ORDER BY name"), [["copying", 1], ["counts", 0]])
+
+    def use(self, site):
+        site.produce("counted", (None, b'{"k":"more","n":1}'))
+        site.until(lambda: site.sql("SELECT k, n, c FROM counts ORDER BY k"), site.sql(self.SELECT))
+
+
 class Console:
     """The requests that the pages of the console send."""
 
@@ -478,7 +505,8 @@ class Masks:
 
 
 ALL = [kind() for kind in (Records, Transactions, Compaction, Groups, CoreNats, Subjects, Streams,
-                           Consumers, Buckets, Mirrors, Schemas, Sql, Console, Acls, Masks)]
+                           Consumers, Buckets, Mirrors, Schemas, Sql, ContinuousQueries, Console,
+                           Acls, Masks)]
 # The settings that the workloads need, for a block `kafka` of leat.conf.
 SETTINGS = """
     authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer

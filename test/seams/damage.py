@@ -48,8 +48,10 @@ def files_of(folder):
 def topics_of(server):
     """Returns {topic id as spelled in file names: topic name}."""
     with server.site() as site:
-        return {base64.urlsafe_b64encode(topic["topic_id"]).rstrip(b"=").decode(): topic["name"]
-                for topic in site.kafka.ask("Metadata", topics=None)["topics"]}
+        states = site.sql("SELECT _value ->> '$.state.id', 'state-' || _key FROM LATEST(__queries)")
+        return dict(states) | {
+            base64.urlsafe_b64encode(topic["topic_id"]).rstrip(b"=").decode(): topic["name"]
+            for topic in site.kafka.ask("Metadata", topics=None)["topics"]}
 
 
 def label_of(name, topics):
@@ -104,6 +106,39 @@ class DamageTest(contexts.ContextCase):
         for name, damage in attempts:
             with self.subTest(label_of(name, topics), damage=damage.__name__, LEAT_SEED=seed.SEED):
                 self.attempt(server, sound, name, damage)
+
+
+class ContinuousQueriesTest(contexts.ContextCase):
+    workload = capabilities.ContinuousQueries()
+
+    def stopped(self):
+        """Returns a stopped server, and {label: path} of its files."""
+        server = self.server().start()
+        self.each(server, "write", of=[self.workload])
+        topics = topics_of(server)
+        self.assertEqual(server.stop(), 0)
+        return server, {label_of(name, topics): server.data / name
+                        for name in files_of(server.data)}
+
+    def test_a_damaged_key_in_a_state_file(self):
+        server, paths = self.stopped()
+        path = paths["continuous/state-qcounts-0.db"]
+        self.assertIn(b"more", path.read_bytes())
+        path.write_bytes(path.read_bytes().replace(b"more", b"mord"))
+        self.each(server.start(), "use", "check", of=[self.workload])
+
+    def test_a_lost_pause_or_drop_does_not_restart_a_query(self):
+        server, paths = self.stopped()
+        path = paths[f"logs/__queries-0/{0:020}.log"]
+        data = path.read_bytes()
+        path.write_bytes(data[:data.index(b'"paused"')])
+        states = "SELECT name, state FROM sys.queries ORDER BY name"
+        with server.start().site() as site:
+            self.assertEqual(site.sql(states), [["copying", "paused"], ["counts", "paused"]])
+            site.sql("ALTER MATERIALIZED VIEW counts RESUME")
+        with server.restart().site() as site:
+            self.workload.use(site)
+            site.until(lambda: site.sql(states), [["copying", "paused"], ["counts", "running"]])
 
 
 if __name__ == "__main__":

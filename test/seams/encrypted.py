@@ -104,6 +104,8 @@ class MarkerTest(EncryptedCase):
             for number in range(12_000):  # enough for a checkpoint of the stream's index
                 site.nats.publish(f"m.{number}.{MARKER}", json.dumps({"k": MARKER}).encode())
             site.nats.request(f"m.{MARKER}", b"{}")
+            site.sql(f"CREATE MATERIALIZED VIEW v AS SELECT k, count(*) FROM {MARKER} GROUP BY k")
+            site.until(lambda: site.sql("SELECT records_in FROM sys.queries"), [[12_001]])
         # The sorted rows stay in their file while the client does not read them.
         sorting = http.client.HTTPConnection("127.0.0.1", server.http_port)
         self.addCleanup(sorting.close)
@@ -123,7 +125,7 @@ class MarkerTest(EncryptedCase):
         plain = self.server()
         plain.encryption = ""
         self.assertEqual(self.plant(plain),
-                         {"catalogue", "journal", "logs", "indexes", "queries"})
+                         {"catalogue", "journal", "logs", "indexes", "queries", "continuous"})
         self.assertEqual(self.plant(self.encrypted()), set())
         plain.encryption = f'key_file: "{self.key(plain, "first")}"'
         self.assertEqual(marked(plain.start()), set())

@@ -9,7 +9,9 @@ from seams import contexts
 
 NODE_ID = 7
 # Subjects cannot be bound to the topics of a cluster; cluster/views.py tests the rest of the view.
-WORKLOADS = [each for each in capabilities.ALL if not isinstance(each, capabilities.Subjects)]
+# A member refuses to create continuous queries.
+WORKLOADS = [each for each in capabilities.ALL
+             if not isinstance(each, (capabilities.Subjects, capabilities.ContinuousQueries))]
 
 
 def id_of(name):

@@ -77,6 +77,33 @@ class ProtocolsTest(contexts.ContextCase):
             self.assertEqual([each.data for each in messages], [b"committed", b"published"])
             self.restart()
 
+    def test_a_view_counts_only_committed_records(self):
+        site, workload = self.site, capabilities.Transactions()
+        workload.write(site)
+        site.produce("transactions", (None, b"after the open transaction"))
+        site.sql("CREATE MATERIALIZED VIEW v AS SELECT count(*) AS n FROM transactions")
+        site.until(lambda: site.sql("SELECT n FROM v"), [[1]])
+        workload.transact(site, "open", "transactions", True)  # aborts the open one
+        site.until(lambda: site.sql("SELECT n FROM v"), [[3]])
+
+    def test_a_table_loses_a_key_whose_tombstone_was_compacted_during_a_pause(self):
+        site = self.site
+        site.create("events")
+        site.create("prices", cleanup_policy="compact", min_cleanable_dirty_ratio="0",
+                    segment_ms="1", delete_retention_ms="1")
+        site.produce("prices", (b"a", b'{"price":1}'))
+        site.produce("events", (b"a", b"{}"))
+        site.sql("CREATE MATERIALIZED VIEW v AS SELECT price FROM events e "
+                 "LEFT JOIN LATEST(prices) p ON p._key = e._key")
+        site.until(lambda: site.consume("v"), [(b"a", b'{"price":1}')])
+        site.sql("ALTER MATERIALIZED VIEW v PAUSE")
+        site.produce("prices", (b"a", None))
+        site.until(lambda: site.produce("prices", (b"b", b"{}")) or
+                   b"a" in dict(site.consume("prices")), False)
+        site.produce("events", (b"a", b"{}"))
+        site.sql("ALTER MATERIALIZED VIEW v RESUME")
+        site.until(lambda: site.consume("v")[1:], [(b"a", b'{"price":null}')])
+
     def test_a_group_reads_a_stream(self):
         """The group's offsets are removed when a NATS client deletes the stream."""
         groups = capabilities.Groups()

@@ -32,6 +32,8 @@ NEEDS = {
                 (TOPIC, "sourced", READ)],
     "Schemas": [(TOPIC, "_schemas", READ), (TOPIC, "_schemas", WRITE)],
     "Sql": [(TOPIC, "queried", READ)],
+    "ContinuousQueries": [(TOPIC, "counts", READ), (TOPIC, "counted", READ),
+                          (TOPIC, "counted", WRITE), (TOPIC, "counted-copy", READ)],
     "Console": [(TOPIC, "console", READ), (TOPIC, "console-more", WRITE)],
     "Acls": [(CLUSTER, "kafka-cluster", ALTER)],
     "Masks": [(CLUSTER, "kafka-cluster", ALTER), (TOPIC, "masked", READ)],
