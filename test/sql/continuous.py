@@ -214,6 +214,13 @@ class QueriesTest(ContinuousCase):
                   "INTERVAL '10000' WEEK) GROUP BY window_start EMIT CHANGES")
         self.until("open", records_in=2, dead_letters=0)
 
+    def test_changes_of_windows_show_what_holds_the_watermark(self):
+        self.make_topic(2, name="half")
+        self.write("half", [{"a": 1}], partition=0)
+        self.rows("CREATE MATERIALIZED VIEW held WITH (idle = 'off') AS SELECT count(*) "
+                  "FROM TUMBLE(half, _timestamp, 10) GROUP BY window_start EMIT CHANGES")
+        self.until("held", records_in=1, watermark=None, held_by_partition=1)
+
     def test_avro(self):
         self.make_topic(name="typed")
         schema = {"type": "record", "name": "r", "fields": [{"name": "n", "type": "int"}]}

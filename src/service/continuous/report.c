@@ -166,8 +166,8 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     struct core *core = query->continuous->core;
     struct summary summary = summary_of(query);
     bool has_dead = statement->options.on_error == SYNTAX_DEAD_LETTER;
-    bool is_held = query->plan && operator_plan_summary(query->plan)->waits && summary.behind &&
-                   summary.behind->behind_input < definition->input_count;
+    bool is_held = query->plan && operator_plan_summary(query->plan)->uses_watermark &&
+                   summary.behind && summary.behind->behind_input < definition->input_count;
     query_rows_add_text(rows, statement->name);
     query_rows_add_text(rows, slice_text(statement->object == SYNTAX_VIEW ? "view" : "sink"));
     query_rows_add_text(rows, statement->text);

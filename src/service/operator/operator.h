@@ -72,9 +72,10 @@ struct operator_summary {
     const char *kind; /* "pass", "fold", "hold" or "rank" */
     struct operator_input inputs[OPERATOR_INPUTS_MAX];
     size_t input_count;
-    bool is_changing; /* later output replaces earlier output of its key: compact the topic */
-    bool is_split;    /* parallelism needs the stages OPERATOR_SPLIT and OPERATOR_KEYED */
-    bool waits;       /* output waits for the watermark */
+    bool is_changing;    /* later output replaces earlier output of its key: compact the topic */
+    bool is_split;       /* parallelism needs the stages OPERATOR_SPLIT and OPERATOR_KEYED */
+    bool waits;          /* output waits for the watermark */
+    bool uses_watermark; /* also only to drop late records or old state */
     /* OR REPLACE may keep positions and state if the signatures of both plans are equal. */
     struct slice signature;
     const char *note; /* a warning for the creator, or NULL */

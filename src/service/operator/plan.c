@@ -320,6 +320,7 @@ static void explain(struct operator_planner *planner)
     struct operator_summary *summary = &plan->summary;
     summary->kind = texts[plan->kind][0];
     summary->waits = plan->is_final || plan->kind == OPERATOR_SPANS;
+    summary->uses_watermark = summary->waits || plan->size_ms || plan->statement.options.ttl_ms;
     summary->is_split = plan->kind != OPERATOR_PASS && plan->statement.options.parallelism > 1;
     summary->properties =
         operator_plan_allocate(planner, PROPERTIES_MAX, sizeof(*summary->properties));
