@@ -32,6 +32,18 @@ struct attempt {
     uint8_t text[CREDENTIALS_SIZE_MAX + 2]; /* NUL, name, NUL, password, NUL */
 };
 
+/* An HTTP login does not consult the callout, so it must not admit a user for whom the callout
+ * decides. Returns the principal, or releases it and returns NULL. */
+static const struct security_principal *
+unless_callout(const struct nats_config *config, const struct security_principal *take_principal)
+{
+    const struct security_principal *principal = take_principal;
+    if (!principal || !config->callout || !nats_login_has_moved(principal, config))
+        return principal;
+    security_principal_unref(principal);
+    return NULL;
+}
+
 /* --- completion ------------------------------------------------------------------------------- */
 
 static void attempt_end(struct attempt *attempt)
@@ -125,7 +137,8 @@ static void attempt_run(struct core_work *work)
 {
     struct attempt *attempt = CONTAINER_OF(work, struct attempt, work);
     if (attempt->is_nats)
-        attempt->principal = nats_login_authenticate(attempt->config, &attempt->given);
+        attempt->principal = unless_callout(
+            attempt->config, nats_login_authenticate(attempt->config, &attempt->given));
     else
         attempt->next = security_sasl_work(&attempt->sasl);
 }
@@ -231,7 +244,7 @@ static const struct security_principal *certificate_user(const struct server_log
     if (!login->has_kafka && !nats_config_needs_login(config))
         return security_principal_new(&options);
     if (login->has_nats && config->tls.maps)
-        principal = nats_login_certificate(config, ssl, SLICE_NULL);
+        principal = unless_callout(config, nats_login_certificate(config, ssl, SLICE_NULL));
     text_init(&name);
     if (!principal && login->has_kafka_names && admin_certificate_user(call, &name) == ERR_OK &&
         security_principal_name_is_valid(text_slice(&name))) {
@@ -250,7 +263,8 @@ static void admit_without_credentials(const struct server_login *login, struct a
     bool is_open =
         login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
     if (!principal)
-        principal = is_open ? &security_principal_anonymous : nats_login_no_auth_user(config);
+        principal = is_open ? &security_principal_anonymous
+                            : unless_callout(config, nats_login_no_auth_user(config));
     nats_config_unref(config);
     admin_admit(call, principal);
 }
@@ -327,7 +341,7 @@ bool server_login_is_valid(void *arg, const struct security_principal *principal
             login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
     } else if (principal->owner) { /* the NATS configuration that defines the user */
         const struct security_principal *now =
-            nats_login_renew(principal, principal->owner, config);
+            unless_callout(config, nats_login_renew(principal, principal->owner, config));
         is_valid = now && !now->permissions && !principal->permissions;
         security_principal_unref(now);
     } else {
@@ -346,10 +360,10 @@ server_login_renew(void *arg, const struct security_principal *principal, uint64
     const struct security_principal *now = NULL;
     struct security_credential credential;
     if (principal->owner) {
-        now = nats_login_renew(principal, principal->owner, config);
+        now = unless_callout(config, nats_login_renew(principal, principal->owner, config));
     } else if (principal->login == SECURITY_LOGIN_TOKEN) {
         if (config->token.data && stamp_of(config->token) == stamp)
-            now = security_principal_ref(principal);
+            now = unless_callout(config, security_principal_ref(principal));
     } else if (!nats_config_user(config, principal->name)) { /* that user would take precedence */
         kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
         if (credential_stamp(&credential) == stamp)

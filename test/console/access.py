@@ -5,6 +5,7 @@ import base64
 import hashlib
 import json
 import signal
+import socket
 import unittest
 
 from lib import browser
@@ -165,6 +166,55 @@ class Access(unittest.TestCase):
                     if not line.startswith(b'{"error"')}
         self.assertTrue(case.eventually(lambda: audited() >= expected, 30 * leatd.SLOWER, 0.1),
                         audited())
+
+    def test_a_refused_request_has_no_effect(self):
+        self.serve("max_payload: 1000")
+        bob, stream = self.user("bob"), b'{"name": "S"}'
+        self.reload('publish: "none", ', "")
+        self.assertEqual(bob.post("jetstream/alter?api=STREAM.CREATE.S", stream)[0], 403)
+        self.assertIn("error", self.publisher.api("STREAM.INFO.S"))
+        self.reload('allow: "o.>"', 'allow: "_INBOX.bob.>"')
+        self.assertEqual(bob.post("jetstream/alter?api=STREAM.CREATE.S", stream)[0], 200)
+        self.assertEqual(bob.post("jetstream/alter?api=STREAM.UPDATE.S", bytes(2000))[0], 413)
+
+    def test_subscriptions_leave_room_for_others(self):
+        self.serve()
+        bob = self.user("bob").log_in()
+        for _ in range(32):
+            bob.subscribe(self, "o.a")
+        connection, response = bob.start("subscribe?subject=o.a")
+        self.addCleanup(connection.close)
+        self.assertEqual(response.status, 503)
+        self.user("ann").subscribe(self, "o.a")
+        bob.post("logout")
+
+        def is_accepted():
+            connection, response = self.user("bob").start("subscribe?subject=o.a")
+            connection.close()
+            return response.status == 200
+        self.assertTrue(case.eventually(is_accepted, 60 * leatd.SLOWER, 0.1))
+
+    def test_a_large_body_needs_a_login_first(self):
+        self.serve()
+        for start in (b"Content-Length: 60000000\r\n\r\n",
+                      b"Transfer-Encoding: chunked\r\n\r\nfffff\r\n" + bytes(100000)):
+            with socket.create_connection(("127.0.0.1", self.http), 60 * leatd.SLOWER) as peer:
+                peer.sendall(b"POST /api/v1/publish HTTP/1.1\r\nHost: localhost\r\n" + start)
+                self.assertIn(b" 401 ", peer.recv(100))
+        body = bytes(900000)
+        self.user("ann").kafka("alter", "CreateTopics", **TOPIC)
+        for user, status in ((self.user("ann"), 200), (self.user("ann").log_in(), 200),
+                             (self.user("nobody"), 401), (browser.Client(self.http), 401)):
+            self.assertEqual(user.post("publish?topic=t", body)[0], status)
+            self.assertEqual(user.post("publish?topic=t", iter([body]))[0], status)
+
+    def test_a_callout_cannot_be_bypassed(self):
+        self.serve()
+        ann, cat = self.user("ann").log_in(), self.user("cat").log_in()
+        self.reload("authorization {", "authorization { auth_callout { auth_users: [ann], issuer: "
+                    "AB3XN2DQXEZVJ4VAWJGCH4VDNTCOQDRCGIMMDOLZE365AGBZNIVZXPA2 }\n")
+        users = (ann, self.user("ann"), self.user("kate"), cat, self.user("cat"))
+        self.assertEqual([user.post("sql", SELECT)[0] for user in users], [200, 200, 200, 401, 401])
 
     def test_read_only(self):
         self.serve("console { read_only: true }")

@@ -4,11 +4,12 @@
 
 #include "service/admin/state.h"
 
-#define ADMIN_IDLE_MS         60000
-#define ADMIN_FRAME_MS        10000
-#define ADMIN_FRAME_RATE_MIN  4096 /* bytes a second of a long body */
-#define ADMIN_OUTPUT_SIZE_MAX ((size_t)16 << 20)
-#define ADMIN_CONNECTIONS_MAX 256
+#define ADMIN_IDLE_MS          60000
+#define ADMIN_FRAME_MS         10000
+#define ADMIN_FRAME_RATE_MIN   4096 /* bytes a second of a long body */
+#define ADMIN_OUTPUT_SIZE_MAX  ((size_t)16 << 20)
+#define ADMIN_CONNECTIONS_MAX  256
+#define ADMIN_UNKNOWN_SIZE_MAX ((size_t)64 << 10) /* of a request before authentication */
 
 #define BODY_TOO_LARGE "the request body exceeds the limit of this endpoint\n"
 
@@ -101,6 +102,40 @@ static void promise(struct admin_conn *conn, const struct admin_http_request *re
     (void)conn_write(conn->conn, SLICE_LITERAL("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
+/* Returns NULL after aborting the connection. `extra` is the size of query_bytes. */
+static struct admin_call *call_new(const struct admin_call *asked, struct buf *bytes, size_t extra)
+{
+    struct admin_conn *conn = asked->conn;
+    struct admin_call *call = malloc(sizeof(*call) + extra);
+    if (!call) {
+        conn_abort(conn->conn, CONN_CLOSED_MEMORY);
+        return NULL;
+    }
+    *call = *asked;
+    core_timer_init(&call->session_timer, admin_session_recheck);
+    call->bytes = buf_ref(bytes);
+    conn->call = call;
+    conn_hold(conn->conn);
+    conn_pause(conn->conn);
+    return call;
+}
+
+/* Authenticates the sender of a large request, so that strangers cannot fill the memory. The
+ * request stays unconsumed, and is parsed again afterwards. */
+static void probe(const struct admin_call *asked, struct buf *bytes)
+{
+    const struct admin_http_request *request = &asked->request;
+    struct admin_call *call = call_new(asked, bytes, 0);
+    if (!call)
+        return;
+    call->is_probe = true;
+    call->request.keep_alive = false;
+    call->conn->refused_size =
+        request->head_size +
+        (request->has_chunks ? asked->page->body_size_max : request->body_size);
+    admin_call_start(call);
+}
+
 static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
                                const struct admin_http_request *request)
 {
@@ -125,6 +160,11 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
         err = admin_chunks_scan(&conn->chunks, input, asked.page->body_size_max);
         size += conn->chunks.scanned;
     }
+    if (err == ERR_AGAIN && MAX(size, range.size) > ADMIN_UNKNOWN_SIZE_MAX &&
+        !conn->is_sender_known) {
+        probe(&asked, range.buf);
+        return (struct conn_taken){0, 0};
+    }
     if (err == ERR_AGAIN) {
         promise(conn, request);
         return (struct conn_taken){.wanted = request->has_chunks ? 0 : size};
@@ -134,20 +174,12 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
         admin_call_refuse(conn, err == ERR_TOO_LARGE ? 413 : 400, slice_text(words));
         return (struct conn_taken){.consumed = range.size};
     }
-    struct admin_call *call = malloc(sizeof(*call) + conn->chunks.body_size);
-    if (!call) {
-        conn_abort(conn->conn, CONN_CLOSED_MEMORY);
+    struct admin_call *call = call_new(&asked, range.buf, conn->chunks.body_size);
+    if (!call)
         return (struct conn_taken){0, 0};
-    }
-    *call = asked;
-    core_timer_init(&call->session_timer, admin_session_recheck);
     call->body = request->has_chunks ? admin_chunks_take(&conn->chunks, input, call->query_bytes)
                                      : slice_make(input.data, request->body_size);
-    call->bytes = buf_ref(range.buf);
-    conn->call = call;
-    conn->sent_continue = false;
-    conn_hold(conn->conn);
-    conn_pause(conn->conn);
+    conn->sent_continue = conn->is_sender_known = false;
     admin_call_start(call);
     return (struct conn_taken){.consumed = size};
 }
@@ -160,6 +192,12 @@ static struct conn_taken admin_conn_input(struct conn *conn, struct buf_range ra
         state->call->is_watched = false;
         conn_pause(conn);
         return (struct conn_taken){0, 0};
+    }
+    if (state->refused_size > 0) {
+        state->refused_size -= MIN(state->refused_size, (size_t)range.size);
+        if (state->refused_size == 0)
+            conn_close(conn);
+        return (struct conn_taken){.consumed = range.size};
     }
     enum err err = admin_http_parse(buf_range_slice(range), &request);
     if (err == ERR_AGAIN)

@@ -48,6 +48,8 @@ enum err admin_certificate_user(const struct admin_call *call, struct text *out)
     return security_tls_user(call->conn->tls, admin_verified_tls(call), out);
 }
 
+static void call_free(struct admin_call *call);
+
 /* --- access control --------------------------------------------------------------------------- */
 
 void admin_admit(struct admin_call *call, const struct security_principal *take_principal)
@@ -79,6 +81,14 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
             SLICE_LITERAL(
                 "without a login, this page is available only from the local machine (use "
                 "http://localhost:PORT) and from the networks in console { trusted_networks }\n"));
+        return;
+    }
+    if (call->is_probe) {
+        if (call->conn) {
+            call->conn->is_sender_known = true;
+            call->conn->refused_size = 0;
+        }
+        call_free(call);
         return;
     }
     struct slice query = call->request.query;
@@ -131,7 +141,8 @@ static void call_free(struct admin_call *call)
 {
     struct admin_conn *conn = call->conn;
     if (conn) {
-        if (!keeps_alive(call))
+        /* Closing with unread input would reset the connection and lose the response. */
+        if (call->is_probe ? conn->is_leaving : !keeps_alive(call))
             conn_close(conn->conn);
         conn->call = NULL;
         core_timer_cancel(conn_core(conn->conn), &call->session_timer);

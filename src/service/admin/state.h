@@ -22,6 +22,8 @@ struct admin_conn {
     struct security_tls *tls;   /* NULL without TLS */
     struct admin_call *call;    /* the request in flight, or NULL */
     struct admin_chunks chunks; /* chunked body being received */
+    size_t refused_size;        /* rest of a request whose probe failed; it is discarded */
+    bool is_sender_known;       /* the probe for the request being received has succeeded */
     bool is_leaving;
     bool sent_continue; /* "100 Continue" was sent */
 };
@@ -42,6 +44,7 @@ struct admin_call {
     struct admin_watch watch;
     uint64_t stamp;                  /* see admin_session_set_stamp() */
     struct core_timer session_timer; /* set while a watched call has a session */
+    bool is_probe; /* only authenticates the sender, before a large body is received */
     bool is_watched;
     bool is_chunked;
     bool head_only;

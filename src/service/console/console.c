@@ -6,7 +6,7 @@
 #include "lib/bus/bus.h"
 #include "service/console/state.h"
 
-#define READ_BODY_SIZE_MAX ((size_t)1 << 20)
+#define SMALL_BODY_SIZE_MAX ((size_t)1 << 20)
 
 bool console_is_available(void)
 {
@@ -110,8 +110,8 @@ static void add_api_pages(struct console *console)
     static const struct {
         const char *path;
         admin_fn fn;
-        const char *act[4]; /* fields of struct admin_act; set for endpoints that make changes */
-        size_t read_body_size_max; /* nonzero for an endpoint that changes no data but takes POST */
+        const char *act[4];   /* fields of struct admin_act; set for endpoints that make changes */
+        size_t body_size_max; /* 0: CONSOLE_BODY_SIZE_MAX for a change, and otherwise no POST */
     } all[CONSOLE_API_PAGES] = {
         {"/api/v1/console", console_about, {NULL}, 0},
         {"/api/v1/acls/why", console_acl_why, {NULL}, 0},
@@ -127,13 +127,19 @@ static void add_api_pages(struct console *console)
          {"create", "bucket", "bucket", "holds"},
          0},
         {"/api/v1/objects", console_bucket_object, {"write", "bucket", "bucket"}, 0},
-        {"/api/v1/login", console_login, {NULL}, READ_BODY_SIZE_MAX},
-        {"/api/v1/logout", console_login_end, {NULL}, READ_BODY_SIZE_MAX},
-        {"/api/v1/kafka/describe", console_kafka_relay_describe, {NULL}, READ_BODY_SIZE_MAX},
-        {"/api/v1/kafka/alter", console_kafka_relay_alter, {"alter", "request"}, 0},
-        {"/api/v1/jetstream/describe", console_nats_relay_describe, {NULL}, READ_BODY_SIZE_MAX},
-        {"/api/v1/jetstream/alter", console_nats_relay_alter, {"alter", "stream", "api"}, 0},
-        {"/api/v1/subscribe", console_nats_relay_subscribe, {NULL}, READ_BODY_SIZE_MAX},
+        {"/api/v1/login", console_login, {NULL}, SMALL_BODY_SIZE_MAX},
+        {"/api/v1/logout", console_login_end, {NULL}, SMALL_BODY_SIZE_MAX},
+        {"/api/v1/kafka/describe", console_kafka_relay_describe, {NULL}, SMALL_BODY_SIZE_MAX},
+        {"/api/v1/kafka/alter",
+         console_kafka_relay_alter,
+         {"alter", "request"},
+         SMALL_BODY_SIZE_MAX},
+        {"/api/v1/jetstream/describe", console_nats_relay_describe, {NULL}, SMALL_BODY_SIZE_MAX},
+        {"/api/v1/jetstream/alter",
+         console_nats_relay_alter,
+         {"alter", "stream", "api"},
+         SMALL_BODY_SIZE_MAX},
+        {"/api/v1/subscribe", console_nats_relay_subscribe, {NULL}, SMALL_BODY_SIZE_MAX},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         bool is_of_topics = all[i].fn == console_topic_create || all[i].fn == console_topic_delete;
@@ -147,9 +153,10 @@ static void add_api_pages(struct console *console)
             .content_type = "application/json",
             .fn = all[i].fn,
             .arg = console,
-            .methods = is_change || all[i].read_body_size_max ? ADMIN_POST : ADMIN_GET,
+            .methods = is_change || all[i].body_size_max ? ADMIN_POST : ADMIN_GET,
             .rules = ADMIN_KNOWN | ADMIN_LOCAL,
-            .body_size_max = is_change ? CONSOLE_BODY_SIZE_MAX : all[i].read_body_size_max,
+            .body_size_max =
+                is_change && !all[i].body_size_max ? CONSOLE_BODY_SIZE_MAX : all[i].body_size_max,
             .act = {.operation = act[0], .resource = act[1], .name = act[2], .more = act[3]},
         };
     }
@@ -163,6 +170,7 @@ enum err console_open(const struct console_options *options, struct console **ou
     if (!console)
         return ERR_NO_MEMORY;
     console->options = *options;
+    list_init(&console->subscriptions);
     console->set.pages = console->pages;
     console->files = calloc(count + 1, sizeof(*console->files));
     enum err err = console->files ? ERR_OK : ERR_NO_MEMORY;

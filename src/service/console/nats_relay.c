@@ -17,7 +17,10 @@
 #define SHOWN_SIZE_MAX   ((size_t)64 << 10) /* of a message in a subscription */
 #define BACKLOG_SIZE_MAX ((size_t)1 << 20)  /* unread output above which messages are skipped */
 #define RATE_MAX         1000               /* messages in a second; further ones are skipped */
-#define HEARTBEAT_TICKS  15
+/* Subscriptions must leave HTTP connections for other users and for health checks. */
+#define SUBSCRIPTIONS_MAX      128
+#define USER_SUBSCRIPTIONS_MAX 32
+#define HEARTBEAT_TICKS        15
 
 struct nats_relay {
     struct console_relay relay;
@@ -25,6 +28,7 @@ struct nats_relay {
     uint64_t skipped;
     unsigned sent; /* messages in this second */
     unsigned quiet_ticks;
+    char publish[]; /* the PUB line of a request; empty for a subscription */
 };
 
 struct message {
@@ -150,7 +154,20 @@ static void take_error(struct console_relay *relay, struct slice line)
     struct diag diag;
     size_t start = strlen("-ERR '");
     diag_set(&diag, "%.*s", (int)(MAX(line.size, start + 1) - start - 1), line.data + start);
-    console_relay_fail(relay, strstr(diag.text, "Violation") ? 403 : 400, diag.text);
+    int status = strstr(diag.text, "Violation") ? 403 : 400;
+    console_relay_fail(relay, starts_with(line, "-ERR 'Maximum Payload") ? 413 : status, diag.text);
+}
+
+/* The subscription was accepted. A request is sent only now, because it would take effect even if
+ * its inbox were refused. */
+static void take_pong(struct nats_relay *nats)
+{
+    struct console_relay *relay = &nats->relay;
+    if (relay->tick)
+        stream_begin(relay);
+    else if (conn_write(relay->conn, slice_text(nats->publish)) &&
+             conn_write(relay->conn, admin_body(relay->call)))
+        (void)conn_write(relay->conn, SLICE_LITERAL("\r\n"));
 }
 
 static struct conn_taken on_input(struct console_relay *relay, struct slice bytes)
@@ -171,45 +188,67 @@ static struct conn_taken on_input(struct console_relay *relay, struct slice byte
         take_error(relay, line);
     else if (starts_with(line, "PING"))
         (void)conn_write(relay->conn, SLICE_LITERAL("PONG\r\n"));
-    else if (starts_with(line, "PONG") && relay->tick)
-        stream_begin(relay); /* the subscription was accepted */
+    else if (starts_with(line, "PONG"))
+        take_pong(nats);
     return (struct conn_taken){.consumed = line.size + 2};
 }
 
 /* --- the endpoints ---------------------------------------------------------------------------- */
 
-/* Connects and sends the commands, which it frees. */
-static void start(const struct console *console, struct admin_call *call, struct text *commands,
-                  bool is_subscription)
+/* Connects and subscribes. `publish` is the PUB line of a request, or empty. */
+static void start(struct console *console, struct admin_call *call, struct slice subject,
+                  struct slice publish)
 {
     const struct console_options *options = &console->options;
-    bool is_admitted = options->nats.admits(options->login_arg, call);
-    struct nats_relay *nats = is_admitted && !commands->failed ? calloc(1, sizeof(*nats)) : NULL;
-    if (!is_admitted) {
+    if (!options->nats.admits(options->login_arg, call)) {
         admin_refuse(call, 403,
                      "This operation requires a user that can connect to the NATS port.");
-    } else if (!nats) {
-        console_fail(call, ERR_NO_MEMORY, "");
-    } else {
-        nats->relay = (struct console_relay){
-            .call = call, .input = on_input, .tick = is_subscription ? stream_tick : NULL};
-        if (console_relay_open(&nats->relay, console, &options->nats))
-            (void)conn_write(nats->relay.conn, text_slice(commands));
+        return;
     }
-    text_deinit(commands);
+    struct nats_relay *nats = calloc(1, sizeof(*nats) + publish.size + 1);
+    if (!nats) {
+        console_fail(call, ERR_NO_MEMORY, "");
+        return;
+    }
+    struct console_relay *relay = &nats->relay;
+    *relay = (struct console_relay){
+        .call = call, .input = on_input, .tick = publish.size == 0 ? stream_tick : NULL};
+    memcpy(nats->publish, publish.data, publish.size);
+    if (!console_relay_open(relay, console, &options->nats))
+        return;
+    if (relay->tick)
+        list_push_back(&console->subscriptions, &relay->node);
+    if (conn_write(relay->conn, SLICE_LITERAL("SUB ")) && conn_write(relay->conn, subject))
+        (void)conn_write(relay->conn, SLICE_LITERAL(" 1\r\nPING\r\n"));
+}
+
+/* Returns false if the text could end a word of a protocol line. */
+static bool is_word(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] <= ' ')
+            return false;
+    return true;
 }
 
 /* Decodes a parameter that becomes a word of a protocol line. Returns false if it is absent or
- * could end that word. */
+ * invalid. */
 static bool read_subject(struct slice query, const char *name,
                          uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX], struct slice *out)
 {
-    if (!admin_http_query(query, name, out) || !admin_http_decode(*out, memory, out))
-        return false;
-    for (size_t i = 0; i < out->size; i++)
-        if (out->data[i] <= ' ')
-            return false;
-    return subject_is_filter(*out);
+    return admin_http_query(query, name, out) && admin_http_decode(*out, memory, out) &&
+           is_word(*out) && subject_is_filter(*out);
+}
+
+static bool has_room(struct console *console, const struct security_principal *principal)
+{
+    size_t count = 0, own_count = 0;
+    list_for_each (node, &console->subscriptions) {
+        const struct console_relay *relay = LIST_ENTRY(node, struct console_relay, node);
+        count++;
+        own_count += security_principal_is_same(admin_principal(relay->call), principal);
+    }
+    return count < SUBSCRIPTIONS_MAX && own_count < USER_SUBSCRIPTIONS_MAX;
 }
 
 void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_call *call)
@@ -218,14 +257,15 @@ void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_ca
         .operation = "read", .resource = "subject", .name = "subject", .is_read = true};
     uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
     struct slice subject;
-    struct text commands = {0};
     if (!read_subject(query, "subject", memory, &subject)) {
         admin_refuse(call, 400, "The subject is invalid.");
         return;
     }
     admin_set_audit_action(call, &denials);
-    text_add_format(&commands, "SUB %.*s 1\r\nPING\r\n", (int)subject.size, subject.data);
-    start(arg, call, &commands, true);
+    if (has_room(arg, admin_principal(call)))
+        start(arg, call, subject, SLICE_LITERAL(""));
+    else
+        admin_refuse(call, 503, "The console has too many open subscriptions. Close one first.");
 }
 
 /* The only requests that are relayed. A final dot means that names follow. */
@@ -243,24 +283,40 @@ static bool is_relayed(struct slice api, bool is_change)
     return false;
 }
 
-static void request(const struct console *console, struct slice query, struct admin_call *call,
+/* Prefers _INBOX.USER, the only prefix that a user with a protected inbox may subscribe to. */
+static void make_inbox(const struct security_principal *principal, uint64_t id, struct text *out)
+{
+    text_add_format(out, "_INBOX.%.*s.console.%" PRIx64, (int)principal->name.size,
+                    principal->name.data, id);
+    struct slice own = text_slice(out);
+    if (principal->permissions && is_word(own) && subject_is_literal(own) &&
+        security_permissions_subscribe(principal->permissions, own, SLICE_NULL))
+        return;
+    text_clear(out);
+    text_add_format(out, "_INBOX.console.%" PRIx64, id);
+}
+
+static void request(struct console *console, struct slice query, struct admin_call *call,
                     bool is_change)
 {
     struct core *core = reactor_core(console->options.reactor, 0);
     uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
-    struct slice api, body = admin_body(call);
-    struct text commands = {0};
+    struct slice api;
+    struct text inbox = {0}, publish = {0};
     if (!read_subject(query, "api", memory, &api) || !is_relayed(api, is_change)) {
         admin_refuse(call, 400, "The parameter api is not a request that this endpoint accepts.");
         return;
     }
-    uint64_t inbox = core_random(core);
-    text_add_format(&commands, "SUB _INBOX.console.%" PRIx64 " 1\r\n", inbox);
-    text_add_format(&commands, "PUB $JS.API.%.*s _INBOX.console.%" PRIx64 " %zu\r\n", (int)api.size,
-                    api.data, inbox, body.size);
-    text_add(&commands, body);
-    text_add_text(&commands, "\r\n");
-    start(console, call, &commands, false);
+    make_inbox(admin_principal(call), core_random(core), &inbox);
+    text_add_format(&publish, "PUB $JS.API.%.*s ", (int)api.size, api.data);
+    text_add(&publish, text_slice(&inbox));
+    text_add_format(&publish, " %zu\r\n", admin_body(call).size);
+    if (inbox.failed || publish.failed)
+        console_fail(call, ERR_NO_MEMORY, "");
+    else
+        start(console, call, text_slice(&inbox), text_slice(&publish));
+    text_deinit(&inbox);
+    text_deinit(&publish);
 }
 
 void console_nats_relay_describe(void *arg, struct slice query, struct admin_call *call)

@@ -13,6 +13,7 @@ struct admin_call *console_relay_finish(struct console_relay *relay)
 {
     struct admin_call *call = relay->call;
     relay->call = NULL;
+    list_remove(&relay->node);
     core_timer_cancel(conn_core(relay->conn), &relay->timer);
     conn_abort(relay->conn, CONN_CLOSED_BY_US);
     return call;
@@ -82,6 +83,7 @@ bool console_relay_open(struct console_relay *take_relay, const struct console *
         free(relay);
         return false;
     }
+    list_init(&relay->node);
     conn_set_state(relay->conn, relay);
     core_timer_init(&relay->timer, on_timer);
     core_timer_set(core, &relay->timer, core_now_ns(core) + (relay->tick ? TICK_NS : TIMEOUT_NS));

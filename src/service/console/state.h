@@ -22,6 +22,7 @@ struct console {
     struct console_options options;
     struct admin_pages set;
     struct console_file *files;
+    struct list subscriptions; /* of struct console_relay */
     struct admin_page pages[];
 };
 
