@@ -264,7 +264,8 @@ enum cli_exit cli_mask_test(struct cli *cli)
     }
     result = cli_doc_print(cli, record);
     if (!result && unused)
-        return cli_fail(cli, CLI_FAILED, "check its spelling; field names are case-sensitive",
+        return cli_fail(cli, CLI_FAILED,
+                        "check its spelling; a path starts at the top of the value",
                         "the rule '%s' matched no record", unused);
     if (!result && omitted > 0)
         return cli_fail(cli, CLI_FAILED, "docs/privacy.md lists the formats that can be masked",

@@ -200,10 +200,26 @@ static bool blocks_rewrite(struct rewriter *r, const struct mask_node *node, TYP
     return true;
 }
 
+/* A field that no rule names is also hidden by the rules for its aliases, its former names. */
+static const struct mask_node *field_node(const struct mask_node *record,
+                                          const struct schemas_avro_field *field)
+{
+    const struct mask_node *node = mask_rules_member(record, field->name);
+    const struct json_node *aliases =
+        record->member_count > 0 && node == record->other ? json_get(field->json, "aliases") : NULL;
+    for (const struct json_node *alias = aliases ? aliases->first : NULL; alias;
+         alias = alias->next) {
+        const struct mask_node *former = mask_rules_member(record, alias->text);
+        if (former != record->other)
+            node = mask_rules_stricter(node, former);
+    }
+    return node;
+}
+
 static bool record_rewrite(struct rewriter *r, const struct mask_node *node, TYPE *type)
 {
     for (size_t i = 0; i < type->count; i++)
-        if (!value_rewrite(r, mask_rules_member(node, type->fields[i].name), type->fields[i].type))
+        if (!value_rewrite(r, field_node(node, &type->fields[i]), type->fields[i].type))
             return false;
     return true;
 }

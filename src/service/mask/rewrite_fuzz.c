@@ -1,5 +1,7 @@
 // Masks arbitrary payloads in the format that the first byte selects, and checks the result.
 // SPDX-License-Identifier: Apache-2.0
+#include <strings.h>
+
 #include "service/mask/rewrite_fixture.h"
 
 #define RULES "\"rules\":[\"card=const:X\",\"items[].card=const:X\",\"by.*.card=const:X\"]"
@@ -17,15 +19,20 @@
 
 enum place { ROOT, ITEMS, BY, INNER, CARD, KEPT };
 
+static bool is_named(struct slice name, const char *word)
+{
+    return name.size == strlen(word) && strncasecmp((const char *)name.data, word, name.size) == 0;
+}
+
 static enum place place_of(enum place parent, struct slice name)
 {
     if (parent == ITEMS || parent == BY)
         return INNER;
-    if (slice_equal_text(name, "card"))
+    if (is_named(name, "card"))
         return CARD;
-    if (parent == ROOT && slice_equal_text(name, "items"))
+    if (parent == ROOT && is_named(name, "items"))
         return ITEMS;
-    return parent == ROOT && slice_equal_text(name, "by") ? BY : KEPT;
+    return parent == ROOT && is_named(name, "by") ? BY : KEPT;
 }
 
 /* Every card is gone, and everything else is unchanged unless it has an unexpected shape. */

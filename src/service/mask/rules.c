@@ -153,10 +153,9 @@ static enum err path_parse(struct compiler *c, struct path *path)
     return ERR_NO_MEMORY;
 }
 
-static int header_compare(const void *a, const void *b)
+/* Orders names without regard to the case of ASCII letters. */
+static int folded_compare(struct slice one, struct slice two)
 {
-    struct slice one = ((const struct mask_member *)a)->name;
-    struct slice two = ((const struct mask_member *)b)->name;
     if (one.size != two.size)
         return one.size < two.size ? -1 : 1;
     for (size_t i = 0; i < one.size; i++) {
@@ -166,6 +165,12 @@ static int header_compare(const void *a, const void *b)
             return x - y;
     }
     return 0;
+}
+
+static int header_compare(const void *a, const void *b)
+{
+    return folded_compare(((const struct mask_member *)a)->name,
+                          ((const struct mask_member *)b)->name);
 }
 
 static enum err target_parse(struct compiler *c, const struct mask_node *leaf,
@@ -197,7 +202,8 @@ static enum err target_parse(struct compiler *c, const struct mask_node *leaf,
 
 static int step_compare(const struct step *a, const struct step *b)
 {
-    return a->kind != b->kind ? (int)a->kind - (int)b->kind : slice_compare(a->name, b->name);
+    int order = a->kind != b->kind ? (int)a->kind - (int)b->kind : folded_compare(a->name, b->name);
+    return order != 0 ? order : slice_compare(a->name, b->name);
 }
 
 /* Orders by the next step, and then by precedence. */
@@ -348,19 +354,41 @@ enum err mask_rules_compile(const struct mask_definition *definition, bool hides
 
 /* --- lookup ----------------------------------------------------------------------------------- */
 
-static int member_compare(const void *name, const void *member)
+const struct mask_node *mask_rules_stricter(const struct mask_node *own,
+                                            const struct mask_node *similar)
 {
-    return slice_compare(*(const struct slice *)name, ((const struct mask_member *)member)->name);
+    if (similar == own || similar->method == MASK_KEEP)
+        return own;
+    return own->method == MASK_KEEP ? similar : &mask_rules_null;
+}
+
+/* Returns the index of the first member that is not ordered before the name in any case. */
+static size_t member_search(const struct mask_node *node, struct slice name)
+{
+    size_t low = 0;
+    for (size_t high = node->member_count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (folded_compare(node->members[middle].name, name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 const struct mask_node *mask_rules_member(const struct mask_node *node, struct slice name)
 {
-    const struct mask_member *member = NULL;
-    if (node->member_sizes >> name.size % 64 & 1)
-        member = bsearch(&name, node->members, node->member_count, sizeof(*member), member_compare);
-    if (member)
-        return member->node;
-    return node->other ? node->other : node;
+    const struct mask_node *found = node->other ? node->other : node;
+    if (!(node->member_sizes >> name.size % 64 & 1))
+        return found;
+    /* SQL and many deserializers match names in any case, so a rule hides all their spellings. */
+    for (size_t i = member_search(node, name);
+         i < node->member_count && folded_compare(node->members[i].name, name) == 0; i++) {
+        if (slice_equal(node->members[i].name, name))
+            return node->members[i].node;
+        found = mask_rules_stricter(found, node->members[i].node);
+    }
+    return found;
 }
 
 const struct mask_node *mask_rules_header(const struct mask_rules *rules, struct slice name)

@@ -20,7 +20,7 @@ struct mask_node {
     struct slice constant;             /* MASK_CONST */
     size_t last_count;                 /* MASK_LAST */
     size_t rule;                       /* 1 + the index of the rule that names this place, or 0 */
-    const struct mask_member *members; /* sorted by name */
+    const struct mask_member *members; /* sorted by size, and then by name in any case */
     size_t member_count;
     uint64_t member_sizes;         /* bit n % 64 is set if a member's name has n bytes */
     const struct mask_node *other; /* for the members that are not listed */
@@ -50,6 +50,10 @@ NODISCARD enum err mask_rules_compile(const struct mask_definition *definition, 
                                       struct diag *diag);
 /* Returns the node of a member. If the object is not entered, that is the object's own node. */
 const struct mask_node *mask_rules_member(const struct mask_node *node, struct slice name);
+/* Returns the node for a member that no rule names, but that readers may take for the member with
+ * the node `similar`. The result shows no more than either node. */
+const struct mask_node *mask_rules_stricter(const struct mask_node *own,
+                                            const struct mask_node *similar);
 /* Returns the node of a header, or NULL if the header is removed. */
 const struct mask_node *mask_rules_header(const struct mask_rules *rules, struct slice name);
 /* Appends a name as a rule spells it, with quotes if it needs them. */
