@@ -40,15 +40,15 @@ static bool is_one_of(int c, const char *choices)
     return c != 0 && strchr(choices, c) != NULL;
 }
 
-/* `at` is the position of the at sign. */
-static bool is_email(struct slice text, size_t at)
+/* The at sign is at position `at`, and the domain begins at `start`. */
+static bool is_email(struct slice text, size_t at, size_t start)
 {
     int before = byte_at(text, at - 1);
     if (!is_word(before) && before < 0x80 && !is_one_of(before, "_+-"))
         return false;
-    for (size_t i = at + 1; i < text.size; i++) {
+    for (size_t i = start; i < text.size; i++) {
         int c = text.data[i];
-        if (c == '.' && i > at + 1 && is_upper(byte_at(text, i + 1) & ~0x20) &&
+        if (c == '.' && i > start && is_upper(byte_at(text, i + 1) & ~0x20) &&
             is_upper(byte_at(text, i + 2) & ~0x20))
             return true;
         if (!is_word(c) && c < 0x80 && c != '-' && c != '.')
@@ -112,7 +112,7 @@ static size_t iban_end(struct slice text, size_t start)
     if (!*row)
         return 0;
     for (int left = (row[2] - '0') * 10 + row[3] - '0' - 4; left > 0; left--, at++) {
-        at += byte_at(text, at) == ' ';
+        at += is_one_of(byte_at(text, at), " -");
         if (!is_digit(byte_at(text, at)) && !is_upper(byte_at(text, at)))
             return 0;
         rest = iban_add(rest, text.data[at]);
@@ -151,7 +151,8 @@ static bool is_phone(struct slice text, size_t at)
 {
     if (text.data[at] != '+')
         return has_pattern(text, at, "(200) 200-0000") || has_pattern(text, at, "200-200-0000") ||
-               has_pattern(text, at, "200.200.0000");
+               has_pattern(text, at, "200.200.0000") || has_pattern(text, at, "(200)200-0000") ||
+               has_pattern(text, at, "200 200 0000");
     at++;
     if (!is_one_of(byte_at(text, at), "123456789"))
         return false;
@@ -166,6 +167,8 @@ static bool is_named_phone(struct slice text, struct slice name)
     size_t count = phone_digits(text, &end, " -()/.+");
     if (end != text.size || count < 7 || count > PHONE_DIGITS_MAX)
         return false;
+    if (name.size == 3 && strncasecmp((const char *)name.data, "tel", 3) == 0)
+        return true;
     for (size_t i = 0; i < COUNT_OF(words); i++)
         for (size_t at = 0, size = strlen(words[i]); at + size <= name.size; at++)
             if (strncasecmp((const char *)name.data + at, words[i], size) == 0)
@@ -178,9 +181,12 @@ unsigned cli_mask_detect(struct slice text, struct slice name)
     unsigned kinds = is_named_phone(text, name) ? CLI_MASK_DETECT_PHONE : 0;
     for (size_t at = 0; at < text.size; at++) {
         int c = text.data[at];
-        if (c == '@' && is_email(text, at))
+        bool is_encoded_at =
+            c == '%' && byte_at(text, at + 1) == '4' && byte_at(text, at + 2) == '0';
+        if ((c == '@' || is_encoded_at) && is_email(text, at, at + (is_encoded_at ? 3 : 1)))
             kinds |= CLI_MASK_DETECT_EMAIL;
-        if (is_word(byte_at(text, at - 1)))
+        /* An escape such as \n ends a word in a string that itself holds JSON. */
+        if (is_word(byte_at(text, at - 1)) && byte_at(text, at - 2) != '\\')
             continue;
         size_t end = is_upper(c) ? iban_end(text, at) : 0;
         if (end > 0) {

@@ -27,6 +27,11 @@ static void kinds_are_recognized(void **state)
         {"call +49 (30) 1234-5678", CLI_MASK_DETECT_PHONE},
         {"(415) 555-2671", CLI_MASK_DETECT_PHONE},
         {"2026-01-02T03:04:05+02:00 +12.3456789 192.168.100.200 030 1234567", 0},
+        {"(415)555-2671", CLI_MASK_DETECT_PHONE},
+        {"415 555 2671", CLI_MASK_DETECT_PHONE},
+        {"/reset?user=zoe%40example.org", CLI_MASK_DETECT_EMAIL},
+        {"{\"note\":\"paid\\n4111111111111111\"}", CLI_MASK_DETECT_CARD},
+        {"DE89-3704-0044-0532-0130-00", CLI_MASK_DETECT_IBAN},
         {"a@b.de +14155552671", CLI_MASK_DETECT_EMAIL | CLI_MASK_DETECT_PHONE},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++)

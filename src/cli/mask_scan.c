@@ -132,16 +132,25 @@ static void hit_add(struct scan *scan, enum place place, const struct step *step
 
 /* --- records ---------------------------------------------------------------------------------- */
 
+/* Returns the name that describes a value, which is `phones` for phones[].number. */
+static struct slice telling_name(const struct step *step)
+{
+    while (step && (!step->name.data || slice_equal_text(step->name, "number") ||
+                    slice_equal_text(step->name, "value")))
+        step = step->parent;
+    return step ? step->name : SLICE_NULL;
+}
+
 /* Searches a value for personal data. If one name of an object is a hit, all its names are taken to
  * be data. */
 static void value_scan(struct scan *scan, const struct json_node *value, const struct step *step)
 {
+    struct slice name = telling_name(step);
     unsigned in_names = 0;
     for (const struct json_node *child = value->first; child; child = child->next)
-        in_names |= cli_mask_detect(child->key, SLICE_NULL);
+        in_names |= cli_mask_detect(child->key, name);
     hit_add(scan, IN_NAMES, step, in_names);
-    const struct step *named = step && !step->name.data ? step->parent : step;
-    hit_add(scan, IN_VALUE, step, cli_mask_detect(value->text, named ? named->name : SLICE_NULL));
+    hit_add(scan, IN_VALUE, step, cli_mask_detect(value->text, name));
     for (const struct json_node *child = value->first; child; child = child->next)
         value_scan(scan, child, &(struct step){step, child->key, in_names != 0});
 }

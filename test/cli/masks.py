@@ -80,7 +80,7 @@ class MasksTest(masked.MaskedCase):
         return {(row["path"], row["in"], *row["kinds"]) for row in json.loads(done.out)}
 
     def test_scan(self):
-        self.leat("topic", "create", "leaky", "plain", "typed", "clean")
+        self.leat("topic", "create", "leaky", "plain", "local", "typed", "clean")
         value = {"key": int(CARD), "it's a.b": [{"note": f"call {PHONE}"}], "time": 1700000000004,
                  "by": {EMAIL: {"iban": IBAN}, "other": {"iban": IBAN}}}
         self.leat("produce", "leaky", "-k", EMAIL, "-H", f"X-Card={CARD}", json.dumps(value))
@@ -92,6 +92,13 @@ class MasksTest(masked.MaskedCase):
         self.leat("produce", "plain", "-H", f"{EMAIL}=1", f"paid with {CARD} today")
         self.assertEqual(self.scan_and_paste("plain"),
                          {("$", "value", "card"), ("header:*", "names", "email")})
+
+        local = "0301234567"
+        self.leat("produce", "local", json.dumps(
+            {"phones": [{"number": local}], "Tel": local, "by_phone": {local: {"to": EMAIL}}}))
+        self.assertEqual(self.scan_and_paste("local"), {
+            ("phones[].number", "value", "phone"), ("Tel", "value", "phone"),
+            ("by_phone", "names", "phone"), ("by_phone.*.to", "value", "email")})
 
         schema = self.folder / "typed.proto"
         schema.write_text('syntax = "proto3"; message M { repeated string to = 1; }')
