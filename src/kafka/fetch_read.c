@@ -65,6 +65,21 @@ static bool part_has_new_start(const struct fetch *fetch, const struct fetch_par
            part->cached->log_start != part->read.log_start;
 }
 
+/* Whether a mask has omitted every record that was read, and there is time to read further. Some
+ * clients cannot advance over a response that has only empty batches. */
+static bool part_is_emptied(const struct fetch *fetch, const struct fetch_part *part)
+{
+    const struct store_read *read = &part->read.store;
+    struct batch_header header;
+    if (!part->read.mask || read->size == 0 || read->offset_next >= part_limit(fetch, part) ||
+        fetch->expired || core_now_ns(fetch->request->core) >= fetch->deadline_ns)
+        return false;
+    struct slice rest = buf_range_slice(read->chunks->bytes); /* a masked read has one chunk */
+    while (batch_header_read(rest, &header) == ERR_OK && header.record_count == 0)
+        rest = slice_make(rest.data + header.size, rest.size - header.size);
+    return rest.size == 0;
+}
+
 static void part_done(struct broker_call *call)
 {
     struct fetch_part *part = CONTAINER_OF(call, struct fetch_part, read.call);
@@ -74,6 +89,12 @@ static void part_done(struct broker_call *call)
         /* The damage has been reported; the good records behind it are served. */
         part_read_at(fetch, part, part->read.store.offset_next, part->read.size_max,
                      part->read.want_one);
+        return;
+    }
+    if (!call->err && part_is_emptied(fetch, part)) {
+        int64_t offset = part->read.store.offset_next;
+        broker_read_release(&part->read);
+        part_read_at(fetch, part, offset, part->read.size_max, part->read.want_one);
         return;
     }
     if (!call->err && is_lost_alone(fetch, part)) {

@@ -324,6 +324,9 @@ class PathsTest(MaskCase):
         self.assertEqual(self.produce(b"", attributes=1, body=b"\x1f\x8b\x08" + UNPARSABLE), set())
         self.produce(value(1))
         self.assertEqual(self.cards(), {1: "****0001"})
+        for text in (*[b"x" * 600000] * 3, value(2)):  # KafkaJS stalls at only empty batches
+            self.produce(text)
+        self.assertEqual(self.cards(offset=2, wait_ms=int(TIMEOUT_S * 1000)), {5: "****0002"})
 
     def test_offsets_and_share_groups(self):
         self.topic()
