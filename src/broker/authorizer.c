@@ -7,6 +7,7 @@
 
 #include "broker/account.h"
 #include "broker/authorizer_state.h"
+#include "broker/query_names.h"
 #include "broker/state.h"
 #include "broker/tenant.h"
 #include "cluster/metadata/image.h"
@@ -330,6 +331,26 @@ bool broker_authorizer_is_in_account(struct slice account, enum security_acl_res
     return true;
 }
 
+/* In a cluster, continuous queries are stored in ordinary topics. A user who writes them can act as
+ * any user, so an ACL on all topics or transactional ids must not be enough. */
+static bool is_for_brokers(const struct core *core, const struct security_acl_query *query)
+{
+    return broker_core(core)->broker->cluster &&
+           (query->resource == SECURITY_ACL_TOPIC ||
+            query->resource == SECURITY_ACL_TRANSACTIONAL_ID) &&
+           (query->operation == SECURITY_ACL_READ || query->operation == SECURITY_ACL_WRITE ||
+            query->operation == SECURITY_ACL_DELETE) &&
+           broker_query_names_has(query->name);
+}
+
+static bool is_broker(const struct security_acl_set *set, struct security_acl_query query)
+{
+    query.resource = SECURITY_ACL_CLUSTER;
+    query.operation = SECURITY_ACL_CLUSTER_ACTION;
+    query.name = SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME);
+    return security_acl_allows(set, &query);
+}
+
 bool broker_authorizer_allows(const struct core *core, const struct broker_caller *caller,
                               enum security_acl_resource resource,
                               enum security_acl_operation operation, struct slice name)
@@ -350,7 +371,8 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
         !broker_authorizer_subject_allows(core, caller, resource, operation, stored))
         return false;
     if (set)
-        return security_acl_allows(set, &query);
+        return security_acl_allows(set, &query) &&
+               (!is_for_brokers(core, &query) || is_broker(set, query));
     return resource != SECURITY_ACL_TOPIC || operation != SECURITY_ACL_READ ||
            !broker_tenant_is_exposed_by(core, caller->principal, stored);
 }

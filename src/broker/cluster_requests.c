@@ -140,7 +140,11 @@ static void topic_poll(struct core *core, struct core_timer *timer)
         core_timer_set(core, timer, core_now_ns(core) + TOPIC_POLL_NS);
         return;
     }
-    broker_call_fail(core, &request->create->call, is_created ? ERR_OK : ERR_INVALID);
+    bool may_pass = request->create->internal && !request->wanted.is_refused;
+    broker_call_fail(core, &request->create->call,
+                     is_created ? ERR_OK
+                     : may_pass ? ERR_TIMEOUT
+                                : ERR_INVALID);
     free(request);
 }
 
@@ -170,6 +174,8 @@ static void topic_arrives(struct core *core, struct core_message *message)
     broker->cluster_ops->create_topic(broker->cluster, &request->wanted);
 }
 
+/* An internal topic is created in this node's own name. It fails with ERR_TIMEOUT unless the
+ * controller has refused it. */
 void broker_cluster_topic_create(struct core *core, struct broker_topic_create *create)
 {
     const struct broker_caller *caller = create->caller;
@@ -186,7 +192,9 @@ void broker_cluster_topic_create(struct core *core, struct broker_topic_create *
     core_timer_init(&request->timer, topic_poll);
     request->wanted = (struct cluster_create_request){
         .done = topic_done,
-        .user = is_known ? caller->principal->name : SLICE_LITERAL("ANONYMOUS"),
+        .user = create->internal ? SLICE_NULL
+                : is_known       ? caller->principal->name
+                                 : SLICE_LITERAL("ANONYMOUS"),
         .address = slice_make(request->address, sizeof(request->address)),
         .name = create->name,
         .partition_count = create->partition_count,
@@ -251,6 +259,7 @@ static void removal_arrives(struct core *core, struct core_message *message)
     broker->cluster_ops->delete_topic(broker->cluster, &request->removal);
 }
 
+/* Without a caller, the topic is deleted in this node's own name. */
 void broker_cluster_topic_delete(struct core *core, const struct broker_topic *topic,
                                  struct broker_topic_delete *delete)
 {
@@ -265,13 +274,14 @@ void broker_cluster_topic_delete(struct core *core, const struct broker_topic *t
         broker_call_fail(core, &delete->call, ERR_NO_MEMORY);
         return;
     }
-    memcpy(request->address, caller->address, sizeof(request->address));
+    if (caller)
+        memcpy(request->address, caller->address, sizeof(request->address));
     request->core = core;
     request->delete = delete;
     core_timer_init(&request->timer, removal_poll);
     request->removal = (struct cluster_removal){
         .done = removal_done,
-        .user = caller->principal->name,
+        .user = caller ? caller->principal->name : SLICE_NULL,
         .address = slice_make(request->address, sizeof(request->address)),
         .topic = delete->id,
     };

@@ -281,6 +281,13 @@ bool broker_leader_is_behind(const struct broker_leader *leader)
     return state->high_watermark < state->epoch_start;
 }
 
+bool broker_leader_is_established(const struct broker_partition *partition)
+{
+    return partition->leader && !broker_partition_is_gone(partition) &&
+           broker_leader_has_lease(partition->leader) &&
+           !broker_leader_is_behind(partition->leader);
+}
+
 void broker_leader_return(struct broker_partition *partition, bool is_stopped)
 {
     struct broker_leader *leader = partition->leader;

@@ -9,5 +9,9 @@
 #include "broker/broker.h"
 #include "cluster/replication/leaders.h"
 
+/* Whether this node leads the cluster's partition, holds its lease, and knows which records are
+ * committed. Core 0 only. */
+bool broker_leader_is_established(const struct broker_partition *partition);
+
 /* For cluster_leaders_options; arg is the broker. */
 extern const struct cluster_leaders_ops broker_leader_ops;

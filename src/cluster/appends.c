@@ -4,6 +4,7 @@
 
 #include "cluster/routing.h"
 #include "cluster/state.h"
+#include "lib/base/hash.h"
 #include "lib/wire/kafka_produce.h"
 
 #define PRODUCE_MIN        13 /* the first version with topic ids */
@@ -101,6 +102,18 @@ static void appends_take(const void *message, struct list *in_flight)
         }
 }
 
+/* A request has one transactional id, and names each partition once. */
+static bool fits(const struct cluster_append *append, const struct kafka_produce_request *request)
+{
+    if (!append->transactional_id.data)
+        return true;
+    for (size_t i = 0; i < request->topic_data_count; i++)
+        if (request->topic_data[i].partition_data->index == append->partition &&
+            uuid_equal(&request->topic_data[i].topic_id, &append->topic))
+            return false;
+    return slice_equal(append->transactional_id, request->transactional_id);
+}
+
 static void appends_fill(void *message, struct arena *arena, struct list *waiting,
                          struct list *in_flight)
 {
@@ -115,9 +128,14 @@ static void appends_fill(void *message, struct arena *arena, struct list *waitin
         return;
     request->acks = ALL_IN_SYNC;
     request->timeout_ms = IN_SYNC_MS;
-    while (!list_empty(waiting) && (size == 0 || size < REQUEST_SIZE)) {
-        struct list *node = list_pop_front(waiting);
+    request->transactional_id = append_of(waiting->next)->transactional_id;
+    list_for_each_safe (node, following, waiting) {
         const struct cluster_append *append = append_of(node);
+        if (size >= REQUEST_SIZE)
+            break;
+        if (!fits(append, request))
+            continue;
+        list_remove(node);
         struct kafka_produce_request_partition *partition = &partitions[request->topic_data_count];
         *partition = (struct kafka_produce_request_partition){.index = append->partition,
                                                               .records = append->batch};
@@ -128,15 +146,22 @@ static void appends_fill(void *message, struct arena *arena, struct list *waitin
     }
 }
 
-static const struct cluster_batch_ops appends_ops = {
-    .request = &kafka_produce_request_codec,
-    .response = &kafka_produce_response_codec,
-    .version_min = PRODUCE_MIN,
-    .timeout_ms = REQUEST_TIMEOUT_MS,
-    .fill = appends_fill,
-    .take = appends_take,
-    .fail = append_fail,
-};
+#define QUEUE                                                                                      \
+    {                                                                                              \
+        .request = &kafka_produce_request_codec, .response = &kafka_produce_response_codec,        \
+        .version_min = PRODUCE_MIN, .timeout_ms = REQUEST_TIMEOUT_MS, .fill = appends_fill,        \
+        .take = appends_take, .fail = append_fail                                                  \
+    }
+
+static const struct cluster_batch_ops appends_ops = QUEUE;
+/* Transactions cannot share a request, so they are spread over several queues. */
+static const struct cluster_batch_ops lanes[] = {QUEUE, QUEUE, QUEUE, QUEUE};
+
+static const struct cluster_batch_ops *queue_of(const struct cluster_append *append)
+{
+    struct slice id = append->transactional_id;
+    return id.data ? &lanes[hash_java_magnitude(id) % COUNT_OF(lanes)] : &appends_ops;
+}
 
 void cluster_appends_send(struct cluster *cluster, struct cluster_append *append)
 {
@@ -150,5 +175,5 @@ void cluster_appends_send(struct cluster *cluster, struct cluster_append *append
     else if (leader == cluster->options.node_id)
         append_finish(append, ERR_MOVED); /* this node is about to take over as leader */
     else
-        cluster_client_add(cluster->client, leader, &appends_ops, &append->node);
+        cluster_client_add(cluster->client, leader, queue_of(append), &append->node);
 }

@@ -8,12 +8,13 @@ struct cluster;
 
 /* An append with acks=all. The caller owns the memory until done, and must have no other batch in
  * flight for the partition. After a retriable error, a batch with a producer id is safe to
- * resend. */
+ * resend. A transaction may have several batches in flight; they are sent one after another. */
 struct cluster_append {
     void (*done)(struct cluster_append *append); /* called once, never synchronously */
     struct uuid topic;
     int32_t partition;
-    struct slice batch; /* one batch with a valid checksum; unchanged until done */
+    struct slice transactional_id; /* null unless the batch is transactional */
+    struct slice batch;            /* one batch with a valid checksum; unchanged until done */
     /* Result. The batch was not written after TOO_LARGE, TIMESTAMP, RECORD_INVALID, ACCESS (this
      * node may not write to the topic), SEQUENCE, LIMIT (below min.insync.replicas) or OFFLINE (no
      * leader). After MOVED or TIMEOUT it may have been written, and can be retried. */

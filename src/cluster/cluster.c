@@ -455,6 +455,7 @@ static bool parts_open(struct cluster *cluster)
         .epoch_ops = options->leaders ? &epoch_ops : NULL,
         .epoch_arg = options->replicas,
         .stays_fenced = options->stays_fenced,
+        .runs_queries = options->leaders && !options->stays_fenced,
         .is_cordoned = options->is_cordoned,
     };
     cluster->lifecycle = cluster_lifecycle_new(&lifecycle);

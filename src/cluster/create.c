@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/query_nodes.h"
 #include "cluster/state.h"
 #include "lib/wire/kafka_create_topics.h"
 
@@ -92,6 +93,7 @@ static void creation_end(struct creation *creation,
     struct cluster_create_request *wanted = creation->wanted;
     if (wanted) {
         wanted->is_created = code == CLUSTER_CODE_NONE || code == ALREADY_EXISTS;
+        wanted->is_refused = code >= 0 && !wanted->is_created;
         wanted->error_text = error_text;
         wanted->done(wanted);
     }
@@ -110,6 +112,19 @@ static void internal_done(struct cluster_client_request *pending, const void *re
                           const char *why)
 {
     creation_end(CONTAINER_OF(pending, struct creation, pending), response, why);
+}
+
+static void internal_send(struct creation *creation)
+{
+    creation->pending = (struct cluster_client_request){
+        .request = &kafka_create_topics_request_codec,
+        .message = &creation->request,
+        .response = &kafka_create_topics_response_codec,
+        .version_min = VERSION,
+        .code = code_of,
+        .done = internal_done,
+    };
+    cluster_client_send_controller(creation->cluster->client, &creation->pending);
 }
 
 static void config_add(struct creation *creation, const char *name, const char *value)
@@ -137,15 +152,7 @@ void cluster_create_internal(struct cluster *cluster, struct slice name,
                        wanted->in_sync_min);
         config_add(creation, "min.insync.replicas", creation->in_sync_min);
     }
-    creation->pending = (struct cluster_client_request){
-        .request = &kafka_create_topics_request_codec,
-        .message = &creation->request,
-        .response = &kafka_create_topics_response_codec,
-        .version_min = VERSION,
-        .code = code_of,
-        .done = internal_done,
-    };
-    cluster_client_send_controller(cluster->client, &creation->pending);
+    internal_send(creation);
 }
 
 /* --- topics requested by clients -------------------------------------------------------------- */
@@ -187,23 +194,61 @@ static bool settings_take(struct creation *creation)
     const struct cluster_create_request *wanted = creation->wanted;
     struct kafka_create_topics_request_topic *topic = &creation->topic;
     topic->configs =
-        arena_alloc_array(&creation->arena, wanted->setting_count, sizeof(*topic->configs));
+        arena_alloc_array(&creation->arena, wanted->setting_count + 1, sizeof(*topic->configs));
     for (size_t i = 0; topic->configs && i < wanted->setting_count; i++)
         wanted->setting(wanted, topic->configs_count++, &topic->configs[i].name,
                         &topic->configs[i].value);
     return topic->configs != NULL;
 }
 
+/* The leaders rotate among the live nodes. Nodes that are down get replicas only if too few are
+ * live. Returns false if none is live, or if out of memory. */
+static bool replicas_assign(struct creation *creation)
+{
+    struct kafka_create_topics_request_topic *topic = &creation->topic;
+    struct arena *arena = &creation->arena;
+    struct cluster_query_nodes nodes;
+    if (!cluster_query_nodes_list(creation->cluster, arena, &nodes) || nodes.live_count == 0)
+        return false;
+    size_t count = (size_t)topic->num_partitions;
+    size_t replica_count = MIN(nodes.count, (size_t)CLUSTER_QUERY_NODES_REPLICAS);
+    size_t first = core_random(creation->cluster->core) % nodes.live_count;
+    int32_t *ids = arena_alloc_array(arena, count * replica_count, sizeof(*ids));
+    topic->assignments = arena_alloc_array(arena, count, sizeof(*topic->assignments));
+    if (!ids || !topic->assignments)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        topic->assignments[topic->assignments_count++] =
+            (struct kafka_create_topics_request_assignment){(int32_t)i, ids, replica_count};
+        for (size_t j = 0; j < replica_count; j++)
+            *ids++ = nodes.ids[j < nodes.live_count ? (first + i + j) % nodes.live_count : j];
+    }
+    topic->num_partitions = topic->replication_factor = AS_THE_CLUSTER;
+    topic->configs[topic->configs_count++] = (struct kafka_create_topics_request_config){
+        SLICE_LITERAL("min.insync.replicas"), slice_text(replica_count > 2 ? "2" : "1")};
+    return true;
+}
+
+static bool own_send(struct creation *creation)
+{
+    if (creation->wanted->replication_factor == CLUSTER_CREATE_ON_QUERY_NODES &&
+        !replicas_assign(creation))
+        return false;
+    internal_send(creation);
+    return true;
+}
+
 void cluster_create_topic(struct cluster *cluster, struct cluster_create_request *wanted)
 {
     struct creation *creation = cluster->client ? creation_new(cluster, wanted->name) : NULL;
     const struct cluster_call call = {.user = wanted->user, .address = wanted->address};
-    wanted->is_created = false;
+    wanted->is_created = wanted->is_refused = false;
     if (creation) {
         creation->wanted = wanted;
         creation->topic.num_partitions = wanted->partition_count;
         creation->topic.replication_factor = wanted->replication_factor;
-        if (settings_take(creation) && creation_send(creation, &call))
+        if (settings_take(creation) &&
+            (wanted->user.data ? creation_send(creation, &call) : own_send(creation)))
             return;
         creation_free(creation);
     }

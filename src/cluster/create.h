@@ -8,17 +8,21 @@
 /* Starts creating a topic that a client has named, unless its creation is already pending. The call
  * does not wait for the topic, since clients retry. */
 void cluster_create_for_client(struct cluster_call *call, struct slice name);
-/* A topic that a local coordinator creates on behalf of a client. */
+/* As a replication factor: the topic is placed on the brokers of cluster/query_nodes.h. Its
+ * min.insync.replicas is 2 if it gets three replicas, and 1 otherwise. */
+#define CLUSTER_CREATE_ON_QUERY_NODES INT16_MIN
+/* A topic that a local coordinator creates on behalf of a client, or this node for itself. */
 struct cluster_create_request {
     void (*done)(struct cluster_create_request *wanted); /* called once, possibly synchronously */
-    struct slice user;
-    struct slice address; /* the user's IP address; 16 bytes */
+    struct slice user;                                   /* null: this node */
+    struct slice address;                                /* the user's IP address; 16 bytes */
     struct slice name;
     int32_t partition_count;
     int16_t replication_factor; /* -1 for the cluster's default */
     size_t setting_count;
     void (*setting)(const struct cluster_create_request *wanted, size_t index,
                     struct slice *out_name, struct slice *out_value);
+    bool is_refused;         /* out: the controller has responded with an error */
     bool is_created;         /* out: the topic exists now */
     struct slice error_text; /* out: the error message; valid during done */
 };

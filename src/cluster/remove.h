@@ -7,7 +7,7 @@
 /* The struct and the data its slices point to must stay valid until done. */
 struct cluster_removal {
     void (*done)(struct cluster_removal *removal); /* called once, possibly synchronously */
-    struct slice user;                             /* the requesting user */
+    struct slice user;                             /* the requesting user; null: this node */
     struct slice address;                          /* the user's IP address; 16 bytes */
     struct uuid topic;
     /* Result: NOT_FOUND, ACCESS, UNSUPPORTED (topic deletion is disabled), INVALID (see the error

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/broker.h"
+#include "broker/query_names.h"
 #include "broker/subject.h"
 #include "broker/topic_name.h"
 #include "nats/conn.h"
@@ -25,7 +26,8 @@ static inline bool nats_view_has(const struct nats_account_state *acc, struct sl
 /* Whether clients of $G may see the topic as a subject. */
 static inline bool nats_view_shows(const struct broker_topic *topic)
 {
-    return !topic->internal && !broker_topic_name_is_hidden(topic->name);
+    return !topic->internal && !broker_topic_name_is_hidden(topic->name) &&
+           !broker_query_names_has(topic->name);
 }
 
 /* view_topics.c: the partition's subject, in memory; null: there is no view, or another topic has

@@ -175,6 +175,7 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .data_dir = pages->data_dir,
         .view_prefix = settings->nats->view_prefix,
         .is_member = settings->cluster.is_on,
+        .cluster = settings->cluster.holds_partitions ? pages->cluster : NULL,
         .creator_find = server_login_find_creator,
         .creator_arg = &http->login,
     };

@@ -223,6 +223,7 @@ static void registration_send(struct cluster_lifecycle *lifecycle)
 #define CLUSTER_FEATURE(text, low, high) {SLICE_LITERAL(text), low, high},
 #include "cluster/metadata/features.def"
 #undef CLUSTER_FEATURE
+        {SLICE_LITERAL(CLUSTER_LIFECYCLE_QUERIES), 0, 1}, /* must be the last one */
     };
     struct kafka_broker_registration_request *request = &lifecycle->request.registration;
     kafka_broker_registration_request_init(request);
@@ -235,7 +236,7 @@ static void registration_send(struct cluster_lifecycle *lifecycle)
     request->cluster_id = lifecycle->cluster_id;
     request->incarnation_id = lifecycle->incarnation;
     memcpy(request->features, features, sizeof(features));
-    request->features_count = COUNT_OF(features);
+    request->features_count = COUNT_OF(features) - !lifecycle->options.runs_queries;
     request->rack = slice_text(lifecycle->options.rack);
     request->log_dirs = &lifecycle->options.directory_id;
     request->log_dirs_count = 1;

@@ -33,6 +33,10 @@ struct cluster_lifecycle_epoch_ops {
     bool (*store)(void *arg, int64_t epoch);
 };
 
+/* A broker that can run continuous queries registers with this feature. Controllers store a feature
+ * that they do not know, as long as its range includes level 0. */
+#define CLUSTER_LIFECYCLE_QUERIES "leat.queries.version"
+
 struct cluster_lifecycle_options {
     struct core *core;
     const struct cluster_quorum *quorum;
@@ -48,6 +52,7 @@ struct cluster_lifecycle_options {
     const struct cluster_lifecycle_epoch_ops *epoch_ops; /* NULL: the epoch is not stored */
     void *epoch_arg;
     bool stays_fenced;
+    bool runs_queries;
     bool is_cordoned; /* the controllers place no replicas here automatically */
 };
 

@@ -8,6 +8,7 @@
 
 #include "broker/tenant.h"
 #include "service/continuous/rights.h"
+#include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
 static const char *const kinds[] = {
@@ -63,6 +64,28 @@ void continuous_change_end(struct continuous_change *change)
     free(change);
 }
 
+void continuous_change_repeat(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    if (!change->request.done || continuous->is_stopping) {
+        (void)continuous_change_fail(change, ERR_CLOSED, "The server is stopping.");
+        continuous_change_end(change);
+        return;
+    }
+    operator_plan_free(change->plan);
+    change->plan = NULL;
+    change->query = NULL;
+    change->draft = (struct continuous_definition){0};
+    change->is_removing = false;
+    change->step = 0;
+    if (!change->result.is_stored)
+        change->result.message.text[0] = 0;
+    list_push_front(&continuous->statements, &change->node);
+    continuous->statement_count++;
+    continuous->change = NULL;
+    continuous_proceed(continuous);
+}
+
 /* --- names and rights ------------------------------------------------------------------------- */
 
 enum err continuous_change_name(struct continuous_change *change, struct slice name,
@@ -72,7 +95,8 @@ enum err continuous_change_name(struct continuous_change *change, struct slice n
     if (!stored.data)
         return fail_for_memory(change);
     if (broker_topic_name_validate(name) != BROKER_TOPIC_NAME_OK ||
-        broker_topic_name_is_hidden(name) || stored.size > BROKER_TOPIC_NAME_SIZE_MAX)
+        broker_topic_name_is_hidden(name) || broker_query_names_has(name) ||
+        stored.size > BROKER_TOPIC_NAME_SIZE_MAX)
         return continuous_change_fail(
             change, ERR_INVALID,
             "The name %.*s cannot be used. Like the name of a topic, it must consist of at most %d "
@@ -97,6 +121,21 @@ enum err continuous_change_authorize(struct continuous_change *change,
                                   : operation == SECURITY_ACL_DELETE ? "delete"
                                                                      : "alter",
                                   topic->name);
+}
+
+enum err continuous_change_check_shared(struct continuous_change *change,
+                                        const struct continuous_topic *topic)
+{
+    struct core *core = change->continuous->core;
+    if (broker_topic_find(core, BROKER_SCOPE_CLUSTER, topic->stored) ||
+        !broker_topic_find(core, BROKER_SCOPE_LOCAL, topic->stored))
+        return ERR_OK;
+    return continuous_change_fail(
+        change, ERR_INVALID,
+        "%s exists only on this node, because streams, buckets and local topics are not "
+        "replicated. A query can run on any node of the cluster, so it must use the cluster's "
+        "topics.",
+        topic->name);
 }
 
 /* A view takes its topic with it, so even its creator needs the right to delete that. */
@@ -167,7 +206,7 @@ static enum err prepare_source(struct continuous_change *change,
         return ERR_OK;
     }
     if (broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, topic->stored))
-        return ERR_OK;
+        return continuous_change_check_shared(change, topic);
     change->result.offset = change->statement.name_offset;
     return continuous_change_fail(
         change, ERR_INVALID,
@@ -215,6 +254,7 @@ static enum err prepare_drop(struct continuous_change *change)
 static enum err prepare_resume(struct continuous_change *change)
 {
     bool has_loss = false;
+    continuous_status_refresh(change->query);
     for (size_t i = 0; i < change->query->task_count; i++)
         has_loss |= change->query->tasks[i].halt == CONTINUOUS_HALT_LOSS;
     change->draft.is_paused = false;
@@ -261,9 +301,11 @@ static enum err check_server(struct continuous_change *change)
         return continuous_change_fail(change, ERR_LOADING,
                                       "The definitions of the queries cannot be read: %s.",
                                       err_text(continuous->load_err));
-    if (continuous->options.is_member && change->statement.verb == SYNTAX_CREATE)
-        return continuous_change_fail(change, ERR_INVALID, CONTINUOUS_TASK_NO_CLUSTER);
-    if (topic && !topic->internal)
+    if (continuous->options.is_member && !continuous->shared)
+        return continuous_change_fail(change, ERR_INVALID,
+                                      "This node leads no partitions, so it runs no queries. Send "
+                                      "the statement to a node with leat.cluster.member=broker.");
+    if (topic && !topic->internal && !continuous->shared)
         return continuous_change_fail(change, ERR_INVALID,
                                       "A client has created the topic " CONTINUOUS_TOPIC
                                       ", whose name continuous queries need. Delete that topic.");
@@ -309,6 +351,21 @@ static void begin(struct continuous_change *change)
         continuous_settle_store(change);
 }
 
+/* Continues a statement that has been stored, after another node has changed the catalogue. */
+static void resume(struct continuous_change *change)
+{
+    change->query = map_get(&change->continuous->by_key, change->key);
+    bool is_drop = change->statement.verb == SYNTAX_DROP;
+    bool is_gone = !change->query || change->query->definition->phase == CONTINUOUS_DROPPING;
+    if (is_gone && !is_drop && !change->result.err)
+        (void)continuous_change_fail(change, ERR_INVALID,
+                                     "Another node has dropped the query meanwhile.");
+    if (change->query && (is_gone || !is_drop))
+        continuous_settle(change);
+    else
+        continuous_change_end(change);
+}
+
 /* --- the queue -------------------------------------------------------------------------------- */
 
 static struct continuous_change *change_new(struct continuous *continuous)
@@ -344,7 +401,10 @@ void continuous_change_next(struct continuous *continuous)
         return;
     continuous->statement_count--;
     continuous->change = LIST_ENTRY(node, struct continuous_change, node);
-    begin(continuous->change);
+    if (continuous->change->result.is_stored)
+        resume(continuous->change);
+    else
+        begin(continuous->change);
 }
 
 void continuous_change_refuse_all(struct continuous *continuous)
@@ -384,7 +444,7 @@ static enum err admit(struct continuous_change *change)
         return continuous_change_fail(change, ERR_ACCESS,
                                       "The console is read-only, so nothing can be changed here.");
     if (change->continuous->is_stopping ||
-        change->continuous->statement_count == CONTINUOUS_STATEMENTS_MAX)
+        change->continuous->statement_count >= CONTINUOUS_STATEMENTS_MAX)
         return continuous_change_fail(
             change, ERR_BUSY, "Too many statements are waiting, or the server is stopping.");
     return ERR_OK;
@@ -408,5 +468,7 @@ void continuous_execute(struct continuous *continuous, const struct continuous_r
     }
     list_push_back(&continuous->statements, &change->node);
     continuous->statement_count++;
+    if (continuous->shared)
+        continuous_shared_sync(continuous->shared);
     continuous_proceed(continuous);
 }

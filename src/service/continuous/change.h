@@ -5,6 +5,8 @@
 #include "service/continuous/port.h"
 #include "service/continuous/state.h"
 
+#define CONTINUOUS_CHANGE_SETTINGS_MAX 10
+
 /* Core 0 owns it, except while its job runs. */
 struct continuous_change {
     struct continuous *continuous;
@@ -26,13 +28,14 @@ struct continuous_change {
     size_t step;       /* the next topic to create or delete, or the next task to fence */
     struct text value; /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
-    struct broker_setting_pair settings[10];
+    struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
+    char mark[24]; /* the value of one of them */
     union {
         struct broker_call enter;
         struct broker_append append;
         struct broker_topic_create create;
         struct broker_topic_delete delete;
-        struct transaction_init fence;
+        struct continuous_transaction fence;
     };
 };
 
@@ -46,6 +49,8 @@ void continuous_change_refuse_all(struct continuous *continuous);
 /* Sets the result's message and returns err, which becomes the result's error. */
 enum err continuous_change_fail(struct continuous_change *change, enum err err, const char *format,
                                 ...) PRINTF_LIKE(3, 4);
+/* Gives the change up because another node has changed the catalogue. A statement runs again. */
+void continuous_change_repeat(struct continuous_change *change);
 /* Answers the client and frees the change. */
 void continuous_change_end(struct continuous_change *change);
 /* Returns the stored form of a name in the caller's account. Errors: ERR_INVALID, ERR_NO_MEMORY. */
@@ -55,6 +60,9 @@ NODISCARD enum err continuous_change_name(struct continuous_change *change, stru
 NODISCARD enum err continuous_change_authorize(struct continuous_change *change,
                                                enum security_acl_operation operation,
                                                const struct continuous_topic *topic);
+/* Fails the change with ERR_INVALID if this node is a cluster member and the topic is local. */
+NODISCARD enum err continuous_change_check_shared(struct continuous_change *change,
+                                                  const struct continuous_topic *topic);
 
 /* --- create.c --- */
 /* Plans and checks CREATE MATERIALIZED VIEW or CREATE SINK, then stores or explains it. */
@@ -65,6 +73,8 @@ NODISCARD enum err continuous_create_dead_topic(struct continuous_change *change
 /* --- settle.c: each function leads to continuous_change_end() --- */
 /* Stops the query's tasks, stores the draft or a tombstone, and settles the query. */
 void continuous_settle_store(struct continuous_change *change);
+/* Continues after the record was written. ERR_CONCURRENT: another node has written one first. */
+void continuous_settle_stored(struct continuous_change *change, enum err err);
 /* Continues a change that waits for tasks to stop, if they have. */
 void continuous_settle_resume(struct continuous_change *change);
 /* Does what the phase of the stored definition calls for, and starts a query that is ready. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "service/continuous/change.h"
+#include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
 #define RETRY_NS UINT64_C(2000000000)
@@ -45,7 +46,8 @@ struct continuous_query *continuous_add(struct continuous *continuous, struct sl
 
 uint64_t continuous_damage(const struct continuous *continuous)
 {
-    return statelog_partition_at(&continuous->log, 0)->damage;
+    /* The follower of a cluster's topic stops at damage, and so never passes any. */
+    return continuous->shared ? 0 : statelog_partition_at(&continuous->log, 0)->damage;
 }
 
 void continuous_define(struct continuous_query *query,
@@ -94,16 +96,12 @@ void continuous_describe(const struct continuous *continuous, const struct broke
 
 /* --- loading ---------------------------------------------------------------------------------- */
 
-static enum err record_load(struct statelog_partition *partition, const struct batch_header *header,
-                            const struct record *record)
+enum err continuous_load(struct continuous *continuous, struct slice key, struct slice value)
 {
-    struct continuous *continuous = CONTAINER_OF(partition->statelog, struct continuous, log);
     struct continuous_definition *definition = NULL;
-    struct slice key = record->key;
     if (key.size < 2 || key.size > 1 + BROKER_TOPIC_NAME_SIZE_MAX)
         return ERR_CORRUPT;
-    enum err err =
-        record->value.data ? continuous_definition_decode(record->value, &definition) : ERR_OK;
+    enum err err = value.data ? continuous_definition_decode(value, &definition) : ERR_OK;
     if (err)
         return err;
     struct continuous_query *query = map_get(&continuous->by_key, key);
@@ -113,7 +111,14 @@ static enum err record_load(struct statelog_partition *partition, const struct b
         continuous_define(query, definition);
     else
         continuous_definition_free(definition);
-    return query || !record->value.data ? ERR_OK : ERR_NO_MEMORY;
+    return query || !value.data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err record_load(struct statelog_partition *partition, const struct batch_header *header,
+                            const struct record *record)
+{
+    return continuous_load(CONTAINER_OF(partition->statelog, struct continuous, log), record->key,
+                           record->value);
 }
 
 static void partition_loaded(struct statelog_partition *partition, enum err err)
@@ -161,6 +166,13 @@ static bool has_definitions(const struct continuous *continuous)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
+void continuous_unsettle(struct continuous_query *query)
+{
+    list_remove(&query->work_node);
+    list_push_back(&query->continuous->unsettled, &query->work_node);
+    continuous_proceed(query->continuous);
+}
+
 void continuous_delay(struct continuous_query *query)
 {
     list_remove(&query->work_node);
@@ -172,7 +184,9 @@ static void retry_run(struct core *core, struct core_timer *timer)
 {
     struct continuous *continuous = CONTAINER_OF(timer, struct continuous, retry);
     list_splice_back(&continuous->unsettled, &continuous->delayed);
-    if (continuous->load_err)
+    if (continuous->shared)
+        continuous_shared_sync(continuous->shared);
+    else if (continuous->load_err)
         continuous->load_err = ERR_LOADING;
     continuous_proceed(continuous);
 }
@@ -207,10 +221,12 @@ static void next_run(struct core *core, struct core_task *task)
             continuous->is_holding = false;
             broker_release(core);
         }
+    } else if (continuous->shared && !continuous_shared_apply(continuous->shared)) {
+        return;
     } else if (continuous->load_err == ERR_LOADING) {
         continuous->is_reading = true;
         statelog_load_all(&continuous->log);
-    } else if (!list_empty(&continuous->unsettled)) {
+    } else if (!continuous->load_err && !list_empty(&continuous->unsettled)) {
         continuous_change_settle(
             LIST_ENTRY(list_pop_front(&continuous->unsettled), struct continuous_query, work_node));
     } else {
@@ -230,9 +246,34 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
                           const struct broker_topic *after)
 {
     struct continuous *continuous = CONTAINER_OF(listener, struct continuous, listener);
+    struct slice name = after ? after->name : before->name;
+    if (continuous->shared && !continuous->is_stopping && !before &&
+        slice_equal_text(name, CONTINUOUS_TOPIC)) {
+        continuous->is_loading |= broker_cluster_is_new(continuous->core);
+        continuous_shared_sync(continuous->shared);
+    }
     list_for_each (node, &continuous->queries)
-        continuous_task_notice(LIST_ENTRY(node, struct continuous_query, node),
-                               after ? after->name : before->name);
+        continuous_task_notice(LIST_ENTRY(node, struct continuous_query, node), name);
+}
+
+/* A member leaves the queries of its time as a standalone server untouched. */
+static enum err load_begin(struct continuous *continuous)
+{
+    if (continuous->options.is_member && has_definitions(continuous))
+        log_warn(core_logger(continuous->core), "continuous",
+                 "the continuous queries of the standalone server are kept, but do not run while "
+                 "this node is a member of a cluster");
+    if (continuous->options.cluster) {
+        broker_cluster_listen(continuous->core, &continuous->listener);
+        return continuous_shared_open(continuous);
+    }
+    broker_topic_listen(continuous->core, &continuous->listener);
+    if (!continuous->options.is_member && has_definitions(continuous)) {
+        continuous->is_loading = true;
+        continuous->load_err = ERR_LOADING;
+        continuous_proceed(continuous);
+    }
+    return ERR_OK;
 }
 
 enum err continuous_open(const struct continuous_options *options, struct continuous **out)
@@ -256,20 +297,19 @@ enum err continuous_open(const struct continuous_options *options, struct contin
     core_task_init(&continuous->next, next_run);
     core_timer_init(&continuous->retry, retry_run);
     continuous->listener.changed = topic_changed;
-    broker_topic_listen(core, &continuous->listener);
-    if (has_definitions(continuous)) {
-        continuous->is_loading = true;
-        continuous->load_err = ERR_LOADING;
-        continuous_proceed(continuous);
-    }
-    *out = continuous;
-    return ERR_OK;
+    enum err err = load_begin(continuous);
+    if (err)
+        continuous_close(continuous);
+    else
+        *out = continuous;
+    return err;
 }
 
 bool continuous_is_active(const struct continuous *continuous)
 {
     return continuous &&
-           (continuous->change || continuous->active_count > 0 || continuous->is_reading);
+           (continuous->change || continuous->active_count > 0 || continuous->is_reading ||
+            continuous_shared_is_active(continuous->shared));
 }
 
 void continuous_stop(struct continuous *continuous)
@@ -280,6 +320,8 @@ void continuous_stop(struct continuous *continuous)
     core_timer_cancel(continuous->core, &continuous->retry);
     loading_end(continuous);
     continuous_change_refuse_all(continuous);
+    if (continuous->shared)
+        continuous_shared_stop(continuous->shared);
     list_for_each (node, &continuous->queries)
         continuous_task_stop_all(LIST_ENTRY(node, struct continuous_query, node));
     continuous->is_holding = continuous_is_active(continuous);
@@ -295,6 +337,7 @@ void continuous_close(struct continuous *continuous)
     core_task_cancel(&continuous->next);
     continuous_threads_deinit(&continuous->threads);
     forget_all(continuous);
+    continuous_shared_close(continuous->shared);
     statelog_deinit(&continuous->log);
     map_deinit(&continuous->by_key);
     free(continuous);

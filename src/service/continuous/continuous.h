@@ -6,6 +6,7 @@
 #include "service/query/query.h"
 
 struct continuous; /* all functions run on core 0 */
+struct cluster;
 struct query_declaration;
 
 enum continuous_limit {
@@ -36,6 +37,7 @@ struct continuous_options {
     const char *data_dir;
     struct slice view_prefix; /* null means "kafka" */
     bool is_member;           /* of a cluster */
+    struct cluster *cluster;  /* NULL unless the member can lead partitions */
     /* Returns a reference to the creator's current principal, or NULL if the user is gone. */
     const struct security_principal *(*creator_find)(void *arg,
                                                      const struct continuous_creator *creator);

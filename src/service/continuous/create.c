@@ -63,6 +63,10 @@ static enum err describe(void *arg, struct slice name, struct operator_topic *ou
         diag_set(diag, "A query cannot read __transaction_state, because each step writes to it.");
         return ERR_INVALID;
     }
+    if (continuous->shared && broker_query_names_has(topic->name)) {
+        diag_set(diag, "A query cannot read the topics in which queries are stored.");
+        return ERR_INVALID;
+    }
     const struct continuous_query *source =
         continuous_find(continuous, CONTINUOUS_KEY_SOURCE, topic->name);
     const struct continuous_query *view = continuous_view_of(continuous, topic);
@@ -228,7 +232,7 @@ static bool hidden_reserve(struct continuous_change *change, const char *suffix,
 {
     char state[CONTINUOUS_PORT_NAME_SIZE], name[2 * CONTINUOUS_PORT_NAME_SIZE];
     out->id = id_new(change->continuous->core);
-    (void)continuous_port_state_name(&change->draft.state.id, state);
+    (void)continuous_port_state_name(change->continuous, &change->draft.state.id, state);
     (void)snprintf(name, sizeof(name), "%s%s", state, suffix);
     return continuous_definition_name(out, slice_text(name), &change->arena);
 }
@@ -344,6 +348,10 @@ static enum err check(struct continuous_change *change)
         err = check_rights(change);
     if (!err)
         err = check_target(change);
+    if (!err && change->statement.object == SYNTAX_SINK)
+        err = continuous_change_check_shared(change, &change->draft.target);
+    for (size_t i = 0; i < change->draft.input_count && !err; i++)
+        err = continuous_change_check_shared(change, &change->draft.inputs[i]);
     return err ? err : check_cycles(change);
 }
 

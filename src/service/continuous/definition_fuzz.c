@@ -1,8 +1,8 @@
-// Fuzzes the readers of definitions and progress; accepted input must survive a round trip.
+// Fuzzes the readers of definitions, progress and statuses; the first two make a round trip.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdint.h>
 
-#include "service/continuous/definition.h"
+#include "service/continuous/task.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -27,6 +27,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(first.counts.records_in == second.counts.records_in);
         CHECK(uuid_equal(&first.topic_ids[0], &second.topic_ids[0]));
     }
+    struct continuous_published published = {0};
+    if (continuous_status_decode(slice_make(data, size), &published) == ERR_OK)
+        CHECK(published.status.state <= CONTINUOUS_STATE_PAUSED);
     continuous_definition_free(one);
     continuous_definition_free(two);
     text_deinit(&text);

@@ -8,7 +8,8 @@
 #include "service/query/cursor.h"
 #include "service/query/skim.h"
 
-#define UNPACKED_SHARE 4 /* one decompressed batch may take 1/n of the memory budget */
+#define STALE_END_RETRIES 8 /* they take about 20 seconds */
+#define UNPACKED_SHARE    4 /* one decompressed batch may take 1/n of the memory budget */
 
 static bool may_skip(const struct continuous_task *task)
 {
@@ -45,7 +46,10 @@ static enum err position_check(struct continuous_task *task, struct continuous_p
     if (partition->position >= partition->log_start && partition->position <= partition->end)
         return ERR_OK;
     bool is_deleted = partition->position < partition->log_start;
-    return continuous_task_fail(task, CONTINUOUS_HALT_LOSS,
+    /* This node's metadata may be late, and name a deposed leader whose log ends earlier. */
+    bool may_pass =
+        !is_deleted && task->query->continuous->shared && task->failure_count < STALE_END_RETRIES;
+    return continuous_task_fail(task, may_pass ? CONTINUOUS_HALT_RETRY : CONTINUOUS_HALT_LOSS,
                                 "Offsets %" PRId64 " to %" PRId64
                                 " of partition %u of %s were %s. RESUME continues without "
                                 "them.",
@@ -253,9 +257,9 @@ static enum err records_read(struct continuous_partition *partition, struct cont
     }
     /* Markers, aborted batches and gaps are passed too. An empty answer means only gaps. */
     if (taken == reads->batches.count)
-        read->offset_next = store->offset_next > fetch.offset
-                                ? MIN(store->offset_next, partition->stable)
-                                : partition->stable;
+        read->offset_next = MIN(store->offset_next > fetch.offset ? store->offset_next
+                                                                  : task->port.fetch.read.limit,
+                                partition->stable);
     return ERR_OK;
 }
 

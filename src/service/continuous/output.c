@@ -63,8 +63,8 @@ static enum err batch_begin(struct continuous_task *task,
     batch->partition = (int32_t)partition;
     batch->is_first = !slot->batch;
     batch->build.header.attributes = is_stream ? 0 : BATCH_TRANSACTIONAL;
-    batch->build.header.producer_id = task->port.producer_id;
-    batch->build.header.producer_epoch = task->port.epoch;
+    batch->build.header.producer_id = task->port.transaction.request.producer_id;
+    batch->build.header.producer_epoch = task->port.transaction.request.epoch;
     batch->build.header.base_sequence = slot->sequence;
     slot->batch = batch;
     return ERR_OK;

@@ -5,44 +5,40 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/leader.h"
 #include "service/continuous/task.h"
 
 /* In the stored name of an account, '_' is followed by two hexadecimal digits. */
-#define NO_ACCOUNT             "_query."
-#define TRANSACTION_TIMEOUT_MS 60000
-#define APPEND_WAIT_NS         UINT64_C(30000000000)
+#define NO_ACCOUNT "_query."
 
 #define TASK_OF(pointer, member) CONTAINER_OF(pointer, struct continuous_task, port.member)
 
-struct slice continuous_port_state_name(const struct uuid *state_id, char *memory)
+struct slice continuous_port_state_name(const struct continuous *continuous,
+                                        const struct uuid *state_id, char *memory)
 {
     char id[UUID_TEXT_SIZE + 1];
     uuid_to_text(state_id, id);
-    (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, BROKER_TOPIC_NAME_HIDDEN NO_ACCOUNT "%s", id);
+    (void)snprintf(
+        memory, CONTINUOUS_PORT_NAME_SIZE, "%s%s",
+        continuous->shared ? BROKER_QUERY_NAMES_STATE : BROKER_TOPIC_NAME_HIDDEN NO_ACCOUNT, id);
     return slice_text(memory);
 }
 
-struct slice continuous_port_transactional_id(const struct uuid *state_id, uint32_t task_index,
-                                              char *memory)
+struct slice continuous_port_transactional_id(const struct continuous_query *query,
+                                              uint32_t task_index, char *memory)
 {
     char id[UUID_TEXT_SIZE + 1];
-    uuid_to_text(state_id, id);
-    (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, "%c" NO_ACCOUNT "%s.%u", BROKER_ACCOUNT_MARK,
-                   id, task_index);
+    uuid_to_text(&query->definition->state.id, id);
+    if (query->continuous->shared)
+        (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, BROKER_QUERY_NAMES_STATE "%s.%u", id,
+                       task_index);
+    else
+        (void)snprintf(memory, CONTINUOUS_PORT_NAME_SIZE, "%c" NO_ACCOUNT "%s.%u",
+                       BROKER_ACCOUNT_MARK, id, task_index);
     return slice_text(memory);
 }
 
 /* --- the transactional id --------------------------------------------------------------------- */
-
-void continuous_port_fence(struct core *core, struct slice id, struct transaction_init *init,
-                           void (*done)(struct broker_call *call))
-{
-    *init = (struct transaction_init){
-        .of = {.call.done = done, .id = id, .producer_id = -1, .epoch = -1},
-        .timeout_ms =
-            MIN(TRANSACTION_TIMEOUT_MS, broker_settings_now(core)->transaction_max_timeout_ms)};
-    transaction_init(core, init);
-}
 
 static void transaction_fail(struct continuous_task *task, enum err err)
 {
@@ -50,54 +46,54 @@ static void transaction_fail(struct continuous_task *task, enum err err)
                                                     "The transaction failed: %s.", err_text(err)));
 }
 
-static void claim_done(struct broker_call *call)
+static void claim_done(struct continuous_transaction *transaction, enum err err)
 {
-    struct continuous_task *task = TASK_OF(call, init.of.call);
-    task->port.producer_id = task->port.init.of.producer_id;
-    task->port.epoch = task->port.init.of.epoch;
-    if (call->err)
-        transaction_fail(task, call->err);
+    struct continuous_task *task = TASK_OF(transaction, transaction);
+    if (err)
+        transaction_fail(task, err);
     else
         continuous_task_done(task, ERR_OK);
 }
 
+/* A deposed leader must not fence its successor, and a new one must not restore before it knows
+ * which steps are committed. Each step appends to this very partition, so it commits only if the
+ * node has led the partition ever since. */
 void continuous_port_claim(struct continuous_task *task)
 {
     struct continuous_port *port = &task->port;
-    struct slice id = continuous_port_transactional_id(&task->query->definition->state.id,
-                                                       task->index, port->transactional_id);
+    struct continuous *continuous = task->query->continuous;
+    struct slice id =
+        continuous_port_transactional_id(task->query, task->index, port->transactional_id);
     port->is_in_transaction = false;
-    continuous_port_fence(task->core, id, &port->init, claim_done);
+    if (continuous->shared &&
+        !broker_leader_is_established(broker_partition_at(task->state.topic, (int32_t)task->index)))
+        continuous_task_done(
+            task, continuous_task_fail(
+                      task, CONTINUOUS_HALT_RETRY,
+                      "The cluster has not confirmed that this node leads the state topic."));
+    else
+        continuous_transaction_claim(&port->transaction, continuous, id, claim_done);
 }
 
 /* --- appending -------------------------------------------------------------------------------- */
 
+static struct continuous_batch *batch_of(struct broker_call *call)
+{
+    return CONTAINER_OF(call, struct continuous_batch, append.local.call);
+}
+
 static void batch_append(struct continuous_batch *batch, void (*done)(struct broker_call *call))
 {
-    struct core *core = batch->task->core;
-    size_t size = build_size(&batch->build);
-    struct buf *buf = buf_pool_get(core_buffers(core), size);
-    batch->append = (struct broker_append){.call.done = done,
-                                           .batch = {.buf = buf, .size = (uint32_t)size},
-                                           .internal = batch->topic->internal,
-                                           .is_open = true,
-                                           .is_verified = true,
-                                           .verify_end = INT64_MAX,
-                                           .acks_all = true,
-                                           .wait_ns = APPEND_WAIT_NS};
-    if (!buf) {
-        broker_call_fail(core, &batch->append.call, ERR_NO_MEMORY);
-        return;
-    }
-    build_write(&batch->build, buf->data);
-    broker_append(core, batch->topic, batch->partition, &batch->append);
+    batch->append.local.call.done = done;
+    continuous_transaction_append(&batch->task->port.transaction, batch->topic, batch->partition,
+                                  &batch->build, &batch->append);
 }
 
 /* Frees the batch of a completed append, and reports an error as the task's failure. A stream that
  * refuses a batch may only be full, so that is tried again. */
 static enum err batch_end(struct continuous_batch *batch)
 {
-    const struct broker_call *call = &batch->append.call;
+    const struct broker_call *call = &batch->append.local.call;
     uint8_t memory[BROKER_TOPIC_NAME_SIZE_MAX];
     struct slice name = batch->topic->internal
                             ? SLICE_LITERAL("the state topic")
@@ -111,40 +107,42 @@ static enum err batch_end(struct continuous_batch *batch)
             batch->task, is_final ? CONTINUOUS_HALT_ERROR : CONTINUOUS_HALT_RETRY,
             "The query cannot write to %.*s: %s.", (int)name.size, (const char *)name.data,
             call->diag.text[0] ? call->diag.text : err_text(err));
-    buf_unref(batch->append.batch.buf);
-    free(batch->append.faults);
+    continuous_transaction_release(&batch->append);
     continuous_output_free(batch);
     return err;
 }
 
 /* --- committing ------------------------------------------------------------------------------- */
 
-static struct transaction_call call_of(const struct continuous_port *port,
-                                       void (*done)(struct broker_call *call))
+static void sequences_reset(const struct continuous_destination *destination)
 {
-    return (struct transaction_call){.call.done = done,
-                                     .id = slice_text(port->transactional_id),
-                                     .producer_id = port->producer_id,
-                                     .epoch = port->epoch};
+    for (size_t i = 0; destination->topic && i < destination->topic->partition_count; i++)
+        destination->slots[i].sequence = 0;
 }
 
-static void end_done(struct broker_call *call)
+static void end_done(struct continuous_transaction *transaction, enum err err)
 {
-    struct continuous_task *task = TASK_OF(call, end.of.call);
-    task->port.is_in_transaction = call->err != ERR_OK;
-    if (call->err)
-        transaction_fail(task, call->err);
+    struct continuous_task *task = TASK_OF(transaction, transaction);
+    task->port.is_in_transaction = err != ERR_OK;
+    if (task->query->continuous->shared) {
+        sequences_reset(&task->target);
+        sequences_reset(&task->dead);
+        sequences_reset(&task->state);
+        sequences_reset(&task->by_key);
+    }
+    if (err)
+        transaction_fail(task, err);
     else
         continuous_task_done(task, ERR_OK);
 }
 
 static void append_done(struct broker_call *call)
 {
-    struct continuous_batch *batch = CONTAINER_OF(call, struct continuous_batch, append.call);
+    struct continuous_batch *batch = batch_of(call);
     struct continuous_task *task = batch->task;
     struct continuous_port *port = &task->port;
     if (batch->progress_index >= 0)
-        port->progress_offset = batch->append.base_offset + batch->progress_index;
+        port->progress_offset = batch->append.local.base_offset + batch->progress_index;
     enum err err = batch_end(batch);
     port->err = port->err ? port->err : err;
     if (--port->pending_count > 0)
@@ -153,16 +151,15 @@ static void append_done(struct broker_call *call)
         continuous_task_done(task, port->err);
         return;
     }
-    port->end = (struct transaction_end){.of = call_of(port, end_done), .commit = true};
-    transaction_end(task->core, &port->end);
+    continuous_transaction_end(&port->transaction, true, end_done);
 }
 
-static void add_done(struct broker_call *call)
+static void add_done(struct continuous_transaction *transaction, enum err err)
 {
-    struct continuous_task *task = TASK_OF(call, add.of.call);
+    struct continuous_task *task = TASK_OF(transaction, transaction);
     free(task->port.places);
-    if (call->err) {
-        transaction_fail(task, call->err);
+    if (err) {
+        transaction_fail(task, err);
         return;
     }
     list_for_each (node, &task->batches) {
@@ -182,30 +179,30 @@ void continuous_port_commit(struct continuous_task *task)
         transaction_fail(task, ERR_NO_MEMORY);
         return;
     }
-    port->add = (struct transaction_add){.of = call_of(port, add_done), .places = port->places};
+    count = 0;
     list_for_each (node, &task->batches) {
         const struct continuous_batch *batch = LIST_ENTRY(node, struct continuous_batch, node);
         if (batch->is_first)
-            port->places[port->add.place_count++] = (struct transaction_place){
-                .topic = batch->topic->name, .partition = batch->partition};
+            port->places[count++] = (struct transaction_place){.topic = batch->topic->name,
+                                                               .partition = batch->partition};
     }
     port->err = ERR_OK;
     port->is_in_transaction = true;
-    transaction_add(task->core, &port->add);
+    continuous_transaction_add(&port->transaction, port->places, count, add_done);
 }
 
 /* --- the outbox ------------------------------------------------------------------------------- */
 
 static void tombstone_done(struct broker_call *call)
 {
-    struct continuous_batch *batch = CONTAINER_OF(call, struct continuous_batch, append.call);
+    struct continuous_batch *batch = batch_of(call);
     struct continuous_task *task = batch->task;
     continuous_task_done(task, batch_end(batch));
 }
 
 static void deliver_done(struct broker_call *call)
 {
-    struct continuous_batch *batch = CONTAINER_OF(call, struct continuous_batch, append.call);
+    struct continuous_batch *batch = batch_of(call);
     struct continuous_task *task = batch->task;
     uint32_t number = batch->number;
     enum err err = batch_end(batch);
@@ -233,37 +230,57 @@ static void trim_done(struct broker_call *call)
     continuous_task_done(TASK_OF(call, trim.call), ERR_OK);
 }
 
+static void remote_trim_done(struct cluster_trim *trim)
+{
+    continuous_task_done(TASK_OF(trim, remote_trim), ERR_OK);
+}
+
 void continuous_port_trim(struct continuous_task *task)
 {
     const struct continuous_partition *own = &task->partitions[task->partition_count - 1];
-    task->port.trim = (struct broker_trim){.call.done = trim_done, .offset = own->position};
-    if (own->position > own->log_start)
-        broker_trim(task->core, broker_partition_at(task->by_key.topic, (int32_t)own->index),
-                    &task->port.trim);
-    else
+    const struct broker_topic *topic = task->by_key.topic;
+    struct broker_partition *led = broker_partition_at(topic, (int32_t)own->index);
+    if (own->position <= own->log_start) {
         continuous_task_done(task, ERR_OK);
+    } else if (led) {
+        task->port.trim = (struct broker_trim){.call.done = trim_done, .offset = own->position};
+        broker_trim(task->core, led, &task->port.trim);
+    } else {
+        task->port.remote_trim = (struct cluster_trim){.done = remote_trim_done,
+                                                       .topic_id = topic->id,
+                                                       .name = topic->name,
+                                                       .partition = (int32_t)own->index,
+                                                       .offset = own->position};
+        cluster_trims_send(task->query->continuous->options.cluster, &task->port.remote_trim);
+    }
 }
 
 /* --- offsets and watches ---------------------------------------------------------------------- */
 
+/* A look at a cluster's partition finds only one end. So there the list has each partition twice,
+ * first for the last stable offset and then for the high watermark. */
 static void looks_done(struct broker_routed_batch *looks)
 {
     struct continuous_task *task = TASK_OF(looks, looks);
     enum err err = ERR_OK;
-    for (size_t i = 0; i < looks->count && !err; i++) {
+    task->port.has_news = false;
+    for (size_t i = 0; i < task->partition_count; i++) {
         const struct broker_routed_call *look = &looks->list[i];
+        const struct broker_routed_call *high = look + (looks->count - task->partition_count);
         struct continuous_partition *partition = &task->partitions[i];
-        if (look->err) {
+        if (look->err || high->err) {
+            struct diag why;
+            broker_routed_explain(look->err ? look : high, &why);
             err = continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
                                        "Partition %d of %s cannot be read: %s.", look->partition,
-                                       partition->input->stored->name, err_text(look->err));
+                                       partition->input->stored->name, why.text);
             break;
         }
+        int64_t end = high == look ? look->read.high_watermark : MAX(high->end, look->end);
+        task->port.has_news |= partition->stable != look->end || partition->end != end;
         partition->log_start = look->log_start;
         partition->stable = look->end;
-        partition->end = broker_topic_is_in_cluster(task->core, look->topic)
-                             ? look->end
-                             : look->read.high_watermark;
+        partition->end = end;
     }
     free(looks->list);
     continuous_task_done(task, err);
@@ -272,19 +289,20 @@ static void looks_done(struct broker_routed_batch *looks)
 void continuous_port_look(struct continuous_task *task)
 {
     struct broker_routed_batch *looks = &task->port.looks;
+    size_t count = task->partition_count * (task->query->continuous->shared ? 2 : 1);
     *looks = (struct broker_routed_batch){
-        .done = looks_done,
-        .list = calloc(task->partition_count + 1, sizeof(*looks->list)),
-        .count = task->partition_count};
+        .done = looks_done, .list = calloc(count + 1, sizeof(*looks->list)), .count = count};
     if (!looks->list) {
         continuous_task_done(task, ERR_NO_MEMORY);
         return;
     }
-    for (size_t i = 0; i < looks->count; i++) {
-        const struct continuous_partition *partition = &task->partitions[i];
+    for (size_t i = 0; i < count; i++) {
+        const struct continuous_partition *partition = &task->partitions[i % task->partition_count];
         looks->list[i] = (struct broker_routed_call){.topic = partition->input->source.topic,
                                                      .partition = (int32_t)partition->index,
-                                                     .is_committed = true};
+                                                     .is_committed = i < task->partition_count,
+                                                     .may_retry = true,
+                                                     .is_cancelled = &task->job.meter.is_cancelled};
     }
     broker_routed_all_ends(task->core, looks);
 }
@@ -298,20 +316,24 @@ static void watch_done(struct broker_call *call)
 }
 
 /* A watch that is still armed needs no change, because its partition has not grown. */
-void continuous_port_watch(struct continuous_task *task)
+bool continuous_port_watch(struct continuous_task *task)
 {
+    bool is_whole = true;
     for (size_t i = 0; i < task->partition_count; i++) {
         struct continuous_partition *partition = &task->partitions[i];
         if (partition->watch.armed || !partition->is_read)
             continue;
+        struct broker_partition *led =
+            broker_partition_at(partition->input->source.topic, (int32_t)partition->index);
+        is_whole &= led != NULL;
+        if (!led)
+            continue;
         partition->watch = (struct broker_watch){
             .call.done = watch_done, .offset = partition->stable, .read_committed = true};
         task->port.armed_count++;
-        broker_watch_arm(
-            task->core,
-            broker_partition_at(partition->input->source.topic, (int32_t)partition->index),
-            &partition->watch);
+        broker_watch_arm(task->core, led, &partition->watch);
     }
+    return is_whole;
 }
 
 void continuous_port_unwatch(struct continuous_task *task)
@@ -345,6 +367,8 @@ static void fetch_serve(struct core *core, struct query_core_call *core_call)
                                               .topic = port->asked->topic,
                                               .partition = port->asked->partition,
                                               .is_committed = true,
+                                              .may_retry = true,
+                                              .is_cancelled = &task->job.meter.is_cancelled,
                                               .read = {.offset = port->asked->offset,
                                                        .size_max = port->asked->size_max,
                                                        .mask = port->asked->mask,

@@ -3,13 +3,15 @@
 #pragma once
 
 #include "broker/routed.h"
+#include "cluster/trims.h"
 #include "lib/record/build.h"
+#include "service/continuous/transaction.h"
 #include "service/query/batches.h"
 #include "service/query/core_call.h"
-#include "state/transaction/transaction.h"
 
 #define CONTINUOUS_PORT_NAME_SIZE 64
 
+struct continuous_query;
 struct continuous_task;
 
 /* Records for one partition. A thread fills the batch, and core 0 appends it. */
@@ -22,26 +24,24 @@ struct continuous_batch {
     int32_t progress_index; /* the index of the task's progress among its records, or -1 */
     uint32_t number;        /* for a batch of the outbox: the number in its key */
     struct build build;
-    struct broker_append append;
+    struct continuous_append append;
 };
 
 /* The calls of one task. */
 struct continuous_port {
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
-    int64_t producer_id;
-    int16_t epoch;
+    struct continuous_transaction transaction;
     bool is_in_transaction;  /* a transaction may be open */
     int64_t progress_offset; /* of the progress record that the last commit wrote */
     struct transaction_place *places;
     size_t pending_count; /* appends in flight */
     enum err err;         /* of the first of them that failed */
     union {
-        struct transaction_init init;
-        struct transaction_add add;
-        struct transaction_end end;
         struct broker_trim trim;
+        struct cluster_trim remote_trim;
     };
     struct broker_routed_batch looks;
+    bool has_news;      /* the last look found other offsets than the one before */
     size_t armed_count; /* watches */
     struct query_core_call fetch_call;
     const struct continuous_port_fetch *asked;
@@ -49,14 +49,13 @@ struct continuous_port {
     bool is_fetch_held;
 };
 
-/* The state topic and the transactional ids are named like those of an account that cannot exist,
- * so no client of any protocol can see or use them. memory has CONTINUOUS_PORT_NAME_SIZE bytes. */
-struct slice continuous_port_state_name(const struct uuid *state_id, char *memory);
-struct slice continuous_port_transactional_id(const struct uuid *state_id, uint32_t task_index,
-                                              char *memory);
-/* Fences the previous holder of a transactional id and aborts its transaction. */
-void continuous_port_fence(struct core *core, struct slice id, struct transaction_init *init,
-                           void (*done)(struct broker_call *call));
+/* On a standalone server, the state topic and the transactional ids are named like those of an
+ * account that cannot exist, so no client of any protocol can see or use them. For a cluster see
+ * broker/query_names.h. memory has CONTINUOUS_PORT_NAME_SIZE bytes. */
+struct slice continuous_port_state_name(const struct continuous *continuous,
+                                        const struct uuid *state_id, char *memory);
+struct slice continuous_port_transactional_id(const struct continuous_query *query,
+                                              uint32_t task_index, char *memory);
 
 /* --- On core 0. Each of these five ends with continuous_task_done(). --- */
 /* Takes the task's transactional id. */
@@ -70,8 +69,9 @@ void continuous_port_deliver(struct continuous_task *task);
 /* Deletes the records of the by-key topic that a keyed task has committed. */
 void continuous_port_trim(struct continuous_task *task);
 
-/* Has continuous_task_wake() called when an input grows beyond what the last look found. */
-void continuous_port_watch(struct continuous_task *task);
+/* Has continuous_task_wake() called when an input grows beyond what the last look found. Returns
+ * false if some partitions must be polled instead, because other brokers lead them. */
+bool continuous_port_watch(struct continuous_task *task);
 /* Cancels the watches. Each still calls continuous_task_wake(), after lowering armed_count. */
 void continuous_port_unwatch(struct continuous_task *task);
 /* Releases the result of the last fetch. */

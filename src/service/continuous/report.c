@@ -9,6 +9,7 @@
 #include "lib/base/exposition.h"
 #include "lib/json/json.h"
 #include "service/continuous/rights.h"
+#include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -62,6 +63,7 @@ static struct summary summary_of(struct continuous_query *query)
 {
     int64_t now = (int64_t)(core_now_ns(query->continuous->core) / SECOND_NS);
     bool has_tasks = query->task_count > 0, has_problem = query->problem.text[0] != 0;
+    continuous_status_refresh(query);
     struct summary summary = {.state =
                                   has_tasks ? CONTINUOUS_STATE_RUNNING : CONTINUOUS_STATE_STARTING,
                               .is_known = has_tasks,
@@ -165,6 +167,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     const struct syntax_statement *statement = &definition->statement;
     struct core *core = query->continuous->core;
     struct summary summary = summary_of(query);
+    int32_t node = continuous_status_node(query, 0);
     bool has_dead = statement->options.on_error == SYNTAX_DEAD_LETTER;
     bool is_held = query->plan && operator_plan_summary(query->plan)->uses_watermark &&
                    summary.behind && summary.behind->behind_input < definition->input_count;
@@ -176,7 +179,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     query_rows_add_text(rows, slice_text(target_kind(core, &definition->target)));
     query_rows_add_text(rows, slice_text(states[summary.state]));
     query_rows_add_text(rows, slice_text(reason_for(query, &summary, query_rows_caller(rows))));
-    query_rows_add_integer(rows, broker_node_id(broker_of(core)));
+    number_add(rows, node >= 0, node);
     number_add(rows, summary.lag >= 0, summary.lag);
     query_rows_add_real(rows, summary.in_rate);
     query_rows_add_real(rows, summary.out_rate);

@@ -9,14 +9,15 @@
 #include "service/query/skim.h"
 
 #define DIRECTORY       "continuous"
+#define SHARED_PREFIX   "cluster-" /* sets the files of a cluster's queries apart */
 #define RECORD_OVERHEAD 256 /* of a batch with one record, beyond its key, value and headers */
 
 static void path_add(const struct continuous_query *query, uint32_t index, struct text *out)
 {
     char id[UUID_TEXT_SIZE + 1];
     uuid_to_text(&query->definition->state.id, id);
-    text_add_format(out, "%s/" DIRECTORY "/%s-%u.db", query->continuous->options.data_dir, id,
-                    index);
+    text_add_format(out, "%s/" DIRECTORY "/%s%s-%u.db", query->continuous->options.data_dir,
+                    query->continuous->shared ? SHARED_PREFIX : "", id, index);
 }
 
 /* Without this, a power cut could bring back files that no definition names any more. */
@@ -51,6 +52,46 @@ enum err continuous_restore_remove_files(const struct continuous_query *query)
     if (result == 0 || result == -ENOENT)
         result = directory_sync(query->continuous, &path);
     text_deinit(&path);
+    return result == 0 || result == -ENOENT ? ERR_OK : err_from_errno(-result);
+}
+
+struct sweep {
+    const struct continuous *continuous;
+    struct text paths; /* each ends with a NUL */
+};
+
+static void sweep_note(void *arg, const char *name, bool is_directory)
+{
+    struct sweep *sweep = arg;
+    const size_t start = sizeof(SHARED_PREFIX) - 1;
+    struct uuid id;
+    if (strlen(name) < start + UUID_TEXT_SIZE || memcmp(name, SHARED_PREFIX, start) != 0 ||
+        !uuid_from_text(slice_make(name + start, UUID_TEXT_SIZE), &id))
+        return;
+    list_for_each (node, &sweep->continuous->queries)
+        if (uuid_equal(&LIST_ENTRY(node, struct continuous_query, node)->definition->state.id, &id))
+            return;
+    text_add_format(&sweep->paths, "%s/" DIRECTORY "/%s", sweep->continuous->options.data_dir,
+                    name);
+    text_add(&sweep->paths, slice_make("", 1));
+}
+
+enum err continuous_restore_sweep(const struct continuous *continuous)
+{
+    struct os *os = core_os(continuous->core);
+    struct sweep sweep = {.continuous = continuous};
+    struct text directory;
+    text_init(&sweep.paths);
+    text_init(&directory);
+    text_add_format(&directory, "%s/" DIRECTORY, continuous->options.data_dir);
+    int result = directory.failed ? -ENOMEM : os->ops->list(os, directory.data, sweep_note, &sweep);
+    if (sweep.paths.failed)
+        result = -ENOMEM;
+    for (size_t at = 0; result == 0 && at < sweep.paths.size;
+         at += strlen(sweep.paths.data + at) + 1)
+        result = os->ops->unlink(os, sweep.paths.data + at);
+    text_deinit(&sweep.paths);
+    text_deinit(&directory);
     return result == 0 || result == -ENOENT ? ERR_OK : err_from_errno(-result);
 }
 

@@ -3,8 +3,17 @@
 //
 // A definition has the ids of its topics before they exist. A query therefore recognizes its own
 // topics after a crash at any point, and never uses or deletes another topic of the same name.
+//
+// In a cluster the controller chooses the ids. There a topic is marked with a part of the id in the
+// definition, and the definition gets the real id when it becomes ready. The mark is the value of
+// message.timestamp.before.max.ms, and is so large that it limits nothing.
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/create.h"
 #include "service/continuous/change.h"
 #include "service/continuous/port.h"
+#include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
 #define SETTING(name, value)                                                                       \
@@ -35,23 +44,28 @@ static void store_fail(struct continuous_change *change, enum err err)
 {
     struct continuous_query *query = change->query;
     continuous_definition_free(change->next);
-    if (!change->result.err)
+    change->next = NULL;
+    if (!change->result.err && err != ERR_CONCURRENT)
         (void)continuous_change_fail(change, err == ERR_TOO_LARGE ? ERR_INVALID : ERR_AGAIN,
-                                     "The definition cannot be stored: %s.", err_text(err));
-    if (query && query->definition)
-        continuous_delay(query);
-    else if (query)
+                                     "The definition cannot be stored: %s.",
+                                     change->diag.text[0] ? change->diag.text : err_text(err));
+    if (query && !query->definition)
         continuous_define(query, NULL);
-    continuous_change_end(change);
+    else if (query && err == ERR_CONCURRENT && query->definition->phase == CONTINUOUS_READY)
+        continuous_unsettle(query);
+    else if (query)
+        continuous_delay(query);
+    if (err == ERR_CONCURRENT)
+        continuous_change_repeat(change);
+    else
+        continuous_change_end(change);
 }
 
-static void store_done(struct broker_call *call)
+void continuous_settle_stored(struct continuous_change *change, enum err err)
 {
-    struct continuous_change *change = change_of(call);
     struct continuous_query *query = change->query;
-    buf_unref(change->append.batch.buf);
-    if (call->err) {
-        store_fail(change, call->err);
+    if (err) {
+        store_fail(change, err);
         return;
     }
     continuous_define(query, change->next);
@@ -70,12 +84,19 @@ static void store_done(struct broker_call *call)
     continuous_settle(change);
 }
 
+static void store_done(struct broker_call *call)
+{
+    struct continuous_change *change = change_of(call);
+    buf_unref(change->append.batch.buf);
+    continuous_settle_stored(change, call->err);
+}
+
 static void enter_serve(struct core *core, struct broker_call *call)
 {
     struct statelog_partition *partition;
     struct continuous_change *change = change_of(call);
-    if (statelog_enter(&change->continuous->log, call, change->key, true, &partition) ==
-        STATELOG_GO)
+    if (change->continuous->shared || statelog_enter(&change->continuous->log, call, change->key,
+                                                     true, &partition) == STATELOG_GO)
         broker_call_finish(core, call, ERR_OK);
 }
 
@@ -87,6 +108,7 @@ static void enter_done(struct broker_call *call)
     struct build_record record = {.timestamp_ms = core_wall_ms(continuous->core),
                                   .key = change->key};
     enum err err = call->err;
+    change->diag.text[0] = 0;
     if (!err && !change->is_removing) {
         text_clear(&change->value);
         continuous_definition_encode(&change->draft, &change->value);
@@ -98,6 +120,10 @@ static void enter_done(struct broker_call *call)
         change->query = continuous_add(continuous, change->key);
     if (err || !change->query) {
         store_fail(change, err ? err : ERR_NO_MEMORY);
+        return;
+    }
+    if (continuous->shared) {
+        continuous_propose(continuous->shared, &record);
         return;
     }
     change->append = (struct broker_append){.call.done = store_done};
@@ -121,10 +147,34 @@ void continuous_settle_store(struct continuous_change *change)
     continuous_settle_resume(change);
 }
 
+static int64_t mark_of(const struct continuous_topic *topic)
+{
+    return (int64_t)(be64_get(topic->id.bytes) >> 2 | UINT64_C(1) << 62);
+}
+
+/* Returns the topic if the query has created it, or else NULL. */
+static const struct broker_topic *own_find(const struct continuous_change *change,
+                                           const struct continuous_topic *topic)
+{
+    struct core *core = change->continuous->core;
+    const struct broker_topic *found = broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &topic->id);
+    if (found || !change->continuous->shared || uuid_is_zero(&topic->id))
+        return found;
+    found = broker_topic_find(core, BROKER_SCOPE_CLUSTER, topic->stored);
+    return found && found->config->message_timestamp_before_max_ms == mark_of(topic) ? found : NULL;
+}
+
 static void phase_store(struct continuous_change *change, enum continuous_phase phase)
 {
-    change->draft = *change->query->definition;
-    change->draft.phase = phase;
+    struct continuous_definition *draft = &change->draft;
+    struct continuous_topic *topics[] = {&draft->dead, &draft->target, &draft->state,
+                                         &draft->by_key};
+    *draft = *change->query->definition;
+    draft->phase = phase;
+    for (size_t i = 0; i < COUNT_OF(topics); i++) {
+        const struct broker_topic *found = own_find(change, topics[i]);
+        topics[i]->id = found ? found->id : topics[i]->id;
+    }
     continuous_settle_store(change);
 }
 
@@ -141,22 +191,41 @@ static const struct continuous_topic *own_topic(const struct continuous_change *
                                         : &definition->by_key;
 }
 
-static bool exists(const struct continuous_change *change, const struct continuous_topic *topic)
+/* The topics that clients read get as many replicas as the first source has. */
+static int32_t replication_factor(struct continuous_change *change)
 {
-    return broker_topic_find_id(change->continuous->core, BROKER_SCOPE_BOTH, &topic->id) != NULL;
+    struct core *core = change->continuous->core;
+    const struct continuous_definition *definition = change->query->definition;
+    struct broker_routed_nodes nodes;
+    if (!change->continuous->shared || definition->input_count == 0)
+        return -1;
+    if (change->step >= OWN_STATE)
+        return CLUSTER_CREATE_ON_QUERY_NODES;
+    const struct broker_topic *source =
+        broker_topic_find(core, BROKER_SCOPE_CLUSTER, definition->inputs[0].stored);
+    return source && broker_routed_nodes(core, source, 0, &change->arena, &nodes)
+               ? (int32_t)nodes.replica_count
+               : -1;
 }
 
 /* Records keep the time of their input, so no time may be refused or expire. */
 static size_t settings_fill(struct continuous_change *change)
 {
     struct broker_setting_pair *at = change->settings;
+    bool is_shared = change->continuous->shared != NULL;
     bool is_changing = operator_plan_summary(change->query->plan)->is_changing;
     bool is_compacted = change->step == OWN_STATE || (change->step == OWN_TARGET && is_changing);
     *at++ =
         is_compacted ? SETTING("cleanup.policy", "compact") : SETTING("cleanup.policy", "delete");
-    *at++ = SETTING("message.timestamp.before.max.ms", NO_LIMIT_MS);
+    (void)snprintf(change->mark, sizeof(change->mark), "%" PRId64,
+                   is_shared ? mark_of(own_topic(change)) : INT64_MAX);
+    *at++ = (struct broker_setting_pair){SLICE_LITERAL("message.timestamp.before.max.ms"),
+                                         slice_text(change->mark)};
     *at++ = SETTING("message.timestamp.after.max.ms", NO_LIMIT_MS);
-    *at++ = SETTING("leat.durability", "fsync");
+    *at++ = is_shared ? SETTING("unclean.leader.election.enable", "false")
+                      : SETTING("leat.durability", "fsync");
+    if (change->step == OWN_STATE) /* a restore reads only plain batches */
+        *at++ = SETTING("compression.type", "producer");
     if (change->step != OWN_TARGET)
         *at++ = SETTING("max.message.bytes", "2147483647");
     if (is_compacted || change->step == OWN_BY_KEY) /* the active segment cannot shrink */
@@ -172,6 +241,12 @@ static void create_done(struct broker_call *call)
 {
     struct continuous_change *change = change_of(call);
     const struct continuous_definition *definition = change->query->definition;
+    /* A controller does not say who has created the topic, and the metadata may be late. */
+    if (!call->err && !own_find(change, own_topic(change)))
+        call->err = broker_topic_find(change->continuous->core, BROKER_SCOPE_CLUSTER,
+                                      own_topic(change)->stored)
+                        ? ERR_EXISTS
+                        : ERR_TIMEOUT;
     if (!call->err) {
         continuous_settle(change);
     } else if (call->err != ERR_EXISTS && call->err != ERR_INVALID && call->err != ERR_LIMIT) {
@@ -192,7 +267,7 @@ static void create_next(struct continuous_change *change)
     const struct continuous_definition *definition = change->query->definition;
     size_t end = definition->phase == CONTINUOUS_CREATING ? OWN_COUNT : OWN_DEAD + 1;
     while (change->step < end &&
-           (uuid_is_zero(&own_topic(change)->id) || exists(change, own_topic(change))))
+           (uuid_is_zero(&own_topic(change)->id) || own_find(change, own_topic(change))))
         change->step++;
     if (change->step == end) {
         phase_store(change, CONTINUOUS_READY);
@@ -206,10 +281,12 @@ static void create_next(struct continuous_change *change)
                                                   .name = own_topic(change)->stored,
                                                   .id = &own_topic(change)->id,
                                                   .partition_count = counts[change->step],
-                                                  .replication_factor = -1,
+                                                  .scope = BROKER_SCOPE_CLUSTER,
+                                                  .replication_factor = replication_factor(change),
                                                   .settings = change->settings,
                                                   .setting_count = settings_fill(change),
-                                                  .internal = change->step >= OWN_STATE};
+                                                  .internal = change->step >= OWN_STATE ||
+                                                              change->continuous->shared};
     broker_topic_create(change->continuous->core, &change->create);
 }
 
@@ -232,18 +309,29 @@ static void files_done(struct continuous_job *job, enum err err)
     continuous_settle_store(change);
 }
 
-static void drop_done(struct broker_call *call)
+static void drop_continue(struct continuous_change *change, enum err err)
+{
+    if (err) {
+        postpone(change, err, "The query cannot be dropped");
+        return;
+    }
+    change->step++;
+    continuous_settle(change);
+}
+
+static void delete_done(struct broker_call *call)
 {
     struct continuous_change *change = change_of(call);
     if (call->err == ERR_UNSUPPORTED && !change->result.err)
         diag_set(&change->result.message,
                  "Its topics remain, because delete.topic.enable is false.");
-    if (call->err && call->err != ERR_UNSUPPORTED && call->err != ERR_NOT_FOUND) {
-        postpone(change, call->err, "The query cannot be dropped");
-        return;
-    }
-    change->step++;
-    continuous_settle(change);
+    bool is_done = call->err == ERR_UNSUPPORTED || call->err == ERR_NOT_FOUND;
+    drop_continue(change, is_done ? ERR_OK : call->err);
+}
+
+static void fence_done(struct continuous_transaction *fence, enum err err)
+{
+    drop_continue(CONTAINER_OF(fence, struct continuous_change, fence), err);
 }
 
 /* Deletes the topics. Then it fences each task, because a transaction that a crash left open would
@@ -252,16 +340,18 @@ static void drop_next(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     const struct continuous_definition *definition = change->query->definition;
-    while (change->step < OWN_COUNT && !exists(change, own_topic(change)))
+    while (change->step < OWN_COUNT && !own_find(change, own_topic(change)))
         change->step++;
     if (change->step < OWN_COUNT) {
         change->delete =
-            (struct broker_topic_delete){.call.done = drop_done, .id = own_topic(change)->id};
+            (struct broker_topic_delete){.call.done = delete_done,
+                                         .scope = BROKER_SCOPE_CLUSTER,
+                                         .id = own_find(change, own_topic(change))->id};
         broker_topic_delete(continuous->core, &change->delete);
     } else if (change->step - OWN_COUNT < continuous_task_count(definition)) {
         struct slice id = continuous_port_transactional_id(
-            &definition->state.id, (uint32_t)(change->step - OWN_COUNT), change->transactional_id);
-        continuous_port_fence(continuous->core, id, &change->fence, drop_done);
+            change->query, (uint32_t)(change->step - OWN_COUNT), change->transactional_id);
+        continuous_transaction_claim(&change->fence, continuous, id, fence_done);
     } else {
         change->job.run = files_run;
         change->job.done = files_done;

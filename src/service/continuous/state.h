@@ -2,12 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/query_names.h"
 #include "broker/statelog/statelog.h"
 #include "broker/topic_name.h"
 #include "service/continuous/definition.h"
 #include "service/continuous/threads.h"
 
-#define CONTINUOUS_TOPIC "__queries"
+#define CONTINUOUS_TOPIC BROKER_QUERY_NAMES_TOPIC
 /* The first byte of a key of that topic. */
 #define CONTINUOUS_KEY_SOURCE 's'
 #define CONTINUOUS_KEY_QUERY  'q'
@@ -33,7 +34,8 @@ struct continuous {
     struct continuous_options options;
     struct core *core;
     struct continuous_threads threads;
-    struct statelog log;
+    struct statelog log;              /* has the definitions of a standalone server */
+    struct continuous_shared *shared; /* has those of a cluster; NULL on any other node */
     struct list queries;
     struct map by_key;
     struct broker_topic_listener listener;
@@ -69,6 +71,11 @@ void continuous_define(struct continuous_query *query,
                        struct continuous_definition *take_definition);
 /* Returns a number that changes with each damaged record that is passed in __queries. */
 uint64_t continuous_damage(const struct continuous *continuous);
+/* Applies a record of __queries. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_load(struct continuous *continuous, struct slice key,
+                                   struct slice value);
+/* Has the query settled before the next statement. */
+void continuous_unsettle(struct continuous_query *query);
 /* Has the query settled again after a delay. */
 void continuous_delay(struct continuous_query *query);
 /* Call when a task has stopped or a change has ended. */

@@ -11,11 +11,14 @@
 
 #include "broker/mask.h"
 #include "service/continuous/rights.h"
+#include "service/continuous/shared.h"
 
 #define NS_PER_MS         UINT64_C(1000000)
 #define SECOND_NS         UINT64_C(1000000000)
 #define BACKOFF_NS        (100 * NS_PER_MS) /* doubles with each failure */
 #define BACKOFF_DOUBLINGS 6
+#define POLL_NS_MIN       (10 * NS_PER_MS)
+#define POLL_SHARE        4 /* the interval is 1/n of the time since the last step */
 #define CACHE_SHARE       4 /* the caches of all tasks take about 1/n of the share of SQL */
 #define CACHE_SIZE_MIN    ((size_t)64 << 10)
 #define CONNECTION_SIZE   ((size_t)256 << 10) /* of an open state file, without its cache */
@@ -61,17 +64,24 @@ static void counts_publish(struct continuous_task *task)
     task->status.is_known = true;
 }
 
+void continuous_task_count_rate(struct core *core, const struct continuous_counts *before,
+                                struct continuous_status *status)
+{
+    int64_t now = (int64_t)(core_now_ns(core) / SECOND_NS);
+    struct continuous_second *second = &status->seconds[now % CONTINUOUS_TASK_RATE_SECONDS];
+    if (second->second != now)
+        *second = (struct continuous_second){.second = now};
+    second->records_in += MAX(status->counts.records_in - before->records_in, (int64_t)0);
+    second->records_out += MAX(status->counts.records_out - before->records_out, (int64_t)0);
+}
+
 static void step_publish(struct continuous_task *task)
 {
     struct continuous_status *status = &task->status;
     const struct operator_result *result = &task->result;
-    int64_t now = (int64_t)(core_now_ns(task->core) / SECOND_NS);
-    struct continuous_second *second = &status->seconds[now % CONTINUOUS_TASK_RATE_SECONDS];
-    if (second->second != now)
-        *second = (struct continuous_second){.second = now};
-    second->records_in += task->progress.counts.records_in - status->counts.records_in;
-    second->records_out += task->progress.counts.records_out - status->counts.records_out;
+    const struct continuous_counts before = status->counts;
     counts_publish(task);
+    continuous_task_count_rate(task->core, &before, status);
     status->state = CONTINUOUS_STATE_RUNNING;
     status->reason.text[0] = 0;
     status->lag = lag_of(task);
@@ -108,6 +118,7 @@ static void halt(struct continuous_task *task, enum err err)
     status->state = is_retry ? CONTINUOUS_STATE_RETRYING : CONTINUOUS_STATE_PAUSED;
     status->reason = task->diag;
     status->has_pending = true;
+    continuous_status_publish(task->query->continuous->shared);
 }
 
 /* --- jobs ------------------------------------------------------------------------------------- */
@@ -182,12 +193,26 @@ static void reservation_change(const struct continuous_task *task, bool is_open)
     query_host_reserve(threads_of(task)->host.memory, *reserved_size);
 }
 
+/* Returns the task's partition of the state topic if this node leads it, or else NULL. */
+static const struct broker_partition *led_partition(const struct continuous_task *task)
+{
+    const struct broker_topic *topic =
+        broker_topic_find_id(task->core, BROKER_SCOPE_CLUSTER, &task->query->definition->state.id);
+    return topic ? broker_partition_at(topic, (int32_t)task->index) : NULL;
+}
+
+static bool belongs_here(const struct continuous_task *task)
+{
+    return !task->query->continuous->shared || led_partition(task);
+}
+
 static void start(struct continuous_task *task)
 {
     task->stage = CONTINUOUS_STAGE_CLAIM;
     task->halt = task->failure = CONTINUOUS_HALT_NONE;
     task->must_stop = task->must_restart = false;
     task->limit_check_ns = 0;
+    task->published_crc = 0;
     task->result = (struct operator_result){0};
     atomic_store(&task->job.meter.is_cancelled, false);
     if (task->status.state != CONTINUOUS_STATE_RETRYING)
@@ -195,8 +220,6 @@ static void start(struct continuous_task *task)
     sizes_choose(task);
     reservation_change(task, true);
     enum err err = continuous_topics_open(task);
-    if (!err && task->query->continuous->options.is_member)
-        err = continuous_task_fail(task, CONTINUOUS_HALT_ERROR, CONTINUOUS_TASK_NO_CLUSTER);
     if (!err && !task->state.topic)
         err = continuous_topics_check(task);
     if (err)
@@ -252,7 +275,7 @@ static bool wind_down(struct continuous_task *task)
     }
     continuous_topics_close(task);
     reservation_change(task, false);
-    if (task->must_restart) {
+    if (task->must_restart && belongs_here(task)) {
         start(task);
         return true;
     }
@@ -317,16 +340,25 @@ static uint64_t due_ns(const struct continuous_task *task)
                task->look_ns + MAX(commit_ns, NS_PER_MS));
 }
 
-/* Returns true if the next step is due. */
+/* Polls become rarer while nothing happens, down to one in a second. */
+static uint64_t poll_ns(const struct continuous_task *task)
+{
+    uint64_t commit_ns = (uint64_t)task->query->definition->statement.options.commit_ms * NS_PER_MS;
+    uint64_t interval_ns = MIN((task->look_ns - task->step_ns) / POLL_SHARE, SECOND_NS);
+    return task->look_ns + MAX(MAX(interval_ns, commit_ns), POLL_NS_MIN);
+}
+
+/* Returns true if the next step or poll is due. */
 static bool wait_for_step(struct continuous_task *task)
 {
-    uint64_t at_ns = due_ns(task);
-    if (at_ns <= core_now_ns(task->core))
+    uint64_t at_ns = due_ns(task), now_ns = core_now_ns(task->core);
+    task->is_polling =
+        at_ns > now_ns && !task->is_woken && !continuous_port_watch(task) && poll_ns(task) < at_ns;
+    at_ns = task->is_polling ? poll_ns(task) : at_ns;
+    if (at_ns <= now_ns)
         return true;
     if (at_ns != UINT64_MAX)
         core_timer_set(task->core, &task->timer, at_ns);
-    if (!task->is_woken)
-        continuous_port_watch(task);
     return false;
 }
 
@@ -410,6 +442,9 @@ static enum continuous_stage stage_after(struct continuous_task *task)
         task->look_ns = 0;
         return step_end(task);
     case CONTINUOUS_STAGE_LOOK:
+        if (task->is_polling && !task->port.has_news)
+            return CONTINUOUS_STAGE_WAIT;
+        task->step_ns = task->look_ns;
         task->is_stepping = true;
         task->status.lag = lag_of(task);
         return CONTINUOUS_STAGE_STEP;
@@ -427,6 +462,7 @@ static enum continuous_stage stage_after(struct continuous_task *task)
 void continuous_task_done(struct continuous_task *task, enum err err)
 {
     task->is_busy = false;
+    continuous_status_publish(task->query->continuous->shared);
     if (task->stage == CONTINUOUS_STAGE_HALTED) {
         task->status.lag = err ? -1 : lag_of(task);
         halted_wait(task);
@@ -465,9 +501,11 @@ uint32_t continuous_task_count(const struct continuous_definition *definition)
     return definition->statement.options.parallelism * (definition->by_key.stored.data ? 2 : 1);
 }
 
-static enum err tasks_new(struct continuous_query *query)
+enum err continuous_task_new_all(struct continuous_query *query)
 {
     struct continuous *continuous = query->continuous;
+    if (query->tasks)
+        return ERR_OK;
     uint32_t count = continuous_task_count(query->definition);
     query->tasks = calloc(count, sizeof(*query->tasks));
     if (!query->tasks)
@@ -487,6 +525,7 @@ static enum err tasks_new(struct continuous_query *query)
                                                   .behind_partition = -1,
                                                   .output_watermark_ms = OPERATOR_NO_TIME,
                                                   .has_pending = true};
+        task->published = (struct continuous_published){.status = task->status, .node = -1};
         task->job.run = job_run;
         task->job.done = job_done;
         list_init(&task->batches);
@@ -498,11 +537,11 @@ static enum err tasks_new(struct continuous_query *query)
 
 enum err continuous_task_start_all(struct continuous_query *query)
 {
-    if (!query->tasks && tasks_new(query))
+    if (continuous_task_new_all(query))
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < query->task_count && !query->continuous->is_stopping; i++) {
         struct continuous_task *task = &query->tasks[i];
-        if (task->stage != CONTINUOUS_STAGE_STOPPED)
+        if (task->stage != CONTINUOUS_STAGE_STOPPED || !belongs_here(task))
             continue;
         query->continuous->active_count++;
         task->status.state = CONTINUOUS_STATE_STARTING;
@@ -539,13 +578,30 @@ void continuous_task_free_all(struct continuous_query *query)
     query->task_count = 0;
 }
 
+/* Starts or stops the task if this node has gained or lost its partition of the state topic. */
+static void leader_notice(struct continuous_task *task)
+{
+    const struct broker_partition *led = led_partition(task);
+    if (task->stage == CONTINUOUS_STAGE_STOPPED) {
+        if (led && task->query->definition->phase == CONTINUOUS_READY)
+            continuous_unsettle(task->query);
+    } else if (!task->state.topic ||
+               led != broker_partition_at(task->state.topic, (int32_t)task->index)) {
+        stop(task, true);
+    }
+}
+
 void continuous_task_notice(struct continuous_query *query, struct slice stored)
 {
     const struct continuous_definition *definition = query->definition;
     bool is_used = slice_equal(stored, definition->target.stored) ||
-                   slice_equal(stored, definition->dead.stored);
+                   slice_equal(stored, definition->dead.stored) ||
+                   (query->continuous->shared && slice_equal(stored, definition->by_key.stored));
     for (size_t i = 0; i < definition->input_count; i++)
         is_used |= slice_equal(stored, definition->inputs[i].stored);
     for (size_t i = 0; is_used && i < query->task_count; i++)
         stop(&query->tasks[i], true);
+    bool is_state = query->continuous->shared && slice_equal(stored, definition->state.stored);
+    for (size_t i = 0; is_state && i < query->task_count; i++)
+        leader_notice(&query->tasks[i]);
 }

@@ -6,7 +6,6 @@
 #include "service/continuous/state.h"
 #include "service/query/decode.h"
 
-#define CONTINUOUS_TASK_NO_CLUSTER   "Continuous queries do not run on the members of a cluster."
 #define CONTINUOUS_TASK_PAUSED       "A user paused the query."
 #define CONTINUOUS_TASK_RATE_SECONDS 10
 
@@ -54,6 +53,16 @@ struct continuous_status {
         int64_t records_out;
     } seconds[CONTINUOUS_TASK_RATE_SECONDS];
 };
+
+/* The status of a task as a node of the cluster has published it. */
+struct continuous_published {
+    struct continuous_status status;
+    struct uuid state_id;
+    int32_t node;  /* -1: no node has published one */
+    bool has_loss; /* the task is halted with CONTINUOUS_HALT_LOSS */
+};
+/* In status.c. Leaves status.seconds as it is. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_status_decode(struct slice value, struct continuous_published *out);
 
 struct continuous_input {
     struct continuous_task *task;
@@ -115,14 +124,18 @@ struct continuous_task {
     enum operator_stage role;
     /* Core 0 owns these at all times. */
     struct continuous_status status;
+    struct continuous_published published;
+    uint32_t published_crc; /* of the record that this node has published last */
     enum continuous_stage stage;
     enum continuous_halt halt;
     bool is_busy;     /* a job or a call of the port is pending */
     bool is_woken;    /* something may have changed since the last look */
     bool is_stepping; /* a step has begun whose output has not reached the target */
+    bool is_polling;  /* the look is followed by a step only if it has news */
     bool must_stop;
     bool must_restart; /* after it has stopped */
     unsigned failure_count;
+    uint64_t step_ns;        /* when the last step began */
     uint64_t limit_check_ns; /* when the account's limit is to be checked again */
     size_t held_size;        /* the size reported to continuous_threads_hold() */
     struct core_timer timer;
@@ -160,7 +173,10 @@ struct continuous_task {
 
 /* --- task.c: on core 0 --- */
 uint32_t continuous_task_count(const struct continuous_definition *definition);
-/* Starts the tasks of a query that is ready and has a plan. Errors: ERR_NO_MEMORY. */
+/* Gives a query stopped tasks, unless it has tasks. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err continuous_task_new_all(struct continuous_query *query);
+/* Starts the tasks of a query that is ready and has a plan; in a cluster only those whose partition
+ * of the state topic this node leads. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err continuous_task_start_all(struct continuous_query *query);
 /* continuous_proceed() is called whenever one of them has stopped. */
 void continuous_task_stop_all(struct continuous_query *query);
@@ -168,6 +184,9 @@ bool continuous_task_are_stopped(const struct continuous_query *query);
 void continuous_task_free_all(struct continuous_query *query);
 /* Restarts the query's tasks if they use the topic, which was created, changed or deleted. */
 void continuous_task_notice(struct continuous_query *query, struct slice stored);
+/* Adds the growth of the status's counts to its rates. */
+void continuous_task_count_rate(struct core *core, const struct continuous_counts *before,
+                                struct continuous_status *status);
 /* Has a step run as soon as the option commit allows. */
 void continuous_task_wake(struct continuous_task *task);
 /* Ends the pending call. An error without continuous_task_fail() counts as a shortage. */
@@ -201,6 +220,8 @@ void continuous_parallel_wake(const struct continuous_task *task);
 /* Opens the state file if necessary, and applies some of what it lacks. */
 NODISCARD enum err continuous_restore_run(struct continuous_task *task);
 NODISCARD enum err continuous_restore_remove_files(const struct continuous_query *query);
+/* Deletes the files of those queries of the cluster that are not in the catalogue. */
+NODISCARD enum err continuous_restore_sweep(const struct continuous *continuous);
 /* Reads and evaluates. If that leaves batches, they must be committed before the step is finished;
  * otherwise it is finished already. */
 NODISCARD enum err continuous_step_run(struct continuous_task *task);

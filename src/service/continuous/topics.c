@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -12,9 +13,9 @@ static bool destination_open(struct core *core, const struct continuous_topic *s
 {
     const struct broker_topic *topic = NULL;
     if (!uuid_is_zero(&stored->id))
-        topic = broker_topic_find_id(core, BROKER_SCOPE_BOTH, &stored->id);
+        topic = broker_topic_find_id(core, BROKER_SCOPE_CLUSTER, &stored->id);
     else if (stored->stored.data)
-        topic = broker_topic_find(core, BROKER_SCOPE_BOTH, stored->stored);
+        topic = broker_topic_find(core, BROKER_SCOPE_CLUSTER, stored->stored);
     if (!topic)
         return true;
     out->topic = broker_topic_ref(topic);
@@ -41,7 +42,7 @@ static size_t input_open(struct continuous_task *task, size_t index)
     input->stored = is_by_key ? &definition->by_key : &definition->inputs[index];
     input->planned = is_by_key ? &by_key : &operator_plan_summary(task->query->plan)->inputs[index];
     const struct broker_topic *topic =
-        broker_topic_find(task->core, BROKER_SCOPE_BOTH, input->stored->stored);
+        broker_topic_find(task->core, BROKER_SCOPE_CLUSTER, input->stored->stored);
     input->source.topic = topic ? broker_topic_ref(topic) : NULL;
     input->source.caller = &task->caller;
     input->source.name_size = strlen(input->stored->name);
@@ -153,6 +154,7 @@ static void input_follow(struct continuous_input *input)
     if (!view)
         return;
     view->has_readers = true;
+    continuous_status_refresh(view);
     input->view_watermark_ms = continuous_parallel_watermark(view, true);
     for (size_t i = 0; i < view->task_count; i++)
         input->is_view_pending |= view->tasks[i].status.has_pending;

@@ -1,0 +1,22 @@
+// The brokers that can run continuous queries, which they announce when they register.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/arena.h"
+
+struct cluster;
+
+#define CLUSTER_QUERY_NODES_REPLICAS 3 /* of a partition that is placed on them, at most */
+
+/* The functions run on core 0. */
+bool cluster_query_nodes_has(const struct cluster *cluster, int32_t broker);
+
+struct cluster_query_nodes {
+    int32_t *ids; /* the live brokers come first */
+    size_t count;
+    size_t live_count;
+};
+/* Lists the brokers for new replicas. Cordoned ones are left out, unless no other is live. Returns
+ * false if out of memory. */
+NODISCARD bool cluster_query_nodes_list(const struct cluster *cluster, struct arena *arena,
+                                        struct cluster_query_nodes *out);

@@ -1,0 +1,329 @@
+"""Continuous queries on two members: statements at either node, and changes of leader."""
+# SPDX-License-Identifier: Apache-2.0
+import concurrent.futures
+import http.client
+import json
+import os
+import signal
+import time
+import unittest
+
+import confluent_kafka
+from member import Member
+
+import queries
+from lib import api
+from lib import case
+from lib import controller
+from lib import jetstream
+from lib import leatd
+from lib import sql
+
+WAIT_S = 90 * case.SLOWER
+START_MS = int(time.time()) // 3 * 3000 - 3_600_000
+TRANSACTIONS, STATE = "__transaction_state", "__queries.state."
+SETTINGS = ("transaction.state.log.num.partitions=1\ntransaction.state.log.min.isr=1\n"
+            "offsets.topic.replication.factor=1\n")
+COPY = "SELECT id, shop FROM orders WHERE id % 3 > 0"
+SUMS = "SELECT shop, count(*) AS n, sum(id) AS total FROM orders GROUP BY shop"
+TOPIC_AUTHORIZATION_FAILED, EXISTS = 29, 36
+
+
+def order(number):
+    return json.dumps({"id": number, "shop": f"s{number % 7}", "ts": START_MS + number * 100})
+
+
+def in_order(rows):
+    return sorted(rows, key=lambda row: json.dumps(row, sort_keys=True))
+
+
+class QueryCase(unittest.TestCase):
+    """Sends statements to members, and waits for their results."""
+
+    def ask(self, member, statement):
+        client = http.client.HTTPConnection("127.0.0.1", member.http_port, timeout=WAIT_S)
+        try:
+            client.request("POST", "/api/v1/sql", json.dumps({"sql": statement}))
+            return sql.Answer(client.getresponse())
+        finally:
+            client.close()
+
+    def rows(self, member, statement):
+        answer = self.ask(member, statement)
+        self.assertEqual((answer.status, answer.error), (200, None), statement)
+        return answer.rows
+
+    def until(self, ask, wanted):
+        last = []
+
+        def is_so():
+            last[:] = [ask()]
+            return wanted(last[0])
+        self.assertTrue(case.eventually(is_so, WAIT_S, 0.1), last)
+        return last[0]
+
+    def status(self, member, name, **wanted):
+        """Waits until the query's row in sys.queries has these values, and returns the row."""
+        return self.until(
+            lambda: self.ask(member, f"SELECT * FROM sys.queries WHERE name = '{name}'").rows,
+            lambda rows: rows and wanted.items() <= rows[0].items())[0]
+
+    def assert_equal_to(self, member, view, select):
+        """Waits until the view has as many rows as the ad-hoc query, and the same ones."""
+        wanted = self.until(lambda: self.ask(member, select), lambda answer: not answer.error).rows
+        self.assertTrue(wanted)
+        found = []
+
+        def is_same():
+            found[:] = self.ask(member, f"SELECT {', '.join(wanted[0])} FROM {view}").rows
+            return in_order(found) == in_order(wanted)
+        case.eventually(is_same, WAIT_S, 0.1)
+        self.assertEqual(len(found), len(wanted))
+        self.assertEqual(in_order(found), in_order(wanted))
+
+
+class Elections(queries.Controllers):
+    """Also places replicas on all brokers, changes ISRs, and elects the leaders that a test asks
+    for."""
+    VERSIONS = {**controller.VERSIONS, "DeleteTopics": (1, 6)}
+
+    def __init__(self):
+        self.ids = {}         # topic name: id
+        self.partitions = {}  # (topic id, index): the fields of its record
+        super().__init__()
+
+    def change(self, fields, **changes):
+        fields.update(changes, partition_epoch=fields["partition_epoch"] + 1)
+        self.append(controller.record(3, "partition", 2, **fields))
+
+    def create(self, topic, is_trial):
+        if topic["name"] in self.ids:
+            return EXISTS
+        self.ids[topic["name"]] = topic_id = b"\1" + os.urandom(15)
+        nodes = sorted(self.brokers)
+        places = [each["broker_ids"] for each in topic.get("assignments") or ()] or [
+            nodes[i % len(nodes):] + nodes[:i % len(nodes)] for i in range(topic["num_partitions"])]
+        self.append(controller.record(2, "topic", 0, name=topic["name"], topic_id=topic_id))
+        for each in topic.get("configs") or ():
+            self.append(controller.record(4, "config", 0, resource_type=2,
+                                          resource_name=topic["name"], **each))
+        for i, replicas in enumerate(places):
+            self.partitions[topic_id, i] = fields = {"partition_epoch": -1}
+            self.change(fields, topic_id=topic_id, partition_id=i, replicas=replicas, isr=replicas,
+                        leader=replicas[0], leader_epoch=0, directories=[bytes(16)] * len(replicas))
+        return 0
+
+    def on_deletetopics(self, request):
+        gone = [each["topic_id"] for each in request["topics"]]
+        self.ids = {name: each for name, each in self.ids.items() if each not in gone}
+        self.partitions = {key: each for key, each in self.partitions.items() if key[0] not in gone}
+        return super().on_deletetopics(request)
+
+    def alter(self, node, topic_id, asked):
+        fields = self.partitions.get((topic_id, asked["partition_index"]), {})
+        if fields.get("leader") != node or fields["partition_epoch"] != asked["partition_epoch"]:
+            return {"partition_index": asked["partition_index"], "error_code": 95}
+        self.change(fields, isr=[each["broker_id"] for each in asked["new_isr_with_epochs"]])
+        return {"partition_index": asked["partition_index"], "leader_id": node, **{
+            key: fields[key] for key in ("leader_epoch", "isr", "partition_epoch")}}
+
+    def on_alterpartition(self, request):
+        return {"topics": [{"topic_id": topic["topic_id"], "partitions": [
+            self.alter(request["broker_id"], topic["topic_id"], each)
+            for each in topic["partitions"]]} for topic in request["topics"]]}
+
+    def elect(self, node, prefix="", is_alone=False):
+        """Makes the node the leader of the topics with this prefix, once it is in sync."""
+        def chosen():
+            ids = [each for name, each in self.ids.items() if name.startswith(prefix)]
+            return [fields for key, fields in self.partitions.items() if key[0] in ids]
+        with self.changed:
+            assert self.changed.wait_for(
+                lambda: all(node in fields["isr"] for fields in chosen()), WAIT_S), chosen()
+            for fields in chosen():
+                self.change(fields, leader=node, isr=[node] if is_alone else fields["isr"],
+                            leader_epoch=fields["leader_epoch"] + (fields["leader"] != node))
+            self.changed.notify_all()
+
+
+class FailoverTest(QueryCase):
+    def setUp(self):
+        self.controller = Elections()
+        self.addCleanup(self.controller.close)
+        self.controller.set("min.insync.replicas", 1)
+        self.count = 0
+
+    def member(self, node, role="broker", extra=""):
+        member = Member(f"127.0.0.1:{self.controller.port}", member=role, node=node,
+                        extra=SETTINGS + extra, nats_port=leatd.free_port())
+        member.config += "jetstream {}\n"
+        self.addCleanup(member.close)
+        self.addCleanup(lambda: case.has_failed(self) and print(member.tail()))
+        return member
+
+    def run_members(self, *members):
+        for member in members:
+            member.start()
+        for member in members:
+            self.until(member.report, lambda report: report["state"] == "running")
+        with self.controller.changed:
+            self.controller.create({"name": "orders", "num_partitions": 2}, False)
+            self.controller.changed.notify_all()
+        return members
+
+    def write(self, member, count=40):
+        producer = confluent_kafka.Producer({**case.connect(member.address), "linger.ms": 1})
+        errors = []
+        for number in range(self.count, self.count + count):
+            producer.produce("orders", order(number), partition=number % 2,
+                             on_delivery=lambda error, _: errors.append(error))
+        self.count += count
+        self.assertEqual(producer.flush(WAIT_S), 0)
+        self.assertEqual([error for error in errors if error], [])
+
+    def assert_right(self, member):
+        for name in ("copy", "sums"):
+            self.status(member, name, state="running", records_in=self.count)
+        self.assert_equal_to(member, "copy", COPY)
+        self.assert_equal_to(member, "sums", SUMS)
+
+    def test_queries_follow_the_leader_of_their_state(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        self.write(first)
+        self.rows(first, f"CREATE MATERIALIZED VIEW copy WITH (commit = '5ms') AS {COPY}")
+        self.rows(second, f"CREATE MATERIALIZED VIEW sums "
+                  f"WITH (commit = '5ms', parallelism = 2) AS {SUMS}")
+        self.controller.elect(7, STATE)
+        by_key = next(name for name in self.controller.ids if name.endswith(".by-key"))
+        self.controller.elect(8, by_key)
+        self.controller.elect(8, TRANSACTIONS)
+        self.write(first)
+        self.status(second, "sums", node=7)
+        self.assert_right(second)
+        self.until(lambda: self.rows(second, f'SELECT count(*) AS n FROM "{by_key}" '
+                                     "WHERE _offset = 0"), lambda rows: rows == [{"n": 0}])
+
+        # The frozen node wakes up with old positions, an old epoch and input to process.
+        self.controller.elect(7)
+        self.write(first)
+        first.process.send_signal(signal.SIGSTOP)
+        self.controller.elect(8, is_alone=True)
+        self.until(lambda: self.ask(second, "SELECT node FROM sys.queries").rows,
+                   lambda rows: rows == [{"node": 8}] * 2)
+        self.write(second)
+        self.assert_right(second)
+        first.process.send_signal(signal.SIGCONT)
+        self.status(first, "sums", node=8)
+        self.rows(first, "ALTER MATERIALIZED VIEW sums PAUSE")
+        self.status(second, "sums", state="paused")
+        self.rows(second, "ALTER MATERIALIZED VIEW sums RESUME")
+        self.write(second)
+        self.assert_right(first)
+
+        # A node that was down during a DROP deletes its state file once it has caught up.
+        self.controller.elect(7)
+        second.kill()
+        self.controller.elect(7, is_alone=True)
+        self.write(first)
+        self.assert_right(first)
+        files = second.data / "continuous"
+        self.assertEqual(len(list(files.glob("*.db"))), 5)
+        self.rows(first, "DROP MATERIALIZED VIEW sums")
+        self.assertEqual(sorted(name for name in self.controller.ids if name[0] != "_"),
+                         ["copy", "copy.dead", "orders"])
+        second.start()
+        self.status(second, "copy", state="running", node=7, records_in=self.count)
+        self.until(lambda: list(files.glob("*.db")), lambda paths: len(paths) == 1)
+        self.assertEqual([first.stop(), second.stop()], [0, 0])
+
+    def test_statements_at_two_nodes_at_once(self):
+        members = self.run_members(self.member(7), self.member(8))
+        self.write(members[0])
+
+        def race(*statements):
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                return list(pool.map(self.ask, members, statements))
+        answers = race(*[f"CREATE MATERIALIZED VIEW copy AS {COPY}"] * 2)
+        self.assertEqual(sorted(each.status for each in answers), [200, 400],
+                         [each.text for each in answers])
+        self.assertIn("already exists", "".join(each.text for each in answers))
+        window = "FROM TUMBLE({0}, {1}, INTERVAL '{2}' SECOND) GROUP BY window_start"
+        answers = race("CREATE SOURCE orders (id INTEGER, shop TEXT, ts INTEGER, "
+                       "WATERMARK FOR ts AS ts)", f"CREATE MATERIALIZED VIEW sums AS {SUMS}")
+        self.assertEqual([each.error for each in answers], [None, None])
+        self.assertEqual(sum(name.startswith(STATE) for name in self.controller.ids), 2)
+        self.assert_right(members[1])
+
+        # A view takes the watermark of a view that runs on the other node.
+        for node, name, select in (
+                (7, "fine", "count(*) AS n " + window.format("orders", "ts", 1)),
+                (8, "coarse", "sum(n) AS n " + window.format("fine", "_timestamp", 3))):
+            before = set(self.controller.ids)
+            self.rows(members[0], f"CREATE MATERIALIZED VIEW {name} WITH (idle = 'off') AS "
+                      f"SELECT window_start AS since, {select}")
+            self.controller.elect(node, min(set(self.controller.ids) - before))
+        self.status(members[0], "coarse", node=8, state="running")
+        self.write(members[0], 25)
+        self.until(lambda: self.ask(members[0], "SELECT since, n FROM coarse ORDER BY 1").rows,
+                   lambda rows: rows == [{"since": START_MS + i, "n": 30} for i in (0, 3000)])
+
+    def test_the_queries_of_a_standalone_server_rest_while_it_is_a_member(self):
+        member = self.member(7, role="no").start()
+        client = jetstream.Client(member.nats_port)
+        self.addCleanup(client.close)
+        client.api("STREAM.CREATE.events", {"name": "events", "subjects": ["events"]})
+        self.write(member, 1)
+        self.rows(member, "CREATE MATERIALIZED VIEW alone AS SELECT id FROM orders")
+        self.status(member, "alone", records_out=1)
+        self.assertEqual(member.stop(), 0)
+        address = f"127.0.0.1:{self.controller.port}"
+        member.write(address, "broker", 7, SETTINGS)
+        self.run_members(member)
+        self.assertIn("are kept, but do not run", "".join(member.lines))
+        self.write(member)
+        self.rows(member, f"CREATE MATERIALIZED VIEW copy AS {COPY}")
+        self.assertEqual(self.rows(member, "SELECT name FROM sys.queries"), [{"name": "copy"}])
+        for statement in ("CREATE SINK s INTO events AS SELECT * FROM orders",
+                          "CREATE MATERIALIZED VIEW v AS SELECT * FROM events"):
+            self.assertIn("events exists only on this node", self.ask(member, statement).text)
+        self.rows(member, "DROP MATERIALIZED VIEW copy")
+        self.assertEqual(member.stop(), 0)
+        self.assertEqual(len(list((member.data / "continuous").glob("*.db"))), 1)
+        member.write(address, "no", 7, SETTINGS)
+        member.start()
+        self.count = 2
+        self.write(member, 1)
+        self.status(member, "alone", records_out=2)
+
+    def test_an_acl_on_all_topics_does_not_reach_the_definitions(self):
+        def acl(number, resource, name, operation):
+            self.controller.add(controller.record(
+                18, "access_control_entry", 0, id=bytes([number]) * 16, resource_type=resource,
+                resource_name=name, pattern_type=3, principal="User:ANONYMOUS", host="*",
+                operation=operation, permission_type=3))
+        acl(1, 2, "*", 2)  # all operations on all topics
+        member, = self.run_members(self.member(7, extra=(
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")))
+        self.write(member)
+        self.rows(member, f"CREATE MATERIALIZED VIEW copy AS {COPY}")
+        self.status(member, "copy", records_in=self.count)
+        client = api.Client(member.port)
+        self.addCleanup(client.close)
+
+        def codes():
+            names = [name for name in self.controller.ids if name.startswith("__queries")]
+            fetched = client.ask("Fetch", 12, replica_id=-1, session_epoch=-1, topics=[
+                {"topic": name, "partitions": [{"partition": 0, "partition_max_bytes": 1}]}
+                for name in names])["responses"]
+            written = client.ask("Produce", 12, acks=1, topic_data=[
+                {"name": name, "partition_data": [{"index": 0, "records": b""}]}
+                for name in names])["responses"]
+            return ([each["partitions"][0]["error_code"] for each in fetched]
+                    + [each["partition_responses"][0]["error_code"] for each in written])
+        self.assertEqual(codes(), [TOPIC_AUTHORIZATION_FAILED] * 4)
+        acl(2, 4, "kafka-cluster", 9)  # ClusterAction
+        self.until(codes, lambda found: TOPIC_AUTHORIZATION_FAILED not in found)
+
+
+if __name__ == "__main__":
+    unittest.main()
