@@ -291,7 +291,9 @@ static enum err authorize(struct continuous_task *task)
 {
     uint64_t now_ns = core_now_ns(task->core);
     enum err err = continuous_rights_renew(task->query, &task->caller, &task->diag);
-    for (size_t i = 0; !err && i < task->input_count; i++)
+    /* No mask applies to the by-key topic, whose rows were read through the masks already. */
+    for (size_t i = 0; !err && i < MIN(task->input_count, task->query->definition->input_count);
+         i++)
         task->inputs[i].mask =
             broker_mask_find(task->core, &task->caller, task->inputs[i].stored->stored);
     if (!err && now_ns >= task->limit_check_ns) {
@@ -449,11 +451,13 @@ static enum continuous_stage stage_after(struct continuous_task *task)
         task->status.lag = lag_of(task);
         return CONTINUOUS_STAGE_STEP;
     case CONTINUOUS_STAGE_STEP:
-        return list_empty(&task->batches) ? step_end(task) : CONTINUOUS_STAGE_COMMIT;
+    case CONTINUOUS_STAGE_FINISH:
+        if (task->stage == CONTINUOUS_STAGE_STEP && !list_empty(&task->batches))
+            return CONTINUOUS_STAGE_COMMIT;
+        /* An empty step trims too, in case a crash came between a commit and its trim. */
+        return task->role == OPERATOR_KEYED ? CONTINUOUS_STAGE_TRIM : step_end(task);
     case CONTINUOUS_STAGE_COMMIT:
         return CONTINUOUS_STAGE_FINISH;
-    case CONTINUOUS_STAGE_FINISH:
-        return task->role == OPERATOR_KEYED ? CONTINUOUS_STAGE_TRIM : step_end(task);
     default:
         return step_end(task);
     }

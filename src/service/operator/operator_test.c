@@ -542,6 +542,44 @@ static void a_full_step_is_followed_by_another(void **state)
     operator_plan_free(plan);
 }
 
+static void watermark_send(struct job *job, int64_t sender, int64_t watermark_ms, bool is_idle)
+{
+    struct text value = {0};
+    operator_values_put_integer(&value, sender);
+    operator_values_put_integer(&value, watermark_ms);
+    operator_values_put_integer(&value, is_idle);
+    topic_add(job->inputs[1], 0, SLICE_NULL, text_slice(&value));
+    text_deinit(&value);
+    job_run(job, 100, false);
+}
+
+static void a_keyed_task_waits_for_idle_senders_after_its_start(void **state)
+{
+    struct syntax_error error;
+    struct topic input = {0}, by_key = {0};
+    struct job job;
+    struct operator_plan *plan =
+        plan_of("WITH (parallelism = 3)",
+                "SELECT count(*) AS n FROM TUMBLE(t, ts, 10) GROUP BY window_start", &error);
+    job_init(&job, plan, 0, NULL);
+    job.options.stage = OPERATOR_KEYED;
+    job.inputs[0] = &input;
+    job.inputs[1] = &by_key;
+    job_start(&job, 0);
+    for (int64_t sender = 0; sender < 3; sender++)
+        watermark_send(&job, sender, 50, true);
+    job.now_ms = 50000;
+    job_start(&job, 0);
+    watermark_send(&job, 0, 900, false);
+    assert_int_equal(job.task->progress.watermark_ms, 50);
+    job.now_ms += 10000;
+    job_run(&job, 100, false);
+    assert_int_equal(job.task->progress.watermark_ms, 900);
+    topic_clear(&by_key);
+    job_deinit(&job);
+    operator_plan_free(plan);
+}
+
 #define RANKED(columns, over)                                                                      \
     "(SELECT " columns "*, row_number() OVER (" over ") AS n FROM t) WHERE n <= 2"
 
@@ -591,11 +629,13 @@ static void refusals_give_their_reason(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(refusals_give_their_reason),
-                                       cmocka_unit_test(examples_give_their_records),
-                                       cmocka_unit_test(generated_queries_equal_the_batch_query),
-                                       cmocka_unit_test(a_full_step_is_followed_by_another),
-                                       cmocka_unit_test(state_stays_level_over_100_spans)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(refusals_give_their_reason),
+        cmocka_unit_test(examples_give_their_records),
+        cmocka_unit_test(a_keyed_task_waits_for_idle_senders_after_its_start),
+        cmocka_unit_test(generated_queries_equal_the_batch_query),
+        cmocka_unit_test(a_full_step_is_followed_by_another),
+        cmocka_unit_test(state_stays_level_over_100_spans)};
     (void)!text_parse_u64(slice_text(getenv("LEAT_SEED")), &seed);
     budget_init(&budget, 1 << 30);
     arena_init(&arena, 0);
