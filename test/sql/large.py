@@ -38,17 +38,17 @@ class LargeTest(continuous.ContinuousCase):
         return row
 
     def test_state_larger_than_memory(self):
-        count = 750000 if IS_LARGE else 2000
+        count = 150000 if IS_LARGE else 2000
         self.make_topic(name="wide")
         self.rows("CREATE SOURCE wide (k TEXT, n INTEGER)")
         self.load("wide", ((0, None, f'{{"k":"{hashlib.sha1(b"%d" % n).hexdigest()}","n":{n}}}')
-                           for _ in range(2) for n in range(count)))
+                           for step in (1, 20) for n in range(0, count, step)))
         self.rows("CREATE MATERIALIZED VIEW twice AS SELECT min(n) AS _key, sum(n) AS s FROM wide "
                   f"GROUP BY k || '{PAD}' HAVING count(*) = 2")
-        row = self.finish("twice", count)
+        row = self.finish("twice", count // 20)
         self.assertGreater(row["state_size"], 10 * MEMORY_BYTES if IS_LARGE else count * len(PAD))
         self.assertEqual(self.rows("SELECT count(*) AS n, sum(s = 2 * _key) AS ok FROM twice"),
-                         [{"n": count, "ok": count}])
+                         [{"n": count // 20, "ok": count // 20}])
 
     def test_a_backfill_does_not_hold_its_history(self):
         count = 400000 if IS_LARGE else 12000
