@@ -171,15 +171,28 @@ static bool may_reauth(const struct kafka_sasl *sasl)
            now_ns - sasl->began_ns >= (uint64_t)KAFKA_SASL_REAUTH_MIN_MS * 1000000;
 }
 
+/* A listener's users include an entry for each account. It has no password, and its name is the
+ * account's id prefix, which is not a valid user name. Returns NULL if the account is gone. */
+static const struct kafka_sasl_user *account_find(const struct kafka_listener *listener,
+                                                  const struct core *core, struct slice account)
+{
+    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    return kafka_users_find(listener, core, broker_account_prefix_of(account, memory));
+}
+
 bool kafka_sasl_is_known(struct kafka_sasl *sasl)
 {
     const struct kafka_listener *listener = kafka_conn_listener(sasl->conn);
     const struct core *core = conn_core(kafka_conn_conn(sasl->conn));
     uint64_t generation = kafka_users_generation(listener, core);
-    if (!sasl->is_configured || generation == sasl->generation_seen)
+    if (generation == sasl->generation_seen)
         return true;
-    const struct kafka_sasl_user *user =
-        kafka_users_find(listener, core, kafka_conn_principal(sasl->conn)->name);
+    const struct security_principal *principal = kafka_conn_principal(sasl->conn);
+    if (!sasl->is_configured && slice_equal_text(principal->account, SECURITY_ACCOUNT_GLOBAL))
+        return true;
+    const struct kafka_sasl_user *user = sasl->is_configured
+                                             ? kafka_users_find(listener, core, principal->name)
+                                             : account_find(listener, core, principal->account);
     if (!user || user->since > sasl->generation)
         return false;
     sasl->generation_seen = generation;
@@ -207,7 +220,8 @@ bool kafka_sasl_admits(struct kafka_sasl *sasl, const struct wire_kafka_frame *f
         break;
     }
     if (sasl && !kafka_sasl_is_known(sasl)) {
-        *out_why = "the user was removed from the configuration, or its password changed";
+        *out_why =
+            "the user or its account was removed from the configuration, or its password changed";
         return false;
     }
     *out_why = "the session expired and the client did not re-authenticate";
@@ -463,7 +477,6 @@ static void look_up(struct kafka_sasl *sasl, const struct core *core,
     const struct kafka_listener *listener = kafka_conn_listener(sasl->conn);
     const struct kafka_sasl_user *user = kafka_users_find(listener, core, name);
     sasl->is_configured = user != NULL;
-    sasl->generation = sasl->generation_seen = kafka_users_generation(listener, core);
     out->account = user ? user->account : users_scram_account(core, name);
     out->is_plaintext = user && user->is_plaintext;
     if (user)
@@ -505,10 +518,15 @@ static enum security_sasl_next supply_credential(struct kafka_sasl *sasl, const 
     struct token_memory memory;
     struct security_credential credential = {
         .secret = secret.data ? secret : slice_make(kafka->secret, sizeof(kafka->secret))};
+    const struct kafka_listener *listener = kafka_conn_listener(sasl->conn);
+    sasl->generation = sasl->generation_seen = kafka_users_generation(listener, core);
     if (sasl->exchange->is_token)
         look_up_token(core, sasl->exchange->name, &memory, &credential);
     else
         look_up(sasl, core, &credential);
+    /* The users and tokens of a removed account stay stored, but fail like unknown ones. */
+    if (credential.account.data && !account_find(listener, core, credential.account))
+        credential = (struct security_credential){.secret = credential.secret};
     return security_sasl_set_credential(sasl->exchange, &credential);
 }
 
@@ -519,24 +537,6 @@ bool kafka_sasl_is_configured(const struct core *core, struct slice name)
         if (kafka_users_find(each, core, name))
             return true;
     return false;
-}
-
-void kafka_password_find(const struct core *core, struct slice name,
-                         struct security_credential *out)
-{
-    const struct kafka_sasl_user *user = NULL;
-    for (const struct kafka_listener *each = kafka_core(core)->kafka->listeners; each && !user;
-         each = each->next)
-        user = kafka_users_find(each, core, name);
-    *out = (struct security_credential){.account =
-                                            user ? user->account : users_scram_account(core, name)};
-    out->is_plaintext = user && user->is_plaintext;
-    if (user)
-        out->password = user->password;
-    else
-        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
-    if (!user && !out->keys)
-        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
 }
 
 static struct kafka_jwks *keys_of(const struct kafka_sasl *sasl)

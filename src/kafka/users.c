@@ -8,6 +8,7 @@
 #include "kafka/conn.h"
 #include "kafka/kafka.h"
 #include "kafka/state.h"
+#include "state/users/scram.h"
 
 /* Carries a user set from core 0 to another core. */
 struct users_message {
@@ -36,6 +37,24 @@ const struct kafka_sasl_user *kafka_users_find(const struct kafka_listener *list
 {
     const struct map *map = users_of(listener, core);
     return map ? map_get(map, name) : NULL;
+}
+
+void kafka_password_find(const struct core *core, struct slice name,
+                         struct security_credential *out)
+{
+    const struct kafka_sasl_user *user = NULL;
+    for (const struct kafka_listener *each = kafka_core(core)->kafka->listeners; each && !user;
+         each = each->next)
+        user = kafka_users_find(each, core, name);
+    *out = (struct security_credential){.account =
+                                            user ? user->account : users_scram_account(core, name)};
+    out->is_plaintext = user && user->is_plaintext;
+    if (user)
+        out->password = user->password;
+    else
+        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
+    if (!user && !out->keys)
+        out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
 }
 
 void kafka_users_each(const struct kafka *kafka, const struct core *core,
@@ -79,7 +98,8 @@ static bool add_user(const struct kafka_listener *listener, struct core *core,
         .account = arena_copy(&users->arena, user->account),
         .since = is_same ? before->since : users->generation,
     };
-    return copy->name.data && copy->password.data && !copy->account.data == !user->account.data &&
+    return copy->name.data && !copy->password.data == !user->password.data &&
+           !copy->account.data == !user->account.data &&
            map_put(&users->map, copy->name, copy, NULL);
 }
 

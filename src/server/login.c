@@ -171,6 +171,19 @@ static uint64_t stamp_of(struct slice secret)
     return hash_siphash(key, slice_or_empty(secret)) | 1;
 }
 
+/* Finds a Kafka user. As on the Kafka port, a user counts as unknown while its account is missing
+ * from the configuration, is the system account, or belongs to an operator. */
+static void credential_find(const struct server_login *login, struct slice name,
+                            struct security_credential *out)
+{
+    struct nats_config *config = nats_config_now(login->nats);
+    kafka_password_find(reactor_core(login->reactor, 0), name, out);
+    if (out->account.data && (config->has_operator || !nats_config_account(config, out->account) ||
+                              slice_equal(out->account, config->system_account)))
+        *out = (struct security_credential){.password = SLICE_NULL};
+    nats_config_unref(config);
+}
+
 /* Returns 0 if the user does not exist. */
 static uint64_t credential_stamp(const struct security_credential *credential)
 {
@@ -282,7 +295,7 @@ static void check(struct server_login *login, struct attempt *attempt)
     else
         attempt->next = security_sasl_step(&attempt->sasl, message);
     if (attempt->next == SECURITY_SASL_LOOKUP) {
-        kafka_password_find(core, name, &credential);
+        credential_find(login, name, &credential);
         /* Browsers send only a user name and a password, so the NATS token is accepted as the
          * password of the user "token". */
         if (slice_equal_text(name, "token") && !credential.password.data && !credential.keys &&
@@ -345,7 +358,7 @@ bool server_login_is_valid(void *arg, const struct security_principal *principal
         is_valid = now && !now->permissions && !principal->permissions;
         security_principal_unref(now);
     } else {
-        kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
+        credential_find(login, principal->name, &credential);
         is_valid = credential.password.data || credential.keys;
     }
     nats_config_unref(config);
@@ -365,7 +378,7 @@ server_login_renew(void *arg, const struct security_principal *principal, uint64
         if (config->token.data && stamp_of(config->token) == stamp)
             now = unless_callout(config, security_principal_ref(principal));
     } else if (!nats_config_user(config, principal->name)) { /* that user would take precedence */
-        kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
+        credential_find(login, principal->name, &credential);
         if (credential_stamp(&credential) == stamp)
             now = security_principal_new(&(struct security_principal_options){
                 .login = principal->login, .account = credential.account, .name = principal->name});
@@ -388,7 +401,7 @@ bool server_login_kafka_admits(void *arg, const struct admin_call *call)
         return principal->login != SECURITY_LOGIN_NONE && principal->login != SECURITY_LOGIN_TOKEN;
     /* A NATS user, whom a Kafka listener may know by the same name and password. */
     const struct nats_user *user = nats_config_user(principal->owner, principal->name);
-    kafka_password_find(reactor_core(login->reactor, 0), principal->name, &credential);
+    credential_find(login, principal->name, &credential);
     return user && credential.password.data && slice_equal(credential.password, user->password);
 }
 
@@ -431,7 +444,7 @@ const struct security_principal *server_login_find_creator(void *arg,
     if (is_nats)
         return found;
     struct security_credential credential;
-    kafka_password_find(reactor_core(login->reactor, 0), creator->name, &credential);
+    credential_find(login, creator->name, &credential);
     options.login = SECURITY_LOGIN_PASSWORD;
     options.account = credential.account;
     return credential.password.data || credential.keys ? security_principal_new(&options) : NULL;

@@ -16,6 +16,7 @@ from lib import api
 from lib import case
 from lib import jetstream
 from lib import leatd
+from lib import raw
 from lib import rights
 
 TIMEOUT_S = 30 * case.SLOWER
@@ -532,6 +533,82 @@ class AccountAclsTest(case.ServerCase):
         ann.ask("CreateAcls", creations=[acl])
         becomes(2, error=False)
         ann.ask("DeleteAcls", filters=[rights.any_acl("User:carl")])
+
+
+class RemovedAccountTest(case.ServerCase):
+    """SCRAM users and delegation tokens work only while their account exists."""
+
+    login = AccountsTest.login
+
+    @classmethod
+    def setUpClass(cls):
+        cls.port, cls.nats_port, cls.http_port = (leatd.free_port() for _ in range(3))
+        cls.config = f"""
+            listen: "127.0.0.1:{cls.nats_port}"
+            http: "127.0.0.1:{cls.http_port}"
+            accounts {{ SHOP {{ users: [{{ user: ann, password: a }}] }} }}
+            kafka {{
+                listeners: "SASL_PLAINTEXT://127.0.0.1:{cls.port}"
+                sasl.enabled.mechanisms: "PLAIN,SCRAM-SHA-256"
+                connection.failed.authentication.delay.ms: 10
+                delegation.token.secret.key: throwaway
+                users {{ root: r }}
+            }}"""
+        cls.serve(listens=False, cores=2)
+
+    def sql(self, sql):
+        return post(self.http_port, "carl", "sql", json.dumps({"sql": sql}))
+
+    def reload(self, config, status):
+        self.server.config = config
+        (self.server.folder / "leat.conf").write_text(config, "utf-8")
+        self.server.process.send_signal(signal.SIGHUP)
+
+        def is_applied():
+            try:
+                return self.sql("SELECT 1")[0] == status
+            except ConnectionError:  # a reload ends the calls of users whom it does not admit
+                return False
+        self.assertTrue(case.eventually(is_applied, TIMEOUT_S))
+
+    def logins(self, token):
+        """Returns a client of carl and one of his token, and the error codes of their logins."""
+        clients = [api.Client(self.port, timeout_s=TIMEOUT_S) for _ in range(2)]
+        for client in clients:
+            self.addCleanup(client.close)
+        answers = (clients[0].login_scram("carl", "c"), clients[1].login_scram(
+            token["token_id"], base64.b64encode(token["hmac"]).decode(), ",tokenauth=true"))
+        return clients, [answer["error_code"] for answer in answers]
+
+    def test_users_wait_for_their_account(self):
+        self.assertEqual(AccountsTest.make_user(self.login("ann"), "carl"), 0)
+        topic = Owned(self.login("carl")).topic
+        token = self.login("carl").ask("CreateDelegationToken", max_lifetime_ms=-1)
+        clients, codes = self.logins(token)
+        self.assertEqual(codes, [0, 0])
+        self.server.lines.clear()
+        self.reload(self.config, 200)
+        self.assertTrue(case.eventually(
+            lambda: any("reloaded" in line for line in self.server.lines), TIMEOUT_S))
+        for client in clients:
+            client.ask("Metadata", topics=[])
+        other = self.config.replace("SHOP", "BANK")
+        self.reload(other, 401)
+        for client in clients:
+            def is_closed(client=client):
+                try:
+                    client.ask("Metadata", topics=[])
+                except (ConnectionError, raw.Closed):
+                    return True
+                return False
+            self.assertTrue(case.eventually(is_closed, TIMEOUT_S))
+        self.assertEqual(self.logins(token)[1], [58, 58])
+        self.server.restart()
+        self.assertEqual(self.logins(token)[1], [58, 58])
+        self.assertEqual(self.sql("SELECT 1")[0], 401)
+        self.reload(self.config, 200)
+        self.assertTrue(case.eventually(lambda: self.logins(token)[1] == [0, 0], TIMEOUT_S))
+        self.assertEqual(self.sql(f'SELECT count(*) FROM "{topic}"')[0], 200)
 
 
 if __name__ == "__main__":

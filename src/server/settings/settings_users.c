@@ -267,6 +267,29 @@ static enum err add_shared(struct walk *walk)
     return err;
 }
 
+/* Adds an entry without a password for each account, named by its id prefix. SCRAM users and
+ * delegation tokens of an account work only while this entry exists. The accounts of an operator
+ * admit only users with a JWT. */
+static enum err add_accounts(struct walk *walk)
+{
+    const struct nats_config *config = walk->settings->nats;
+    const struct nats_account *account;
+    uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
+    size_t position = 0;
+    enum err err = reserve(walk, config->accounts.count);
+    while (!err && !config->has_operator && (account = map_next(&config->accounts, &position))) {
+        if (account->name.size > BROKER_ACCOUNT_SIZE_MAX ||
+            slice_equal(account->name, config->system_account))
+            continue;
+        struct kafka_sasl_user *out = &walk->users[walk->sasl->user_count++];
+        out->name =
+            arena_copy(&walk->settings->arena, broker_account_prefix_of(account->name, memory));
+        out->account = arena_copy(&walk->settings->arena, account->name);
+        err = out->name.data && out->account.data ? ERR_OK : ERR_NO_MEMORY;
+    }
+    return err;
+}
+
 /* ---------------------------------------------------------------------------------------------- */
 
 bool server_settings_users_exist(const struct server_settings *settings, const char *listener)
@@ -293,7 +316,7 @@ enum err server_settings_users(struct server_settings *settings,
     err = err ? err : add_shared(&walk);
     if (err || sasl->user_count > 0 || sasl->mechanism_count > 1 || !input->has_plain ||
         settings->kafka_has_nats_users)
-        return err;
+        return err ? err : add_accounts(&walk);
     return conf_complain(diag, &input->listener->place,
                          "the listener %.80s has no users: define them in the block kafka { users "
                          "{ alice: \"secret\" } }, or in a PlainLoginModule entry in "
