@@ -474,8 +474,13 @@ static void examples_give_their_records(void **state)
             "={\"v\":true,\"j\":1} ={\"v\":[1],\"j\":2} sql_error ");
     example("", "SELECT *, k AS _key FROM t WHERE v = 2", R(a, 1, 1) "{\"v\":2,\"k\":7,\"z\":0}",
             "7={\"v\":2,\"k\":7,\"z\":0} ");
-    example("", "SELECT group_concat(json(k)) AS _value FROM TUMBLE(t, ts, 10)",
-            R(1, 0, 1) R(x, 0, 2) R(2, 0, 3) "10000", "=1,2 sql_error ");
+    example("",
+            "SELECT group_concat(json(k)) AS _value FROM TUMBLE(t, ts, 10) GROUP BY window_start",
+            R(1, 0, 1) R(x, 0, 2) R(2, 0, 3) "10000", "0=1,2 sql_error ");
+    example("",
+            "SELECT max(n) AS _value FROM (SELECT window_end AS w, count(*) AS n FROM TUMBLE(t, "
+            "ts, 10) GROUP BY 1, k) GROUP BY w",
+            R(a, 0, 1) R(a, 0, 2) R(b, 0, 3) "10000", "10=2 ");
     example("", "SELECT window_start AS w FROM HOP(t, ts, 10, 30) WHERE w >= 0 GROUP BY w",
             R(a, 0, 1) "10000", "0={\"w\":0} ");
     example("", "SELECT *, v - _timestamp FROM t", R(a, 1, 1),
@@ -599,6 +604,9 @@ static void refusals_give_their_reason(void **state)
         {"SELECT count(*) FROM t EMIT FINAL", "needs a window"},
         {"SELECT count(*) FROM SESSION(t PARTITION BY k, ts, 5) GROUP BY window_start", "keys"},
         {"SELECT count(*) FROM TUMBLE(t, v, 5)", "time of this topic is ts"},
+        {"SELECT k, count(*) FROM TUMBLE(t, ts, 5) GROUP BY k", "Add window_start to GROUP BY"},
+        {"SELECT count(*) FROM HOP(t, ts, 5, 10)", "Add GROUP BY window_start"},
+        {"WITH w AS (SELECT v FROM TUMBLE(t, ts, 5)) SELECT sum(v) FROM w", "Add GROUP BY"},
         {"SELECT * FROM t MATCH_RECOGNIZE (x)", "NOT EXISTS"},
         {"SELECT nothing_like_it FROM t", "no column nothing_like_it"},
         {"SELECT load_extension(k) FROM t", "load_extension"},

@@ -197,6 +197,83 @@ static bool groups_by(struct operator_planner *planner, const struct syntax_bloc
     return false;
 }
 
+/* Whether the block reads a window, also through subqueries in FROM. `seen` has a byte for each
+ * token, in which the result for a block is kept: 1 for false and 2 for true. */
+static bool reads_window(const struct operator_planner *planner, const struct syntax_block *block,
+                         uint8_t *seen)
+{
+    if (seen[block->at])
+        return seen[block->at] == 2;
+    bool is_found = false;
+    seen[block->at] = 1;
+    for (const struct syntax_table *table = block->first; table; table = table->next) {
+        if (table->block != block)
+            continue;
+        is_found |= table->time_at != 0;
+        for (const struct syntax_block *arm = table->body; arm; arm = arm->arm)
+            is_found |= reads_window(planner, arm, seen);
+    }
+    seen[block->at] += is_found;
+    return is_found;
+}
+
+/* Whether the expression is window_start or window_end, or an alias that a block gives to one. */
+static bool is_window_column(struct operator_planner *planner, struct syntax_range expression)
+{
+    uint32_t at = operator_plan_reference(planner, expression), alias_at;
+    if (!at || is_bound(planner, at))
+        return at != 0;
+    const char *name = operator_plan_name(planner, at);
+    for (const struct syntax_block *block = planner->select.blocks; block; block = block->next)
+        for (struct syntax_range rest = block->clauses[SYNTAX_COLUMNS], item;
+             syntax_select_item(&planner->select, &rest, &item);) {
+            at = operator_plan_reference(planner, operator_plan_unalias(planner, item, &alias_at));
+            if (at && alias_at && is_bound(planner, at) &&
+                operator_plan_is_named(planner, alias_at, name))
+                return true;
+        }
+    return false;
+}
+
+/* Whether the block has aggregates or groups that would span several windows. */
+static bool spans_windows(struct operator_planner *planner, const struct syntax_block *block)
+{
+    struct syntax_range rest = block->clauses[SYNTAX_COLUMNS];
+    struct operator_call call;
+    bool aggregates = block->clauses[SYNTAX_GROUP].end || block->clauses[SYNTAX_HAVING].end;
+    while (operator_plan_next_call(planner, &rest, &call)) {
+        aggregates |= !call.is_window;
+        rest.begin = call.arguments.begin; /* sum(count(*)) OVER () contains an aggregate */
+    }
+    rest = block->clauses[SYNTAX_GROUP];
+    for (struct syntax_range term; syntax_select_item(&planner->select, &rest, &term);) {
+        struct syntax_range columns = block->clauses[SYNTAX_COLUMNS], item;
+        int64_t number;
+        uint32_t alias_at;
+        if (term.end == term.begin + 1 && text_parse_i64(planner->list[term.begin].text, &number))
+            while (number-- > 0 && syntax_select_item(&planner->select, &columns, &item))
+                term = operator_plan_unalias(planner, item, &alias_at);
+        if (is_window_column(planner, term))
+            return false;
+    }
+    return aggregates;
+}
+
+/* The operators see one window at a time, so they cannot compute a group of several windows. */
+static void check_groups(struct operator_planner *planner)
+{
+    uint8_t *seen = operator_plan_allocate(planner, planner->select.tokens.count + 1, 1);
+    for (const struct syntax_block *block = planner->select.blocks; block && !planner->err;
+         block = block->next)
+        if (reads_window(planner, block, seen) && spans_windows(planner, block))
+            OPERATOR_REFUSE(planner, block->at,
+                            "An aggregate over windows must be grouped by its window. Add %s for "
+                            "a result in each window, or read the topic without a window for a "
+                            "running total.",
+                            block->clauses[SYNTAX_GROUP].end ? "window_start to GROUP BY"
+                                                             : "GROUP BY window_start");
+}
+
 static void plan_sessions(struct operator_planner *planner, const struct syntax_table *table)
 {
     struct operator_plan *plan = planner->plan;
@@ -247,6 +324,7 @@ static void plan_windows(struct operator_planner *planner, const struct syntax_t
     plan->is_final = plan->statement.emit != SYNTAX_EMIT_CHANGES;
     if (window->kind == SYNTAX_TABLE_SESSION)
         plan_sessions(planner, window);
+    check_groups(planner);
     bool is_alone = true;
     for (const struct syntax_table *table = planner->select.tables; table; table = table->next)
         is_alone &= table == window || (!operator_plan_is_stream(table) && !table->is_reversed);
