@@ -24,6 +24,9 @@ struct topics {
     struct kafka_create_topics_response response;
 };
 
+/* Approximate memory for the name and value of a setting: their copies and their encoding. */
+#define CONFIG_TEXTS_SIZE 96
+
 struct config_fill {
     struct kafka_request *request;
     struct kafka_create_topics_response_topic *out;
@@ -69,7 +72,12 @@ static void made_configs_fill(const struct topics_create *made)
     struct kafka_create_topics_response_topic *out = made->out;
     struct config_fill fill = {.request = made->request, .out = out};
     made_each(made, config_count, &fill);
-    out->configs = arena_alloc_array(&made->request->arena, fill.capacity, sizeof(*out->configs));
+    /* A topic that is only validated costs no other memory, so its settings are charged. */
+    size_t size = fill.capacity * (sizeof(*out->configs) + CONFIG_TEXTS_SIZE);
+    bool fits = !made->create.out_settings || kafka_request_charge(made->request, size);
+    out->configs =
+        fits ? arena_alloc_array(&made->request->arena, fill.capacity, sizeof(*out->configs))
+             : NULL;
     if (out->configs)
         made_each(made, config_add, &fill);
     else

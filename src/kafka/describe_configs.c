@@ -17,8 +17,11 @@ struct describe {
     const struct kafka_describe_configs_request *asked;
     const struct kafka_describe_configs_request_resource *resource;
     struct kafka_describe_configs_response_result *out;
+    const struct kafka_describe_configs_response_result *previous; /* the last one with entries */
     size_t capacity;
+    size_t whole_count; /* topics that are requested with all their settings */
     bool failed;
+    bool is_rejected;
 };
 
 /* Returns Kafka's code for the config type. */
@@ -43,12 +46,20 @@ static bool is_wanted(const struct describe *describe, const struct config_entry
     return false;
 }
 
-static struct slice copy_text(struct describe *describe, const char *text)
+/* Most strings are the same for all topics, so the previous resource's copy is used if it fits. */
+static struct slice copy_text(struct describe *describe, const char *text, struct slice previous)
 {
-    return text ? arena_copy(&describe->request->arena, slice_text(text)) : SLICE_NULL;
+    if (!text)
+        return SLICE_NULL;
+    if (previous.data && slice_equal_text(previous, text))
+        return previous;
+    struct slice copy = arena_copy(&describe->request->arena, slice_text(text));
+    describe->failed |= !copy.data;
+    return copy;
 }
 
 static void synonyms_add(struct describe *describe, const struct config_entry *entry,
+                         const struct kafka_describe_configs_response_config *previous,
                          struct kafka_describe_configs_response_config *out)
 {
     out->synonyms =
@@ -58,12 +69,16 @@ static void synonyms_add(struct describe *describe, const struct config_entry *e
         return;
     }
     out->synonyms_count = entry->synonym_count;
-    for (unsigned i = 0; i < entry->synonym_count; i++)
+    for (unsigned i = 0; i < entry->synonym_count; i++) {
+        const struct kafka_describe_configs_response_synonym *same =
+            i < previous->synonyms_count ? &previous->synonyms[i] : &out->synonyms[i];
         out->synonyms[i] = (struct kafka_describe_configs_response_synonym){
-            .name = copy_text(describe, entry->synonyms[i].name),
-            .value = entry->sensitive ? SLICE_NULL : copy_text(describe, entry->synonyms[i].value),
+            .name = copy_text(describe, entry->synonyms[i].name, same->name),
+            .value = entry->sensitive ? SLICE_NULL
+                                      : copy_text(describe, entry->synonyms[i].value, same->value),
             .source = (int8_t)entry->synonyms[i].source,
         };
+    }
 }
 
 static void entry_count(void *arg, const struct config_entry *entry)
@@ -77,20 +92,24 @@ static void entry_add(void *arg, const struct config_entry *entry)
     struct describe *describe = arg;
     if (!is_wanted(describe, entry) || describe->out->configs_count == describe->capacity)
         return;
-    struct kafka_describe_configs_response_config *config =
-        &describe->out->configs[describe->out->configs_count++];
+    size_t index = describe->out->configs_count++;
+    struct kafka_describe_configs_response_config *config = &describe->out->configs[index];
+    const struct kafka_describe_configs_response_config *previous =
+        describe->previous && index < describe->previous->configs_count
+            ? &describe->previous->configs[index]
+            : config;
     kafka_describe_configs_response_config_init(config);
-    config->name = copy_text(describe, entry->name);
-    config->value = entry->sensitive ? SLICE_NULL : copy_text(describe, entry->value);
+    config->name = copy_text(describe, entry->name, previous->name);
+    config->value =
+        entry->sensitive ? SLICE_NULL : copy_text(describe, entry->value, previous->value);
     config->read_only = entry->read_only;
     config->config_source = (int8_t)entry->source;
     config->is_sensitive = entry->sensitive;
     config->config_type = type_code(entry->type);
     if (describe->asked->include_synonyms)
-        synonyms_add(describe, entry, config);
+        synonyms_add(describe, entry, previous, config);
     if (describe->asked->include_documentation)
-        config->documentation = copy_text(describe, entry->doc);
-    describe->failed |= !config->name.data;
+        config->documentation = copy_text(describe, entry->doc, previous->documentation);
 }
 
 static void each(struct describe *describe, const struct broker_topic *topic, config_entry_fn fn)
@@ -113,14 +132,21 @@ static void each(struct describe *describe, const struct broker_topic *topic, co
 
 static void entries_fill(struct describe *describe, const struct broker_topic *topic)
 {
+    const struct budget *budget = reactor_budget(core_reactor(describe->request->core));
+    size_t size = sizeof(*describe->out->configs);
     describe->capacity = 0;
     each(describe, topic, entry_count);
-    describe->out->configs = arena_alloc_array(&describe->request->arena, describe->capacity,
-                                               sizeof(*describe->out->configs));
-    if (describe->out->configs)
-        each(describe, topic, entry_add);
-    else
-        describe->failed = true;
+    /* Topics have about equally many settings, so one shows whether all of them can fit. */
+    describe->failed =
+        topic && describe->whole_count * describe->capacity > budget->size_max / size;
+    if (describe->failed)
+        return;
+    describe->out->configs = kafka_request_alloc(describe->request, describe->capacity, size);
+    describe->failed = describe->is_rejected = !describe->out->configs;
+    if (describe->failed)
+        return;
+    each(describe, topic, entry_add);
+    describe->previous = describe->out;
 }
 
 static void resource_refuse(struct kafka_describe_configs_response_result *out, int16_t code,
@@ -195,6 +221,16 @@ static void resource_describe(struct describe *describe)
         entries_fill(describe, NULL);
 }
 
+/* Encoding does not ask the budget, so the room for a large response is reserved before. */
+static bool output_reserve(struct kafka_request *request,
+                           const struct kafka_describe_configs_response *response)
+{
+    struct wire_writer w;
+    wire_writer_init_counting(&w);
+    kafka_describe_configs_response_codec.encode(response, request->version, &w);
+    return w.size <= BUDGET_SMALL_SIZE || kafka_request_charge(request, w.size);
+}
+
 void kafka_describe_configs_handle(struct kafka_request *request)
 {
     struct kafka_describe_configs_request asked;
@@ -208,13 +244,18 @@ void kafka_describe_configs_handle(struct kafka_request *request)
         return;
     response.results_count = asked.resources_count;
     struct describe describe = {.request = request, .asked = &asked};
+    for (size_t i = 0; i < asked.resources_count; i++)
+        describe.whole_count += asked.resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
+                                asked.resources[i].configuration_keys_count == 0;
     for (size_t i = 0; i < asked.resources_count && !describe.failed; i++) {
         describe.resource = &asked.resources[i];
         describe.out = &response.results[i];
         kafka_describe_configs_response_result_init(describe.out);
         resource_describe(&describe);
     }
-    if (describe.failed)
+    if (describe.is_rejected)
+        return;
+    if (describe.failed || !output_reserve(request, &response))
         kafka_request_reject_memory(request);
     else
         kafka_request_answer(request, &kafka_describe_configs_response_codec, &response);

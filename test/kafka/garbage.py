@@ -380,5 +380,36 @@ class GarbageTest(case.ServerCase):
         self.assertTrue(case.eventually(lambda: self.server.open_files() < 500, DEADLINE_S))
 
 
+class SettingsTest(case.ServerCase):
+    """Responses that list the settings of many topics stay within the memory budget."""
+
+    memory = f"{MEMORY_MIB}mib"
+
+    def tearDown(self):
+        self.assertTrue(self.server.is_alive())
+        if not case.leatd.SANITIZER:
+            self.assertLess(self.server.rss_peak_bytes(), RSS_MAX_BYTES)
+
+    def test_settings_of_many_topics(self):
+        """A description that exceeds the budget is refused, and a smaller one is answered."""
+        topic = self.make_topic()
+
+        def describe(count):
+            resource = b"\2" + flex.string(topic) + b"\0" + flex.TAGS
+            with flex.Client(self.server.port, timeout_s=DEADLINE_S) as client:
+                client.ask(32, 4, flex.array([resource] * count) + b"\1\0" + flex.TAGS)
+        with self.assertRaises((ConnectionError, raw.Closed)):
+            describe(100000)
+        describe(2000)
+
+    def test_many_topics_to_validate(self):
+        """The settings in a CreateTopics response count too."""
+        topics = [flex.string(f"t{i}") + struct.pack(">ih", 1, 1) + b"\1\1" + flex.TAGS
+                  for i in range(50000)]
+        with (flex.Client(self.server.port, timeout_s=DEADLINE_S) as client,
+              contextlib.suppress(ConnectionError, raw.Closed)):
+            client.ask(19, 5, flex.array(topics) + struct.pack(">i?", 0, True) + flex.TAGS)
+
+
 if __name__ == "__main__":
     unittest.main()
