@@ -172,6 +172,12 @@ enum err conf_complain(struct diag *diag, const struct conf_place *place, const 
 
 /* --- files ------------------------------------------------------------------------------------ */
 
+/* The value of an environment variable may be a secret, so messages do not quote any of it. */
+static struct slice shown(const struct parser *parser, struct slice text)
+{
+    return parser->variable ? SLICE_LITERAL("...") : text;
+}
+
 static enum err complain_here(struct parser *parser, const char *words)
 {
     struct conf_place place = conf_cursor_place(parser->cursor);
@@ -180,6 +186,8 @@ static enum err complain_here(struct parser *parser, const char *words)
         return conf_complain(parser->diag, &place, "%s, but the input ends", words);
     if (byte == '\n')
         return conf_complain(parser->diag, &place, "%s, but the line ends", words);
+    if (parser->variable)
+        return conf_complain(parser->diag, &place, "%s", words);
     if (isprint(byte))
         return conf_complain(parser->diag, &place, "%s, not '%c'", words, byte);
     return conf_complain(parser->diag, &place, "%s, not byte 0x%02x", words, byte);
@@ -239,7 +247,8 @@ static enum err parse_include(struct parser *parser)
         return ERR_NO_MEMORY;
     for (struct conf_cursor *open = parser->cursor; open; open = open->outer)
         if (strcmp(open->file, file) == 0)
-            return conf_complain(parser->diag, &place, "'%s' includes itself", file);
+            return conf_complain(parser->diag, &place, "'%s' includes itself",
+                                 (const char *)shown(parser, resolved).data);
     if (parser->include_depth >= CONF_INCLUDE_DEPTH_MAX || parser->file_count >= CONF_FILES_MAX)
         return conf_complain(parser->diag, &place, "too many includes (limits: depth %d, total %d)",
                              CONF_INCLUDE_DEPTH_MAX, CONF_FILES_MAX);
@@ -249,7 +258,8 @@ static enum err parse_include(struct parser *parser)
     parser->include_depth--;
     if (err != ERR_INVALID && err != ERR_OK) {
         struct diag why = *parser->diag;
-        conf_complain(parser->diag, &place, "cannot include %s", why.text);
+        conf_complain(parser->diag, &place, "cannot include %s",
+                      parser->variable ? "the file" : why.text);
     }
     return err;
 }
@@ -278,6 +288,7 @@ static enum err parse_key(struct parser *parser, struct slice *out)
 static enum err skip_separator(struct parser *parser, const struct conf_pair *pair)
 {
     struct conf_cursor *cursor = parser->cursor;
+    struct slice key = shown(parser, pair->key);
     conf_cursor_skip_spaces(cursor);
     int byte = conf_cursor_peek(cursor);
     if (byte == '=' || byte == ':') {
@@ -286,7 +297,7 @@ static enum err skip_separator(struct parser *parser, const struct conf_pair *pa
             return conf_complain(
                 parser->diag, &pair->place,
                 "'%.*s://' is not a key (a ',' within a value needs quotes around it)",
-                (int)MIN(pair->key.size, (size_t)KEY_SHOWN), (const char *)pair->key.data);
+                (int)MIN(key.size, (size_t)KEY_SHOWN), (const char *)key.data);
         conf_cursor_skip_spaces(cursor);
         byte = conf_cursor_peek(cursor);
     }
@@ -298,8 +309,7 @@ static enum err skip_separator(struct parser *parser, const struct conf_pair *pa
         return conf_complain(parser->diag, &pair->place,
                              "the key '%.*s' has no value on its line (write \"\" for an "
                              "empty value; a ',' within a value needs quotes around it)",
-                             (int)MIN(pair->key.size, (size_t)KEY_SHOWN),
-                             (const char *)pair->key.data);
+                             (int)MIN(key.size, (size_t)KEY_SHOWN), (const char *)key.data);
     return ERR_OK;
 }
 
@@ -450,6 +460,10 @@ static enum err parse_variable_env(struct parser *parser, const char *name, stru
     struct conf_place place = out->place;
     const struct conf_source *source = parser->source;
     const char *text = source->env ? source->env(source->arg, name) : NULL;
+    if (!text && parser->variable)
+        return conf_complain(parser->diag, &place,
+                             "the value refers to a variable that is not set (a text that starts "
+                             "with '$' needs quotes around it, within the value)");
     if (!text)
         return conf_complain(parser->diag, &place,
                              "variable '%s' is not set in the file or the environment", name);
@@ -514,10 +528,14 @@ static enum err parse_word(struct parser *parser, struct conf_value *out)
         return ERR_OK;
     if (first == '$')
         return parse_variable(parser, word, out);
-    if (!conf_scalar_classify(word, out))
-        return conf_complain(parser->diag, &out->place, "the number %s is out of range",
-                             (const char *)word.data);
-    return ERR_OK;
+    if (conf_scalar_classify(word, out))
+        return ERR_OK;
+    if (parser->variable)
+        return conf_complain(parser->diag, &out->place,
+                             "the number is out of range (a text of digits needs quotes around "
+                             "it, within the value)");
+    return conf_complain(parser->diag, &out->place, "the number %s is out of range",
+                         (const char *)word.data);
 }
 
 static enum err parse_value(struct parser *parser, struct conf_value *out)

@@ -215,6 +215,28 @@ static void test_bad_variables(void **state)
     assert_complains(fixture, "k: $x\nx: 1", "variable 'x' is not set");
 }
 
+static void test_errors_do_not_quote_the_environment(void **state)
+{
+    struct fixture *fixture = *state;
+    static const char *const values[] = {"77777777777777777777777",
+                                         "$777",
+                                         "a 777",
+                                         "{777\n}",
+                                         "{777://a}",
+                                         "[$777]",
+                                         "\"\\7\"",
+                                         "{include 777}"};
+    for (size_t i = 0; i < COUNT_OF(values); i++) {
+        const struct fake_file env[] = {{"KEY", values[i]}, {NULL, NULL}};
+        fixture->variables = env;
+        assert_int_not_equal(parse(fixture, "k: $KEY"), ERR_OK);
+        const char *words = strchr(fixture->diag.text, ' ');
+        if (!strstr(fixture->diag.text, "$KEY:") || strchr(words, '7'))
+            fail_msg("%s: %s", values[i], fixture->diag.text);
+    }
+    fixture->variables = NULL;
+}
+
 static void test_bcrypt_hashes_are_strings(void **state)
 {
     assert_text(*state, "k: $2a$11$ooo.AB/x", "$2a$11$ooo.AB/x");
@@ -359,6 +381,7 @@ int main(void)
         TEST(test_places),
         TEST(test_variables_come_from_the_nearest_map),
         TEST(test_bad_variables),
+        TEST(test_errors_do_not_quote_the_environment),
         TEST(test_bcrypt_hashes_are_strings),
         TEST(test_includes),
         TEST(test_includes_are_bounded),
