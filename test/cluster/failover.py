@@ -26,7 +26,7 @@ SETTINGS = ("transaction.state.log.num.partitions=1\ntransaction.state.log.min.i
             "offsets.topic.replication.factor=1\n")
 COPY = "SELECT id, shop FROM orders WHERE id % 3 > 0"
 SUMS = "SELECT shop, count(*) AS n, sum(id) AS total FROM orders GROUP BY shop"
-TOPIC_AUTHORIZATION_FAILED, EXISTS = 29, 36
+TOPIC_AUTHORIZATION_FAILED, EXISTS, INELIGIBLE_REPLICA = 29, 36, 107
 
 
 def order(number):
@@ -89,6 +89,7 @@ class Elections(queries.Controllers):
 
     def __init__(self):
         self.ids = {}         # topic name: id
+        self.triggers = {}    # topic name: a function to call when it is created
         self.partitions = {}  # (topic id, index): the fields of its record
         super().__init__()
 
@@ -109,8 +110,10 @@ class Elections(queries.Controllers):
                                           resource_name=topic["name"], **each))
         for i, replicas in enumerate(places):
             self.partitions[topic_id, i] = fields = {"partition_epoch": -1}
-            self.change(fields, topic_id=topic_id, partition_id=i, replicas=replicas, isr=replicas,
-                        leader=replicas[0], leader_epoch=0, directories=[bytes(16)] * len(replicas))
+            isr = [node for node in replicas if not self.brokers[node][1]]
+            self.change(fields, topic_id=topic_id, partition_id=i, replicas=replicas, isr=isr,
+                        leader=isr[0], leader_epoch=0, directories=[bytes(16)] * len(replicas))
+        self.triggers.pop(topic["name"], lambda: None)()
         return 0
 
     def on_deletetopics(self, request):
@@ -123,7 +126,10 @@ class Elections(queries.Controllers):
         fields = self.partitions.get((topic_id, asked["partition_index"]), {})
         if fields.get("leader") != node or fields["partition_epoch"] != asked["partition_epoch"]:
             return {"partition_index": asked["partition_index"], "error_code": 95}
-        self.change(fields, isr=[each["broker_id"] for each in asked["new_isr_with_epochs"]])
+        isr = [each["broker_id"] for each in asked["new_isr_with_epochs"]]
+        if any(self.brokers[each][1] for each in isr):
+            return {"partition_index": asked["partition_index"], "error_code": INELIGIBLE_REPLICA}
+        self.change(fields, isr=isr)
         return {"partition_index": asked["partition_index"], "leader_id": node, **{
             key: fields[key] for key in ("leader_epoch", "isr", "partition_epoch")}}
 
@@ -140,6 +146,10 @@ class Elections(queries.Controllers):
         with self.changed:
             assert self.changed.wait_for(
                 lambda: all(node in fields["isr"] for fields in chosen()), WAIT_S), chosen()
+            for other in set(self.brokers) - {node} if is_alone else ():
+                self.brokers[other][1] = True  # until its next heartbeat
+                self.append(controller.record(17, "broker_registration_change", 3, fenced=1,
+                                              broker_id=other, broker_epoch=self.brokers[other][0]))
             for fields in chosen():
                 self.change(fields, leader=node, isr=[node] if is_alone else fields["isr"],
                             leader_epoch=fields["leader_epoch"] + (fields["leader"] != node))
@@ -266,6 +276,15 @@ class FailoverTest(QueryCase):
         self.write(members[0], 25)
         self.until(lambda: self.ask(members[0], "SELECT since, n FROM coarse ORDER BY 1").rows,
                    lambda rows: rows == [{"since": START_MS + i, "n": 30} for i in (0, 3000)])
+
+        # The other node completes a statement whose node never learns that the topic exists.
+        self.controller.elect(8)
+        self.controller.triggers["orphan"] = members[0].kill
+        with self.assertRaises(OSError):
+            self.ask(members[0], f"CREATE MATERIALIZED VIEW orphan AS {COPY}")
+        self.controller.elect(8, is_alone=True)
+        self.status(members[1], "orphan", node=8, records_in=self.count)
+        self.assert_equal_to(members[1], "orphan", COPY)
 
     def test_the_queries_of_a_standalone_server_rest_while_it_is_a_member(self):
         member = self.member(7, role="no").start()
