@@ -43,11 +43,11 @@ class LargeTest(continuous.ContinuousCase):
         self.rows("CREATE SOURCE wide (k TEXT, n INTEGER)")
         self.load("wide", ((0, None, f'{{"k":"{hashlib.sha1(b"%d" % n).hexdigest()}","n":{n}}}')
                            for step in (1, 20) for n in range(0, count, step)))
-        self.rows("CREATE MATERIALIZED VIEW twice AS SELECT min(n) AS _key, sum(n) AS s FROM wide "
+        self.rows("CREATE MATERIALIZED VIEW twice AS SELECT min(n) AS n, sum(n) AS s FROM wide "
                   f"GROUP BY k || '{PAD}' HAVING count(*) = 2")
         row = self.finish("twice", count // 20)
         self.assertGreater(row["state_size"], 10 * MEMORY_BYTES if IS_LARGE else count * len(PAD))
-        self.assertEqual(self.rows("SELECT count(*) AS n, sum(s = 2 * _key) AS ok FROM twice"),
+        self.assertEqual(self.rows("SELECT count(*) AS n, sum(s = 2 * n) AS ok FROM twice"),
                          [{"n": count // 20, "ok": count // 20}])
 
     def test_a_backfill_does_not_hold_its_history(self):
