@@ -464,6 +464,12 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
         jetstream_api_refuse(request, &api_error);
         return;
     }
+    if (config->allow_rollup)
+        config->rollup_after_seq =
+            stream->config->allow_rollup ? stream->config->rollup_after_seq : stream->durable_seq;
+    if (config->allow_ttl)
+        config->ttl_after_seq =
+            stream->config->allow_ttl ? stream->config->ttl_after_seq : stream->durable_seq;
     struct change *change = change_new(request, config);
     if (change)
         topic_alter(change, stream->topic);

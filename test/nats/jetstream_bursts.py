@@ -12,6 +12,7 @@ import time
 import unittest
 
 from lib import batch
+from lib import case
 from lib import jetstream
 from lib import raw
 
@@ -266,6 +267,26 @@ class Batches(jetstream.StreamCase):
             self.assertEqual(answer["seq"], last + 1)
             self.assertEqual(client.request("mixed", "", headers).json(),
                              {**answer, "duplicate": True})
+
+    def test_allowing_rollups_and_ttls_does_not_apply_earlier_headers(self):
+        client = self.client()
+        config = {"name": "late", "subjects": ["late.>"]}
+        client.must("STREAM.CREATE.late", config)
+        client.burst([("late.a", "", ()), ("late.b", "", ())])
+        headers = [(b"Nats-Rollup", b"all"), (b"Nats-TTL", b"1s")]
+        records = batch.build([(b"late.a", b"x", headers)], int(time.time() * 1000))
+        self.assertEqual(self.raw().produce("late", 0, records)[0], 0)
+        config.update(allow_rollup_hdrs=True, allow_msg_ttl=True)
+        client.must("STREAM.UPDATE.late", config)
+        client.request("late.b", "", [("Nats-Rollup", "sub")])
+        updated = client.must("STREAM.UPDATE.late", {**config, "description": "again"})
+        self.assertNotIn("leat_rollup_after", updated["config"])
+        self.server.restart(kill=True)
+        client = self.client()
+        client.request("late.c", "", [("Nats-TTL", "1s")])  # would expire after message 3
+        self.assertTrue(case.eventually(
+            lambda: "error" in client.api("STREAM.MSG.GET.late", {"seq": 5}), jetstream.TIMEOUT_S))
+        self.assertEqual([one["seq"] for one in contents(client, "late")[1]], [1, 3, 4])
 
     def test_none_exceeds_the_limit_of_the_topic(self):
         client = self.client()

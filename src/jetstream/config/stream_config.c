@@ -179,19 +179,22 @@ static const struct jetstream_json_field fields[] = {
           OMITS_ZERO),
     FIELD("pedantic", BOOL, "bool", AT(is_pedantic), OMITS_ZERO),
     FIELD("leat_mandate", TEXT, "string", AT(config.run_as), OMITS_ZERO),
+    FIELD("leat_rollup_after", UINT, "uint64", AT(config.rollup_after_seq), OMITS_ZERO),
+    FIELD("leat_ttl_after", UINT, "uint64", AT(config.ttl_after_seq), OMITS_ZERO),
 };
+#define HIDDEN_FIELDS 3 /* the last ones, which are only stored */
 static const struct jetstream_json_object request = {
     .go_name = "StreamConfigRequest",
     .embedded = "StreamConfig",
     .own = 1,
     .fields = fields,
-    .count = COUNT_OF(fields) - 1,
+    .count = COUNT_OF(fields) - HIDDEN_FIELDS,
 };
 /* The form that clients see. */
 static const struct jetstream_json_object shown = {
     .go_name = "StreamConfig",
     .fields = fields,
-    .count = COUNT_OF(fields) - 1,
+    .count = COUNT_OF(fields) - HIDDEN_FIELDS,
 };
 static const struct jetstream_json_object stored = {
     .mode = JETSTREAM_JSON_LENIENT,

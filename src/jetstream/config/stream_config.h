@@ -73,6 +73,10 @@ struct jetstream_stream_config {
     size_t metadata_count;
     /* run-as identity that authorizes the mirror, sources and republish; empty: unrestricted */
     struct slice run_as;
+    /* The last sequence when an update allowed rollups; not shown to clients. Up to it, Nats-Rollup
+     * was an ordinary header, and must remain one when the log is read again. */
+    uint64_t rollup_after_seq;
+    uint64_t ttl_after_seq; /* the same for allow_ttl and Nats-TTL */
 };
 
 /* Server and account limits; 0 and -1 mean no limit. */

@@ -94,7 +94,8 @@ static enum err add_special(struct jetstream_stream *stream,
                             const struct jetstream_stored_message *msg)
 {
     const struct jetstream_publish_headers *headers = msg->headers;
-    if (!stream->config->allow_ttl || headers->is_ttl_invalid)
+    if (!stream->config->allow_ttl || msg->seq <= stream->config->ttl_after_seq ||
+        headers->is_ttl_invalid)
         return ERR_OK;
     if (headers->ttl_s == JETSTREAM_TTL_NEVER)
         return jetstream_limits_set_special(stream, msg->seq, JETSTREAM_SPECIAL_NO_EXPIRY);
@@ -172,7 +173,8 @@ enum err jetstream_stream_add(struct jetstream_stream *stream,
         (void)jetstream_limits_remove(stream, msg->seq);
     else
         jetstream_limits_apply(stream, msg->subject);
-    if (msg->headers->rollup.size > 0 && stream->config->allow_rollup)
+    if (msg->headers->rollup.size > 0 && stream->config->allow_rollup &&
+        msg->seq > stream->config->rollup_after_seq)
         roll_up(stream, msg);
     if (stream->stage == JETSTREAM_STAGE_OPEN &&
         (stream->config->max_age_ns > 0 || msg->headers->ttl_s > 0))
