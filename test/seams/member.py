@@ -9,7 +9,7 @@ from seams import contexts
 
 NODE_ID = 7
 # Subjects cannot be bound to the topics of a cluster; cluster/views.py tests the rest of the view.
-# A member refuses to create continuous queries.
+# Continuous queries need a controller that creates topics; cluster/failover.py tests them.
 WORKLOADS = [each for each in capabilities.ALL
              if not isinstance(each, (capabilities.Subjects, capabilities.ContinuousQueries))]
 
