@@ -204,6 +204,17 @@ class QueriesTest(ContinuousCase):
         self.until("m_pause", records_out=2, dead_letters=1)
         self.assertEqual(self.values("m_pause"), [{"a": 1}, {"a": 2}])
 
+    def test_forms_of_other_dialects_get_the_form_that_works(self):
+        self.make_topic(name="dialect")
+        for select, hint in (
+                ("count(*) FROM dialect WINDOW TUMBLING (SIZE 1 MINUTE)", "FROM TUMBLE("),
+                ("count(*) FROM dialect GROUP BY tumble(_timestamp, 10)", "FROM TUMBLE("),
+                ("1 FROM dialect a JOIN dialect b WITHIN 1 HOUR ON a._key = b._key", "BETWEEN"),
+                ("1 FROM dialect a JOIN dialect FOR SYSTEM_TIME AS OF a._timestamp", "LATEST("),
+                ("_key::int FROM dialect", "CAST("),
+                ("now() FROM dialect", "unixepoch")):
+            self.refused(f"CREATE MATERIALIZED VIEW other AS SELECT {select}", 400, hint)
+
     def test_timestamps_that_the_target_refuses(self):
         self.make_topic(name="times")
         self.make_topic(name="timely")

@@ -1,10 +1,12 @@
 // Reads and writes SQL for the planner, and lets SQLite check it.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdarg.h>
+#include <string.h>
 
 #include "lib/json/json.h"
 #include "service/operator/plan.h"
 #include "service/query/column_names.h"
+#include "service/query/hints.h"
 #include "service/query/table_names.h"
 
 static void no_memory(struct operator_planner *planner)
@@ -232,6 +234,38 @@ static int authorize(void *arg, int action, const char *first, const char *secon
     return query_sandbox_authorize(action, second);
 }
 
+/* Returns the form that replaces one of ksqlDB, Flink or PostgreSQL, or NULL. */
+static const char *hint_for(const char *message)
+{
+    static const char unknown[] = "no such function: ";
+    static const char tumble[] = "Write FROM TUMBLE(topic, time_column, size).";
+    static const char hop[] = "Write FROM HOP(topic, time_column, slide, size).";
+    static const char session[] = "Write FROM SESSION(topic PARTITION BY key, time_column, gap).";
+    static const struct {
+        const char *part, *hint;
+    } hints[] = {
+        {"near \"TUMBLING\"", tumble},
+        {"function: TUMBLE", tumble},
+        {"near \"HOPPING\"", hop},
+        {"function: HOP", hop},
+        {"near \"SESSION\"", session},
+        {"function: SESSION", session},
+        {"near \"WITHIN\"",
+         "Write the span in ON: b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' HOUR."},
+        {"near \"SYSTEM_TIME\"", "To join the newest record of each key, use LATEST(topic)."},
+        {"function: latest_by_offset", "LATEST(topic) has the newest record of each key."},
+        {"near \"ILIKE\"", "LIKE ignores the case of ASCII letters."},
+        {"token: \":\"", "To convert a value, write CAST(value AS type)."},
+    };
+    for (size_t i = 0; i < COUNT_OF(hints); i++)
+        if (strcasestr(message, hints[i].part))
+            return hints[i].hint;
+    if (strncmp(message, unknown, strlen(unknown)) != 0)
+        return NULL;
+    const char *name = message + strlen(unknown);
+    return query_hints_function(slice_make((const uint8_t *)name, strlen(name)));
+}
+
 static void fail(struct operator_planner *planner, int result)
 {
     struct syntax_error *error = planner->select.tokens.error;
@@ -241,8 +275,10 @@ static void fail(struct operator_planner *planner, int result)
     } else if (result == SQLITE_NOMEM) {
         no_memory(planner);
     } else if (result) {
-        OPERATOR_REFUSE(planner, 0, "The query is invalid: %s.",
-                        sqlite3_errmsg(planner->connection.db));
+        const char *message = sqlite3_errmsg(planner->connection.db);
+        const char *hint = hint_for(message);
+        OPERATOR_REFUSE(planner, 0, "The query is invalid: %s.%s%s", message, hint ? " " : "",
+                        hint ? hint : "");
     }
 }
 
