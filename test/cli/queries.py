@@ -97,6 +97,11 @@ class ExampleTest(sql.SqlCase, command.CommandCase):
         case.eventually(lambda: describe()["records_in"] == 50, command.TIMEOUT_S, 0.05)
         self.assertEqual((describe()["records_in"], describe()["dead_letters"]), (50, 0))
         self.assertIn("watermark", self.over_http("query", "why", "revenue").out)
+        self.over_http("sql",
+                       "CREATE MATERIALIZED VIEW free AS SELECT * FROM orders WHERE total < 0")
+        self.assertTrue(case.eventually(
+            lambda: "No record has produced" in self.over_http("query", "why", "free").out,
+            command.TIMEOUT_S, 0.05))
         self.over_http("query", "pause", "revenue")
         self.assertIn("is paused", self.over_http("query", "why", "revenue", code=1).out)
         self.over_http("query", "resume", "revenue")

@@ -71,6 +71,10 @@ static struct summary summary_of(struct continuous_query *query)
                               .watermark_ms = continuous_parallel_watermark(query, false)};
     for (size_t i = 0; i < query->task_count; i++)
         task_add(&summary, &query->tasks[i].status, now);
+    if (!query->plan || !operator_plan_summary(query->plan)->uses_watermark) {
+        summary.watermark_ms = OPERATOR_NO_TIME;
+        summary.behind = NULL;
+    }
     if (query->definition->phase == CONTINUOUS_DROPPING) {
         summary.state = CONTINUOUS_STATE_DROPPING;
         summary.reason = has_problem ? query->problem.text : "The query is being dropped.";
@@ -169,8 +173,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     struct summary summary = summary_of(query);
     int32_t node = continuous_status_node(query, 0);
     bool has_dead = statement->options.on_error == SYNTAX_DEAD_LETTER;
-    bool is_held = query->plan && operator_plan_summary(query->plan)->uses_watermark &&
-                   summary.behind && summary.behind->behind_input < definition->input_count;
+    bool is_held = summary.behind && summary.behind->behind_input < definition->input_count;
     query_rows_add_text(rows, statement->name);
     query_rows_add_text(rows, slice_text(statement->object == SYNTAX_VIEW ? "view" : "sink"));
     query_rows_add_text(rows, statement->text);
