@@ -411,6 +411,8 @@ enum err store_log_append(struct store_log *log, struct store_append *append)
         log_mark_finished(log);
         return ERR_OK;
     }
+    if (err == ERR_BUSY) /* The budget is full, perhaps only with batches that can be dropped. */
+        tail_cache_pressure(log->home, 0);
     if (err == ERR_OK)
         err = admit_new(log, append);
     if (err != ERR_OK)
