@@ -301,6 +301,20 @@ class QueriesTest(ContinuousCase):
         stored = client.must("STREAM.MSG.GET.KV_last", {"last_by_subj": "$KV.last.a"})
         self.assertEqual(json.loads(base64.b64decode(stored["message"]["data"])), {"n": 2})
 
+    def test_streams_that_refuse_rows(self):
+        client = self.nats_client()
+        self.make_topic(name="sized")
+        self.write("sized", [{"s": "x" * size} for size in (12, 13, 1)])
+        small = {"name": "SMALL", "subjects": ["small.*"], "max_msg_size": 20}
+        client.must("STREAM.CREATE.SMALL", small)
+        client.must("STREAM.CREATE.COPY", {"name": "COPY", "mirror": {"name": "SMALL"}})
+        self.refused('CREATE SINK copying INTO "COPY" AS SELECT s FROM sized', 400, "is a mirror")
+        self.rows('CREATE SINK fitting INTO "SMALL" AS SELECT s FROM sized')
+        self.until("fitting", records_out=2, dead_letters=1, state="running")
+        self.assertEqual(self.values("fitting.dead"), [{"s": "x" * 13}])
+        client.must("STREAM.UPDATE.SMALL", {**small, "sealed": True})
+        self.assertIn("is sealed", self.until("fitting", state="paused")["reason"])
+
     def test_windows_over_a_view_close_when_idle(self):
         self.make_topic(2, name="ticks")
         self.rows("CREATE SOURCE ticks (k TEXT, ts INTEGER, WATERMARK FOR ts AS ts - 5)")
@@ -328,6 +342,20 @@ class ManyTest(ContinuousCase):
                       "AS SELECT n FROM shared")
         for number in range(80):
             self.until(f"v{number}", records_out=1, state="running")
+
+
+class FullMemoryTest(ContinuousCase):
+    memory = "32mib"
+
+    def test_commits_make_the_caches_shrink(self):
+        self.make_topic(name="keys")
+        for number in range(30):
+            self.rows(f"CREATE MATERIALIZED VIEW v{number} WITH (on_error = 'skip') "
+                      "AS SELECT k, count(*) AS n FROM keys GROUP BY k")
+        for part in range(3):
+            self.write("keys", [{"k": f"{part}-{n}" + "x" * 300} for n in range(300)])
+        for number in range(30):
+            self.until(f"v{number}", records_in=900, state="running")
 
 
 class CrashTest(ContinuousCase):

@@ -6,6 +6,7 @@
 #include "service/continuous/change.h"
 #include "service/continuous/port.h"
 #include "service/continuous/rights.h"
+#include "service/continuous/task.h"
 #include "service/query/topic.h"
 
 static enum err fail_with_diag(struct continuous_change *change, enum err err)
@@ -313,10 +314,15 @@ static enum err check_target(struct continuous_change *change)
     const struct continuous_topic *target = &change->draft.target;
     const struct broker_topic *topic =
         broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, target->stored);
+    const char *refusal = topic ? continuous_topics_refusal(topic) : NULL;
     if (change->statement.object == SYNTAX_VIEW ||
-        (topic && !topic->internal && !continuous_view_of(change->continuous, topic)))
+        (topic && !refusal && !topic->internal && !continuous_view_of(change->continuous, topic)))
         return ERR_OK;
     change->result.offset = change->statement.target_offset;
+    if (refusal)
+        return continuous_change_fail(change, ERR_INVALID,
+                                      "The stream %s %s, so a query cannot write to it.",
+                                      target->name, refusal);
     return continuous_change_fail(change, ERR_INVALID,
                                   topic ? "The topic %s belongs to a view, and only that writes it."
                                         : "There is no topic, stream or bucket %s.",

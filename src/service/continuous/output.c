@@ -5,6 +5,7 @@
 
 #include "broker/binding.h"
 #include "broker/subject.h"
+#include "jetstream/stream/record.h"
 #include "lib/base/hash.h"
 #include "lib/base/subject.h"
 #include "service/continuous/task.h"
@@ -95,6 +96,7 @@ struct building {
     struct slice bucket;               /* "$KV.NAME." if the target is a bucket */
     struct slice subject;              /* the target's only subject, if that has no wildcard */
     bool needs_keys;
+    int64_t message_size_max; /* of a stream; -1: none */
     uint8_t bucket_memory[BROKER_SUBJECT_BUCKET_SIZE_MAX];
 };
 
@@ -186,6 +188,27 @@ static const char *output_problem(const struct building *building,
     return NULL;
 }
 
+/* Measures the record as the stream will. Errors: ERR_TOO_LARGE, ERR_NO_MEMORY. */
+static enum err message_size_check(struct building *building, const struct build_record *record)
+{
+    const struct jetstream_record_context place = {.topic = building->task->target.topic,
+                                                   .view_prefix = building->place.prefix,
+                                                   .key_prefix = building->bucket};
+    struct build build;
+    struct record stored;
+    struct jetstream_parts parts;
+    build_init(&build, INT32_MAX);
+    enum err err = build_add(&build, record);
+    if (!err)
+        err = record_next(&(struct slice){build.records.data, build.records.size}, &stored);
+    if (!err)
+        err = jetstream_record_read(&place, false, &stored, &building->scratch, &parts);
+    if (!err && parts.header.size + parts.payload.size > (uint64_t)building->message_size_max)
+        err = ERR_TOO_LARGE;
+    build_deinit(&build);
+    return err;
+}
+
 static enum err dead_letter_add(struct building *building, const struct build_record *record)
 {
     struct continuous_task *task = building->task;
@@ -244,6 +267,11 @@ static enum err output_add(struct building *building, const struct operator_outp
             return ERR_NO_MEMORY;
     }
     enum err err = subject_authorize(building, &record);
+    if (!err && building->message_size_max >= 0)
+        err = message_size_check(building, &record);
+    if (err == ERR_TOO_LARGE)
+        return output_reject(building, output->record,
+                             "The row exceeds max_msg_size of the target.");
     if (!err)
         err = record_add(task, &task->target, partition_of(task, output), &record);
     if (err == ERR_TOO_LARGE)
@@ -265,6 +293,7 @@ static void building_init(struct building *building, struct continuous_task *tas
                                             .bound_count = binding ? binding->count : 0},
                                   .needs_keys = !topic->stream_config &&
                                                 strstr(topic->config->cleanup_policy, "compact")};
+    building->message_size_max = continuous_topics_message_size_max(topic);
     if (topic->stream_config)
         building->bucket = broker_subject_bucket(slice_text(task->query->definition->target.name),
                                                  building->bucket_memory);

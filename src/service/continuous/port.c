@@ -90,7 +90,7 @@ static void batch_append(struct continuous_batch *batch, void (*done)(struct bro
 }
 
 /* Frees the batch of a completed append, and reports an error as the task's failure. A stream that
- * refuses a batch may only be full, so that is tried again. */
+ * refuses a batch for another reason than its size may only be full, so that is tried again. */
 static enum err batch_end(struct continuous_batch *batch)
 {
     const struct broker_call *call = &batch->append.local.call;
@@ -98,9 +98,10 @@ static enum err batch_end(struct continuous_batch *batch)
     struct slice name = batch->topic->internal
                             ? SLICE_LITERAL("the state topic")
                             : broker_account_topic_plain(batch->topic->name, memory);
-    bool is_final = !batch->topic->stream_config &&
-                    (call->err == ERR_RECORD_INVALID || call->err == ERR_TIMESTAMP ||
-                     call->err == ERR_TOO_LARGE || call->err == ERR_INVALID);
+    bool is_final =
+        call->err == ERR_TOO_LARGE ||
+        (!batch->topic->stream_config && (call->err == ERR_RECORD_INVALID ||
+                                          call->err == ERR_TIMESTAMP || call->err == ERR_INVALID));
     enum err err = call->err;
     if (err && !batch->task->port.err)
         (void)continuous_task_fail(

@@ -22,6 +22,7 @@
 #define CACHE_SHARE       4 /* the caches of all tasks take about 1/n of the share of SQL */
 #define CACHE_SIZE_MIN    ((size_t)64 << 10)
 #define CONNECTION_SIZE   ((size_t)256 << 10) /* of an open state file, without its cache */
+#define FILES_SHARE       2  /* open state files may take 1/n of the memory budget */
 #define STEP_SHARE        64 /* the steps on all threads read 1/n of the memory budget */
 #define STEP_SIZE_MIN     ((size_t)64 << 10)
 #define STEP_SIZE_MAX     ((size_t)8 << 20)
@@ -310,6 +311,12 @@ static enum err admit(struct continuous_task *task)
 {
     if (task->query->definition->is_paused && list_empty(&task->outbox))
         return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, CONTINUOUS_TASK_PAUSED);
+    /* The halt closes the task's file, which leaves memory for clients and for other tasks. */
+    const struct query_memory *memory = threads_of(task)->host.memory;
+    if (atomic_load(&memory->sqlite) > memory->budget->size_max / FILES_SHARE)
+        return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
+                                    "The running queries use half of the server's memory. Raise "
+                                    "the setting memory, or drop some queries.");
     enum err err = authorize(task);
     return err ? err : continuous_topics_check(task);
 }
@@ -364,6 +371,23 @@ static bool wait_for_step(struct continuous_task *task)
     return false;
 }
 
+/* While memory is full a commit waits, and the steps of other tasks wait for its output to be
+ * released. The timer makes the status say so, until a step has ended. */
+static void stall_watch(struct continuous_task *task)
+{
+    core_timer_set(task->core, &task->timer, core_now_ns(task->core) + SECOND_NS);
+}
+
+static void stall_report(struct continuous_task *task)
+{
+    stall_watch(task);
+    if (!budget_is_full(threads_of(task)->host.memory->budget))
+        return;
+    task->status.state = CONTINUOUS_STATE_RETRYING;
+    diag_set(&task->status.reason, "The server is low on memory.");
+    continuous_status_publish(task->query->continuous->shared);
+}
+
 /* Begins the work of the current stage. Returns true if another stage has been entered instead. */
 static bool stage_begin(struct continuous_task *task)
 {
@@ -388,6 +412,7 @@ static bool stage_begin(struct continuous_task *task)
         look(task);
         return false;
     case CONTINUOUS_STAGE_STEP:
+        stall_watch(task);
         submit(task, continuous_step_run);
         return false;
     case CONTINUOUS_STAGE_COMMIT:
@@ -489,7 +514,10 @@ void continuous_task_wake(struct continuous_task *task)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct continuous_task *task = CONTAINER_OF(timer, struct continuous_task, timer);
-    if (task->stage != CONTINUOUS_STAGE_HALTED || task->must_stop)
+    if (!task->must_stop &&
+        (task->stage == CONTINUOUS_STAGE_STEP || task->stage == CONTINUOUS_STAGE_COMMIT))
+        stall_report(task);
+    else if (task->stage != CONTINUOUS_STAGE_HALTED || task->must_stop)
         advance(task);
     else if (task->halt == CONTINUOUS_HALT_RETRY ||
              (task->halt == CONTINUOUS_HALT_RIGHTS && authorize(task) == ERR_OK))

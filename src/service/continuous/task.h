@@ -201,6 +201,11 @@ NODISCARD enum err continuous_topics_open(struct continuous_task *task);
 void continuous_topics_close(struct continuous_task *task);
 /* Fails the task if a topic is missing. */
 NODISCARD enum err continuous_topics_check(struct continuous_task *task);
+/* Returns a phrase such as "is sealed" if the topic is a stream that takes no rows, or else NULL.
+ */
+const char *continuous_topics_refusal(const struct broker_topic *topic);
+/* Returns the max_msg_size of a stream, or -1 if the topic has none. On any thread. */
+int64_t continuous_topics_message_size_max(const struct broker_topic *topic);
 /* Notes the watermarks of the views that the task reads. Call it before a look. */
 void continuous_topics_follow(struct continuous_task *task);
 /* Wakes the tasks that take their watermark from this task. */

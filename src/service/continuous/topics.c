@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/stream_config.h"
+#include "lib/json/json.h"
 #include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
@@ -119,6 +121,32 @@ void continuous_topics_close(struct continuous_task *task)
     task->caller.principal = NULL;
 }
 
+/* Returns a member of a stream's configuration, or a JSON null. */
+static struct json_token stream_option(const struct broker_topic *topic, const char *name)
+{
+    const struct broker_stream_config *config = topic->stream_config;
+    struct json_token token;
+    return config && json_find(slice_make(config->text, config->size), name, &token)
+               ? token
+               : (struct json_token){.kind = JSON_NULL};
+}
+
+const char *continuous_topics_refusal(const struct broker_topic *topic)
+{
+    if (stream_option(topic, "mirror").kind == JSON_OBJECT)
+        return "is a mirror";
+    if (stream_option(topic, "sealed").kind == JSON_TRUE)
+        return "is sealed";
+    return stream_option(topic, "allow_msg_counter").kind == JSON_TRUE ? "is a counter" : NULL;
+}
+
+int64_t continuous_topics_message_size_max(const struct broker_topic *topic)
+{
+    struct json_token token = stream_option(topic, "max_msg_size");
+    int64_t size;
+    return token.kind == JSON_NUMBER && text_parse_i64(token.raw, &size) ? size : -1;
+}
+
 enum err continuous_topics_check(struct continuous_task *task)
 {
     const struct continuous_definition *definition = task->query->definition;
@@ -133,6 +161,10 @@ enum err continuous_topics_check(struct continuous_task *task)
         return continuous_task_fail(
             task, halt, "The target %s was deleted. The query continues when it is created again.",
             definition->target.name);
+    const char *refusal = continuous_topics_refusal(task->target.topic);
+    if (refusal)
+        return continuous_task_fail(task, halt, "The stream %s %s, so a query cannot write to it.",
+                                    definition->target.name, refusal);
     if (!task->dead.topic && definition->statement.options.on_error == SYNTAX_DEAD_LETTER)
         return continuous_task_fail(task, halt,
                                     "The dead-letter topic was deleted. RESUME creates it again.");
