@@ -231,6 +231,24 @@ enum cli_exit cli_mask_why(struct cli *cli)
     return result || !slice_equal_text(access, "refused") ? result : CLI_FAILED;
 }
 
+/* A rule that matches only some records may name an optional field, so this is not a failure. */
+static void partial_rules_note(struct cli *cli, const struct json_node *response)
+{
+    const struct slice keep = SLICE_LITERAL("=keep");
+    int64_t parsed = json_get_int(response, "records") - json_get_int(response, "omitted");
+    for (const struct json_node *rule = first_of(response, "rules"); rule; rule = rule->next) {
+        struct slice text = json_get_string(rule, "rule");
+        int64_t matched = json_get_int(rule, "matched");
+        bool is_keep = text.size >= keep.size &&
+                       slice_equal(slice_make(text.data + text.size - keep.size, keep.size), keep);
+        if (matched > 0 && matched < parsed && !is_keep)
+            cli_note(cli,
+                     "The rule '%s' matched only %" PRId64 " of %" PRId64 " records. If the field "
+                     "has another name in the others, add a rule for that name.",
+                     cli_string(cli, text), matched, parsed);
+    }
+}
+
 enum cli_exit cli_mask_test(struct cli *cli)
 {
     const struct json_node *response = NULL;
@@ -263,6 +281,8 @@ enum cli_exit cli_mask_test(struct cli *cli)
             unused = cli_string(cli, row->first->text);
     }
     result = cli_doc_print(cli, record);
+    if (!result)
+        partial_rules_note(cli, response);
     if (!result && unused)
         return cli_fail(cli, CLI_FAILED,
                         "check its spelling; a path starts at the top of the value",

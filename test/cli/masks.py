@@ -5,6 +5,9 @@ import json
 import shlex
 import unittest
 
+import confluent_kafka
+
+from lib import case
 from lib import command
 from lib import masked
 
@@ -56,6 +59,16 @@ class MasksTest(masked.MaskedCase):
         self.leat("mask", "delete", "support", code=command.USAGE)
         self.leat("mask", "delete", "support", "--yes")
         self.leat("mask", "delete", "support", "--yes", code=command.NOT_FOUND)
+
+    def test_a_rule_that_misses_a_renamed_field_is_reported(self):
+        self.leat("topic", "create", "renamed")
+        self.addCleanup(self.leat, "topic", "delete", "renamed", "--yes")
+        self.leat("produce", "renamed", '{"pan":"1","pin":"2"}', '{"card":"1","pin":"2"}')
+        self.leat("mask", "create", "renamed", "renamed", "card=null", "pin=null")
+        self.addCleanup(self.leat, "mask", "delete", "renamed", "--yes")
+        notes = self.leat("mask", "test", "renamed").err
+        self.assertIn("'card=null' matched only 1 of 2 records", notes)
+        self.assertNotIn("pin=null", notes)
 
     def test_mistakes(self):
         for args, words in ((["t", "card=last"], "the method must be"),
@@ -112,6 +125,20 @@ class MasksTest(masked.MaskedCase):
         rows = [row for row in json.loads(self.leat("mask", "scan", "--json").out)
                 if row["topic"] == "leaky"]
         self.assertEqual([row["shown_by"] for row in rows], [["loose"]] * 6)
+
+
+class LargeBatchTest(masked.MaskedCase):
+    settings = "memory: 32mib"
+
+    def test_a_batch_that_needs_more_than_all_memory_is_read(self):
+        self.leat("topic", "create", "large")
+        self.mask("large", "card=null")
+        producer = confluent_kafka.Producer(case.connect(self.kafka) | self.login("admin") | {
+            "compression.type": "zstd", "message.max.bytes": 16 << 20})
+        producer.produce("large", json.dumps({"card": "4" * (9 << 20), "n": 1}), partition=0)
+        self.assertEqual(producer.flush(30 * case.SLOWER), 0)
+        found = self.leat("consume", "large", "--exit", "--quiet", user="ana").out
+        self.assertEqual(json.loads(found), {"card": None, "n": 1})
 
 
 if __name__ == "__main__":

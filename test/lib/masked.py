@@ -17,6 +17,8 @@ HASH_KEY = "0123456789abcdef0123456789abcdef"
 class MaskedCase(unittest.TestCase):
     """The password of each user is the user's name."""
 
+    settings = ""
+
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
@@ -26,6 +28,7 @@ class MaskedCase(unittest.TestCase):
         cls.server = leatd.Server(listens=False, config=f"""
             listen: "{cls.nats}"
             http: "{cls.http}"
+            {cls.settings}
             masking {{ hash_key_file: "{cls.folder}/hash.key" }}
             authorization {{ users: [ {{ user: admin, password: admin }}
                                       {{ user: ana, password: ana }} ] }}

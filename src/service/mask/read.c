@@ -11,6 +11,9 @@
 #define RUNNING_MAX     2
 #define BATCH_SIZE_MAX  ((size_t)64 << 20) /* uncompressed; a larger batch is unparsable */
 #define OUTPUT_SIZE_MAX ((size_t)4 << 20)  /* unless the first batch is larger */
+#define PLAIN_SIZE_MIN  ((size_t)16 << 10)
+#define COPY_COUNT      4 /* a run needs about n times the size of the uncompressed batch */
+#define RESERVE_SHARE   4 /* a job reserves at most 1/n of the memory budget */
 #define IDLE_COUNT_MAX  32
 #define REWRITER_NS     UINT64_C(10000000000) /* the idle rewriters are freed at this interval */
 #define WARNING_NS      UINT64_C(60000000000) /* between two warnings about one mask */
@@ -140,7 +143,8 @@ static void job_run(struct core_work *work)
     enum err err = job->rewrite.batches.data ? ERR_OK : input_join(job);
     while (!err) {
         err = mask_rewrite(job->rewriter->rewriter, &job->rewrite);
-        if (err != ERR_CORRUPT && err != ERR_TOO_LARGE)
+        bool is_final = err == ERR_TOO_LARGE && job->rewrite.plain_size_max == BATCH_SIZE_MAX;
+        if (err != ERR_CORRUPT && !is_final)
             break;
         err = batch_omit(job);
     }
@@ -196,10 +200,38 @@ static void job_end(struct mask_job *job, enum err err)
     broker_release(masks->core);
 }
 
+static size_t reserve_size_max(const struct masks *masks)
+{
+    return reactor_budget(core_reactor(masks->core))->size_max / RESERVE_SHARE;
+}
+
+/* The budget might never have room for all that such a job needs. It reserves only a part, so that
+ * its reader can advance, and only one such job runs at a time. */
+static bool is_oversized(const struct mask_job *job)
+{
+    return COPY_COUNT * job->rewrite.plain_size_max > reserve_size_max(job->masks);
+}
+
+static void job_leave(struct mask_job *job)
+{
+    job->masks->running_count--;
+    job->masks->has_oversized &= !is_oversized(job);
+    buf_unref(job->reserve);
+}
+
+/* The uncompressed size of a batch is not known in advance, so the limit doubles until it fits. */
+static void job_grow(struct mask_job *job)
+{
+    job_leave(job);
+    job->rewrite.plain_size_max = MIN(2 * job->rewrite.plain_size_max, BATCH_SIZE_MAX);
+    list_push_front(&job->masks->jobs, &job->node);
+    jobs_start(job->masks);
+}
+
 static void job_finish(struct mask_job *job, enum err err)
 {
     struct masks *masks = job->masks;
-    masks->running_count--;
+    job_leave(job);
     job_end(job, err);
     jobs_start(masks);
 }
@@ -245,6 +277,8 @@ static void job_ran(struct core *core, struct core_work *work)
     struct mask_job *job = CONTAINER_OF(work, struct mask_job, work);
     if (job->err == ERR_AGAIN)
         schema_find(job);
+    else if (job->err == ERR_TOO_LARGE)
+        job_grow(job);
     else
         job_finish(job, job->err);
 }
@@ -252,14 +286,24 @@ static void job_ran(struct core *core, struct core_work *work)
 static void jobs_start(struct masks *masks)
 {
     struct list *node;
-    while (masks->running_count < RUNNING_MAX && (node = list_pop_front(&masks->jobs))) {
+    while (masks->running_count < RUNNING_MAX && (node = list_first(&masks->jobs))) {
         struct mask_job *job = LIST_ENTRY(node, struct mask_job, node);
-        job->rewriter = masks->is_stopping ? NULL : rewriter_take(job);
-        if (!job->rewriter) {
+        if (masks->has_oversized && is_oversized(job))
+            return;
+        list_remove(node);
+        if (!job->rewriter && !masks->is_stopping)
+            job->rewriter = rewriter_take(job);
+        /* Unlike a plain charge, a buffer makes the caches shrink if the budget is short. */
+        size_t size = MIN(COPY_COUNT * job->rewrite.plain_size_max, reserve_size_max(masks));
+        job->reserve = job->rewriter && !masks->is_stopping
+                           ? buf_pool_get(core_buffers(masks->core), size)
+                           : NULL;
+        if (!job->reserve) {
             job_end(job, masks->is_stopping ? ERR_CLOSED : ERR_BUSY);
             continue;
         }
         masks->running_count++;
+        masks->has_oversized |= is_oversized(job);
         job->work = (struct core_work){.run = job_run, .done = job_ran};
         core_work_submit(masks->core, CORE_LANE_BULK, &job->work);
     }
@@ -279,6 +323,7 @@ void mask_read_apply(struct mask_job *job, const struct mask_entry *entry,
                                          .arg = read,
                                          .rule_hits = job->rewrite.rule_hits,
                                          .offset_next = read->offset};
+    job->rewrite.plain_size_max = MAX(MIN(read->store.size, OUTPUT_SIZE_MAX), PLAIN_SIZE_MIN);
     codec_output_init(&job->rewrite.out, BATCH_SIZE_MAX);
     broker_hold(job->masks->core);
     list_push_back(&job->masks->jobs, &job->node);

@@ -290,6 +290,8 @@ static enum err batch_rewrite(struct mask_rewriter *rewriter, const struct mask_
     enum err err = ERR_OK;
     if (!rewrite->is_aborted || !rewrite->is_aborted(rewrite->arg, header)) {
         err = codec_batch_records(outcome->batch, &rewriter->plain, &records);
+        if (!err && records.size > rewriter->plain.size_max)
+            err = ERR_TOO_LARGE;
         if (!err)
             err = batch_check_records(header, records);
         if (!err)
@@ -335,7 +337,8 @@ static enum err outcome_add(const struct mask_rewriter *rewriter, const struct o
 enum err mask_rewrite(struct mask_rewriter *rewriter, struct mask_rewrite *rewrite)
 {
     size_t size_max = MIN(rewrite->out.size_max, INT32_MAX);
-    rewriter->walk.size_max = rewriter->plain.size_max = rewriter->batch.size_max = size_max;
+    rewriter->walk.size_max = rewriter->batch.size_max = size_max;
+    rewriter->plain.size_max = rewrite->plain_size_max ? rewrite->plain_size_max : size_max;
     text_clear(&rewriter->part);
     text_clear(&rewriter->headers);
     text_clear(&rewriter->body);

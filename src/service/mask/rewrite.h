@@ -38,6 +38,7 @@ struct mask_rewrite {
     int64_t offset;          /* earlier records are dropped without being parsed or counted */
     size_t size_max;         /* no further batch is added to out once it would exceed this size */
     struct codec_output out; /* its size_max limits one batch, also while it is uncompressed */
+    size_t plain_size_max;   /* a lower limit on the uncompressed input batch; 0: none */
     /* Given the header of a batch, returns whether its records are dropped without being parsed or
      * counted. May be NULL. */
     bool (*is_aborted)(void *arg, const struct batch_header *header);
@@ -62,6 +63,6 @@ struct mask_rewrite {
  * ERR_AGAIN: provide the wanted schema, and call again.
  * ERR_RECORD_INVALID: the mask stops at unparsable records, and omitted_first is the offset of one.
  * The records before it are in out, in a batch that ends before that offset.
- * ERR_CORRUPT, ERR_TOO_LARGE: the first of batches is damaged, or exceeds out.size_max.
+ * ERR_CORRUPT, ERR_TOO_LARGE: the first of batches is damaged, or exceeds one of the limits.
  * ERR_NO_MEMORY: a temporary failure, which never causes an omission. */
 NODISCARD enum err mask_rewrite(struct mask_rewriter *rewriter, struct mask_rewrite *rewrite);

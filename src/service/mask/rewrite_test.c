@@ -350,6 +350,9 @@ static void runs_end_at_limits_and_damage(void **state)
 
     f.run.is_aborted = NULL;
     f.run.offset = 0;
+    f.run.plain_size_max = 20;
+    assert_int_equal(mask_fixture_run(&f), ERR_TOO_LARGE);
+    f.run.plain_size_max = 0;
     f.run.out.size_max = 20;
     assert_int_equal(mask_fixture_run(&f), ERR_TOO_LARGE);
     f.input.data[size - 3] ^= 1;

@@ -30,6 +30,7 @@ struct masks {
     struct broker_masker masker;
     struct list jobs; /* of struct mask_job, waiting for a worker thread */
     unsigned running_count;
+    bool has_oversized;    /* a running job needs more memory than it has reserved */
     struct list rewriters; /* idle, the most recently used first */
     unsigned rewriter_count;
     struct core_timer rewriter_timer;
@@ -65,7 +66,8 @@ struct mask_job {
     struct idle_rewriter *rewriter;
     struct schemas_reader_find find;
     uint8_t topic_name[BROKER_TOPIC_NAME_SIZE_MAX];
-    uint8_t *input; /* a contiguous copy of the read's chunks, if there are several */
+    uint8_t *input;      /* a contiguous copy of the read's chunks, if there are several */
+    struct buf *reserve; /* never written: it charges the budget for the memory of the run */
     enum err err;
 };
 /* Replaces the records of job->read, which has some, with their masked form. */
