@@ -388,7 +388,7 @@ bool broker_authorizer_denies_read(const struct core *core, const struct broker_
                                        .user = caller->principal->name,
                                        .address = caller->address};
     return !broker_authorizer_is_in_account(account, SECURITY_ACL_TOPIC, &query.name, memory) ||
-           security_acl_denies(set_of(core, account), &query);
+           is_for_brokers(core, &query) || security_acl_denies(set_of(core, account), &query);
 }
 
 bool broker_authorizer_allows_any(const struct core *core, const struct broker_caller *caller,

@@ -11,7 +11,8 @@ extern const struct broker_table_kind broker_authorizer_table;
  * account. memory must hold BROKER_TOPIC_NAME_SIZE_MAX bytes. */
 bool broker_authorizer_is_in_account(struct slice account, enum security_acl_resource resource,
                                      struct slice *name, uint8_t *memory);
-/* Whether an ACL explicitly denies the caller READ on the topic with this stored name. */
+/* Whether an ACL explicitly denies the caller READ on the topic with this stored name, or the topic
+ * is reserved for brokers. */
 bool broker_authorizer_denies_read(const struct core *core, const struct broker_caller *caller,
                                    struct slice topic);
 /* Whether the caller's subject permissions allow the operation; true unless by_subjects is set. */

@@ -80,7 +80,9 @@ static void growth_start(struct kafka_request *request,
     struct growth *state = request->state;
     const struct broker_topic *topic = kafka_topic_find(request, asked->name);
     struct diag diag = {""};
-    grow->out->error_code = kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->name);
+    grow->out->error_code = request->refusal; /* routing.c may have refused the whole request */
+    if (!grow->out->error_code)
+        grow->out->error_code = kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->name);
     if (!grow->out->error_code)
         grow->out->error_code = growth_validate(request, asked, topic, &diag);
     if (!grow->out->error_code && !state->asked.validate_only &&

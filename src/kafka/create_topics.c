@@ -159,7 +159,8 @@ static int16_t assignments_judge(struct kafka_request *request,
 static int16_t topic_judge(struct kafka_request *request,
                            const struct kafka_create_topics_request_topic *asked, struct diag *diag)
 {
-    if (!kafka_account_has(request, SECURITY_ACL_TOPIC, asked->name) ||
+    if (request->refusal || /* routing.c may have refused the whole request */
+        !kafka_account_has(request, SECURITY_ACL_TOPIC, asked->name) ||
         (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_CREATE) &&
          kafka_authorizer_topic(request, SECURITY_ACL_CREATE, asked->name))) {
         diag_set(diag, "Authorization failed.");

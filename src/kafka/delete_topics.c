@@ -44,9 +44,10 @@ static int16_t delete_judge(const struct kafka_request *request,
                         : "Neither topic name nor id were specified.";
         return KAFKA_INVALID_REQUEST;
     }
-    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_DELETE) &&
-        (has_name ? kafka_authorizer_topic(request, SECURITY_ACL_DELETE, asked->name)
-                  : kafka_authorizer_topic_by_id(request, SECURITY_ACL_DELETE, topic))) {
+    if (request->refusal || /* routing.c may have refused the whole request */
+        (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_DELETE) &&
+         (has_name ? kafka_authorizer_topic(request, SECURITY_ACL_DELETE, asked->name)
+                   : kafka_authorizer_topic_by_id(request, SECURITY_ACL_DELETE, topic)))) {
         *words = "Topic authorization failed.";
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     }

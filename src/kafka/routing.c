@@ -7,6 +7,7 @@
 
 #include "broker/cluster.h"
 #include "broker/mask.h"
+#include "broker/query_names.h"
 #include "cluster/call.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
@@ -15,6 +16,9 @@
 #include "kafka/topic.h"
 #include "lib/wire/kafka_alter_configs.h"
 #include "lib/wire/kafka_codecs.h"
+#include "lib/wire/kafka_create_partitions.h"
+#include "lib/wire/kafka_create_topics.h"
+#include "lib/wire/kafka_delete_topics.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 #include "lib/wire/kafka_describe_topic_partitions.h"
@@ -312,6 +316,8 @@ static void route_answer(struct kafka_request *request, int16_t code)
         struct kafka_metadata_request *asked = route->asked;
         asked->allow_auto_topic_creation &=
             broker_settings_now(request->core)->auto_create_topics_enable;
+        for (size_t i = 0; i < asked->topics_count; i++)
+            asked->allow_auto_topic_creation &= !broker_query_names_has(asked->topics[i].name);
     }
     if (request->frame.api->key == KAFKA_API_INIT_PRODUCER_ID) {
         const struct kafka_init_producer_id_request *asked = route->asked;
@@ -354,6 +360,66 @@ static void route_forward(struct kafka_request *request, int16_t code)
         return;
     route->call.done = forwarded;
     cluster_call_forward(cluster_of(request), request->core, &route->call);
+}
+
+static bool deletes_query_topic(const struct route *route)
+{
+    const struct kafka_delete_topics_request *asked = route->asked;
+    bool is_found = false;
+    for (size_t i = 0; i < asked->topic_names_count; i++)
+        is_found |= broker_query_names_has(asked->topic_names[i]);
+    for (size_t i = 0; i < asked->topics_count; i++) {
+        const struct broker_topic *topic = broker_topic_find_id(
+            route->request->core, BROKER_SCOPE_CLUSTER, &asked->topics[i].topic_id);
+        is_found |= broker_query_names_has(asked->topics[i].name) ||
+                    (topic && broker_query_names_has(topic->name));
+    }
+    return is_found;
+}
+
+static bool changes_query_topic(const struct route *route)
+{
+    const struct kafka_create_topics_request *create = route->asked;
+    const struct kafka_create_partitions_request *grow = route->asked;
+    const struct kafka_alter_configs_request *alter = route->asked;
+    const struct kafka_incremental_alter_configs_request *change = route->asked;
+    int16_t key = route->request->frame.api->key;
+    bool is_found = key == KAFKA_API_DELETE_TOPICS && deletes_query_topic(route);
+    for (size_t i = 0; key == KAFKA_API_CREATE_TOPICS && i < create->topics_count; i++)
+        is_found |= broker_query_names_has(create->topics[i].name);
+    for (size_t i = 0; key == KAFKA_API_CREATE_PARTITIONS && i < grow->topics_count; i++)
+        is_found |= broker_query_names_has(grow->topics[i].name);
+    for (size_t i = 0; key == KAFKA_API_ALTER_CONFIGS && i < alter->resources_count; i++)
+        is_found |= alter->resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
+                    broker_query_names_has(alter->resources[i].resource_name);
+    for (size_t i = 0; key == KAFKA_API_INCREMENTAL_ALTER_CONFIGS && i < change->resources_count;
+         i++)
+        is_found |= change->resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
+                    broker_query_names_has(change->resources[i].resource_name);
+    return is_found;
+}
+
+/* The controller does not know that the topics of continuous queries need ClusterAction. If the
+ * request is refused, the API's own handler builds the response and changes nothing. */
+static void forward_unless_refused(struct route *route)
+{
+    struct kafka_request *request = route->request;
+    if (changes_query_topic(route) &&
+        !kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION))
+        request->refusal = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (request->refusal) {
+        kafka_handlers_find(request->frame.api->key)->handle(request);
+        return;
+    }
+    route->call.done = forwarded;
+    cluster_call_forward(cluster_of(request), request->core, &route->call);
+}
+
+static void route_topics(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_decode(request);
+    if (route)
+        forward_unless_refused(route);
 }
 
 /* Counts the resources that are local to this node and the resources that belong to the cluster. */
@@ -433,13 +499,9 @@ static void route_settings(struct kafka_request *request, int16_t code)
     if (!route || is_of_node(route))
         return;
     /* A mask grants access, so it needs the right to change ACLs. The controller does not know. */
-    if (changes_mask(route) && !kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER)) {
+    if (changes_mask(route) && !kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER))
         request->refusal = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-        kafka_handlers_find(request->frame.api->key)->handle(request);
-        return;
-    }
-    route->call.done = forwarded;
-    cluster_call_forward(cluster_of(request), request->core, &route->call);
+    forward_unless_refused(route);
 }
 
 static void route_relay(struct kafka_request *request, int16_t code)
@@ -502,6 +564,7 @@ kafka_routing_features(const struct kafka_request *request)
 #define route_CLOSE      route_close
 #define route_LEAD       route_lead
 #define route_HIDE       route_hide
+#define route_TOPICS     route_topics
 #define route_SETTINGS   route_settings
 
 #define KAFKA_ROUTE(api, kind, code)                                                               \

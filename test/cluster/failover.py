@@ -13,6 +13,7 @@ from member import Member
 
 import queries
 from lib import api
+from lib import browser
 from lib import case
 from lib import controller
 from lib import jetstream
@@ -340,8 +341,57 @@ class FailoverTest(QueryCase):
             return ([each["partitions"][0]["error_code"] for each in fetched]
                     + [each["partition_responses"][0]["error_code"] for each in written])
         self.assertEqual(codes(), [TOPIC_AUTHORIZATION_FAILED] * 4)
+
+        # Nor does a mask. The topic that follows it shows when it has arrived.
+        self.controller.set("leat.mask.all", json.dumps(
+            {"prefix": "_", "rules": ["id=null"], "users": ["ANONYMOUS"]}))
+        with self.controller.changed:
+            self.controller.create({"name": "later", "num_partitions": 1}, False)
+            self.controller.changed.notify_all()
+        self.until(lambda: self.ask(member, "SELECT * FROM later").status, lambda code: code == 200)
+        self.assertEqual(codes(), [TOPIC_AUTHORIZATION_FAILED] * 4)
+        self.assertEqual(self.ask(member, "SELECT * FROM __queries").status, 403)
+
+        # The controller would permit these requests, so they must not reach it.
+        for name in [name for name in self.controller.ids if name.startswith("__queries")]:
+            resources = [{"resource_type": 2, "resource_name": name, "configs": []}]
+            for request, version, fields in (
+                    ("CreateTopics", 7, {"topics": [{"name": "other"}, {"name": name}]}),
+                    ("CreatePartitions", 3, {"topics": [{"name": name, "count": 9}]}),
+                    ("DeleteTopics", 5, {"topic_names": ["orders", name]}),
+                    ("DeleteTopics", 6, {"topics": [{"name": name}]}),
+                    ("DeleteTopics", 6, {"topics": [{"name": None,
+                                                     "topic_id": self.controller.ids[name]}]}),
+                    ("AlterConfigs", 2, {"resources": resources}),
+                    ("IncrementalAlterConfigs", 1, {"resources": resources})):
+                self.assertEqual(browser.error_codes(client.ask(request, version, **fields)),
+                                 {TOPIC_AUTHORIZATION_FAILED}, request)
+        self.assertEqual(self.controller.envelopes, [])
         acl(2, 4, "kafka-cluster", 9)  # ClusterAction
         self.until(codes, lambda found: TOPIC_AUTHORIZATION_FAILED not in found)
+        client.ask("DeleteTopics", 6, topics=[
+            {"name": None, "topic_id": self.controller.ids["__queries"]}])
+        self.assertNotIn("__queries", self.controller.ids)
+
+    def test_definitions_are_not_stored_in_a_topic_that_a_client_has_created(self):
+        member, = self.run_members(self.member(7))
+        client = api.Client(member.port)
+        self.addCleanup(client.close)
+        for name in ("__queries", "wanted"):
+            client.ask("Metadata", 12, topics=[{"name": name}], allow_auto_topic_creation=True)
+        self.controller.wait(lambda node: node.envelopes)
+        self.assertEqual(self.controller.envelopes[0][1]["topics"][0]["name"], "wanted")
+        with self.controller.changed:  # as through a Java broker
+            self.controller.create({"name": "__queries", "num_partitions": 1}, False)
+            self.controller.changed.notify_all()
+        statement = f"CREATE MATERIALIZED VIEW copy AS {COPY}"
+        self.write(member)
+        self.assertIn("must have cleanup.policy=compact", self.ask(member, statement).text)
+        self.assertEqual(self.rows(member, "SELECT * FROM __queries"), [])
+        self.controller.set("cleanup.policy", "compact", topic="__queries")
+        self.controller.set("delete.retention.ms", 315360000000, topic="__queries")
+        self.until(lambda: self.ask(member, statement), lambda answer: not answer.error)
+        self.status(member, "copy", records_in=self.count)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,8 @@
 // node appends its record, reads all that precedes it, and commits only if that contains no
 // definition that it has not applied. The outcome is then taken from the topic, not from the
 // coordinator's response, which may be lost.
+#include <inttypes.h>
+
 #include "cluster/create.h"
 #include "service/continuous/change.h"
 #include "service/continuous/shared.h"
@@ -15,6 +17,7 @@
 #define SHARED_OF(pointer, member) CONTAINER_OF(pointer, struct continuous_shared, proposal.member)
 
 /* A node that has been cut off must still find the tombstones, so they are kept for ten years. */
+#define TOMBSTONE_MS INT64_C(315360000000)
 static const char *const settings[][2] = {{"cleanup.policy", "compact"},
                                           {"delete.retention.ms", "315360000000"},
                                           {"segment.bytes", "16777216"},
@@ -160,8 +163,19 @@ static void attempt(struct core *core, struct core_timer *timer)
     struct continuous_shared *shared = SHARED_OF(timer, timer);
     struct continuous_proposal *proposal = &shared->proposal;
     struct broker_setting_pair *pairs = shared->continuous->change->settings;
+    const struct broker_topic *topic = continuous_shared_topic(shared);
     proposal->is_decided = false;
-    if (continuous_shared_topic(shared)) {
+    /* A client may have created the topic, and then retention would delete the definitions. */
+    if (topic && (strcmp(topic->config->cleanup_policy, "compact") != 0 ||
+                  topic->config->delete_retention_ms < TOMBSTONE_MS)) {
+        diag_set(&shared->continuous->change->diag,
+                 "the topic " CONTINUOUS_TOPIC " must have cleanup.policy=compact and "
+                 "delete.retention.ms=%" PRId64 ". If a client has created it, delete it",
+                 TOMBSTONE_MS);
+        finish(shared, ERR_INVALID);
+        return;
+    }
+    if (topic) {
         continuous_transaction_claim(&proposal->transaction, shared->continuous,
                                      SLICE_LITERAL(CONTINUOUS_TOPIC), claim_done);
         return;
