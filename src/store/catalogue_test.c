@@ -368,7 +368,8 @@ static struct fixture *two_files(uint64_t seed)
         put_new(f, i, 5000);
         turns(f, 3);
     }
-    assert_int_equal(os_fake_size(f->fake, COPY_2, false), FILE_SIZE);
+    assert_int_equal(os_fake_size(f->fake, COPY_2, false),
+                     store_crypt_stored_size(f->os, &COPY_2[1], FILE_SIZE));
     return f;
 }
 

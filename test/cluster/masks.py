@@ -101,6 +101,7 @@ class MasksTest(queries.Case):
 
         self.controller.take_snapshot()
         self.other.restart()
+        self.wait_running(self.other)
         self.assertTrue(case.eventually(lambda: self.selected() == {"card": "****1234"}, WAIT_S))
 
         # ALTER_CONFIGS satisfies the controller, but not a Leat node.
