@@ -247,6 +247,22 @@ class FailoverTest(QueryCase):
         self.until(lambda: list(files.glob("*.db")), lambda paths: len(paths) == 1)
         self.assertEqual([first.stop(), second.stop()], [0, 0])
 
+    def test_a_view_has_its_latest_rows_while_the_definitions_cannot_be_read(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        self.rows(first, f"CREATE MATERIALIZED VIEW sums AS {SUMS}")
+        for _ in range(2):
+            self.write(first)
+            self.status(first, "sums", records_in=self.count)
+        self.controller.elect(7, "__queries")
+        self.controller.elect(8, "sums")
+        self.assert_equal_to(second, "sums", SUMS)
+        self.assertEqual(second.stop(), 0)
+        first.kill()
+        second.start()
+        answer = self.until(lambda: self.ask(second, "SELECT sum(n) AS n FROM sums"),
+                            lambda answer: not answer.error)
+        self.assertEqual(answer.rows, [{"n": self.count}])
+
     def test_statements_at_two_nodes_at_once(self):
         members = self.run_members(self.member(7), self.member(8))
         self.write(members[0])

@@ -70,6 +70,10 @@ void continuous_create_begin(struct continuous_change *change);
 /* If the draft needs a dead-letter topic and has none, has it created. */
 NODISCARD enum err continuous_create_dead_topic(struct continuous_change *change);
 
+/* --- settle.c --- */
+/* Whether the settings of a cluster's topic show that some query has created it. */
+bool continuous_settle_is_marked(const struct broker_topic *topic);
+
 /* --- settle.c: each function leads to continuous_change_end() --- */
 /* Stops the query's tasks, stores the draft or a tombstone, and settles the query. */
 void continuous_settle_store(struct continuous_change *change);

@@ -91,6 +91,10 @@ void continuous_describe(const struct continuous *continuous, const struct broke
     if (view && view->plan) {
         out->fields = operator_plan_fields(view->plan);
         out->is_changing = operator_plan_summary(view->plan)->is_changing;
+    } else if (view || (continuous->shared && !continuous->shared->is_loaded &&
+                        continuous_settle_is_marked(topic))) {
+        /* The plan or the definitions are not loaded, but a view that changes rows is compacted. */
+        out->is_changing = strcmp(topic->config->cleanup_policy, "compact") == 0;
     }
 }
 

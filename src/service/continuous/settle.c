@@ -19,6 +19,7 @@
 #define SETTING(name, value)                                                                       \
     ((struct broker_setting_pair){SLICE_LITERAL(name), SLICE_LITERAL(value)})
 #define NO_LIMIT_MS "9223372036854775807"
+#define MARK_MIN    (INT64_C(1) << 62)
 
 static struct continuous_change *change_of(struct broker_call *call)
 {
@@ -149,7 +150,13 @@ void continuous_settle_store(struct continuous_change *change)
 
 static int64_t mark_of(const struct continuous_topic *topic)
 {
-    return (int64_t)(be64_get(topic->id.bytes) >> 2 | UINT64_C(1) << 62);
+    return (int64_t)(be64_get(topic->id.bytes) >> 2) | MARK_MIN;
+}
+
+bool continuous_settle_is_marked(const struct broker_topic *topic)
+{
+    int64_t mark = topic->config->message_timestamp_before_max_ms;
+    return mark >= MARK_MIN && mark < INT64_MAX;
 }
 
 /* Returns the topic if the query has created it, or else NULL. */
