@@ -14,6 +14,7 @@ from lib import leatd
 from lib import raw
 
 FORMAT = 3
+NEWER = 5  # Format 4 is that of an encrypted directory.
 BLOCK = 4096
 TOPICS = ("first", "second", "last")
 HERE = pathlib.Path(__file__).parent
@@ -95,8 +96,8 @@ class FormatTest(FolderCase):
 
     def test_a_newer_format_is_refused(self):
         server = self.filled(kill=True)
-        (server.data / "format").write_text(f"{FORMAT + 1}\nmore\n", encoding="ascii")
-        words = (f"has data format {FORMAT + 1}", "Use the newer release")
+        (server.data / "format").write_text(f"{NEWER}\nmore\n", encoding="ascii")
+        words = (f"has data format {NEWER}", "Use the newer release")
         before = tree(server.data)
         done = command.run("", "backup", str(server.folder / "copy"), "--data", str(server.data))
         self.assertEqual(done.code, command.FAILED)
@@ -116,13 +117,13 @@ class FormatTest(FolderCase):
                        check=True)
         target = server.folder / "target"
         target.mkdir()
-        (target / "format").write_text(f"{FORMAT + 1}\n", encoding="ascii")
+        (target / "format").write_text(f"{NEWER}\n", encoding="ascii")
         (target / "incomplete-import").touch()
         before = tree(target)
         done = subprocess.run([leatd.BINARY, "import", server.data, "--data", target],
                               capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1)
-        self.assertIn(f"has data format {FORMAT + 1}", done.stdout + done.stderr)
+        self.assertIn(f"has data format {NEWER}", done.stdout + done.stderr)
         self.assertEqual(tree(target), before)
 
     def test_a_damaged_statement_is_refused(self):

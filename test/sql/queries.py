@@ -58,7 +58,9 @@ class QueriesTest(sql.SqlCase):
         self.assertEqual(offset, 7)
         fault(400, "SELECT * FROM order_s", "There is no topic order_s. Did you mean orders?")
         fault(400, "SELECT :a", "The parameter :a has no value.")
-        fault(400, "DROP TABLE orders",
+        fault(400, "DROP TABLE orders", "Syntax error: expected SOURCE, MATERIALIZED VIEW or SINK. "
+              "Topics themselves are read-only.")
+        fault(400, "DELETE FROM orders",
               "Queries are read-only: they must begin with SELECT, WITH or VALUES.")
         for body in ("", "[]", '{"sql": 5}', '{"sql": "SELECT 1"', '{"SQL": "SELECT 1"}'):
             self.assertEqual(self.post(body).status, 400, body)
