@@ -47,7 +47,7 @@ static enum err credential_fetch(const struct server_encryption *encryption, con
     text_init(&path);
     text_add_format(&path, "%s/%s", encryption->credentials_dir, name);
     enum err err =
-        path.failed ? ERR_NO_MEMORY : file_fetch(encryption->options->os, path.data, out, diag);
+        path.failed ? ERR_NO_MEMORY : file_fetch(encryption->options.os, path.data, out, diag);
     text_deinit(&path);
     return err;
 }
@@ -79,7 +79,7 @@ static enum err key_fetch(const struct server_encryption *encryption,
         return ERR_OK;
     }
     if (source->kind == SERVER_KEY_FILE)
-        err = file_fetch(encryption->options->os, source->text, &contents, diag);
+        err = file_fetch(encryption->options.os, source->text, &contents, diag);
     else if (source->kind == SERVER_KEY_CREDENTIAL)
         err = credential_fetch(encryption, source->text, &contents, diag);
     else
@@ -110,7 +110,7 @@ static enum err store_verify(void *arg, struct os *os, struct diag *diag)
 static struct keys *keys_fetch(const struct server_encryption *encryption,
                                const struct server_settings *settings, struct diag *diag)
 {
-    const struct server_options *options = encryption->options;
+    const struct server_options *options = &encryption->options;
     struct keys *keys = OPENSSL_zalloc(sizeof(*keys));
     diag_set(diag, "cannot read the master key: %s", err_text(ERR_NO_MEMORY));
     if (!keys)
@@ -142,7 +142,7 @@ static struct keys *keys_fetch(const struct server_encryption *encryption,
 enum err server_encryption_open(const struct server_encryption *encryption,
                                 struct store_crypt **out, struct diag *diag)
 {
-    struct keys *keys = keys_fetch(encryption, encryption->options->settings, diag);
+    struct keys *keys = keys_fetch(encryption, encryption->options.settings, diag);
     enum err err = keys ? store_crypt_dir_open(&keys->dir, out, diag) : ERR_ACCESS;
     keys_free(keys);
     return err;
@@ -150,7 +150,7 @@ enum err server_encryption_open(const struct server_encryption *encryption,
 
 enum err server_encryption_decrypt(const struct server_encryption *encryption, struct diag *diag)
 {
-    struct keys *keys = keys_fetch(encryption, encryption->options->settings, diag);
+    struct keys *keys = keys_fetch(encryption, encryption->options.settings, diag);
     enum err err = keys ? store_crypt_dir_decrypt(&keys->dir, diag) : ERR_ACCESS;
     keys_free(keys);
     return err;
@@ -164,7 +164,7 @@ void server_encryption_reload(const struct server_encryption *encryption,
         return;
     struct keys *keys = keys_fetch(encryption, settings, &diag);
     if (!keys || store_crypt_dir_rotate(&keys->dir, &diag) != ERR_OK)
-        log_error(encryption->options->logger, "server",
+        log_error(encryption->options.logger, "server",
                   "the next start would fail with the reloaded master key: %s", diag.text);
     keys_free(keys);
 }
@@ -173,12 +173,11 @@ enum err server_encryption_check(struct os *os, const struct server_settings *se
                                  struct diag *diag)
 {
     struct server_settings files = {.encryption = settings->encryption};
-    const struct server_options options = {.os = os};
     if (files.encryption.key.kind != SERVER_KEY_FILE)
         files.encryption.key = (struct server_key_source){0};
     if (files.encryption.previous.kind != SERVER_KEY_FILE)
         files.encryption.previous = (struct server_key_source){0};
-    struct keys *keys = keys_fetch(&(struct server_encryption){.options = &options}, &files, diag);
+    struct keys *keys = keys_fetch(&(struct server_encryption){.options.os = os}, &files, diag);
     enum err err = keys ? ERR_OK : ERR_ACCESS;
     keys_free(keys);
     return err;

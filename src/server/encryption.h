@@ -5,9 +5,9 @@
 #include "server/server.h"
 #include "store/crypt/crypt.h"
 
-/* All functions block. options->os is the table without encryption. */
+/* All functions block. options.os is the table without encryption. */
 struct server_encryption {
-    const struct server_options *options;
+    struct server_options options;
     const char *credentials_dir; /* systemd's CREDENTIALS_DIRECTORY; may be NULL */
 };
 

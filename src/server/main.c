@@ -27,8 +27,8 @@
 #define OPEN_FILES_WANTED 1048576
 
 struct program {
-    struct server_encryption encryption; /* valid while the server runs */
-    struct store_crypt *crypt;           /* NULL if the data is not encrypted */
+    struct server_encryption encryption;
+    struct store_crypt *crypt; /* NULL if the data is not encrypted */
     struct os *os;
     struct logger logger;
     struct monitor_log_ring *recent; /* NULL: out of memory */
@@ -340,7 +340,7 @@ static int serve_from(struct program *program, struct os *os,
         .reopen = reopen,
         .arg = program,
     };
-    program->encryption = (struct server_encryption){&options, getenv("CREDENTIALS_DIRECTORY")};
+    program->encryption = (struct server_encryption){options, getenv("CREDENTIALS_DIRECTORY")};
     if (settings->act == SERVER_ACT_DECRYPT)
         return decrypt(program, &options);
     if (open_with_key(program, &options, &server, &diag) != ERR_OK) {

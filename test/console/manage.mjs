@@ -34,7 +34,7 @@ const forgive = (status) =>
 async function post(path, body) {
   const Authorization = `Basic ${Buffer.from('admin:pä:ss').toString('base64')}`
   const headers = { Authorization, 'Content-Type': 'application/json' }
-  const answer = await fetch(url + path, { method: 'POST', body, headers })
+  const answer = await globalThis.fetch(url + path, { method: 'POST', body, headers })
   assert.equal(answer.status, 200, await answer.text())
 }
 
