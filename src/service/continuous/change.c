@@ -315,6 +315,7 @@ static enum err check_server(struct continuous_change *change)
 static enum err look_up(struct continuous_change *change, struct continuous_topic *out_name)
 {
     bool is_source = change->statement.object == SYNTAX_SOURCE;
+    *out_name = (struct continuous_topic){0};
     enum err err = continuous_change_name(change, change->statement.name, out_name);
     if (err)
         return err;

@@ -298,7 +298,8 @@ void continuous_port_look(struct continuous_task *task)
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        const struct continuous_partition *partition = &task->partitions[i % task->partition_count];
+        const struct continuous_partition *partition =
+            &task->partitions[i < task->partition_count ? i : i - task->partition_count];
         looks->list[i] = (struct broker_routed_call){.topic = partition->input->source.topic,
                                                      .partition = (int32_t)partition->index,
                                                      .is_committed = i < task->partition_count,

@@ -212,7 +212,7 @@ static enum err batches_apply(struct continuous_task *task, const struct query_b
         const struct query_batch *batch = &batches->list[i];
         struct slice rest = slice_make(batch->bytes.data + BATCH_HEADER_SIZE,
                                        batch->bytes.size - BATCH_HEADER_SIZE);
-        struct record record;
+        struct record record = {0};
         while (rest.size > 0 && !err) {
             err = damage_fail(task, query_skim_record(&rest, &record));
             if (!err && batch->header.base_offset + record.offset_delta >= task->restore_offset)

@@ -410,7 +410,9 @@ void continuous_settle(struct continuous_change *change)
     query->problem.text[0] = 0;
     if (query->definition->statement.object == SYNTAX_SOURCE) {
         continuous_change_end(change);
-    } else if (continuous_threads_start(&continuous->threads, continuous->options.query)) {
+        return;
+    }
+    if (continuous_threads_start(&continuous->threads, continuous->options.query)) {
         postpone(change, ERR_NO_MEMORY, "No thread can be started for the query");
     } else if (phase == CONTINUOUS_DROPPING) {
         drop_next(change);

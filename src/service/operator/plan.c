@@ -275,17 +275,16 @@ static void lags_set(struct operator_planner *planner)
                                planner, item = operator_plan_unalias(planner, item, &alias_at));
         if (operator_plan_is(planner, item.end - 1, "*"))
             break;
-        if (at && plan->size_ms && operator_plan_is_named(planner, at, "window_end"))
-            plan->columns[i].lag_ms = 0;
-        else if (at && plan->size_ms && plan->kind != OPERATOR_SESSIONS &&
-                 operator_plan_is_named(planner, at, "window_start"))
+        if (at && plan->size_ms && plan->kind != OPERATOR_SESSIONS &&
+            operator_plan_is_named(planner, at, "window_start"))
             plan->columns[i].lag_ms = plan->size_ms - 1;
-        else if (at && is_rowwise &&
-                 operator_plan_column(source, operator_plan_name(planner, at)) ==
-                     source->time_column &&
-                 (at == item.begin ||
-                  syntax_token_alike(planner->list[item.begin].text,
-                                     planner->list[planner->stream->alias_at].text)))
+        else if ((at && plan->size_ms && operator_plan_is_named(planner, at, "window_end")) ||
+                 (at && is_rowwise &&
+                  operator_plan_column(source, operator_plan_name(planner, at)) ==
+                      source->time_column &&
+                  (at == item.begin ||
+                   syntax_token_alike(planner->list[item.begin].text,
+                                      planner->list[planner->stream->alias_at].text))))
             plan->columns[i].lag_ms = 0;
     }
 }

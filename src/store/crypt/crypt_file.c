@@ -110,6 +110,7 @@ struct change {
     const struct store_crypt_file *file;
     uint64_t file_size;
     const struct iovec *part; /* has the next byte to write */
+    const struct iovec *part_last;
     size_t part_used;
 };
 
@@ -131,6 +132,7 @@ static void change_end(const struct change *change)
 static struct slice source_take(struct change *change, size_t size)
 {
     while (change->part_used == change->part->iov_len) {
+        CHECK(change->part != change->part_last);
         change->part++;
         change->part_used = 0;
     }
@@ -228,9 +230,9 @@ static int gap_clear(struct change *change, uint64_t gap_end)
     uint64_t size = change->file_size;
     if (gap_end <= size || change->file->is_uncached)
         return 0;
-    change->part = &part;
+    change->part = change->part_last = &part;
     int error = chunk_write(change, size, MIN(gap_end, block_end(size) + BLOCK));
-    change->part = NULL;
+    change->part = change->part_last = NULL;
     change->part_used = 0;
     return error;
 }
@@ -246,6 +248,7 @@ ssize_t store_crypt_file_write(const struct store_crypt_file *file, const struct
     if (error == 0 && end > offset)
         error = gap_clear(&change, offset);
     change.part = parts;
+    change.part_last = parts + MAX(count, 1) - 1;
     while (error == 0 && at < end) {
         uint64_t stop = MIN(end, at - at % STORE_CRYPT_UNIT + CHUNK_SIZE);
         error = chunk_write(&change, at, stop);
