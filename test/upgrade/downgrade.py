@@ -1,8 +1,9 @@
-"""A released leatd, named by LEAT_RELEASED, refuses an encrypted directory and changes nothing."""
+"""The released leatd in LEAT_RELEASED refuses an encrypted directory, and keeps a plain one."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import subprocess
 import unittest
+import unittest.mock
 
 from lib import leatd
 from seams import encrypted
@@ -27,6 +28,14 @@ class DowngradeTest(encrypted.EncryptedCase):
                 self.assertEqual(server.stop(), 0)
             self.assert_refused(server)
             self.each(server.start(), "check")
+
+    def test_a_plain_directory_keeps_its_queries_and_masks(self):
+        server = self.server().start()
+        self.each(server, "write")
+        self.assertEqual(server.stop(), 0)
+        with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+            self.assertEqual(server.start().stop(), 0)
+        self.each(server.start(), "check", "use", "check")
 
     def test_a_conversion_that_has_begun(self):
         server = self.server().start()
