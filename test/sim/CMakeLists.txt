@@ -4,6 +4,8 @@ target_compile_options(sim_cluster_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOU
 target_link_libraries(sim_cluster_model_test PRIVATE leat_server cmocka)
 add_test(NAME sim_cluster_model_test COMMAND sim_cluster_model_test)
 set_tests_properties(sim_cluster_model_test PROPERTIES TIMEOUT 300 LABELS unit)
-add_test(NAME sim_cluster_model_test_encrypted COMMAND sim_cluster_model_test)
-set_tests_properties(sim_cluster_model_test_encrypted PROPERTIES
-  TIMEOUT 300 LABELS "unit;encrypted" ENVIRONMENT LEAT_TEST_ENCRYPTED=1)
+if(NOT LEAT_SANITIZE STREQUAL "thread")
+  add_test(NAME sim_cluster_model_test_encrypted COMMAND sim_cluster_model_test)
+  set_tests_properties(sim_cluster_model_test_encrypted PROPERTIES
+    TIMEOUT 300 LABELS "unit;encrypted" ENVIRONMENT LEAT_TEST_ENCRYPTED=1)
+endif()

@@ -11,7 +11,6 @@ import shutil
 import signal
 import struct
 import subprocess
-import tempfile
 import threading
 import unittest
 import urllib.request
@@ -22,11 +21,13 @@ from confluent_kafka import admin
 from lib import case
 from lib import exposition
 from lib import jetstream
+from lib import leatd
 from lib import sql
 
 KILLS = int(os.environ.get("LEAT_KILLS", "3"))
 TIMEOUT_S = 60 * case.SLOWER
 QUICK = "commit = '5ms'"
+needs_leat = unittest.skipUnless("LEAT" in os.environ, "ThreadSanitizer's build has no leat")
 
 
 def in_order(rows):
@@ -428,6 +429,7 @@ class CrashTest(ContinuousCase):
             for statement in itertools.cycle(statements):
                 self.sql(statement)
 
+    @needs_leat
     def test_a_backup_has_the_state_but_not_its_files(self):
         self.make_topic(name="counted")
         self.write("counted", [{"k": 1}] * 3)
@@ -453,9 +455,7 @@ class CrashTest(ContinuousCase):
 class EncryptionTest(ContinuousCase):
     @classmethod
     def serve(cls, **options):
-        key = cls.enterClassContext(tempfile.TemporaryDirectory()) + "/master.key"
-        subprocess.run([os.environ["LEAT"], "key", "create", key], check=True, capture_output=True)
-        cls.settings = f'encryption {{ key_file: "{key}" }}'
+        cls.settings = f"encryption {{ {leatd.ENCRYPTION} }}"
         super().serve(**options)
 
     def test_state_files_are_encrypted(self):
@@ -473,6 +473,7 @@ class EncryptionTest(ContinuousCase):
         self.assertEqual(self.rows("SELECT n FROM v"), [{"n": 2}])
 
 
+@needs_leat
 class RightsTest(ContinuousCase):
     user = "admin"
     kafka = ContinuousCase.kafka + """, leat.audit.log: true
