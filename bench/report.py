@@ -97,7 +97,8 @@ def table(pairs: Sequence[Pair]) -> list[str]:
     rest = [[label(pair), peer(pair) or "-", unit, mine, other, ratio]
             for pair in pairs if not is_per_message(pair)
             for _, _, unit, _, other, mine, ratio, _ in results.lines_of(pair)
-            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None]
+            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None
+            or len(pair.row["metrics"]) == 1]
     if rest:
         lines += ["", *results.markdown(["load", "beside", "figure", "Leat", "other", "ratio"], 3,
                                         rest)]
