@@ -344,6 +344,7 @@ static int serve_from(struct program *program, struct os *os,
     if (settings->act == SERVER_ACT_DECRYPT)
         return decrypt(program, &options);
     if (open_with_key(program, &options, &server, &diag) != ERR_OK) {
+        store_crypt_free(program->crypt);
         say_fatal(&options, diag.text);
         return 1;
     }
@@ -359,8 +360,10 @@ static int serve_from(struct program *program, struct os *os,
         say_fatal(&options, server_failure(server));
     if (!is_drained)
         return 1; /* at once: what was not drained is recovered at the next start */
-    if (server_close(server))
+    if (server_close(server)) {
+        store_crypt_free(program->crypt); /* only now has every worker thread ended */
         return has_failed;
+    }
     if (!settings->data)
         server_private_folder_remove(program->os, data_dir);
     os_exit_now(has_failed);
@@ -505,7 +508,6 @@ int main(int argc, char **argv)
         program.settings = &settings;
         program.recent = calloc(1, sizeof(*program.recent));
         status = act(&program, &settings);
-        store_crypt_free(program.crypt);
         free(program.recent);
     } else {
         say_refused(&settings, err, &diag);
