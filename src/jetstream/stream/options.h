@@ -6,6 +6,8 @@
 #include "jetstream/stream/server_limits.h"
 #include "lib/bus/bus.h"
 
+struct cluster;
+
 struct jetstream_options {
     struct reactor *reactor;
     struct bus *bus;             /* must outlive JetStream, like the strings below */
@@ -21,4 +23,8 @@ struct jetstream_options {
     bool has_journal_loss;       /* the last records of any topic may be missing */
     bool is_encrypted;           /* files cannot be mapped into memory */
     struct jetstream_server_limits limits;
+    struct cluster *cluster;  /* NULL unless the node is a member of a cluster */
+    const struct slice *tags; /* server_tags, for placement */
+    size_t tag_count;
+    struct slice unique_tag; /* a stream's nodes must differ in the tag with this prefix */
 };

@@ -72,6 +72,9 @@ struct jetstream {
     struct core *core;
     struct bus *bus;
     struct budget *budget;
+    /* These two are set on core 0 if JetStream is clustered; see jetstream/meta. */
+    struct jetstream_directory *directory;
+    struct jetstream_meta *meta;
     struct list accounts;             /* struct jetstream_account; $G comes first */
     struct jetstream_account *global; /* $G */
     struct core_task account_task;

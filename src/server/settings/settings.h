@@ -142,6 +142,9 @@ struct server_settings {
         int64_t storage_size_max; /* max_file_store; -1: no limit */
         int64_t memory_size_max;  /* max_memory_store */
         struct jetstream_server_limits limits;
+        struct slice *tags; /* server_tags */
+        size_t tag_count;
+        struct slice unique_tag;
     } jetstream;
     struct {
         struct server_key_source key;

@@ -59,9 +59,18 @@ static bool same_websocket(const struct server_settings *a, const struct server_
     return same;
 }
 
+static bool same_tags(const struct server_settings *a, const struct server_settings *b)
+{
+    bool is_same = a->jetstream.tag_count == b->jetstream.tag_count;
+    for (size_t i = 0; is_same && i < a->jetstream.tag_count; i++)
+        is_same = slice_equal(a->jetstream.tags[i], b->jetstream.tags[i]);
+    return is_same;
+}
+
 static bool same_jetstream(const struct server_settings *a, const struct server_settings *b)
 {
     return a->jetstream.is_on == b->jetstream.is_on &&
+           slice_equal(a->jetstream.unique_tag, b->jetstream.unique_tag) &&
            a->jetstream.storage_size_max == b->jetstream.storage_size_max &&
            a->jetstream.memory_size_max == b->jetstream.memory_size_max &&
            memcmp(&a->jetstream.limits, &b->jetstream.limits, sizeof(a->jetstream.limits)) == 0 &&
@@ -121,5 +130,6 @@ void server_settings_changes(const struct server_settings *now, const struct ser
     note(out, same_text(now->ports_file_dir, read->ports_file_dir), "ports_file_dir");
     note(out, slice_equal(now->nats->view_prefix, read->nats->view_prefix), "leat_view");
     note(out, same_jetstream(now, read), "jetstream");
+    note(out, same_tags(now, read), "server_tags");
     note_kafka(now, read, out);
 }

@@ -14,7 +14,6 @@ struct ignored {
 static const struct ignored ignored[] = {
     {"sync", "every acknowledged message is on disk"},
     {"sync_interval", "every acknowledged message is on disk"},
-    {"unique_tag", "there are no other servers"},
     {"extension_hint", "there are no other servers"},
     {"max_outstanding_catchup", "there are no other servers"},
     {"meta_compact", "there are no other servers"},
@@ -68,6 +67,32 @@ static enum err read_domain(struct nats_config *config, const struct conf_value 
                              "'domain' must be a name without spaces, '.', '*' and '>'");
     config->domain = value->text.size > 0 ? arena_copy(&config->arena, value->text) : SLICE_NULL;
     return config->domain.size == value->text.size ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err read_tag(struct server_settings *settings, const char *key,
+                         const struct conf_value *value, struct slice *out, struct diag *diag)
+{
+    if (value->type != CONF_STRING)
+        return conf_complain(diag, &value->place, "a tag in '%s' must be a string", key);
+    *out = arena_copy(&settings->arena, value->text);
+    return out->data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+enum err server_settings_jetstream_tags(struct server_settings *settings,
+                                        const struct conf_value *value, struct diag *diag)
+{
+    const struct conf_item only = {.value = *value};
+    const struct conf_item *first = value->type == CONF_ARRAY ? value->items : &only;
+    size_t count = 0;
+    for (const struct conf_item *item = first; item; item = item->next)
+        count++;
+    struct slice *tags = arena_alloc_array(&settings->arena, count, sizeof(*tags));
+    enum err err = tags ? ERR_OK : ERR_NO_MEMORY;
+    settings->jetstream.tags = tags;
+    settings->jetstream.tag_count = count;
+    for (const struct conf_item *item = first; item && !err; item = item->next)
+        err = read_tag(settings, "server_tags", &item->value, tags++, diag);
+    return err;
 }
 
 #define LIMIT_AT(member) offsetof(struct jetstream_server_limits, member)
@@ -173,6 +198,8 @@ static enum err apply_pair(struct server_settings *settings, const struct conf_p
         return read_size(pair, &settings->jetstream.storage_size_max, diag);
     if (conf_key_equal(pair->key, "domain"))
         return read_domain(settings->nats, value, diag);
+    if (conf_key_equal(pair->key, "unique_tag"))
+        return read_tag(settings, "unique_tag", value, &settings->jetstream.unique_tag, diag);
     if (conf_key_equal(pair->key, "limits"))
         return read_limits(settings, "limits", value, diag);
     enum err err = server_settings_encryption_jetstream(settings, pair, diag);
@@ -282,6 +309,9 @@ void server_settings_jetstream_options(const struct server_settings *settings, s
     options->storage_size_max = settings->jetstream.storage_size_max;
     options->memory_size_max = settings->jetstream.memory_size_max;
     options->limits = settings->jetstream.limits;
+    options->tags = settings->jetstream.tags;
+    options->tag_count = settings->jetstream.tag_count;
+    options->unique_tag = settings->jetstream.unique_tag;
     if (options->data_dir && os->ops->space(os, options->data_dir, &space) == 0)
         options->disk_size = space.total_bytes;
 }

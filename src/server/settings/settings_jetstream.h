@@ -8,6 +8,10 @@
 /* Reads `jetstream: enabled`, `jetstream: false` or `jetstream { ... }`. */
 NODISCARD enum err server_settings_jetstream(struct server_settings *settings,
                                              const struct conf_value *value, struct diag *diag);
+/* Reads server_tags, which is a string or an array of strings. */
+NODISCARD enum err server_settings_jetstream_tags(struct server_settings *settings,
+                                                  const struct conf_value *value,
+                                                  struct diag *diag);
 /* Reads the jetstream key of an account. */
 NODISCARD enum err server_settings_jetstream_account(const struct conf_value *value,
                                                      struct bus_account *out, struct diag *diag);

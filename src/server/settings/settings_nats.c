@@ -397,6 +397,8 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
         return apply_base_path(settings, value, diag);
     if (is_key(pair, "jetstream", NULL))
         return server_settings_jetstream(settings, value, diag);
+    if (is_key(pair, "server_tags", NULL))
+        return server_settings_jetstream_tags(settings, value, diag);
     if (is_key(pair, "store_dir", "storedir"))
         return server_settings_jetstream_store_dir(settings, value, diag);
     if (is_key(pair, "authorization", NULL)) {
