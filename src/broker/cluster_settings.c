@@ -9,6 +9,7 @@
 #include "broker/leader_state.h"
 #include "broker/mask.h"
 #include "cluster/metadata/image.h"
+#include "cluster/replication/throttle.h"
 
 /* The controllers accept some numbers that Leat does not, such as retention.bytes=-2 for "no
  * limit". The nearest valid number is closer to their meaning than a default is. */
@@ -41,10 +42,19 @@ static bool is_topic_default(const struct config_rule *rule)
     return rule->offset == offsetof(struct broker_settings, producer_id_expiration_ms);
 }
 
-/* Whether the setting is a mask, or one that the controllers apply. */
+/* The room cluster/replication applies these settings. */
+static bool is_throttle(struct slice name)
+{
+    return slice_equal_text(name, CLUSTER_THROTTLE_LEADER_RATE) ||
+           slice_equal_text(name, CLUSTER_THROTTLE_FOLLOWER_RATE) ||
+           slice_equal_text(name, CLUSTER_THROTTLE_LEADER_REPLICAS) ||
+           slice_equal_text(name, CLUSTER_THROTTLE_FOLLOWER_REPLICAS);
+}
+
+/* Whether the setting is a mask, a throttle, or one that the controllers apply. */
 static bool is_applied_elsewhere(struct slice name)
 {
-    return broker_mask_setting_name(name).data ||
+    return broker_mask_setting_name(name).data || is_throttle(name) ||
            slice_equal_text(name, "unclean.leader.election.enable");
 }
 
@@ -130,15 +140,6 @@ void broker_cluster_settings_close(struct broker *broker)
 
 /* --- one topic -------------------------------------------------------------------------------- */
 
-/* Whether the setting throttles replication. A standalone node accepts these settings silently,
- * since it has no replicas, but in a cluster they are reported as ignored. */
-static bool is_throttle(const struct kafka_config_record *setting)
-{
-    return setting->value.size > 0 &&
-           (slice_equal_text(setting->name, "leader.replication.throttled.replicas") ||
-            slice_equal_text(setting->name, "follower.replication.throttled.replicas"));
-}
-
 static enum err setting_add(struct topic_settings *settings,
                             const struct kafka_config_record *setting)
 {
@@ -147,8 +148,8 @@ static enum err setting_add(struct topic_settings *settings,
     struct diag diag;
     struct broker_setting_change change = {.name = setting->name,
                                            .value = value_fit(rule, setting->value, buffer)};
-    return is_throttle(setting) ? ERR_UNSUPPORTED
-                                : broker_topic_config_change(settings, &change, &diag);
+    return is_throttle(setting->name) ? ERR_OK
+                                      : broker_topic_config_change(settings, &change, &diag);
 }
 
 struct topic_settings *broker_cluster_settings_of(struct broker *broker,

@@ -195,6 +195,17 @@ static enum err replication_fetched(struct broker_replication *replication,
     return ERR_OK;
 }
 
+static struct cluster_throttle *replication_throttle(struct broker_replication *replication,
+                                                     const struct broker_read *read)
+{
+    const struct cluster_replica *replica = leader_of(replication)->replica;
+    if (!replica->leader_throttle || read->offset >= read->high_watermark)
+        return NULL;
+    const struct cluster_follower_state *follower =
+        cluster_isr_follower(replica->isr, read->replica->id);
+    return follower && !follower->is_in_sync ? replica->leader_throttle : NULL;
+}
+
 /* Decides whether a reader may skip damaged records. If not, a client gets ERR_MOVED, so that it
  * looks up the leader again; the leader is about to change. */
 static enum err replication_damaged(struct broker_replication *replication,
@@ -214,6 +225,7 @@ static const struct broker_replication_ops replication_ops = {
     .closed = replication_closed,
     .hold = replication_hold,
     .fetched = replication_fetched,
+    .throttle = replication_throttle,
     .damaged = replication_damaged,
     .hold_trim = replication_hold_trim,
 };

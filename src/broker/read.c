@@ -6,6 +6,7 @@
 #include "broker/mask.h"
 #include "broker/replication.h"
 #include "broker/state.h"
+#include "cluster/replication/throttle.h"
 #include "lib/record/build.h"
 
 /* Limit on one masked read, so that it does not occupy a worker thread for long. */
@@ -21,6 +22,12 @@ static enum err damage_judge(const struct broker_read *read)
     return partition->leader ? ERR_MOVED : ERR_CORRUPT;
 }
 
+static struct cluster_throttle *throttle_of(const struct broker_read *read)
+{
+    struct broker_replication *replication = read->call.partition->replication;
+    return read->replica && replication ? replication->ops->throttle(replication, read) : NULL;
+}
+
 static void read_finish(struct core *core, struct broker_read *read, enum err err)
 {
     struct broker_usage *usage = &read->call.partition->usage;
@@ -29,6 +36,9 @@ static void read_finish(struct core *core, struct broker_read *read, enum err er
     usage->reads++;
     usage->reads_failed += err != ERR_OK;
     if (!err && read->store.size > 0) {
+        struct cluster_throttle *throttle = throttle_of(read);
+        if (throttle)
+            cluster_throttle_charge(throttle, core_now_ns(core), read->store.size);
         usage->bytes_out += read->store.size;
         usage->offsets_out += (uint64_t)(read->store.offset_next - read->offset);
     }
@@ -83,7 +93,9 @@ static void read_serve(struct core *core, struct broker_call *call)
         return;
     }
     enum err err = read_offsets(partition, read);
-    if (err || read->offset >= read->limit) {
+    const struct cluster_throttle *throttle = err ? NULL : throttle_of(read);
+    if (err || read->offset >= read->limit ||
+        (throttle && cluster_throttle_free_ns(throttle) > core_now_ns(core))) {
         read_finish(core, read, err);
         return;
     }

@@ -29,6 +29,9 @@ struct broker_replication_ops {
     void (*durable)(struct broker_replication *replication);
     /* A follower has all records below read->offset. Sets read->version. */
     enum err (*fetched)(struct broker_replication *replication, struct broker_read *read);
+    /* Returns the throttle that limits a follower's read, or NULL. */
+    struct cluster_throttle *(*throttle)(struct broker_replication *replication,
+                                         const struct broker_read *read);
     /* The read has reached damaged records. Returns ERR_CORRUPT if the reader may skip them, or
      * another error if a replica may still have them. */
     enum err (*damaged)(struct broker_replication *replication, const struct broker_read *read);

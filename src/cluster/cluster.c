@@ -215,6 +215,7 @@ static void replicas_follow(struct cluster *cluster, const struct cluster_image 
     cluster->topic_changes = cluster_image_topic_changes(image);
     cluster_replicas_update(cluster->options.replicas, image,
                             cluster_lifecycle_is_in_image(cluster->lifecycle, image), &dirty);
+    cluster_throttle_all_update(&cluster->throttles, image, &dirty);
     if (cluster->leaders) {
         cluster_leaders_update(cluster->leaders, image, &dirty);
         cluster_log_dirs_update(cluster->log_dirs, image, &dirty);
@@ -543,6 +544,8 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     core_task_init(&cluster->task, task_run);
     core_task_init(&cluster->leaving, leaving_run);
     list_init(&cluster->creations);
+    cluster_throttle_all_init(&cluster->throttles, cluster->core, options->replicas,
+                              options->node_id);
     cluster_producer_ids_init(&cluster->producer_ids);
     cluster_quorum_init(&cluster->quorum, options->controllers, options->controller_count);
     cluster->quorum.secure =

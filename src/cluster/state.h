@@ -17,6 +17,7 @@
 #include "cluster/replication/leaders.h"
 #include "cluster/replication/log_dirs.h"
 #include "cluster/replication/strays.h"
+#include "cluster/replication/throttle.h"
 #include "cluster/shares.h"
 #include "cluster/sizes.h"
 #include "lib/wire/kafka_describe_cluster.h"
@@ -35,6 +36,7 @@ struct cluster {
     struct cluster_strays *strays;
     struct cluster_leaders *leaders; /* this and log_dirs are NULL if this node cannot lead */
     struct cluster_log_dirs *log_dirs;
+    struct cluster_throttles throttles;
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* cluster_image_topic_changes() at that update */
     const struct cluster_image *image_adopted; /* the image whose ACLs are applied */

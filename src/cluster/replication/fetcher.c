@@ -20,11 +20,13 @@
 
 #include "cluster/control/observer.h"
 #include "cluster/replication/fetcher_state.h"
+#include "cluster/replication/throttle.h"
 
 #define FETCH_WAIT_MS      500
 #define FETCH_SIZE_MAX     (10 << 20)
-#define PARTITION_SIZE_MAX (4 << 20) /* a lagging replica syncs once per this many bytes */
-#define AHEAD_SIZE_MAX     (8 << 20) /* fetching pauses above this many unsynced bytes */
+#define PARTITION_SIZE_MAX (4 << 20)  /* a lagging replica syncs once per this many bytes */
+#define THROTTLED_SIZE_MAX (17 << 16) /* holds a batch of the default max.message.bytes */
+#define AHEAD_SIZE_MAX     (8 << 20)  /* fetching pauses above this many unsynced bytes */
 #define REQUEST_TIMEOUT_MS 30000
 #define EARLIEST           (-2)
 #define FETCH_MIN          13 /* the first version with topic ids */
@@ -140,6 +142,11 @@ static bool log_start_request(struct cluster_fetch_session *session,
     return true;
 }
 
+static bool is_throttled(const struct cluster_replica *replica)
+{
+    return replica->follower_throttle && store_log_end(replica->log) < replica->leader_end;
+}
+
 /* Whether the replica can be fetched now. If not, *out_retry_ns may be lowered to the retry
  * time. */
 static bool is_ready(const struct cluster_fetch_session *session,
@@ -149,6 +156,12 @@ static bool is_ready(const struct cluster_fetch_session *session,
     if (!cluster_fetcher_owns(session, replica) || replica->isr ||
         store_log_state(replica->log) != ERR_OK)
         return false;
+    uint64_t free_ns =
+        is_throttled(replica) ? cluster_throttle_free_ns(replica->follower_throttle) : 0;
+    if (free_ns > now_ns) {
+        *out_retry_ns = MIN(*out_retry_ns, free_ns);
+        return false;
+    }
     bool is_idle = replica->in_flight == 0 || replica->ahead_epoch == replica->leader_epoch;
     if (is_idle && replica->retry_ns <= now_ns && replica->repair.step <= CLUSTER_REPAIR_PROBE)
         return true;
@@ -187,7 +200,7 @@ static void part_aim(const struct cluster_fetch_session *session, struct fetch_p
     bool is_inside = part->inside.epoch == replica->leader_epoch && part->inside.base == part->end;
     sent->fetch_offset = is_inside ? part->inside.start : part->end;
     sent->last_fetched_epoch = store_log_epoch_last(replica->log);
-    sent->partition_max_bytes = PARTITION_SIZE_MAX;
+    sent->partition_max_bytes = is_throttled(replica) ? THROTTLED_SIZE_MAX : PARTITION_SIZE_MAX;
 }
 
 static bool is_same(const struct kafka_fetch_request_partition *a,

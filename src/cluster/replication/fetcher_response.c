@@ -4,6 +4,7 @@
 
 #include "cluster/control/observer.h"
 #include "cluster/replication/fetcher_state.h"
+#include "cluster/replication/throttle.h"
 
 #define REFUSED_MS 16    /* initial backoff; doubles with each error */
 #define TIERED_MS  30000 /* retry interval for records that are in tiered storage */
@@ -313,6 +314,9 @@ static void records_take(struct cluster_fetch_session *session, struct cluster_r
             diverge(session, replica, &partition->diverging_epoch);
         return;
     }
+    if (replica->follower_throttle && part->end < partition->high_watermark)
+        cluster_throttle_charge(replica->follower_throttle, core_now_ns(session->all->options.core),
+                                partition->records.bytes.size);
     if (partition->records.bytes.size > 0)
         err = records_append(session, replica, partition->records.bytes);
     cluster_marks_high_raise(replica, MIN(partition->high_watermark, store_log_end(replica->log)));

@@ -13,6 +13,7 @@ struct cluster_replicas; /* on core 0; outlives the cluster, since its logs are 
 struct cluster_fetch_session;
 struct cluster_isr;
 struct cluster_leaders;
+struct cluster_throttle;
 
 struct cluster_replica {
     struct cluster_replicas *set;
@@ -30,6 +31,9 @@ struct cluster_replica {
     struct store_log_config config; /* log settings while this node is a follower */
     struct cluster_mark mark;
     struct cluster_repair repair;
+    /* cluster/replication/throttle.c: NULL unless the topic lists this replica for that role */
+    struct cluster_throttle *leader_throttle;
+    struct cluster_throttle *follower_throttle;
     /* cluster/replication/fetcher.c */
     unsigned in_flight;                          /* pending appends and truncations */
     struct cluster_fetch_session *fetch_session; /* the session that waits for that I/O, or NULL */

@@ -1,0 +1,53 @@
+// Kafka's replication throttles (KIP-73), which limit how fast lagging replicas catch up.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A node has one rate as a leader and one as a follower, for all its cores together. A rate applies
+// to the replicas that their topic lists, and only to records below the high watermark. A replica
+// that is in sync, or about to be, has those records already and is never delayed.
+#pragma once
+
+#include <stdatomic.h>
+
+#include "cluster/replication/dirty.h"
+
+#define CLUSTER_THROTTLE_LEADER_RATE       "leader.replication.throttled.rate"
+#define CLUSTER_THROTTLE_FOLLOWER_RATE     "follower.replication.throttled.rate"
+#define CLUSTER_THROTTLE_LEADER_REPLICAS   "leader.replication.throttled.replicas"
+#define CLUSTER_THROTTLE_FOLLOWER_REPLICAS "follower.replication.throttled.replicas"
+
+struct cluster_replicas;
+
+/* Any core may use it. */
+struct cluster_throttle {
+    _Atomic uint64_t rate;    /* bytes per second; 0 means unlimited */
+    _Atomic uint64_t paid_ns; /* the time until which the rate has been used */
+    _Atomic uint64_t bytes;   /* copied under this throttle since the start */
+    uint64_t credit_ns;       /* how much unused time may be saved */
+};
+
+/* Returns the time before which nothing may be copied. */
+uint64_t cluster_throttle_free_ns(const struct cluster_throttle *throttle);
+void cluster_throttle_charge(struct cluster_throttle *throttle, uint64_t now_ns, size_t size);
+/* Changes the rate, and converts the time that is still owed. */
+void cluster_throttle_rate_set(struct cluster_throttle *throttle, uint64_t now_ns, uint64_t rate);
+
+/* Reads the next "partition:broker" of a list of throttled replicas and removes it from *rest.
+ * Malformed items are skipped. Returns false at the end. */
+bool cluster_throttle_list_next(struct slice *rest, int32_t *out_partition, int32_t *out_broker);
+/* Returns the value of a setting among first and its successors, or null. */
+struct slice cluster_throttle_setting(const struct cluster_entry *first, const char *name);
+
+struct cluster_throttles {
+    struct cluster_throttle leader;
+    struct cluster_throttle follower;
+    struct core *core;
+    struct cluster_replicas *replicas;
+    int32_t node_id;
+};
+
+void cluster_throttle_all_init(struct cluster_throttles *throttles, struct core *core,
+                               struct cluster_replicas *replicas, int32_t node_id);
+/* Applies the rates, and sets the throttles of the dirty replicas. Core 0 only. */
+void cluster_throttle_all_update(struct cluster_throttles *throttles,
+                                 const struct cluster_image *image,
+                                 const struct cluster_dirty *dirty);
