@@ -11,6 +11,7 @@
 
 /* All calls, and all callbacks to services, run on core 0. */
 struct bus;
+struct bus_peers;
 struct bus_service;
 
 /* The outcome of storing a traced message. */
@@ -54,6 +55,14 @@ struct bus_message {
     struct bus_trace *trace;
 };
 
+/* The servers whose messages reach a service. Messages of Leat nodes keep their client, run-as
+ * identity and origin; those of a nats-server have none. */
+enum bus_reach {
+    BUS_REACH_NODE,    /* this node only */
+    BUS_REACH_CLUSTER, /* also every peer */
+    BUS_REACH_FOREIGN, /* also the peers that are nats-servers */
+};
+
 /* A service's subscription. Its owner sets account and receive. */
 struct bus_service {
     uint32_t account;
@@ -61,7 +70,14 @@ struct bus_service {
      * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct bus_service *service, struct bus_message *message);
     bool handles_trace; /* true: the service handles bus_message.trace itself */
-    void *sub;          /* owned by the bus; NULL if not subscribed */
+    /* In a NATS cluster, a service gets only what is published on its own node, unless it sets one
+     * of the following before it subscribes. */
+    enum bus_reach reach;
+    /* With a reach, the queue group in which the subscription is announced, so that one node gets
+     * each message of another server. On its own node the service gets every message. Null if
+     * there is none. It begins with "_leat_", and stays valid while the service is subscribed. */
+    struct slice queue;
+    void *sub; /* owned by the bus; NULL if not subscribed */
     struct list node;
 };
 
@@ -178,8 +194,10 @@ struct bus_ops {
     bool (*account_next)(struct bus *bus, size_t *position, struct bus_account *out);
 };
 
+/* In a NATS cluster, publish, the has_ operations and watches include the peers' subscribers. */
 struct bus {
     const struct bus_ops *ops;
+    struct bus_peers *peers; /* lib/bus/peers.h; NULL without a `cluster` block */
     /* Optional callback, set by a service, for changes of accounts or their users. */
     void (*accounts_changed)(void *arg);
     void *arg;

@@ -129,6 +129,37 @@ struct nats_config_websocket {
     struct slice advertise;
 };
 
+/* An entry of `cluster.routes`. */
+struct nats_config_route {
+    struct slice host;
+    uint16_t port;
+    struct slice user; /* null: those of cluster.authorization */
+    struct slice password;
+};
+
+/* The block `cluster`. */
+struct nats_config_cluster {
+    bool is_on;
+    struct slice name;
+    struct slice advertise_host; /* of the route listener; null: the address that peers see */
+    uint16_t advertise_port;     /* 0: that of the listener */
+    const struct nats_config_route *routes;
+    size_t route_count;
+    struct slice user; /* null: routes need no login */
+    struct slice password;
+    /* Publish rules limit what is imported, and subscribe rules what is exported. NULL: no limit.
+     */
+    const struct security_permissions *permissions;
+    unsigned auth_timeout_ms;
+    unsigned tls_timeout_ms;
+    unsigned connect_retries;   /* for a server that is known by gossip only */
+    unsigned ping_interval_ms;  /* 0: that of clients, but at most 30 s */
+    unsigned ping_max;          /* 0: that of clients */
+    unsigned write_deadline_ms; /* 0: that of clients */
+    bool has_backoff;           /* the pause between attempts to connect doubles */
+    bool no_advertise;          /* clients are not told the addresses of the servers */
+};
+
 /* Texts and arrays are in its arena. */
 struct nats_config {
     _Atomic uint32_t refs;
@@ -163,6 +194,9 @@ struct nats_config {
 
     struct nats_config_tls tls;
     struct nats_config_websocket websocket;
+    struct nats_config_cluster cluster;
+    struct slice client_advertise; /* "host" or "host:port" for clients; null: the listener's */
+    bool is_least_loaded;          /* queue_groups.balance */
 
     struct slice token; /* null: none */
     size_t user_count;

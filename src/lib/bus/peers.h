@@ -1,0 +1,112 @@
+// The other servers of a NATS cluster, and messages that are addressed to one of them.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/bus/bus.h"
+
+enum bus_peers_limit {
+    BUS_NODE_NONE = -1,
+    BUS_ENVELOPE_SIZE_MAX = 65535,
+    BUS_INFO_SIZE_MAX = 4096,
+};
+
+/* A server to which this one has an authenticated route, or this server itself. The struct and its
+ * slices are valid during the turn. */
+struct bus_peer {
+    struct slice name; /* server_name; the id if the server has no name */
+    struct slice id;   /* server_id, which changes with each start */
+    struct slice host; /* of its route listener: advertised, or else as seen from here */
+    uint16_t port;
+    struct slice route_host; /* as written in the configured route that led to it; may be empty */
+    struct slice local_host; /* this server's address on the route; for self, on the latest one */
+    int32_t node_id;         /* its KRaft node id, or BUS_NODE_NONE */
+    bool is_leat;            /* false for a nats-server, which has no node id, info or endpoints */
+    bool has_jetstream;
+    bool is_lame;      /* it is in lame duck mode */
+    struct slice info; /* the argument of its set_info; may be empty */
+};
+
+enum bus_peer_event {
+    BUS_PEER_UP,
+    BUS_PEER_CHANGED, /* its node id, info or lame duck mode */
+    BUS_PEER_DOWN,    /* messages that were sent to it may be lost; none is sent again */
+};
+
+/* The owner sets changed, which may call any operation except unlisten for another listener. */
+struct bus_peer_listener {
+    void (*changed)(struct bus_peer_listener *listener, const struct bus_peer *peer,
+                    enum bus_peer_event event);
+    struct list node; /* owned by the bus */
+};
+
+/* A message for one endpoint of one Leat node. Subscribers never see it, and neither a client nor a
+ * nats-server can send one. */
+struct bus_addressed {
+    struct slice endpoint; /* its name: at most 255 bytes */
+    struct slice envelope; /* opaque; at most BUS_ENVELOPE_SIZE_MAX bytes */
+    /* The account, subject, reply, header_size, client, run_as, payload, is_forwarded and origin
+     * travel; the trace does not. For send, the slices may point anywhere, the subject may be empty
+     * and payload.buf may be NULL; a large payload is referenced and must not change afterwards. On
+     * arrival all slices point into payload.buf, and the account has the receiver's number. A
+     * message for an account that the receiver does not know is dropped. */
+    struct bus_message message;
+};
+
+/* The receiver of addressed messages. The owner sets name and receive. */
+struct bus_endpoint {
+    struct slice name;
+    /* Runs on core 0, and may call any operation of the bus. Every subscription that the sender
+     * knew when it sent the message is known here, and on any core to which receive passes the
+     * message. Setting message.is_full pauses the route briefly. */
+    void (*receive)(struct bus_endpoint *endpoint, const struct bus_peer *from,
+                    struct bus_addressed *addressed);
+    struct list node; /* owned by the bus */
+};
+
+enum bus_send_result {
+    BUS_SENT,
+    BUS_SENT_FULL, /* sent, but the route is congested, and the publisher should pause briefly */
+    BUS_NOT_SENT,  /* there is no route to the node, or no memory; the caller may try again */
+};
+
+struct bus_peers;
+
+struct bus_peers_ops {
+    /* These run on the core of the bus. Each core learns of a peer shortly after core 0. */
+
+    /* Iterates over the peers, without this server. Start at position 0; NULL at the end. */
+    const struct bus_peer *(*next)(struct bus_peers *peers, size_t *position);
+    /* Returns the peer with this node id, or NULL. */
+    const struct bus_peer *(*find)(struct bus_peers *peers, int32_t node_id);
+    void (*listen)(struct bus_peers *peers, struct bus_peer_listener *listener);
+    void (*unlisten)(struct bus_peers *peers, struct bus_peer_listener *listener);
+    /* Sends a message to a Leat peer, at most once. The messages that one core sends or publishes
+     * to one peer arrive in order. No flush is needed, and bus_service.receive may call this. */
+    enum bus_send_result (*send)(struct bus_peers *peers, const struct bus_peer *to,
+                                 const struct bus_addressed *addressed);
+
+    /* These run on core 0, or before the reactor runs. */
+
+    /* Describes this server. The port is 0 until the route listener is open. */
+    const struct bus_peer *(*self)(struct bus_peers *peers);
+    void (*endpoint_open)(struct bus_peers *peers, struct bus_endpoint *endpoint);
+    void (*endpoint_close)(struct bus_peers *peers, struct bus_endpoint *endpoint);
+    /* Sets bus_peer.node_id of this server, and tells the peers. */
+    void (*set_node_id)(struct bus_peers *peers, int32_t node_id);
+    /* Sets bus_peer.info of this server, and tells the peers. The text is copied, and must be UTF-8
+     * of at most BUS_INFO_SIZE_MAX bytes. A server that is not authenticated never sees it. */
+    enum err (*set_info)(struct bus_peers *peers, struct slice info);
+    /* Keeps a route to the address at which a node is registered, as if it were configured. The
+     * address replaces the node's previous one; a null host only removes that. */
+    enum err (*set_address)(struct bus_peers *peers, int32_t node_id, struct slice host,
+                            uint16_t port);
+    /* Returns how many configured routes lead neither to this server nor to a current peer. When
+     * the count falls, listeners get BUS_PEER_CHANGED, with this server if the route led to it. */
+    size_t (*missing_count)(struct bus_peers *peers);
+};
+
+/* Each core has one; see bus.peers. */
+struct bus_peers {
+    const struct bus_peers_ops *ops;
+    struct slice cluster_name;
+};
