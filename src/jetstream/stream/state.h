@@ -232,7 +232,8 @@ struct jetstream_stream {
     uint64_t size; /* its share of the account's sizes */
     unsigned refs;
     int64_t created_ns;
-    const struct broker_topic *topic; /* a reference */
+    const struct broker_topic *topic;  /* a reference */
+    struct jetstream_replica *replica; /* NULL unless it is a cluster stream: replica.h */
     struct jetstream_stream_config *config;
     struct jetstream_record_context place;
     struct subject_transform transform; /* valid if has_transform */
