@@ -73,6 +73,9 @@ class Node(socketserver.ThreadingTCPServer):
     def state(self):
         return ""
 
+    def answer(self, name, request):
+        return getattr(self, "on_" + name.lower())(request)
+
     def on_apiversions(self, _):
         keys = {name: api.Client.schemas[name].api.key for name in self.VERSIONS}
         return {"api_keys": [{"api_key": keys[name], "min_version": low, "max_version": high}
@@ -345,8 +348,7 @@ class Controller(Node):
         answer = getattr(self, "on_" + file.api.name.lower(), lambda _: None)(asked)
         if answer is None:
             return {"error_code": 35}
-        return {"response_data": start + api.Codec(file.messages[1], version_of(
-            request["request_data"])).write(file.messages[1].root, answer)}
+        return {"response_data": start + write_response(file, request["request_data"], answer)}
 
 
 def version_of(data):
@@ -367,6 +369,19 @@ def read_request(data):
     if version >= file.api.response_flexible:
         start += b"\0"
     return file, api.Codec(request, version).read(request.root, reader), start
+
+
+class ResponseCodec(api.Codec):
+    """Omits the fields that only other versions of the response have."""
+
+    def write(self, of, values):
+        others = {field.name for field in of.fields} - {field.name for field in self.fields(of)}
+        return super().write(of, {name: values[name] for name in values if name not in others})
+
+
+def write_response(file, request_data, fields):
+    response = file.messages[1]
+    return ResponseCodec(response, version_of(request_data)).write(response.root, fields)
 
 
 class Connection(socketserver.BaseRequestHandler):
@@ -396,9 +411,8 @@ class Connection(socketserver.BaseRequestHandler):
             return False
         file, asked, out = read_request(data)
         with self.server.changed:
-            fields = getattr(self.server, "on_" + file.api.name.lower())(asked)
+            fields = self.server.answer(file.api.name, asked)
             self.server.changed.notify_all()
-        response = file.messages[1]
-        out += api.Codec(response, version_of(data)).write(response.root, fields)
+        out += write_response(file, data, fields)
         self.request.sendall(struct.pack(">i", len(out)) + out)
         return True

@@ -1,0 +1,91 @@
+"""Three members under the controller of trio.py: elections, reassignments and emptied disks."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import time
+import unittest
+
+import trio
+
+from lib import api
+from lib import batch
+
+
+def ask(node, name, version=None, **fields):
+    with contextlib.closing(api.Client(node.port, timeout_s=trio.WAIT_S)) as client:
+        return client.ask(name, version, **fields)
+
+
+class ElectionsTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = trio.start(self, routes=False, jetstream=False)
+        self.cluster.create_topic("t", [[1, 2, 3]], {"min.insync.replicas": 2})
+        self.written = []
+
+    def write(self):
+        value = b"record %d" % len(self.written)
+        records = batch.build([(None, value, ())], int(time.time() * 1000))
+        trio.until(lambda: not ask(
+            self.cluster.leader("t"), "Produce", 12, acks=-1, timeout_ms=trio.WAIT_S * 1000,
+            topic_data=[{"name": "t", "partition_data": [{"index": 0, "records": records}]}]
+        )["responses"][0]["partition_responses"][0]["error_code"])
+        self.written.append(value)
+
+    def assert_has_all(self, node):
+        values = []
+
+        def read():
+            data = ask(node, "Fetch", 12, replica_id=-1, session_epoch=-1, topics=[
+                {"topic": "t", "partitions": [{"partition": 0, "fetch_offset": len(values),
+                                               "partition_max_bytes": 1 << 20}]}]
+            )["responses"][0]["partitions"][0]["records"]
+            values.extend(value for each in batch.split(data or b"")
+                          for _, _, value, _ in each.records())
+            return list(dict.fromkeys(values))  # a write may have been retried
+        self.cluster.lead(node, "t")
+        trio.until(lambda: read() == self.written, read)
+
+    def test_records_survive_each_kind_of_failure(self):
+        cluster = self.cluster
+        for fail, recover in ((cluster.kill, cluster.restart), (cluster.freeze, cluster.thaw),
+                              (cluster.stop, cluster.restart), (cluster.wipe, cluster.restart)):
+            self.write()
+            leader = cluster.leader("t")
+            fail(leader)
+            self.write()
+            recover(leader)
+            self.assert_has_all(leader)
+            cluster.wait_in_sync()
+
+    def test_an_emptied_node_is_not_eligible(self):
+        cluster = self.cluster
+        self.write()
+        cluster.kill(3)
+        self.write()
+        cluster.kill(2)
+        trio.until(lambda: cluster.partition("t").elr == [2])
+        cluster.wipe(1)
+        cluster.start_node(3)
+        cluster.start_node(1)
+        partition = cluster.partition("t")
+        self.assertEqual((partition.leader, partition.isr, partition.elr), (-1, [], [2]))
+        cluster.start_node(2)
+        self.assert_has_all(cluster[1])
+
+    def test_a_replica_moves_to_a_new_node(self):
+        cluster = self.cluster
+        self.write()
+        new = cluster.add()
+        ask(cluster[2], "AlterPartitionReassignments", topics=[
+            {"name": "t", "partitions": [{"partition_index": 0, "replicas": [4, 2, 3]}]}])
+        trio.until(lambda: cluster.partition("t").replicas == [4, 2, 3])
+        self.assertEqual(ask(new, "ListPartitionReassignments", topics=None)["topics"], [])
+        self.assert_has_all(new)
+        cluster.stop(1)
+        self.assertEqual(ask(new, "UnregisterBroker", broker_id=1)["error_code"], 0)
+        self.assertEqual(ask(new, "DeleteTopics", 4, topic_names=["t"])["responses"],
+                         [{"name": "t", "error_code": 0}])
+        trio.until(lambda: ("t", 0) not in new.partitions() and len(new.report()["brokers"]) == 3)
+
+
+if __name__ == "__main__":
+    unittest.main()

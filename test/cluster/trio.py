@@ -1,0 +1,401 @@
+"""Runs several leatd as one cluster, under the mock controller of lib/kraft.py."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# As a program, it keeps a cluster running until it is interrupted: trio.py [COUNT] [--no-routes].
+# If LEAT_TRIO_KAFKA names an installation of Apache Kafka, the cluster has one real controller.
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+from lib import api
+from lib import case
+from lib import controller
+from lib import kraft
+from lib import leatd
+from lib import raw
+
+KAFKA = os.environ.get("LEAT_TRIO_KAFKA")
+WAIT_S = 60 * leatd.SLOWER
+CLUSTER_NAME = "trio"
+SESSION_MS = 2000          # of a real controller
+LONG_SESSION_MS = 600_000  # the nodes' lease if sessions do not expire
+
+BROKER = """process.roles=broker
+node.id={node.id}
+controller.quorum.bootstrap.servers=127.0.0.1:{controller}
+controller.listener.names=CONTROLLER
+listeners=INTERNAL://{node.address}
+advertised.listeners=INTERNAL://{node.address}
+inter.broker.listener.name=INTERNAL
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT
+broker.heartbeat.interval.ms=250
+broker.session.timeout.ms={session_ms}
+offsets.topic.replication.factor={factor}
+"""
+CONTROLLER = """process.roles=controller
+node.id=100
+controller.quorum.bootstrap.servers=127.0.0.1:{port}
+controller.listener.names=CONTROLLER
+listeners=CONTROLLER://127.0.0.1:{port}
+listener.security.protocol.map=CONTROLLER:PLAINTEXT
+broker.heartbeat.interval.ms=250
+broker.session.timeout.ms={session_ms}
+controller.quorum.fetch.timeout.ms=1000
+controller.quorum.election.timeout.ms=500
+controller.quorum.election.backoff.max.ms=500
+auto.leader.rebalance.enable=false
+log.dirs={folder}/data
+"""
+
+
+def until(check, what=None, timeout_s=WAIT_S):
+    """Returns the first true result of check(). what() describes the state after a timeout."""
+    result = case.eventually(check, timeout_s)
+    if not result:
+        raise AssertionError(f"not within {timeout_s} s: {what() if what else check}")
+    return result
+
+
+def text_for(option, node):
+    return option(node) if callable(option) else option
+
+
+class JavaController:
+    """One controller of Apache Kafka. It notices a dead node only when the session expires."""
+
+    def __init__(self, session_ms):
+        self.port = leatd.free_port()
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-controller-"))
+        settings = self.folder / "controller.properties"
+        settings.write_text(CONTROLLER.format(port=self.port, session_ms=session_ms,
+                                              folder=self.folder), encoding="ascii")
+        java = ["java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
+                f"{KAFKA}/libs/*"]
+        with open(self.folder / "controller.log", "wb") as log:
+            subprocess.run([*java, "kafka.tools.StorageTool", "format", "--standalone", "-t",
+                            controller.CLUSTER_ID, "-c", settings], stdout=log, check=True)
+            self.process = subprocess.Popen([*java, "kafka.Kafka", settings], stdout=log,
+                                            stderr=log, cwd=self.folder)
+
+    def fence(self, node):
+        pass
+
+    release = fence
+
+    def state(self):
+        return (self.folder / "controller.log").read_text(encoding="utf-8")[-2000:]
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.folder)
+
+
+class Node(leatd.Server):
+    """A member. `config` is its leat.conf and `settings` its broker.properties, at each start."""
+
+    def __init__(self, node, cores=None):
+        super().__init__(listens=False, nats=True, cores=cores)
+        self.id, self.name = node, f"n{node}"
+        self.http_port, self.route_port = leatd.free_port(), leatd.free_port()
+        self.url = f"nats://127.0.0.1:{self.nats_port}"
+        self.settings = ""
+        self.is_frozen = False
+
+    def __repr__(self):
+        return self.name
+
+    def command(self):
+        properties = self.folder / "broker.properties"
+        properties.write_text(self.settings, encoding="utf-8")
+        return [*super().command(), "--nats-listen", f"127.0.0.1:{self.nats_port}",
+                "--kafka-config", str(properties)]
+
+    def fetch(self, path):
+        """Returns the status and the body of an HTTP GET."""
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.http_port, timeout=WAIT_S)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.status, response.read()
+
+    def get(self, path):
+        return json.loads(self.fetch(path)[1])
+
+    def report(self, query=""):
+        return self.get("/clusterz" + query)
+
+    def partitions(self):
+        """Returns the partitions in this node's metadata, by topic name and index."""
+        report = self.report("?topics=1")
+        names = {each["id"]: each["name"] for each in report.get("topics", ())}
+        return {(names[each["topic"]], each["partition"]): kraft.Partition(
+            names[each["topic"]], each["partition"], each["replicas"], each["isr"], each["leader"],
+            elr=each["elr"], leader_epoch=each["leader_epoch"])
+            for each in report.get("partitions", ())}
+
+
+class Trio:
+    """The nodes 1 to `count`. A method that takes a node also takes its id.
+
+    config, settings and cluster are more lines for leat.conf, broker.properties and the cluster
+    block; jetstream is a boolean or the contents of that block. Each may be a function of the
+    node's id. Without session_ms, the mock controller fences a node only when a test kills or
+    freezes it, and does so at once, so that a slow machine causes no elections."""
+
+    def __init__(self, count=3, routes=True, jetstream=True, session_ms=None, cores=None,
+                 config="", settings="", cluster=""):
+        self.routes, self.jetstream, self.cores = routes, jetstream, cores
+        self.config, self.settings, self.cluster = config, settings, cluster
+        self.is_mock = not KAFKA
+        self.session_ms = session_ms or (LONG_SESSION_MS if self.is_mock else SESSION_MS)
+        self.controller = (kraft.Controller(session_ms=session_ms) if self.is_mock
+                           else JavaController(self.session_ms))
+        self.nodes = {node: Node(node, cores) for node in range(1, count + 1)}
+        for node in self:
+            self.configure(node)
+
+    def __getitem__(self, node):
+        return node if isinstance(node, Node) else self.nodes[node]
+
+    def __iter__(self):
+        return iter(list(self.nodes.values()))
+
+    def running(self):
+        return [node for node in self if node.is_alive() and not node.is_frozen]
+
+    def others(self, *nodes):
+        """Returns the running nodes except these."""
+        return kraft.without(self.running(), [self[node] for node in nodes])
+
+    def configure(self, node, config="", settings=""):
+        """Sets the node's files for its next start, with these additional lines."""
+        node = self[node]
+        lines = [f"http: 127.0.0.1:{node.http_port}", f"server_name: {node.name}"]
+        jetstream = text_for(self.jetstream, node.id)
+        if jetstream:
+            lines.append(f"jetstream {{\n{'' if jetstream is True else jetstream}\n}}")
+        if self.routes:
+            routes = ", ".join(f'"nats://127.0.0.1:{each.route_port}"' for each in self)
+            lines.append(f"cluster {{\nname: {CLUSTER_NAME}\nlisten: 127.0.0.1:{node.route_port}\n"
+                         f"routes: [{routes}]\n{text_for(self.cluster, node.id)}\n}}")
+        node.config = "\n".join([*lines, text_for(self.config, node.id), config, ""])
+        node.settings = "\n".join([
+            BROKER.format(node=node, controller=self.controller.port, session_ms=self.session_ms,
+                          factor=min(len(self.nodes), 3)),
+            text_for(self.settings, node.id), settings, ""])
+
+    # --- processes --------------------------------------------------------------------------------
+
+    def start(self):
+        """Starts the nodes that are down, and waits until they are members."""
+        down = [node for node in self if not node.is_alive()]
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(Node.start, down))
+        self.wait_live(*down)
+        return self
+
+    def wait_live(self, *nodes):
+        """Waits until the nodes are unfenced, all running nodes know it, and the routes are up."""
+        ids = {self[node].id for node in nodes}
+
+        def is_ready(node):
+            report = node.report()
+            live = {each["id"] for each in report.get("brokers", ()) if not each["fenced"]}
+            return (node.id not in ids or report["state"] == "running") and ids <= live
+
+        def has_routes(node):
+            names = {each.get("remote_name") for each in node.get("/routez")["routes"]}
+            return names >= {each.name for each in self.others(node)}
+        for node in self.running():
+            if node.id not in getattr(self.controller, "deaf", ()):
+                until(lambda node=node: is_ready(node), node.report)
+            if self.routes:
+                until(lambda node=node: has_routes(node), lambda node=node: node.get("/routez"))
+
+    def start_node(self, node, wait=True):
+        node = self[node].start()
+        if wait:
+            self.wait_live(node)
+        return node
+
+    def add(self, config="", settings=""):
+        """Starts another node and returns it."""
+        node = Node(max(self.nodes) + 1, self.cores)
+        self.nodes[node.id] = node
+        self.configure(node, config, settings)
+        return self.start_node(node)
+
+    def kill(self, node, fence=True):
+        node = self[node]
+        node.kill()
+        node.is_frozen = False
+        if fence:
+            self.controller.fence(node.id)
+
+    def stop(self, node):
+        """Stops the node with a controlled shutdown."""
+        node = self[node]
+        code = node.stop()
+        self.controller.fence(node.id)
+        if code != 0:
+            raise leatd.ServerError(f"{node} exited with {code}:\n{node.tail()}")
+
+    def restart(self, node, kill=False):
+        """Stops or kills the node if it is running, and starts it."""
+        if self[node].is_alive():
+            (self.kill if kill else self.stop)(node)
+        return self.start_node(node)
+
+    def wipe(self, node):
+        """Kills the node and empties its disk. The node stays down."""
+        self.kill(node)
+        shutil.rmtree(self[node].data)
+
+    def freeze(self, node, fence=True):
+        node = self[node]
+        node.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOWAIT)
+        node.is_frozen = True
+        if fence:
+            self.controller.fence(node.id)
+
+    def thaw(self, node, wait=True):
+        node = self[node]
+        self.controller.release(node.id)
+        node.process.send_signal(signal.SIGCONT)
+        node.is_frozen = False
+        if wait:
+            self.wait_live(node)
+
+    def logs(self):
+        return "".join(f"--- {node}\n{node.tail()}" for node in self) + (
+            f"--- controller\n{self.controller.state()}")
+
+    def close(self):
+        for node in self:
+            node.close()
+        self.controller.close()
+
+    # --- metadata ---------------------------------------------------------------------------------
+
+    def ask(self, name, version=None, **fields):
+        """Sends a Kafka request directly to the controller."""
+        with contextlib.closing(api.Client(self.controller.port, timeout_s=WAIT_S)) as client:
+            return client.ask(name, version, **fields)
+
+    def partitions(self):
+        """Returns all partitions, by topic name and index."""
+        if not self.is_mock:
+            return self.running()[0].partitions()
+        with self.controller.changed:
+            return {(each.topic, each.index): self.controller.partition(each.topic, each.index)
+                    for each in self.controller.all_partitions()}
+
+    def topics(self):
+        return sorted({topic for topic, _ in self.partitions()})
+
+    def partition(self, topic, index=0):
+        """Returns the state of a partition, once it exists."""
+        return until(lambda: self.partitions().get((topic, index)), self.topics)
+
+    def leader(self, topic, index=0):
+        """Returns the partition's leader, once a running node leads it."""
+        def find():
+            leader = self.partition(topic, index).leader
+            return next((node for node in self.running() if node.id == leader), None)
+        return until(find, lambda: self.partition(topic, index))
+
+    def settle(self):
+        """Waits until the running nodes have the metadata that exists now."""
+        if self.is_mock:
+            end = self.controller.end
+            ids = {node.id for node in self.running()} - self.controller.deaf
+            until(lambda: all(self.controller.fetched.get(node, 0) >= end for node in ids),
+                  lambda: (end, self.controller.fetched))
+        else:
+            until(lambda: all(node.partitions() == self.partitions() for node in self.running()))
+
+    def create_topic(self, name, assignment, settings=None):
+        """assignment: the replicas of each partition."""
+        (answer,) = self.ask("CreateTopics", topics=[{
+            "name": name, "num_partitions": -1, "replication_factor": -1,
+            "assignments": [{"partition_index": index, "broker_ids": replicas}
+                            for index, replicas in enumerate(assignment)],
+            "configs": [{"name": key, "value": str(value)}
+                        for key, value in (settings or {}).items()]}])["topics"]
+        assert answer["error_code"] == 0, answer
+        self.partition(name)
+        self.settle()
+
+    def wait_in_sync(self, topic=None):
+        """Waits until the replicas on running nodes are in sync, for one topic or for all."""
+        def behind():
+            ids = {node.id for node in self.running()}
+            return [each for each in self.partitions().values()
+                    if topic in (None, each.topic) and ids & set(each.replicas) - set(each.isr)]
+        if topic:
+            self.partition(topic)
+        until(lambda: not behind(), behind)
+        self.settle()
+
+    def lead(self, node, topic, index=0):
+        """Makes the node the partition's leader, once it is in sync, and returns the node."""
+        node = self[node]
+
+        def elect():
+            partition = self.partition(topic, index)
+            if self.is_mock:
+                return self.controller.elect(node.id, topic, index)
+            replicas = [node.id, *kraft.without(partition.replicas, [node.id])]
+            with contextlib.suppress(OSError, raw.Closed):
+                self.ask("AlterPartitionReassignments", topics=[{"name": topic, "partitions": [
+                    {"partition_index": index, "replicas": replicas}]}])
+                self.ask("ElectLeaders", topic_partitions=[{"topic": topic, "partitions": [index]}])
+            return partition.leader == node.id
+        until(elect, lambda: self.partition(topic, index))
+        self.settle()
+        return node
+
+
+def start(test, **options):
+    """Starts a cluster for one test, and prints the nodes' logs if the test fails."""
+    cluster = Trio(**options)
+    test.addCleanup(cluster.close)
+    show_on_failure(test, cluster)
+    return cluster.start()
+
+
+def start_for_class(test_class, **options):
+    """Starts a cluster in setUpClass. Each test can call show_on_failure()."""
+    cluster = Trio(**options)
+    test_class.addClassCleanup(cluster.close)
+    return cluster.start()
+
+
+def show_on_failure(test, cluster):
+    test.addCleanup(lambda: case.has_failed(test) and print(cluster.logs(), file=sys.stderr))
+
+
+def main():
+    counts = [int(word) for word in sys.argv[1:] if word != "--no-routes"]
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with (contextlib.closing(Trio(*counts, routes="--no-routes" not in sys.argv,
+                                  session_ms=SESSION_MS)) as cluster,
+          contextlib.suppress(KeyboardInterrupt)):
+        for node in cluster.start():
+            print(f"{node}: pid {node.process.pid}, {node.url}, Kafka {node.address}, "
+                  f"http://127.0.0.1:{node.http_port}, log {node.log}", flush=True)
+        signal.pause()
+
+
+if __name__ == "__main__":
+    main()
