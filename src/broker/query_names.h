@@ -1,4 +1,4 @@
-// The names under which a cluster stores continuous queries.
+// The names under which a cluster stores continuous queries and the registry.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,9 +10,13 @@
  * because nodes reach each other's partitions and coordinators as clients of $G. */
 #define BROKER_QUERY_NAMES_STATE BROKER_QUERY_NAMES_TOPIC ".state."
 
+/* The registry (broker/registry), which likewise only nodes may read and write. */
+#define BROKER_QUERY_NAMES_REGISTRY "__leat_metadata"
+
 static inline bool broker_query_names_has(struct slice name)
 {
     const struct slice prefix = SLICE_LITERAL(BROKER_QUERY_NAMES_STATE);
     return slice_equal_text(name, BROKER_QUERY_NAMES_TOPIC) ||
+           slice_equal_text(name, BROKER_QUERY_NAMES_REGISTRY) ||
            (name.size > prefix.size && memcmp(name.data, prefix.data, prefix.size) == 0);
 }

@@ -395,6 +395,7 @@ struct broker {
     void (*drain_done)(void *arg);
     void *drain_arg;
     const struct broker_module *const *modules;
+    struct broker_registry *registry;                   /* NULL without its module */
     const struct broker_authorizer_options *authorizer; /* NULL: no authorizer */
     struct slice token_secret;
     struct slice mask_key;

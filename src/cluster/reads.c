@@ -258,6 +258,17 @@ static const struct cluster_batch_ops fetch_ops = {
     .fail = read_fail,
 };
 
+/* Its short timeout ends the wait for a leader that has stopped responding. */
+static const struct cluster_batch_ops registry_ops = {
+    .request = &kafka_fetch_request_codec,
+    .response = &kafka_fetch_response_codec,
+    .version_min = FETCH_MIN,
+    .timeout_ms = 4 * WAIT_MS,
+    .fill = fetch_fill,
+    .take = fetch_take,
+    .fail = read_fail,
+};
+
 static const struct cluster_batch_ops prompt_ops = {
     .request = &kafka_fetch_request_codec,
     .response = &kafka_fetch_response_codec,
@@ -383,6 +394,8 @@ void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
         read_finish(read, ERR_MOVED);
         return;
     }
-    const struct cluster_batch_ops *records = read->is_prompt ? &prompt_ops : &fetch_ops;
+    const struct cluster_batch_ops *records = read->is_of_registry ? &registry_ops
+                                              : read->is_prompt    ? &prompt_ops
+                                                                   : &fetch_ops;
     cluster_client_add(cluster->client, leader, read->offset < 0 ? &end_ops : records, &read->node);
 }

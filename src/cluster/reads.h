@@ -25,6 +25,7 @@ struct cluster_read {
     uint32_t size_max; /* at least one batch is returned, whatever its size */
     /* if set, the read neither waits for records nor queues behind reads that wait */
     bool is_prompt;
+    bool is_of_registry; /* the read waits for records on a connection of its own */
     enum cluster_read_lookup lookup;
     int64_t time_ms;
     bool is_committed; /* for offset lookups: use read_committed */

@@ -1,0 +1,305 @@
+// Keeps the entries of the registry in memory, calls their listeners, and tracks the term.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/leader.h"
+#include "broker/query_names.h"
+#include "broker/registry/state.h"
+#include "broker/state.h"
+
+/* Nothing reports that the lease has changed, or the leader of a partition on another node. */
+#define TICK_MS 250
+
+struct stored {
+    struct broker_registry_entry entry;
+    struct tree_node node;
+    struct list changed;
+    uint64_t pass; /* in which its record was read */
+    uint8_t bytes[];
+};
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+static struct stored *stored_of(const struct tree_node *node)
+{
+    return node ? CONTAINER_OF(node, struct stored, node) : NULL;
+}
+
+static int compare(const struct tree_node *a, const struct tree_node *b)
+{
+    return slice_compare(stored_of(a)->entry.key, stored_of(b)->entry.key);
+}
+
+static bool has_prefix(struct slice key, struct slice prefix)
+{
+    return key.size >= prefix.size && slice_equal(slice_make(key.data, prefix.size), prefix);
+}
+
+static struct stored *find(const struct broker_registry *registry, struct slice key)
+{
+    const struct stored probe = {.entry.key = key};
+    return stored_of(tree_find(&registry->entries, &probe.node));
+}
+
+static void stored_free(struct broker_registry *registry, struct stored *stored)
+{
+    tree_remove(&registry->entries, &stored->node);
+    list_remove(&stored->changed);
+    free(stored);
+}
+
+enum err broker_registry_apply(struct broker_registry *registry, int64_t offset, struct slice key,
+                               struct slice value)
+{
+    struct stored *old = find(registry, key);
+    if (!old && !value.data)
+        return ERR_OK;
+    struct stored *stored = malloc(sizeof(*stored) + key.size + value.size);
+    if (!stored)
+        return ERR_NO_MEMORY;
+    *stored = (struct stored){.entry = {key, value, offset}, .pass = registry->pass};
+    stored->entry.key.data = memcpy(stored->bytes, key.data, key.size);
+    if (value.data)
+        stored->entry.value.data = memcpy(stored->bytes + key.size, value.data, value.size);
+    if (old)
+        stored_free(registry, old);
+    (void)tree_insert(&registry->entries, &stored->node);
+    list_push_back(&registry->changed, &stored->changed);
+    return ERR_OK;
+}
+
+const struct broker_registry_entry *broker_registry_get(const struct broker_registry *registry,
+                                                        struct slice key)
+{
+    const struct stored *stored = registry->is_loaded ? find(registry, key) : NULL;
+    return stored && stored->entry.value.data ? &stored->entry : NULL;
+}
+
+const struct broker_registry_entry *broker_registry_after(const struct broker_registry *registry,
+                                                          struct slice prefix, struct slice after)
+{
+    const struct stored probe = {.entry.key = after.data ? after : prefix};
+    const struct tree_node *node =
+        registry->is_loaded ? tree_at_least(&registry->entries, &probe.node) : NULL;
+    for (; node && has_prefix(stored_of(node)->entry.key, prefix); node = tree_next(node)) {
+        const struct broker_registry_entry *entry = &stored_of(node)->entry;
+        if (entry->value.data && !(after.data && slice_equal(entry->key, after)))
+            return entry;
+    }
+    return NULL;
+}
+
+bool broker_registry_is_leaving(const struct broker_registry *registry, int32_t node)
+{
+    char key[32];
+    (void)snprintf(key, sizeof(key), BROKER_REGISTRY_LEAVING "%d", node);
+    return broker_registry_get(registry, slice_text(key)) != NULL;
+}
+
+void broker_registry_restart(struct broker_registry *registry)
+{
+    registry->pass++;
+    registry->offset = 0;
+    registry->is_current = registry->is_leading = false;
+}
+
+void broker_registry_pass_end(struct broker_registry *registry)
+{
+    for (struct tree_node *node = tree_first(&registry->entries); node; node = tree_next(node)) {
+        struct stored *stored = stored_of(node);
+        if (stored->pass == registry->pass)
+            continue;
+        stored->entry.value = SLICE_NULL;
+        list_remove(&stored->changed);
+        list_push_back(&registry->changed, &stored->changed);
+    }
+    registry->is_current = registry->is_loaded = true;
+    registry->term_seen = UINT64_MAX; /* makes the listeners learn of it */
+}
+
+/* --- the term --------------------------------------------------------------------------------- */
+
+int32_t broker_registry_epoch(const struct broker_registry *registry)
+{
+    const struct broker_partition *partition =
+        registry->topic ? broker_partition_at(registry->topic, 0) : NULL;
+    return partition && broker_leader_is_established(partition) ? broker_partition_epoch(partition)
+                                                                : -1;
+}
+
+uint64_t broker_registry_term(struct broker_registry *registry)
+{
+    registry->is_leading &= broker_registry_epoch(registry) == registry->epoch;
+    return registry->is_leading ? registry->term_last : 0;
+}
+
+int32_t broker_registry_leader(const struct broker_registry *registry)
+{
+    struct broker_routed_nodes nodes;
+    struct arena arena;
+    arena_init(&arena, 0);
+    if (!registry->topic ||
+        !broker_routed_nodes(registry->core, registry->topic, 0, &arena, &nodes))
+        nodes.leader = -1;
+    arena_deinit(&arena);
+    return nodes.leader;
+}
+
+const struct broker_topic *broker_registry_topic(const struct broker_registry *registry)
+{
+    return registry->topic;
+}
+
+bool broker_registry_is_loaded(const struct broker_registry *registry)
+{
+    return registry->is_loaded;
+}
+
+/* --- listeners -------------------------------------------------------------------------------- */
+
+void broker_registry_listen(struct broker_registry *registry,
+                            struct broker_registry_listener *listener)
+{
+    list_push_back(&registry->listeners, &listener->node);
+}
+
+static void entry_notify(struct broker_registry *registry, struct stored *stored)
+{
+    list_for_each (node, &registry->listeners) {
+        struct broker_registry_listener *listener =
+            LIST_ENTRY(node, struct broker_registry_listener, node);
+        if (listener->changed && has_prefix(stored->entry.key, slice_text(listener->prefix)))
+            listener->changed(listener, &stored->entry);
+    }
+    if (!stored->entry.value.data)
+        stored_free(registry, stored);
+}
+
+void broker_registry_notify(struct broker_registry *registry)
+{
+    uint64_t term = broker_registry_term(registry);
+    int32_t leader = broker_registry_leader(registry);
+    struct list *first;
+    if (!registry->is_current || (list_empty(&registry->changed) && term == registry->term_seen &&
+                                  leader == registry->leader))
+        return;
+    registry->term_seen = term;
+    registry->leader = leader;
+    while ((first = list_pop_front(&registry->changed)))
+        entry_notify(registry, LIST_ENTRY(first, struct stored, changed));
+    list_for_each (node, &registry->listeners) {
+        struct broker_registry_listener *listener =
+            LIST_ENTRY(node, struct broker_registry_listener, node);
+        if (listener->updated)
+            listener->updated(listener);
+    }
+}
+
+/* --- the module ------------------------------------------------------------------------------- */
+
+static void tick_in(struct broker_registry *registry, uint64_t delay_ms)
+{
+    if (!registry->is_stopping)
+        core_timer_set(registry->core, &registry->tick,
+                       core_now_ns(registry->core) + delay_ms * BROKER_REGISTRY_NS_PER_MS);
+}
+
+void broker_registry_tick_now(struct broker_registry *registry)
+{
+    tick_in(registry, 0);
+}
+
+static void tick(struct core *core, struct core_timer *timer)
+{
+    struct broker_registry *registry = CONTAINER_OF(timer, struct broker_registry, tick);
+    if (!broker_cluster_is_on(core))
+        return;
+    if (registry->topic || registry->is_required || !registry->is_loaded)
+        tick_in(registry, registry->is_loaded ? TICK_MS : TICK_MS / 5);
+    if (!registry->topic && !registry->is_loaded && broker_cluster_is_known(core))
+        broker_registry_pass_end(registry);
+    if (!broker_registry_term(registry) && broker_registry_epoch(registry) >= 0)
+        broker_registry_follow_wake(registry);
+    broker_registry_notify(registry);
+    broker_registry_write_proceed(registry);
+    broker_registry_replicas_update(registry);
+}
+
+static void topic_changed(struct broker_topic_listener *listener, const struct broker_topic *before,
+                          const struct broker_topic *after)
+{
+    struct broker_registry *registry = CONTAINER_OF(listener, struct broker_registry, topics);
+    if (!slice_equal_text((after ? after : before)->name, BROKER_QUERY_NAMES_REGISTRY))
+        return;
+    /* Without the topic, the entries stay as they are until a new one has been read. */
+    if (after && !before)
+        broker_registry_restart(registry);
+    broker_topic_unref(registry->topic);
+    registry->topic = after ? broker_topic_ref(after) : NULL;
+    broker_registry_follow_wake(registry);
+    tick_in(registry, 0);
+}
+
+void broker_registry_require(struct broker_registry *registry)
+{
+    if (!registry->is_required)
+        tick_in(registry, 0);
+    registry->is_required = true;
+}
+
+struct broker_registry *broker_registry_of(struct core *core)
+{
+    return broker_cluster_is_on(core) ? broker_of(core)->registry : NULL;
+}
+
+static enum err module_open(struct core *core)
+{
+    struct broker_registry *registry = calloc(1, sizeof(*registry));
+    if (!registry)
+        return ERR_NO_MEMORY;
+    registry->core = core;
+    registry->topics.changed = topic_changed;
+    tree_init(&registry->entries, compare);
+    list_init(&registry->changed);
+    list_init(&registry->listeners);
+    list_init(&registry->operations);
+    core_timer_init(&registry->tick, tick);
+    broker_registry_follow_init(registry);
+    broker_cluster_listen(core, &registry->topics);
+    broker_of(core)->registry = registry;
+    tick_in(registry, 0);
+    return ERR_OK;
+}
+
+static void module_drain(struct core *core)
+{
+    struct broker_registry *registry = broker_of(core)->registry;
+    registry->is_stopping = true;
+    registry->is_leading = false;
+    core_timer_cancel(core, &registry->tick);
+    broker_registry_follow_wake(registry);
+    broker_registry_write_proceed(registry);
+}
+
+static void module_close(struct core *core)
+{
+    struct broker_registry *registry = broker_of(core)->registry;
+    if (!registry)
+        return;
+    broker_registry_follow_deinit(registry);
+    broker_registry_write_deinit(registry);
+    broker_registry_replicas_deinit(registry);
+    while (registry->entries.root)
+        stored_free(registry, stored_of(registry->entries.root));
+    while (list_pop_front(&registry->listeners))
+        continue; /* their owners may close later */
+    core_timer_cancel(core, &registry->tick);
+    list_remove(&registry->topics.node);
+    broker_topic_unref(registry->topic);
+    broker_of(core)->registry = NULL;
+    free(registry);
+}
+
+const struct broker_module broker_registry_module = {
+    .open = module_open, .drain = module_drain, .close = module_close};

@@ -1,0 +1,83 @@
+// The state of the registry; private to this room.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "broker/registry/registry.h"
+#include "cluster/reads.h"
+
+#define BROKER_REGISTRY_NS_PER_MS UINT64_C(1000000)
+
+struct broker_registry {
+    struct core *core;
+    struct broker_topic_listener topics;
+    const struct broker_topic *topic; /* a reference to the newest version, or NULL */
+    struct core_timer tick;
+    bool is_required;
+    bool is_stopping;
+
+    /* registry.c */
+    struct tree entries;
+    struct list changed; /* entries that the listeners have yet to see */
+    struct list listeners;
+    bool is_loaded;
+    bool is_current; /* the pass from the start of the topic is complete */
+    uint64_t pass;   /* counts these passes */
+    int32_t leader;  /* as the listeners last saw it */
+    uint64_t term_seen;
+    uint64_t term_last;
+    bool is_leading;
+    int32_t epoch; /* the leader epoch of the term */
+
+    /* registry_follow.c */
+    struct core_timer follow_timer;
+    int64_t offset;   /* of the next record */
+    uint64_t read_ns; /* when a read last succeeded */
+    bool is_reading;
+    uint64_t read_pass;
+    int32_t read_epoch; /* the epoch in which the pending read may begin a term, or -1 */
+    const struct broker_topic *read_topic; /* a reference during a read or a watch */
+    struct broker_read read;
+    struct cluster_read remote;
+    struct broker_watch watch;
+    struct broker_registry_call load;
+    bool is_loading;
+
+    /* registry_write.c */
+    struct list operations;
+    size_t decisions; /* appends with a term that have not completed */
+
+    /* registry_replicas.c */
+    struct broker_registry_request *request; /* to the controller, or NULL */
+    uint64_t request_ns;                     /* no request is sent before this time */
+    enum err request_err;
+};
+
+/* --- registry.c --- */
+NODISCARD enum err broker_registry_apply(struct broker_registry *registry, int64_t offset,
+                                         struct slice key, struct slice value);
+/* Reads the topic again from its start. Entries that it no longer has are removed afterwards. */
+void broker_registry_restart(struct broker_registry *registry);
+/* The pass from the start of the topic is complete. */
+void broker_registry_pass_end(struct broker_registry *registry);
+/* Runs the periodic work in the next turn. */
+void broker_registry_tick_now(struct broker_registry *registry);
+/* Calls the listeners for what has changed. */
+void broker_registry_notify(struct broker_registry *registry);
+/* Returns the leader epoch if this node leads the topic and holds its lease, or -1. */
+int32_t broker_registry_epoch(const struct broker_registry *registry);
+
+/* --- registry_follow.c --- */
+void broker_registry_follow_init(struct broker_registry *registry);
+/* Reads soon, also if the reader waits for new records on this node. */
+void broker_registry_follow_wake(struct broker_registry *registry);
+void broker_registry_follow_deinit(struct broker_registry *registry);
+
+/* --- registry_write.c --- */
+/* Completes the calls whose records have been read, or whose time is over. */
+void broker_registry_write_proceed(struct broker_registry *registry);
+void broker_registry_write_deinit(struct broker_registry *registry);
+
+/* --- registry_replicas.c --- */
+/* Creates the topic if it is required, or gives it the replicas that it should have. */
+void broker_registry_replicas_update(struct broker_registry *registry);
+void broker_registry_replicas_deinit(struct broker_registry *registry);
