@@ -22,21 +22,26 @@
 #include "lib/wire/kafka_frame.h"
 #include "sim/cluster_model_world.h"
 
-#define BROKERS             3
-#define PARTITIONS          2
-#define IN_SYNC_MIN         2
-#define SESSION_MS          5000
-#define POLL_MS             100
-#define CONTROLLER_ID       100
-#define CONTROLLER_PORT     9093
-#define CLUSTER_ID          "dSkvBBG6SyqjLBQl3NwP_Q"
-#define TOPIC_NAME          "orders"
-#define ENDPOINT_NAME       "PLAINTEXT"
-#define METADATA_SIZE_MAX   ((size_t)16 << 20)
-#define CODE_NOT_CONTROLLER 41
-#define CODE_NO_SNAPSHOT    98
-#define CONTROL_HEADER      3 /* control record type in a snapshot */
-#define CONTROL_FOOTER      4
+#ifndef BROKERS
+#define BROKERS 3
+#endif
+#define PARTITIONS            2 /* of the topic TOPIC_NAME */
+#define PARTITIONS_MAX        64
+#define FEATURES_MAX          16
+#define IN_SYNC_MIN           2
+#define SESSION_MS            5000
+#define POLL_MS               100
+#define CONTROLLER_ID         100
+#define CONTROLLER_PORT       9093
+#define CLUSTER_ID            "dSkvBBG6SyqjLBQl3NwP_Q"
+#define TOPIC_NAME            "orders"
+#define ENDPOINT_NAME         "PLAINTEXT"
+#define METADATA_SIZE_MAX     ((size_t)16 << 20)
+#define CODE_NOT_CONTROLLER   41
+#define CODE_NO_SNAPSHOT      98
+#define CODE_UNKNOWN_TOPIC_ID 100
+#define CONTROL_HEADER        3 /* control record type in a snapshot */
+#define CONTROL_FOOTER        4
 
 static const struct uuid topic_id = {{7, 7, 7}};
 static const struct uuid dir_lost = {{[15] = 2}};
@@ -54,10 +59,16 @@ struct model_broker {
     int64_t leave_offset; /* metadata offset at which it leads no partition */
     char host[16];
     uint16_t port;
+    struct kafka_register_broker_record_broker_feature features[FEATURES_MAX];
+    size_t feature_count;
 };
 
 /* Sets of brokers are bit masks: 1 << id. */
 struct model_partition {
+    const char *topic; /* NULL once it is deleted */
+    struct uuid topic_id;
+    int32_t index; /* in its topic */
+    int in_sync_min;
     int32_t replicas[BROKERS]; /* in order of preference */
     struct uuid folders[BROKERS];
     unsigned members;  /* brokers that have a replica */
@@ -84,8 +95,12 @@ struct controller {
     int32_t snapshot_epoch;
     void (*on_grown)(struct controller *c);
     struct build build;
-    struct model_broker brokers[BROKERS + 1]; /* by id */
-    struct model_partition partitions[PARTITIONS];
+    struct model_broker brokers[BROKERS + 1];          /* by id */
+    struct model_partition partitions[PARTITIONS_MAX]; /* of all topics */
+    int32_t partition_count;
+    struct arena names;
+    unsigned session_ms;    /* set before controller_open(); 0: SESSION_MS */
+    bool is_empty;          /* the same; the cluster starts without the topic TOPIC_NAME */
     unsigned unclean_count; /* unclean elections */
     unsigned election_count;
 };
@@ -173,7 +188,7 @@ static inline void snapshot_create(struct controller *c)
 
 static inline void broker_add(struct controller *c, int32_t id)
 {
-    const struct model_broker *broker = &c->brokers[id];
+    struct model_broker *broker = &c->brokers[id];
     struct kafka_register_broker_record_broker_endpoint endpoint = {
         .name = SLICE_LITERAL(ENDPOINT_NAME),
         .host = slice_text(broker->host),
@@ -186,6 +201,8 @@ static inline void broker_add(struct controller *c, int32_t id)
     record.register_broker.broker_epoch = broker->epoch;
     record.register_broker.end_points = &endpoint;
     record.register_broker.end_points_count = 1;
+    record.register_broker.features = broker->features;
+    record.register_broker.features_count = broker->feature_count;
     record.register_broker.fenced = broker->is_fenced;
     record.register_broker.in_controlled_shutdown = broker->is_leaving;
     record.register_broker.log_dirs = &folder;
@@ -216,8 +233,8 @@ static inline void partition_add(struct controller *c, int32_t index)
             folders[count++] = partition->folders[i];
         }
     kafka_partition_record_init(&record.partition);
-    record.partition.partition_id = index;
-    record.partition.topic_id = topic_id;
+    record.partition.partition_id = partition->index;
+    record.partition.topic_id = partition->topic_id;
     record.partition.replicas = replicas;
     record.partition.replicas_count = count;
     record.partition.adding_replicas = adding;
@@ -234,6 +251,25 @@ static inline void partition_add(struct controller *c, int32_t index)
     record.partition.directories = folders;
     record.partition.directories_count = count;
     record_add(c, &record);
+}
+
+/* Returns the position in c->partitions, or -1. */
+static inline int32_t partition_find(const struct controller *c, const struct uuid *id,
+                                     int32_t index)
+{
+    for (int32_t i = 0; i < c->partition_count; i++)
+        if (c->partitions[i].topic && uuid_equal(&c->partitions[i].topic_id, id) &&
+            c->partitions[i].index == index)
+            return i;
+    return -1;
+}
+
+static inline const char *name_keep(struct controller *c, struct slice name)
+{
+    char *copy = arena_alloc(&c->names, name.size + 1);
+    ENSURE(c->host.world, copy);
+    *slice_put((uint8_t *)copy, name) = 0;
+    return copy;
 }
 
 /* --- elections -------------------------------------------------------------------------------- */
@@ -296,9 +332,12 @@ static inline void partition_change(struct controller *c, int32_t index, unsigne
 {
     struct model_partition *partition = &c->partitions[index];
     unsigned eligible = 0, before = partition->members;
+    if (!partition->topic)
+        return;
     bool is_moved = reassignment_ends(partition, in_sync);
     in_sync &= partition->members;
-    if (__builtin_popcount(in_sync) < MIN(IN_SYNC_MIN, __builtin_popcount(partition->members)))
+    if (__builtin_popcount(in_sync) <
+        MIN(partition->in_sync_min, __builtin_popcount(partition->members)))
         eligible =
             (partition->eligible | partition->in_sync) & partition->members & ~in_sync & ~unclean;
     int32_t leader = leader_find(c, partition, in_sync, eligible);
@@ -346,13 +385,13 @@ static inline void reassign(struct controller *c, int32_t index, unsigned target
 /* Removes the broker from every ISR and from all leaderships. */
 static inline void broker_remove(struct controller *c, int32_t id, bool is_unclean)
 {
-    for (int32_t i = 0; i < PARTITIONS; i++)
+    for (int32_t i = 0; i < c->partition_count; i++)
         partition_change(c, i, c->partitions[i].in_sync & ~(1u << id), is_unclean ? 1u << id : 0);
 }
 
 static inline void leaders_elect(struct controller *c)
 {
-    for (int32_t i = 0; i < PARTITIONS; i++)
+    for (int32_t i = 0; i < c->partition_count; i++)
         if (c->partitions[i].leader < 0)
             partition_change(c, i, c->partitions[i].in_sync, 0);
 }
@@ -370,7 +409,7 @@ static inline void sessions_expire(struct controller *c)
     for (int32_t id = 1; id <= BROKERS; id++) {
         struct model_broker *broker = &c->brokers[id];
         if (!broker->has_session ||
-            core_now_ns(c->host.core) - broker->heartbeat_ns < SESSION_MS * MS)
+            core_now_ns(c->host.core) - broker->heartbeat_ns < c->session_ms * MS)
             continue;
         broker->has_session = false;
         if (!broker->is_fenced)
@@ -397,6 +436,12 @@ static inline int16_t on_registration(struct controller *c,
                    (const char *)listener->host.data);
     broker->port = listener->port;
     broker->folder = request->log_dirs[0];
+    broker->feature_count = request->features_count;
+    ENSURE(c->host.world, broker->feature_count <= FEATURES_MAX);
+    for (size_t i = 0; i < broker->feature_count; i++)
+        broker->features[i] = (struct kafka_register_broker_record_broker_feature){
+            slice_text(name_keep(c, request->features[i].name)),
+            request->features[i].min_supported_version, request->features[i].max_supported_version};
     if (!broker->is_known || !is_same) {
         broker->epoch = c->end;
         broker->seen = -1;
@@ -417,7 +462,7 @@ static inline int16_t on_registration(struct controller *c,
 static inline bool may_shut_down(struct controller *c, int32_t id)
 {
     struct model_broker *broker = &c->brokers[id];
-    for (int32_t i = 0; i < PARTITIONS; i++)
+    for (int32_t i = 0; i < c->partition_count; i++)
         if (c->partitions[i].leader == id)
             return false;
     for (int32_t other = 1; other <= BROKERS; other++)
@@ -467,11 +512,11 @@ static inline int16_t on_heartbeat(struct controller *c,
     return CLUSTER_CODE_NONE;
 }
 
-/* The part of ReplicationControlManager.validateAlterPartitionData() that one topic needs. */
+/* Follows ReplicationControlManager.validateAlterPartitionData(). */
 static inline int16_t change_check(struct controller *c, int32_t broker,
+                                   const struct model_partition *partition,
                                    const struct kafka_alter_partition_request_partition *asked)
 {
-    const struct model_partition *partition = &c->partitions[asked->partition_index];
     bool has_leader = false;
     if (asked->leader_epoch > partition->leader_epoch ||
         asked->partition_epoch > partition->partition_epoch)
@@ -506,16 +551,21 @@ static inline int16_t on_alter(struct controller *c,
             &request->topics[i].partitions[0];
         struct kafka_alter_partition_response_partition *answer =
             arena_alloc(arena, sizeof(*answer));
-        struct model_partition *partition = &c->partitions[asked->partition_index];
-        ENSURE(c->host.world, uuid_equal(&request->topics[i].topic_id, &topic_id));
+        int32_t at = partition_find(c, &request->topics[i].topic_id, asked->partition_index);
+        response->topics[i] = (struct kafka_alter_partition_response_topic){
+            .topic_id = request->topics[i].topic_id, .partitions = answer, .partitions_count = 1};
         kafka_alter_partition_response_partition_init(answer);
         answer->partition_index = asked->partition_index;
-        answer->error_code = change_check(c, request->broker_id, asked);
+        answer->error_code = CODE_UNKNOWN_TOPIC_ID;
+        if (at < 0)
+            continue;
+        struct model_partition *partition = &c->partitions[at];
+        answer->error_code = change_check(c, request->broker_id, partition, asked);
         unsigned in_sync = 0;
         for (size_t j = 0; j < asked->new_isr_with_epochs_count; j++)
             in_sync |= 1u << asked->new_isr_with_epochs[j].broker_id;
         if (answer->error_code == CLUSTER_CODE_NONE)
-            partition_change(c, asked->partition_index, in_sync, 0);
+            partition_change(c, at, in_sync, 0);
         if (answer->error_code == CLUSTER_CODE_NONE && partition->leader != request->broker_id)
             answer->error_code = CLUSTER_CODE_NEW_LEADER_ELECTED;
         answer->leader_id = partition->leader;
@@ -523,8 +573,6 @@ static inline int16_t on_alter(struct controller *c,
         answer->partition_epoch = partition->partition_epoch;
         answer->isr = arena_alloc_array(arena, BROKERS, sizeof(*answer->isr));
         answer->isr_count = ids_fill(partition->in_sync, answer->isr);
-        response->topics[i] = (struct kafka_alter_partition_response_topic){
-            .topic_id = topic_id, .partitions = answer, .partitions_count = 1};
     }
     records_write(c);
     return CLUSTER_CODE_NONE;
@@ -541,7 +589,10 @@ static inline int16_t on_assign_dirs(struct controller *c,
         const struct kafka_assign_replicas_to_dirs_request_directory *folder =
             &request->directories[i];
         for (size_t j = 0; j < folder->topics_count; j++) {
-            int32_t index = folder->topics[j].partitions[0].partition_index;
+            int32_t index = partition_find(c, &folder->topics[j].topic_id,
+                                           folder->topics[j].partitions[0].partition_index);
+            if (index < 0)
+                continue;
             struct model_partition *partition = &c->partitions[index];
             unsigned gone = uuid_equal(&folder->id, &dir_lost) ? 1u << id : 0;
             *dir_at(partition, id) = folder->id;

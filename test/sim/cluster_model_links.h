@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "sim/cluster_model_controller.h"
+#include "sim/cluster_model_topics.h"
 
 #define SNAPSHOT_PIECE_BYTES ((size_t)4000)
 
@@ -145,11 +145,19 @@ static inline void links_wake(struct controller *c)
 static inline void on_versions(struct link *link, const struct wire_kafka_frame *frame)
 {
     struct kafka_api_versions_response_api_version keys[] = {
-        {KAFKA_API_FETCH, 4, 18},           {KAFKA_API_API_VERSIONS, 0, 4},
-        {KAFKA_API_ELECT_LEADERS, 0, 2},    {KAFKA_API_ALTER_PARTITION, 2, 3},
-        {KAFKA_API_DESCRIBE_CLUSTER, 0, 2}, {KAFKA_API_BROKER_REGISTRATION, 0, 4},
-        {KAFKA_API_BROKER_HEARTBEAT, 0, 2}, {KAFKA_API_ASSIGN_REPLICAS_TO_DIRS, 0, 0},
+        {KAFKA_API_FETCH, 4, 18},
+        {KAFKA_API_API_VERSIONS, 0, 4},
+        {KAFKA_API_ELECT_LEADERS, 0, 2},
+        {KAFKA_API_ALTER_PARTITION, 2, 3},
+        {KAFKA_API_DESCRIBE_CLUSTER, 0, 2},
+        {KAFKA_API_BROKER_REGISTRATION, 0, 4},
+        {KAFKA_API_BROKER_HEARTBEAT, 0, 2},
+        {KAFKA_API_ASSIGN_REPLICAS_TO_DIRS, 0, 0},
         {KAFKA_API_FETCH_SNAPSHOT, 0, 1},
+        {KAFKA_API_CREATE_TOPICS, 7, 7},
+        {KAFKA_API_DELETE_TOPICS, 6, 6},
+        {KAFKA_API_INCREMENTAL_ALTER_CONFIGS, 0, 1},
+        {KAFKA_API_ALTER_PARTITION_REASSIGNMENTS, 0, 1},
     };
     struct kafka_api_versions_response response;
     kafka_api_versions_response_init(&response);
@@ -168,16 +176,6 @@ static inline void on_describe(struct link *link, const struct wire_kafka_frame 
     link_respond(link, frame, &kafka_describe_cluster_response_codec, &response);
 }
 
-/* Nodes request elections only for partitions without a leader. */
-static inline void on_elections(struct link *link, const struct wire_kafka_frame *frame)
-{
-    struct kafka_elect_leaders_response response;
-    kafka_elect_leaders_response_init(&response);
-    leaders_elect(link->controller);
-    records_write(link->controller);
-    link_respond(link, frame, &kafka_elect_leaders_response_codec, &response);
-}
-
 #define DECODE(type)                                                                               \
     struct kafka_##type##_request request;                                                         \
     struct kafka_##type##_response response;                                                       \
@@ -185,6 +183,39 @@ static inline void on_elections(struct link *link, const struct wire_kafka_frame
     ENSURE(c->host.world,                                                                          \
            kafka_##type##_request_decode(frame->body, frame->header.request_api_version, arena,    \
                                          &request) == ERR_OK)
+
+#define ADMINISTER(type)                                                                           \
+    do {                                                                                           \
+        DECODE(type);                                                                              \
+        on_##type(c, &request, &response, arena);                                                  \
+        records_write(c);                                                                          \
+        link_respond(link, frame, &kafka_##type##_response_codec, &response);                      \
+    } while (0)
+
+static inline void link_administer(struct link *link, const struct wire_kafka_frame *frame,
+                                   struct arena *arena)
+{
+    struct controller *c = link->controller;
+    switch ((int)frame->api->key) {
+    case KAFKA_API_CREATE_TOPICS:
+        ADMINISTER(create_topics);
+        return;
+    case KAFKA_API_DELETE_TOPICS:
+        ADMINISTER(delete_topics);
+        return;
+    case KAFKA_API_INCREMENTAL_ALTER_CONFIGS:
+        ADMINISTER(incremental_alter_configs);
+        return;
+    case KAFKA_API_ALTER_PARTITION_REASSIGNMENTS:
+        ADMINISTER(alter_partition_reassignments);
+        return;
+    case KAFKA_API_ELECT_LEADERS:
+        ADMINISTER(elect_leaders);
+        return;
+    default:
+        fail_msg("unexpected request to the controller: %s", frame->api->name);
+    }
+}
 
 static inline void link_take(struct link *link, const struct wire_kafka_frame *frame,
                              struct arena *arena)
@@ -202,9 +233,6 @@ static inline void link_take(struct link *link, const struct wire_kafka_frame *f
         return;
     case KAFKA_API_FETCH_SNAPSHOT:
         on_snapshot(link, frame, arena);
-        return;
-    case KAFKA_API_ELECT_LEADERS:
-        on_elections(link, frame);
         return;
     case KAFKA_API_BROKER_REGISTRATION: {
         DECODE(broker_registration);
@@ -231,7 +259,7 @@ static inline void link_take(struct link *link, const struct wire_kafka_frame *f
         return;
     }
     default:
-        fail_msg("unexpected request to the controller: %s", frame->api->name);
+        link_administer(link, frame, arena);
     }
 }
 
@@ -291,14 +319,23 @@ static inline void metadata_begin(struct controller *c)
     feature_add(c, "eligible.leader.replicas.version", 1);
     default_add(c, "min.insync.replicas", "2");
     records_write(c);
+    if (c->is_empty)
+        return;
     if (dice(c->host.world, 2)) /* the topic is newer than the snapshot */
         snapshot_create(c);
     kafka_topic_record_init(&topic.topic);
     topic.topic.name = SLICE_LITERAL(TOPIC_NAME);
     topic.topic.topic_id = topic_id;
     record_add(c, &topic);
+    c->partition_count = PARTITIONS;
     for (int32_t i = 0; i < PARTITIONS; i++) {
-        c->partitions[i] = (struct model_partition){.members = 0xe, .in_sync = 0xe, .leader = -1};
+        c->partitions[i] = (struct model_partition){.topic = TOPIC_NAME,
+                                                    .topic_id = topic_id,
+                                                    .index = i,
+                                                    .in_sync_min = IN_SYNC_MIN,
+                                                    .members = 0xe,
+                                                    .in_sync = 0xe,
+                                                    .leader = -1};
         for (int32_t j = 0; j < BROKERS; j++)
             c->partitions[i].replicas[j] = 1 + (i + j) % BROKERS;
         partition_add(c, i);
@@ -317,6 +354,8 @@ static inline void controller_open(struct controller *c, struct world *world)
     codec_output_init(&c->log, METADATA_SIZE_MAX);
     codec_output_init(&c->snapshot, METADATA_SIZE_MAX);
     build_init(&c->build, METADATA_SIZE_MAX);
+    arena_init(&c->names, 0);
+    c->session_ms = c->session_ms ? c->session_ms : SESSION_MS;
     c->epoch = 1;
     c->on_grown = links_wake;
     host_init(&c->host, world, "controller");
@@ -336,6 +375,7 @@ static inline void controller_close(struct controller *c)
     codec_output_deinit(&c->log);
     codec_output_deinit(&c->snapshot);
     build_deinit(&c->build);
+    arena_deinit(&c->names);
 }
 
 /* Simulates a controller failover: the metadata stays, and all broker sessions restart. */

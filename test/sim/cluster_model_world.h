@@ -19,7 +19,8 @@
 #include "store/crypt/crypt_fixture.h"
 
 #define MS           UINT64_C(1000000)
-#define HOSTS_MAX    5
+#define HOSTS_MAX    6
+#define CORES_MAX    2
 #define TURN_NS      20000 /* duration of a turn on a healthy machine */
 #define WORKER_NS    (2 * MS)
 #define MEMORY_BYTES ((size_t)256 << 20)
@@ -32,6 +33,12 @@ struct world {
     struct host *hosts[HOSTS_MAX];
     unsigned host_count;
     uint64_t turns;
+};
+
+/* A simulated worker thread of a core. */
+struct worker {
+    struct core_queue works;
+    uint64_t until_ns; /* completion time of the first job */
 };
 
 /* A machine with its own fake kernel, running one process. */
@@ -49,10 +56,9 @@ struct host {
     uint64_t next_turn_ns; /* earliest time of the next turn */
     uint64_t turn_ns;      /* duration of a turn */
     bool was_full;         /* its disk has been full */
-    /* One simulated worker thread, which takes up to worker_ns_max per job. */
-    struct core_queue works;
-    uint64_t work_until_ns; /* completion time of the first job */
-    uint64_t worker_ns_max;
+    struct worker workers[CORES_MAX];
+    uint64_t worker_ns_max;  /* duration of a job */
+    uint64_t others_wake_ns; /* when a core other than core 0 has work */
 };
 
 #define ENSURE(world, x)                                                                           \
@@ -130,32 +136,54 @@ static inline void works_move(struct core_queue *to, struct core_queue *from)
     *from = (struct core_queue){NULL, NULL};
 }
 
-static inline void host_work(struct host *host)
+static inline void host_work(struct host *host, struct core *core)
 {
-    struct core_queue one = {host->works.first, host->works.first};
-    if (host->works.first && host->work_until_ns <= host->world->now_ns) {
-        host->works.first = one.first->next;
-        if (!host->works.first)
-            host->works.last = NULL;
+    struct worker *worker = &host->workers[core_id(core)];
+    struct core_queue one = {worker->works.first, worker->works.first};
+    if (worker->works.first && worker->until_ns <= host->world->now_ns) {
+        worker->works.first = one.first->next;
+        if (!worker->works.first)
+            worker->works.last = NULL;
         one.first->next = NULL;
-        host->work_until_ns = 0;
+        worker->until_ns = 0;
     } else {
         one = (struct core_queue){NULL, NULL};
     }
-    works_move(&host->works, &host->core->inline_work);
-    works_move(&host->core->inline_work, &one);
-    if (host->works.first && host->work_until_ns == 0)
-        host->work_until_ns = host->world->now_ns + dice(host->world, host->worker_ns_max + 1);
+    works_move(&worker->works, &core->inline_work);
+    works_move(&core->inline_work, &one);
+    if (worker->works.first && worker->until_ns == 0)
+        worker->until_ns = host->world->now_ns + dice(host->world, host->worker_ns_max + 1);
 }
 
 /* Completes all work in flight, as reactor_run() does before it returns. */
 static inline void host_settle(struct host *host)
 {
-    works_move(&host->works, &host->core->inline_work);
-    works_move(&host->core->inline_work, &host->works);
-    host->work_until_ns = 0;
+    for (unsigned i = 0; i < reactor_core_count(host->reactor); i++) {
+        struct core *core = reactor_core(host->reactor, i);
+        works_move(&host->workers[i].works, &core->inline_work);
+        works_move(&core->inline_work, &host->workers[i].works);
+        host->workers[i].until_ns = 0;
+    }
     reactor_stop(host->reactor);
     reactor_run(host->reactor);
+}
+
+/* Runs a turn of each core. With several cores, each sometimes falls behind the others. */
+static inline void host_turn(struct host *host)
+{
+    unsigned count = reactor_core_count(host->reactor);
+    host->others_wake_ns = UINT64_MAX;
+    for (unsigned i = count; i-- > 0;) {
+        struct core *core = reactor_core(host->reactor, i);
+        if (count > 1 && dice(host->world, 8) == 0) {
+            host->others_wake_ns = 0;
+            continue;
+        }
+        host_work(host, core);
+        core_run_once(core, -1);
+        if (i > 0)
+            host->others_wake_ns = MIN(host->others_wake_ns, os_fake_net_wake_ns(host->fake));
+    }
 }
 
 /* Call after everything that used the reactor has been closed. */
@@ -190,9 +218,10 @@ static inline struct host *world_next(struct world *world, uint64_t until_ns, ui
         struct host *host = world->hosts[i];
         if (!host->reactor)
             continue;
-        uint64_t wake_ns = os_fake_net_wake_ns(host->fake);
-        if (host->works.first)
-            wake_ns = MIN(wake_ns, host->work_until_ns);
+        uint64_t wake_ns = MIN(os_fake_net_wake_ns(host->fake), host->others_wake_ns);
+        for (unsigned j = 0; j < CORES_MAX; j++)
+            if (host->workers[j].works.first)
+                wake_ns = MIN(wake_ns, host->workers[j].until_ns);
         uint64_t at_ns = MAX(MAX(host->next_turn_ns, world->now_ns), wake_ns);
         if (at_ns < until_ns) {
             until_ns = at_ns;
@@ -221,8 +250,7 @@ static inline bool world_step(struct world *world, uint64_t until_ns)
         return false;
     host->next_turn_ns = world->now_ns + host->turn_ns;
     world->turns++;
-    host_work(host);
-    core_run_once(host->core, -1);
+    host_turn(host);
     return true;
 }
 
