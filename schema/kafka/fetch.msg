@@ -26,6 +26,8 @@ request
       partition_max_bytes   int32
       replica_directory_id  uuid  17+  tag=0
       high_watermark        int64  18+  tag=1 default=9223372036854775807
+      # Leat's own, for a stream's side log: the last read round that the leader has announced.
+      read_round            int64  12+  tag=10000
   forgotten_topics_data     []forgotten_topic  7+
     topic                   string  0-12
     topic_id                uuid  13+
@@ -54,6 +56,8 @@ response
       snapshot_id             snapshot_id  12+  tag=2
         end_offset            int64  default=-1
         epoch                 int32  default=-1
+      # Leat's own, for a stream's side log: the read round that the follower is to confirm.
+      read_round              int64  12+  tag=10000
       aborted_transactions    []aborted_transaction  null
         producer_id           int64
         first_offset          int64

@@ -120,10 +120,8 @@ static bool may_use_reserve(const struct broker_topic *topic, const struct broke
                                 append->store.header.attributes & BATCH_CONTROL);
 }
 
-void broker_append(struct core *core, const struct broker_topic *topic, int32_t partition,
-                   struct broker_append *append)
+static void append_init(struct broker_append *append)
 {
-    struct broker_partition *target = broker_partition_at(topic, partition);
     append->base_offset = -1;
     append->append_time_ms = -1;
     append->log_start = -1;
@@ -131,6 +129,44 @@ void broker_append(struct core *core, const struct broker_topic *topic, int32_t 
     append->faults = NULL;
     append->recode = NULL;
     append->call.diag.text[0] = 0;
+}
+
+static void append_begin(struct core *core, struct broker_partition *target,
+                         struct broker_append *append)
+{
+    buf_ref(append->batch.buf);
+    append->store.batch = append->batch;
+    append->call.origin = core;
+    append->call.err = ERR_OK;
+    append->call.serve = append_serve;
+    append->call.release = append_release;
+    append->call.partition = broker_partition_ref(target);
+    list_init(&append->call.node);
+    broker_core(core)->appends++;
+}
+
+void broker_append_side(struct core *core, struct broker_partition *side,
+                        struct broker_append *append)
+{
+    append_init(append);
+    append->topic = NULL;
+    append->store = (struct store_append){.may_use_reserve = true};
+    enum err err = broker_core(core)->draining
+                       ? ERR_CLOSED
+                       : batch_check(buf_range_slice(append->batch), &append->store.header);
+    if (err) {
+        broker_call_fail(core, &append->call, err);
+        return;
+    }
+    append_begin(core, side, append);
+    broker_append_route(core, append);
+}
+
+void broker_append(struct core *core, const struct broker_topic *topic, int32_t partition,
+                   struct broker_append *append)
+{
+    struct broker_partition *target = broker_partition_at(topic, partition);
+    append_init(append);
     if (append->may_forward && broker_topic_is_in_cluster(core, topic) &&
         broker_topic_has(topic, partition)) {
         broker_cluster_append(core, topic, partition, append);
@@ -150,20 +186,12 @@ void broker_append(struct core *core, const struct broker_topic *topic, int32_t 
         return;
     }
     broker_topic_ref(topic);
-    buf_ref(append->batch.buf);
-    append->store.batch = append->batch;
     append->store.may_use_reserve = may_use_reserve(topic, append);
     append->store.is_open = append->is_open;
     append->store.is_verified = append->is_verified || append->internal;
     append->store.verify_end =
         append->internal && !append->is_verified ? INT64_MAX : append->verify_end;
-    append->call.origin = core;
-    append->call.err = ERR_OK;
-    append->call.serve = append_serve;
-    append->call.release = append_release;
-    append->call.partition = broker_partition_ref(target);
-    list_init(&append->call.node);
-    broker_core(core)->appends++;
+    append_begin(core, target, append);
     if (!broker_recode_take(core, append))
         broker_append_route(core, append);
 }

@@ -390,6 +390,8 @@ void broker_close(struct broker *broker)
             (*module)->close(core);
     if (core)
         broker_table_close(broker);
+    for (unsigned i = 0; core && i < broker->core_count; i++)
+        broker_stream_close(broker->cores[i].core);
     if (core)
         broker_leader_close(broker);
     if (core)

@@ -43,6 +43,10 @@ static void hook_begun(void *arg, enum err err)
         broker_call_finish(core, &set->call, err ? err : ERR_NOT_FOUND);
     else
         hook_take(core, partition, set);
+    if (partition->replication) { /* the log has a new start and a new end */
+        partition->replication->ops->trimmed(partition->replication);
+        partition->replication->ops->durable(partition->replication);
+    }
     broker_partition_pending_done(core, partition);
 }
 
@@ -54,7 +58,7 @@ static void hook_serve(struct core *core, struct broker_call *call)
         broker_call_finish(core, call, ERR_NOT_FOUND);
         return;
     }
-    if (core_id(core) != 0) {
+    if (core_id(core) != 0 && !partition->leader) {
         hook_fetch(core, call);
         return;
     }

@@ -42,11 +42,11 @@ static void timer_set(struct broker_leader *leader, uint64_t deadline_ns)
 }
 
 /* If too few replicas are in sync now, the append fails: it is written but may still be lost. An
- * internal append succeeds as soon as all in-sync replicas have it. */
+ * append of the server's own succeeds as soon as all in-sync replicas have it. */
 static enum err append_result(const struct broker_leader *leader, struct broker_append *append,
                               enum err err)
 {
-    if (!cluster_isr_lacks_replicas(leader->replica->isr) || (append->internal && !err))
+    if (!cluster_isr_lacks_replicas(leader->replica->isr) || ((append->internal || append->is_from_hook) && !err))
         return err;
     append->lacks_replicas = true;
     return ERR_LIMIT;
@@ -119,11 +119,29 @@ static void trim_timer_run(struct core *core, struct core_timer *timer)
 
 /* --- the replication interface ---------------------------------------------------------------- */
 
+/* A placed batch gets this leader's epoch, by which the replicas find where their logs diverge. The
+ * batches of a side log are placed at its end, so that they may be larger than a segment. */
+static void placed_stamp(const struct cluster_replica *replica, struct store_append *append)
+{
+    if (cluster_replicas_is_side(replica))
+        append->header.base_offset = store_log_end(replica->log);
+    append->header.leader_epoch = replica->isr->epoch;
+    append->owns_gap = true;
+    batch_stamp(append->batch.buf->data + append->batch.offset, append->header.base_offset,
+                replica->isr->epoch);
+}
+
 /* An append with acks=all needs no lease, because a deposed leader cannot complete it. */
 static enum err replication_admit(struct broker_replication *replication,
                                   struct broker_append *append)
 {
     const struct cluster_replica *replica = leader_of(replication)->replica;
+    const struct broker_partition *partition = leader_of(replication)->partition;
+    if (replica->partner && !partition->hook && !append->is_from_hook)
+        return ERR_BUSY; /* a stream's rules apply to every batch */
+    if (append->is_placed)
+        placed_stamp(replica, &append->store);
+    append->acks_all |= append->is_from_hook;
     if (!append->acks_all)
         return cluster_leaders_has_lease(replica) ? ERR_OK : ERR_MOVED;
     if (!cluster_isr_lacks_replicas(replica->isr))
@@ -141,6 +159,7 @@ static void replication_durable(struct broker_replication *replication)
 static void replication_trimmed(struct broker_replication *replication)
 {
     replication->version++;
+    cluster_replicas_stream_changed(leader_of(replication)->replica);
     broker_watch_wake(core_of(leader_of(replication)), leader_of(replication)->partition);
 }
 
@@ -154,6 +173,7 @@ static void replication_closed(struct broker_replication *replication)
     core_timer_cancel(core_of(leader), &leader->trim_timer);
     while ((node = list_pop_front(&leader->trims)))
         broker_call_finish(core_of(leader), &trim_of(node)->call, ERR_MOVED);
+    broker_rounds_fail(leader, ERR_MOVED);
 }
 
 static bool replication_hold(struct broker_replication *replication, struct broker_append *append)
@@ -161,9 +181,11 @@ static bool replication_hold(struct broker_replication *replication, struct brok
     struct broker_leader *leader = leader_of(replication);
     if (append_end(append) <= leader->partition->high_watermark)
         return false;
-    append->deadline_ns = core_now_ns(core_of(leader)) + append->wait_ns;
+    bool is_patient = append->is_from_hook && append->wait_ns == 0;
+    append->deadline_ns = is_patient ? UINT64_MAX : core_now_ns(core_of(leader)) + append->wait_ns;
     list_push_back(&leader->waiting, &append->call.node);
-    timer_set(leader, append->deadline_ns);
+    if (!is_patient)
+        timer_set(leader, append->deadline_ns);
     return true;
 }
 
@@ -188,10 +210,15 @@ static enum err replication_fetched(struct broker_replication *replication,
         return err;
     trims_complete(leader);
     struct cluster_follower_state *follower = cluster_isr_follower(state, read->replica->id);
-    follower->is_idle = follower->is_in_sync && read->offset == state->high_watermark &&
+    follower->round = read->replica_round;
+    broker_rounds_check(leader);
+    leader->is_round_announced = true;
+    follower->is_idle = cluster_isr_has(state, follower->id) && follower->round == state->round &&
+                        read->offset == state->high_watermark &&
                         read->offset == store_log_durable(leader->partition->log);
-    if (follower->is_idle)
-        read->version = replication->version;
+    read->is_idle = follower->is_idle;
+    read->version = replication->version;
+    read->round = state->round;
     return ERR_OK;
 }
 
@@ -254,7 +281,11 @@ static void *leader_begin(void *arg, struct cluster_replica *replica)
     list_init(&leader->trims);
     core_timer_init(&leader->timer, timer_run);
     core_timer_init(&leader->trim_timer, trim_timer_run);
+    broker_rounds_init(leader);
     list_push_back(&broker->leaders, &leader->node);
+    leader->partition->is_stream = replica->partner != NULL;
+    if (!replica->partner)
+        store_log_config_set(replica->log, &leader->partition->settings->log);
     leader->partition->leader = leader;
     leader->partition->replication = &leader->replication;
     leader->partition->high_watermark = replica->isr->high_watermark;
@@ -267,6 +298,8 @@ static void leader_end(void *arg, void *holder)
 {
     const struct broker_leader *leader = holder;
     broker_cluster_leader_changed(leader->broker, &leader->partition->topic_id);
+    if (leader->partition->is_stream)
+        broker_stream_deposed(core_of(leader), &leader->partition->topic_id);
     broker_partition_close(core_of(leader), leader->partition);
 }
 
@@ -275,11 +308,14 @@ static void leader_changed(void *arg, void *holder)
     struct broker_leader *leader = holder;
     struct broker_partition *partition = leader->partition;
     atomic_store_explicit(&partition->epoch, leader->replica->isr->epoch, memory_order_relaxed);
+    partition->is_stream |= leader->replica->partner != NULL;
     /* The partition epoch grows with each change of the leader or of the replicas. */
     leader->replication.version += leader->partition_epoch != leader->replica->isr->partition_epoch;
     leader->partition_epoch = leader->replica->isr->partition_epoch;
     broker_partition_high_watermark_set(partition, leader->replica->isr->high_watermark);
     waiting_complete(leader);
+    broker_rounds_check(leader);
+    cluster_replicas_stream_changed(leader->replica);
 }
 
 bool broker_leader_has_lease(const struct broker_leader *leader)
@@ -312,6 +348,7 @@ void broker_leader_return(struct broker_partition *partition, bool is_stopped)
     core_timer_cancel(core_of(leader),
                       &leader->timer); /* appends may still be waiting at shutdown */
     core_timer_cancel(core_of(leader), &leader->trim_timer);
+    core_timer_cancel(core_of(leader), &leader->round_timer);
     list_remove(&leader->node);
     free(leader);
 }

@@ -21,6 +21,11 @@ struct broker_leader {
     struct core_timer trim_timer;
     /* The partition epoch at which replication.version was last incremented. */
     int32_t partition_epoch;
+    /* Of a side log: the calls of broker_stream_confirm(), by broker_call.node. */
+    struct list confirming; /* those that wait for the newest round */
+    struct list next_round;
+    struct core_timer round_timer;
+    bool is_round_announced; /* a follower may know the newest round */
 };
 
 /* Whether the lease is valid. If not, the controllers may have elected another leader. */
@@ -33,6 +38,26 @@ bool broker_leader_is_behind(const struct broker_leader *leader);
 void broker_leader_return(struct broker_partition *partition, bool is_stopped);
 /* Call after the reactor has stopped. */
 void broker_leader_close(struct broker *broker);
+
+/* --- rounds.c: read rounds; leader is that of a side log --- */
+void broker_rounds_init(struct broker_leader *leader);
+void broker_rounds_join(struct broker_leader *leader, struct broker_call *call);
+/* Call when a follower has fetched or the ISR has changed. */
+void broker_rounds_check(struct broker_leader *leader);
+void broker_rounds_fail(struct broker_leader *leader, enum err err);
+
+/* --- followed.c --- */
+/* Lends a follower's log to a partition that only reads and deletes. Returns NULL if out of
+ * memory. broker_partition_close() gives it back. */
+struct broker_partition *broker_followed_open(struct core *core, struct cluster_replica *replica);
+/* Like broker_leader_return(). */
+void broker_followed_return(struct broker_partition *partition, bool is_stopped);
+
+/* --- stream.c --- */
+/* Ends the stream's term, if it has one, because this node no longer leads it. */
+void broker_stream_deposed(struct core *core, const struct uuid *topic_id);
+/* Call after the reactor has stopped. */
+void broker_stream_close(struct core *core);
 
 /* --- cluster.c --- */
 /* Records that this node has gained or lost leadership of a partition of the topic.

@@ -114,7 +114,6 @@ struct broker_partition *broker_partition_lend(struct broker *broker,
     if (!partition)
         return NULL;
     partition_begin(partition, reactor_core(broker->reactor, 0), log);
-    store_log_config_set(log, &settings->log);
     return partition;
 }
 
@@ -149,6 +148,8 @@ void broker_partition_drop(struct broker_partition *partition)
         return;
     if (partition->leader)
         broker_leader_return(partition, true);
+    else if (partition->followed)
+        broker_followed_return(partition, true);
     else
         store_log_free(partition->log);
     partition_forget(partition);
@@ -179,7 +180,8 @@ void broker_partition_settings_set(struct broker_partition *partition,
     if (!partition->log || old == settings)
         return;
     partition->settings = broker_topic_config_ref(settings);
-    store_log_config_set(partition->log, &settings->log);
+    if (!partition->is_stream)
+        store_log_config_set(partition->log, &settings->log);
     broker_topic_config_unref(old);
 }
 
@@ -209,8 +211,11 @@ static void partition_deleted(void *arg, enum err err)
 
 static void partition_delete(struct core *core, struct broker_partition *partition)
 {
-    if (partition->leader) {
-        broker_leader_return(partition, false);
+    if (partition->leader || partition->followed) {
+        if (partition->leader)
+            broker_leader_return(partition, false);
+        else
+            broker_followed_return(partition, false);
         partition_forget(partition);
         return;
     }

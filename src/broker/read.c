@@ -19,7 +19,7 @@ static enum err damage_judge(const struct broker_read *read)
     struct broker_replication *replication = partition->replication;
     if (replication)
         return replication->ops->damaged(replication, read);
-    return partition->leader ? ERR_MOVED : ERR_CORRUPT;
+    return partition->leader || partition->followed ? ERR_MOVED : ERR_CORRUPT;
 }
 
 static struct cluster_throttle *throttle_of(const struct broker_read *read)
@@ -129,6 +129,8 @@ void broker_read(struct core *core, struct broker_partition *partition, struct b
     read->last_stable = -1;
     read->limit = -1;
     read->version = 0;
+    read->is_idle = false;
+    read->round = 0;
     broker_call_to_partition(core, partition, &read->call, read_serve);
 }
 

@@ -127,6 +127,8 @@ struct broker_partition {
     struct broker_replication *replication; /* replication.h; NULL: none */
     int64_t high_watermark;                 /* readers see nothing from here on */
     struct broker_leader *leader; /* leader.c: the log is a cluster's; NULL: it is this node's */
+    struct broker_followed *followed; /* followed.c: the log is a follower's, lent for reading */
+    bool is_stream; /* of a cluster: the log keeps its replica's settings */
     struct partition_traffic traffic;
     struct broker_usage usage;
 };
@@ -135,7 +137,7 @@ NODISCARD enum err broker_partition_new(struct broker *broker, struct core *core
                                         const struct store_log_key *key,
                                         struct topic_settings *settings,
                                         struct broker_partition **out);
-/* The same for a log that is lent: the caller sets partition->lead. NULL: out of memory. */
+/* The same for a log that is lent: the caller sets leader or followed. NULL: out of memory. */
 NODISCARD struct broker_partition *broker_partition_lend(struct broker *broker,
                                                          const struct store_log_key *key,
                                                          struct topic_settings *settings,
@@ -189,6 +191,9 @@ void broker_append_core_init(struct broker_core *here);
 void broker_append_abandon(struct core *core, struct broker_partition *partition, enum err err);
 /* The batch's size in bytes if the call is an append, else 0. */
 size_t broker_append_size(const struct broker_call *call);
+/* Appends a sealed batch of the server's to a partition that is in no topic. */
+void broker_append_side(struct core *core, struct broker_partition *side,
+                        struct broker_append *append);
 /* Sends the checked append to the partition's home. */
 void broker_append_route(struct core *core, struct broker_append *append);
 
@@ -274,6 +279,7 @@ void broker_placement_count(struct core *core, struct broker_partition *partitio
 
 struct topic_version {
     struct broker_topic topic;
+    struct broker_partition *side; /* of a stream that this node leads; otherwise NULL */
     struct topic_settings *settings;
     struct broker *broker;
     struct budget_overhead overhead;
@@ -335,6 +341,20 @@ void broker_owner_close(struct broker *broker);
 /* No change is in progress. */
 bool broker_owner_is_idle(const struct broker *broker);
 
+/* --- stream.c --- */
+
+/* The replicas of cluster streams on one core. */
+struct broker_streams {
+    struct broker_stream_listener *listener; /* NULL: the other fields are not in use */
+    struct core *core;
+    struct cluster_replicas *replicas;
+    struct broker_topic_listener topics;
+    struct map terms;   /* by topic id */
+    struct list marked; /* the streams that the task is to check */
+    struct core_task task;
+    struct core_timer timer;
+};
+
 /* --- broker.c --- */
 
 struct broker_core {
@@ -344,6 +364,7 @@ struct broker_core {
     struct topic_view topics;  /* this node's own */
     struct topic_view cluster; /* its cluster's; none without one */
     bool is_cluster_known;     /* cluster.c: its topics are there */
+    struct broker_streams streams;
     struct settings_version *settings;
     struct broker_table *tables[BROKER_TABLE_COUNT]; /* NULL: no entries */
     struct list moves;                               /* of move_part.node: partitions in transit */

@@ -6,7 +6,7 @@
 // logs, and both high watermarks stand still below min.insync.replicas. Every new leader therefore
 // has the committed records of both logs. The store's retention and compaction never touch either.
 //
-// Except for broker_stream_home(), all functions and callbacks run on the stream's home core.
+// Unless noted otherwise, functions and callbacks run on the stream's home core.
 #pragma once
 
 #include "broker/broker.h"
@@ -41,7 +41,7 @@ struct broker_stream_listener {
      * leader, and a leader's term continues if only its leader epoch grows. */
     void (*begin)(struct broker_stream_listener *listener, struct broker_stream *stream);
     /* A high watermark, a log start, the leader epoch or the ISR may have changed. High watermarks
-     * never fall within a term; a follower whose log is copied again begins a new one. */
+     * never fall within a term; a follower's term ends before a log is truncated, and while one is damaged. */
     void (*moved)(struct broker_stream_listener *listener, struct broker_stream *stream);
     /* The term ends, and stream is freed after the call. A hook that is still attached is closed
      * afterwards. is_removed: the topic is deleted, or the replica has moved to another node. */
@@ -98,7 +98,7 @@ void broker_stream_side_append(struct broker_stream *stream, struct broker_appen
  * every in-sync replica has since confirmed this leader. No disk and no clock is involved, and
  * concurrent calls share their rounds. Calls complete in order. A silent follower delays them until
  * it leaves the ISR. Errors: ERR_LIMIT (too few in-sync replicas), ERR_MOVED (the term has ended),
- * ERR_TIMEOUT (after 4 s). */
+ * ERR_TIMEOUT (within 4 s). */
 void broker_stream_confirm(struct broker_stream *stream, struct broker_call *call);
 
 struct broker_stream_peer {
@@ -110,3 +110,6 @@ struct broker_stream_peer {
 /* Describes another replica; start with index 0. Returns false behind the last one. */
 bool broker_stream_peer(const struct broker_stream *stream, size_t index,
                         struct broker_stream_peer *out);
+
+/* For a follower's Fetch: like broker_partition_at(), but also finds a side log. Any core. */
+struct broker_partition *broker_stream_log_at(const struct broker_topic *topic, int32_t index);

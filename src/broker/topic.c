@@ -70,6 +70,7 @@ void broker_topic_unref(const struct broker_topic *topic)
         return;
     for (uint32_t i = 0; i < topic->partition_count; i++)
         broker_partition_unref(topic->partitions[i]);
+    broker_partition_unref(version->side);
     broker_topic_config_unref(version->settings);
     budget_overhead_set(&version->overhead, 0);
     budget_release(reactor_budget(version->broker->reactor),

@@ -370,6 +370,7 @@ static bool leaders_open(struct cluster *cluster)
         .client = cluster->client,
         .node_id = options->node_id,
         .lag_ms = options->lag_ms,
+        .stall_ms = options->stall_ms,
         .in_sync_min = options->in_sync_min,
         .ops = options->leaders,
         .arg = options->leaders_arg,

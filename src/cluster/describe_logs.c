@@ -23,7 +23,7 @@ static void replica_add(struct cluster_describe *answer, const struct cluster_re
                         struct kafka_describe_log_dirs_response_result *log_dir)
 {
     struct slice name;
-    if (!replica->log || !cluster_image_topic_name(answer->image, &replica->key.topic, &name))
+    if (!replica->log || cluster_replicas_is_side(replica) || !cluster_image_topic_name(answer->image, &replica->key.topic, &name))
         return;
     struct kafka_describe_log_dirs_response_partition *partition =
         cluster_describe_alloc(answer, 1, sizeof(*partition));
@@ -32,7 +32,10 @@ static void replica_add(struct cluster_describe *answer, const struct cluster_re
         return;
     kafka_describe_log_dirs_response_partition_init(partition);
     partition->partition_index = (int32_t)replica->key.partition;
-    partition->partition_size = (int64_t)MIN(store_log_size(replica->log), (uint64_t)INT64_MAX);
+    uint64_t size = store_log_size(replica->log);
+    if (replica->partner && replica->partner->log)
+        size += store_log_size(replica->partner->log);
+    partition->partition_size = (int64_t)MIN(size, (uint64_t)INT64_MAX);
     partition->offset_lag = lag_of(replica);
     partition->behind_ms = behind_ms(replica, answer->call->cluster->core);
     partition->fetch_error = replica->refusal;

@@ -88,7 +88,7 @@ static void add_followers(const struct cluster_isr *isr, struct json_writer *w)
         json_object(w, NULL);
         json_int(w, "id", isr->followers[i].id);
         json_int(w, "end", isr->followers[i].end);
-        json_bool(w, "in_sync", isr->followers[i].is_in_sync);
+        json_bool(w, "in_sync", cluster_isr_has(isr, isr->followers[i].id));
         json_end(w);
     }
     json_end(w);
@@ -106,6 +106,17 @@ static void add_trouble(const struct cluster_replica *replica, struct json_write
     }
 }
 
+static void add_log(const struct cluster_replica *replica, struct json_writer *w)
+{
+    json_int(w, "start", store_log_start(replica->log));
+    json_int(w, "end", store_log_durable(replica->log));
+    json_int(w, "leader_end", replica->leader_end);
+    json_text(w, "error", replica->err ? err_name(replica->err) : "");
+    add_trouble(replica, w);
+    if (replica->isr)
+        add_followers(replica->isr, w);
+}
+
 /* Adds this node's replicas. */
 static void add_replicas(const struct cluster_replicas *replicas, struct json_writer *w)
 {
@@ -113,19 +124,18 @@ static void add_replicas(const struct cluster_replicas *replicas, struct json_wr
     size_t position = 0;
     json_array(w, "copies");
     while ((replica = cluster_replicas_next(replicas, &position))) {
-        if (!replica->log)
+        if (!replica->log || cluster_replicas_is_side(replica))
             continue;
         json_object(w, NULL);
         add_uuid(w, "topic", &replica->key.topic);
         json_uint(w, "partition", replica->key.partition);
         json_int(w, "leader", replica->leader);
-        json_int(w, "start", store_log_start(replica->log));
-        json_int(w, "end", store_log_durable(replica->log));
-        json_int(w, "leader_end", replica->leader_end);
-        json_text(w, "error", replica->err ? err_name(replica->err) : "");
-        add_trouble(replica, w);
-        if (replica->isr)
-            add_followers(replica->isr, w);
+        add_log(replica, w);
+        if (replica->partner && replica->partner->log) {
+            json_object(w, "side");
+            add_log(replica->partner, w);
+            json_end(w);
+        }
         json_end(w);
     }
     json_end(w);
@@ -180,7 +190,7 @@ void cluster_report_damage(const struct cluster *cluster, cluster_damage_fn fn, 
         struct slice name;
         if (!image || !cluster_image_topic_name(image, &replica->key.topic, &name))
             name = slice_text(id);
-        fn(arg, name, replica->key.partition, damage.first, damage.next);
+        fn(arg, name, (uint32_t)cluster_replicas_index(replica), damage.first, damage.next);
     }
 }
 

@@ -1,5 +1,6 @@
 // Fetch: which partitions (with sessions, KIP-227), what was found, and the answer.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/stream.h"
 #include "kafka/authorizer.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
@@ -64,8 +65,11 @@ static void part_answer(const struct fetch *fetch, struct fetch_part *part,
     out->error_code = part->error;
     out->high_watermark = -1;
     out->records.bytes = SLICE_LITERAL("");
+    if (fetch->replica && part->error == KAFKA_OFFSET_OUT_OF_RANGE && part->read.replica)
+        out->log_start_offset = part->read.log_start;
     if (part->error)
         return;
+    out->read_round = part->read.round;
     out->high_watermark = part->read.high_watermark;
     out->last_stable_offset = part->read.last_stable;
     out->log_start_offset = part->read.log_start;
@@ -91,11 +95,12 @@ static bool part_is_included(const struct fetch *fetch, const struct fetch_part 
         .error = out->error_code,
         .has_records = part->chunks.count > 0,
         .diverges = part->diverging.epoch >= 0,
+        .has_round = kafka_fetch_has_round(part),
         .high_watermark = out->high_watermark,
         .log_start = out->log_start_offset,
     };
     bool is_news = kafka_session_update(fetch->session, part->cached, &news);
-    if (!news.error && !news.has_records && !news.diverges && part->read.version != 0 &&
+    if (!news.error && !news.has_records && !news.diverges && part->read.is_idle &&
         part->read.offset == part->want.offset)
         kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
     return is_news || !fetch->incremental;
@@ -280,6 +285,7 @@ static struct kafka_session_want want_of(const struct kafka_request *request,
         .size_max_bytes = partition->partition_max_bytes,
         .offset = partition->fetch_offset,
         .log_start = partition->log_start_offset,
+        .round = partition->read_round,
     };
 }
 
@@ -344,8 +350,10 @@ static void part_resolve(struct fetch *fetch, struct fetch_part *part,
     part->request = fetch->request;
     part->topic = topic;
     part->diverging = (struct kafka_fetch_response_epoch_end_offset){-1, -1};
-    struct broker_partition *partition =
-        topic ? broker_partition_at(topic, part->want.index) : NULL;
+    struct broker_partition *partition = NULL;
+    if (topic)
+        partition = fetch->replica ? broker_stream_log_at(topic, part->want.index)
+                                   : broker_partition_at(topic, part->want.index);
     int16_t refused = part_judge(fetch, part);
     if (refused)
         part->error = refused;

@@ -4,6 +4,9 @@
 #include "kafka/authorizer.h"
 #include "kafka/error.h"
 #include "kafka/fetch_state.h"
+#include "kafka/state.h"
+
+#define HURRIED_WAIT_NS UINT64_C(20000000)
 
 static void fetch_step(struct fetch *fetch);
 
@@ -110,7 +113,7 @@ static void part_done(struct broker_call *call)
         part->chunks = (struct kafka_chunks){part->read.store.chunks, part->read.store.chunk_count};
         fetch->size += part->read.store.size;
         fetch->counted += part_counted(fetch, part);
-        fetch->cut_short |= part_has_new_start(fetch, part);
+        fetch->cut_short |= part_has_new_start(fetch, part) || kafka_fetch_has_round(part);
     }
     if (fetch->reading == 0)
         fetch_step(fetch);
@@ -144,6 +147,7 @@ static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t o
         .read_committed = fetch->asked.isolation_level == 1,
         .replica = part->diverging.epoch < 0 ? fetch->replica : NULL,
         .replica_start = part->want.log_start,
+        .replica_round = part->want.round,
         .mask = part_mask(fetch, part),
     };
     fetch->reading++;
@@ -337,6 +341,8 @@ static void fetch_wait(struct fetch *fetch)
         fetch->session->on_wake = session_woken;
         fetch->session->wake_arg = fetch;
     }
+    if (fetch->replica && core_now_ns(core) < kafka_core(core)->sessions.hurry_until_ns)
+        fetch->deadline_ns = MIN(fetch->deadline_ns, core_now_ns(core) + HURRIED_WAIT_NS);
     core_timer_set(core, &fetch->timer, fetch->deadline_ns);
     for (size_t i = 0; i < fetch->part_count; i++) {
         struct fetch_part *part = &fetch->parts[i];
@@ -347,7 +353,8 @@ static void fetch_wait(struct fetch *fetch)
             .watch = {.call.done = fetch_watched,
                       .offset = MAX(part_limit(fetch, part), part->want.offset),
                       .read_committed = fetch->asked.isolation_level == 1,
-                      .is_replica = fetch->replica != NULL}};
+                      .is_replica = fetch->replica != NULL,
+ .version = part->read.version}};
         part->watched = true;
         fetch->watching++;
         broker_watch_arm(core, part->partition, &fetch->watches[i].watch);

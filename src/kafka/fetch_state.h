@@ -25,6 +25,12 @@ struct fetch_part {
     struct kafka_chunks chunks;
 };
 
+/* Whether the leader has a read round that the replica has not confirmed. */
+static inline bool kafka_fetch_has_round(const struct fetch_part *part)
+{
+    return part->read.round != 0 && part->read.round != part->want.round;
+}
+
 struct fetch_watch {
     struct broker_watch watch;
     struct fetch_part *part;

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "kafka/conn.h"
 #include "kafka/gate.h"
 #include "kafka/state.h"
@@ -13,6 +14,18 @@
 #define KAFKA_FRAME_TIMEOUT_MS 30000
 #define KAFKA_FRAME_RATE_MIN   1024
 #define KAFKA_OUTPUT_SIZE_MAX  ((size_t)64 << 20)
+
+static void cluster_topic_changed(struct broker_topic_listener *listener,
+                                  const struct broker_topic *before, const struct broker_topic *after)
+{
+    struct kafka_core *here = CONTAINER_OF(listener, struct kafka_core, cluster_topics);
+    struct core *core = reactor_core(kafka_reactor(here->kafka), (unsigned)(here - here->kafka->cores));
+    bool is_led = false;
+    for (uint32_t i = 0; after && i < after->partition_count; i++)
+        is_led |= after->partitions[i] != NULL;
+    if (is_led)
+        kafka_session_cache_hurry(&here->sessions, core_now_ns(core));
+}
 
 enum err kafka_open(const struct kafka_options *options, struct kafka **out)
 {
@@ -34,6 +47,8 @@ enum err kafka_open(const struct kafka_options *options, struct kafka **out)
         cores[i].kafka = kafka;
         kafka_session_cache_init(&cores[i].sessions, reactor_budget(options->reactor),
                                  ((size_t)slots + count - 1) / count, core_random(core));
+        cores[i].cluster_topics.changed = cluster_topic_changed;
+        broker_cluster_listen(core, &cores[i].cluster_topics);
         list_init(&cores[i].free_requests);
         list_init(&cores[i].usages);
         map_init(&cores[i].gates, core_random(core));
@@ -58,6 +73,7 @@ void kafka_close(struct kafka *kafka)
 {
     unsigned count = reactor_core_count(kafka->options.reactor);
     for (unsigned i = 0; i < count; i++) {
+        list_remove(&kafka->cores[i].cluster_topics.node);
         kafka_session_cache_deinit(&kafka->cores[i].sessions);
         kafka_gate_close(&kafka->cores[i].gates);
         struct list *node;

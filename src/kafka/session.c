@@ -6,6 +6,8 @@
 
 #include "lib/base/endian.h"
 
+#define HURRY_NS UINT64_C(500000000) /* followers learn of a new leader within this time */
+
 /* --- resting partitions ----------------------------------------------------------------------- */
 
 /* Outlives the rest of its partition until the watch is done. */
@@ -105,6 +107,19 @@ void kafka_session_cache_deinit(struct kafka_sessions *sessions)
     while ((node = list_first(&sessions->list)) != NULL)
         kafka_session_drop(LIST_ENTRY(node, struct kafka_session, node));
     map_deinit(&sessions->map);
+}
+
+void kafka_session_cache_hurry(struct kafka_sessions *sessions, uint64_t now_ns)
+{
+    bool is_hurried = now_ns < sessions->hurry_until_ns;
+    sessions->hurry_until_ns = now_ns + HURRY_NS;
+    if (is_hurried)
+        return;
+    list_for_each (node, &sessions->list) {
+        struct kafka_session *session = LIST_ENTRY(node, struct kafka_session, node);
+        if (session->replica.id >= 0 && session->on_wake)
+            session->on_wake(session->wake_arg);
+    }
 }
 
 struct kafka_session *kafka_session_cache_find(struct kafka_sessions *sessions, int32_t id)
@@ -318,7 +333,7 @@ void kafka_session_forget(struct kafka_session *session, const struct kafka_sess
 bool kafka_session_update(struct kafka_session *session, struct kafka_session_partition *partition,
                           const struct kafka_session_news *news)
 {
-    bool tell = news->has_records || news->diverges ||
+    bool tell = news->has_records || news->diverges || news->has_round ||
                 news->high_watermark != partition->high_watermark ||
                 news->log_start != partition->log_start;
     partition->high_watermark = news->high_watermark;

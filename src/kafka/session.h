@@ -28,6 +28,7 @@ struct kafka_session_want {
     int32_t size_max_bytes;
     int64_t offset;
     int64_t log_start; /* of a replica's own log; -1: unknown */
+    int64_t round; /* the read round that a replica confirms */
 };
 
 struct kafka_session_rest;
@@ -74,12 +75,16 @@ struct kafka_sessions {
     struct budget *budget;
     size_t count;
     size_t count_max;
+    uint64_t hurry_until_ns; /* until then, the fetches of replicas wait only briefly */
 };
 
 void kafka_session_cache_init(struct kafka_sessions *sessions, struct budget *budget,
                               size_t count_max, uint64_t seed);
 /* No request is in flight. */
 void kafka_session_cache_deinit(struct kafka_sessions *sessions);
+/* Call when this node has begun to lead a partition. A follower adds it to its session only with its
+ * next request, so the fetches of replicas wait only briefly for a while. */
+void kafka_session_cache_hurry(struct kafka_sessions *sessions, uint64_t now_ns);
 /* NULL when there is none (any more). */
 struct kafka_session *kafka_session_cache_find(struct kafka_sessions *sessions, int32_t id);
 /* A session for count partitions, held by the caller, or NULL when there is no room: all slots hold
@@ -101,8 +106,8 @@ void kafka_session_use(struct kafka_session *session, uint64_t now_ns);
 NODISCARD bool kafka_session_put(struct kafka_session *session,
                                  const struct kafka_session_want *want);
 void kafka_session_forget(struct kafka_session *session, const struct kafka_session_want *want);
-/* The partition rests until its log grows or the version of read is outdated. read->version is not
- * 0. Without memory the partition stays as it is. */
+/* The partition rests until its log grows or the version of read is outdated. read->is_idle is
+ * set. Without memory the partition stays as it is. */
 void kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
                         struct broker_partition *watched, const struct broker_read *read);
 
@@ -111,6 +116,7 @@ struct kafka_session_news {
     int16_t error;
     bool has_records;
     bool diverges;
+    bool has_round; /* a read round that the replica has not confirmed */
     int64_t high_watermark;
     int64_t log_start;
 };

@@ -56,6 +56,7 @@ struct kafka_core {
     struct list usages; /* struct kafka_usage: of each connection */
     uint64_t usage_last;
     struct kafka_sessions sessions;
+    struct broker_topic_listener cluster_topics;
     struct kafka_sasl_core logins;
     struct map gates; /* gate.c: of producers with transactional batches under way */
     struct kafka_api_counters apis[KAFKA_API_KEYS_MAX];

@@ -423,15 +423,17 @@ enum err store_log_append(struct store_log *log, struct store_append *append)
 /* --- batches of other logs --- */
 
 /* One empty batch for the offsets from the log's end up to next, or as many of them as one can
- * stand for. It belongs to the epoch before: the next one begins with its first record. */
-static enum err fill(struct store_log *log, const struct batch_header *next)
+ * stand for. It belongs to the epoch before, since the next one begins with its first record,
+ * unless a leader makes the gap: another replica may have records of that epoch there. */
+static enum err fill(struct store_log *log, const struct store_append *behind)
 {
+    const struct batch_header *next = &behind->header;
     int64_t count = next->base_offset - log->end;
     int32_t epoch = epochs_last(&log->epochs);
     struct batch_header gap = {
         .base_offset = log->end,
         .last_offset_delta = (int32_t)MIN(count - 1, INT32_MAX - 1),
-        .leader_epoch = epoch >= 0 ? epoch : next->leader_epoch,
+        .leader_epoch = epoch >= 0 && !behind->owns_gap ? epoch : next->leader_epoch,
     };
     struct buf *buf = buf_pool_get(core_buffers(log->home->core), BATCH_HEADER_SIZE);
     struct codec_output out;
@@ -479,6 +481,6 @@ enum err store_log_append_at(struct store_log *log, struct store_append *append)
         err = err == ERR_NOT_FOUND ? ERR_OK : err;
     }
     while (err == ERR_OK && log->end < header->base_offset)
-        err = fill(log, header);
+        err = fill(log, append);
     return err == ERR_OK ? take(log, append, is_marker ? &marker : NULL) : err;
 }

@@ -181,6 +181,7 @@ struct store_append {
     struct batch_header header; /* of the batch; updated as stamped */
     int32_t leader_epoch;
     bool append_time;
+    bool owns_gap;        /* store_log_append_at(): the empty batches get this batch's epoch */
     bool is_open;         /* the batch has no CRC yet: the store sets it */
     bool may_use_reserve; /* a batch of up to 64 KiB may use the disk reserve */
     bool is_verified;     /* the batch may begin a transaction, unless the log has a marker of its

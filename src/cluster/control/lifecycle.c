@@ -15,7 +15,8 @@
 #include "lib/wire/kafka_broker_registration.h"
 
 #define NS_PER_MS          UINT64_C(1000000)
-#define REQUEST_TIMEOUT_MS 4500 /* half a session */
+#define TIMEOUT_MS_MIN 500
+#define TIMEOUT_MS_MAX 4500
 #define RETRY_MS           100  /* retry interval until the active controller is known */
 #define RETRY_REFUSED_MS   2000
 #define HEARTBEAT_MS       2000 /* default of broker.heartbeat.interval.ms */
@@ -204,7 +205,6 @@ static const struct cluster_request registration_request = {
     .request = &kafka_broker_registration_request_codec,
     .response = &kafka_broker_registration_response_codec,
     .version_min = REGISTRATION_MIN,
-    .timeout_ms = REQUEST_TIMEOUT_MS,
     .done = registered,
 };
 
@@ -213,6 +213,8 @@ static void request_send(struct cluster_lifecycle *lifecycle, struct cluster_req
 {
     what.message = message;
     what.arg = lifecycle;
+    /* After half a session there is still time to reach another controller. */
+    what.timeout_ms = (unsigned)MIN(MAX(lifecycle->options.session_ms / 2, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
     cluster_channel_send(lifecycle->channel, cluster_quorum_target(lifecycle->options.quorum),
                          &what);
 }
@@ -327,7 +329,6 @@ static const struct cluster_request heartbeat_request = {
     .request = &kafka_broker_heartbeat_request_codec,
     .response = &kafka_broker_heartbeat_response_codec,
     .version_min = CORDON_SINCE,
-    .timeout_ms = REQUEST_TIMEOUT_MS,
     .done = heartbeat_done,
 };
 

@@ -26,6 +26,7 @@
 #define FETCH_SIZE_MAX     (10 << 20)
 #define PARTITION_SIZE_MAX (4 << 20)  /* a lagging replica syncs once per this many bytes */
 #define THROTTLED_SIZE_MAX (17 << 16) /* holds a batch of the default max.message.bytes */
+#define FULL_SIZE_MAX (64 << 10) /* of a stream while the disk is full */
 #define AHEAD_SIZE_MAX     (8 << 20)  /* fetching pauses above this many unsynced bytes */
 #define REQUEST_TIMEOUT_MS 30000
 #define EARLIEST           (-2)
@@ -174,7 +175,8 @@ static bool is_ready(const struct cluster_fetch_session *session,
 /* Sets the partition's fetch position. Without disk space the replica fetches below its log end,
  * only to learn the log start offset; at its log end it would count as caught up, and the leader
  * would wait for it to replicate the next record. A probe sends no log start offset, so that the
- * leader does not take the probe's offset as the replica's log end. */
+ * leader does not take the probe's offset as the replica's log end. A stream stays in sync on a
+ * full disk for as long as no message comes, because a purge needs a commit in its side log. */
 static void part_aim(const struct cluster_fetch_session *session, struct fetch_partition *part,
                      const struct cluster_replica *replica)
 {
@@ -182,6 +184,7 @@ static void part_aim(const struct cluster_fetch_session *session, struct fetch_p
     kafka_fetch_request_partition_init(sent);
     sent->partition = (int32_t)replica->key.partition;
     sent->current_leader_epoch = replica->leader_epoch;
+    sent->read_round = replica->round;
     part->end =
         replica->in_flight > 0 ? store_log_end(replica->log) : store_log_durable(replica->log);
     if (replica->repair.step == CLUSTER_REPAIR_PROBE) {
@@ -191,7 +194,7 @@ static void part_aim(const struct cluster_fetch_session *session, struct fetch_p
         return;
     }
     sent->log_start_offset = store_log_start(replica->log);
-    if (session->lacks_space) {
+    if (session->lacks_space && !replica->partner) {
         part->purpose = FETCH_LOG_START;
         sent->fetch_offset = MAX(part->end - 1, sent->log_start_offset);
         return;
@@ -208,7 +211,7 @@ static bool is_same(const struct kafka_fetch_request_partition *a,
 {
     return a->fetch_offset == b->fetch_offset && a->log_start_offset == b->log_start_offset &&
            a->current_leader_epoch == b->current_leader_epoch &&
-           a->last_fetched_epoch == b->last_fetched_epoch &&
+           a->last_fetched_epoch == b->last_fetched_epoch && a->read_round == b->read_round &&
            a->partition_max_bytes == b->partition_max_bytes;
 }
 

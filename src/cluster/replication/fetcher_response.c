@@ -36,7 +36,8 @@ static void name_fill(const struct cluster_fetch_session *session,
     struct slice name = SLICE_LITERAL("a deleted topic");
     if (image)
         (void)!cluster_image_topic_name(image, &replica->key.topic, &name);
-    diag_set(out, "%.*s-%u", (int)name.size, (const char *)name.data, replica->key.partition);
+    diag_set(out, "%.*s-%d%s", (int)name.size, (const char *)name.data,
+ cluster_replicas_index(replica), cluster_replicas_is_side(replica) ? " (side log)" : "");
 }
 
 /* --- appends and truncations ------------------------------------------------------------------ */
@@ -93,10 +94,28 @@ static void append_done(struct store_append *append)
     step_end(replica, err);
 }
 
-static void truncate_done(void *arg, enum err err)
+static void step_done(void *arg, enum err err)
 {
-    cluster_marks_truncated(arg);
     step_end(arg, err);
+}
+
+/* Whether the leader lacks committed records of a stream from this offset on. It has then lost its
+ * disk or won an unclean election, and this replica keeps its records and stays out of the ISR. */
+static bool leader_lacks(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                         int64_t offset)
+{
+    struct diag name;
+    if (!replica->partner || offset >= replica->mark.high_watermark)
+        return false;
+    name_fill(session, replica, &name);
+    if (replica->refusal != CLUSTER_CODE_OFFSET_OUT_OF_RANGE)
+        log_error(core_logger(session->all->options.core), "cluster",
+                  "broker %d leads %s but lacks its committed records from offset %lld on, so this "
+                  "replica keeps them and does not follow: stop that broker and elect this one",
+                  session->leader, name.text, (long long)offset);
+    replica->refusal = CLUSTER_CODE_OFFSET_OUT_OF_RANGE;
+    replica_wait(replica, session, ERR_CORRUPT);
+    return true;
 }
 
 static void truncate_to(struct cluster_fetch_session *session, struct cluster_replica *replica,
@@ -109,14 +128,14 @@ static void truncate_to(struct cluster_fetch_session *session, struct cluster_re
              "leader's log",
              name.text, (long long)store_log_end(replica->log), (long long)offset);
     step_begin(session, replica);
-    store_log_truncate(replica->log, offset, truncate_done, replica);
+    cluster_replicas_truncate(replica, offset, false, step_done);
 }
 
 static void restart(struct cluster_fetch_session *session, struct cluster_replica *replica,
                     int64_t offset)
 {
     step_begin(session, replica);
-    store_log_restart(replica->log, offset, truncate_done, replica);
+    cluster_replicas_truncate(replica, offset, true, step_done);
 }
 
 /* The leader's log begins inside this batch. The empty replica moves back to the batch's base
@@ -143,7 +162,7 @@ static void diverge(struct cluster_fetch_session *session, struct cluster_replic
     if (end >= store_log_end(replica->log))
         /* no progress: the response is inconsistent */
         replica_wait(replica, session, ERR_CORRUPT);
-    else
+    else if (!leader_lacks(session, replica, end))
         truncate_to(session, replica, end);
 }
 
@@ -168,7 +187,7 @@ static enum err batch_append(struct cluster_fetch_session *session, struct clust
         return ERR_NO_MEMORY;
     step->replica = replica;
     step->size = header->size;
-    step->append = (struct store_append){.batch = range, .header = *header, .done = append_done};
+    step->append = (struct store_append){.batch = range, .header = *header, .may_use_reserve = cluster_replicas_is_side(replica), .done = append_done};
     step_begin(session, replica);
     enum err err = store_log_append_at(replica->log, &step->append);
     if (err) {
@@ -213,11 +232,6 @@ static enum err records_append(struct cluster_fetch_session *session,
 
 /* --- responses -------------------------------------------------------------------------------- */
 
-static void start_moved(void *arg, enum err err)
-{
-    step_end(arg, err);
-}
-
 /* Moves the replica's log start to the leader's. */
 static void start_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
                        int64_t start)
@@ -225,7 +239,42 @@ static void start_take(struct cluster_fetch_session *session, struct cluster_rep
     if (start <= store_log_start(replica->log) || start > store_log_durable(replica->log))
         return;
     step_begin(session, replica);
-    store_log_start_set(replica->log, start, start_moved, replica);
+    store_log_start_set(replica->log, start, step_done, replica);
+}
+
+/* A replica that is empty or ends before the leader's log start offset restarts there. Any other
+ * keeps its records: the leader's log is shorter, and a later Fetch reports where they diverge. */
+static void start_found(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                        int64_t start)
+{
+    struct diag name;
+    replica->is_out_of_range = false;
+    if (start <= store_log_end(replica->log) &&
+        store_log_start(replica->log) < store_log_end(replica->log)) {
+        start_take(session, replica, start);
+        replica_wait(replica, session, ERR_AGAIN);
+        return;
+    }
+    if (leader_lacks(session, replica, start))
+        return;
+    name_fill(session, replica, &name);
+    log_info(core_logger(session->all->options.core), "cluster",
+             "restarting the replica of %s at offset %lld, the start of the leader's log",
+             name.text, (long long)start);
+    restart(session, replica, start);
+}
+
+/* The log start of a partition takes a ListOffsets request. That of a side log is in the
+ * response. */
+static void range_missed(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                         int64_t start)
+{
+    if (!cluster_replicas_is_side(replica))
+        replica->is_out_of_range = true;
+    else if (start >= 0 && replica->in_flight == 0)
+        start_found(session, replica, start);
+    else
+        replica_refused(replica, session);
 }
 
 /* Decides whether the next records can be fetched before these are durable. */
@@ -309,11 +358,6 @@ static void records_take(struct cluster_fetch_session *session, struct cluster_r
     enum err err = ERR_OK, before = replica->err;
     struct diag name;
     replica->err = ERR_OK;
-    if (partition->diverging_epoch.epoch >= 0) {
-        if (replica->in_flight == 0)
-            diverge(session, replica, &partition->diverging_epoch);
-        return;
-    }
     if (replica->follower_throttle && part->end < partition->high_watermark)
         cluster_throttle_charge(replica->follower_throttle, core_now_ns(session->all->options.core),
                                 partition->records.bytes.size);
@@ -357,17 +401,26 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
     part->is_outdated = !replica || !is_current(session, part, replica);
     if (part->is_outdated)
         return;
+    if (partition->read_round != 0)
+        replica->round = partition->read_round;
     if (part->purpose == FETCH_PROBE) {
         probe_take(session, replica, partition);
         return;
     }
-    replica->is_out_of_range = partition->error_code == CLUSTER_CODE_OFFSET_OUT_OF_RANGE;
-    if (replica->is_out_of_range) {
+    replica->is_out_of_range = false;
+    if (partition->error_code == CLUSTER_CODE_OFFSET_OUT_OF_RANGE) {
         memset(&part->inside, 0, sizeof(part->inside));
+        range_missed(session, replica, partition->log_start_offset);
         return;
     }
     if (partition->error_code != CLUSTER_CODE_NONE) {
         refusal_take(session, replica, partition->error_code);
+        return;
+    }
+    if (part->purpose == FETCH_REPLICATE && partition->diverging_epoch.epoch >= 0) {
+        replica->err = ERR_OK;
+        if (replica->in_flight == 0)
+            diverge(session, replica, &partition->diverging_epoch);
         return;
     }
     /* Within a session the leader omits a partition for which it has nothing new. */
@@ -447,26 +500,6 @@ void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
 }
 
 /* --- offset out of range ---------------------------------------------------------------------- */
-
-/* A replica that is empty or ends before the leader's log start offset restarts there. Any other
- * keeps its records: the leader's log is shorter, and a later Fetch reports where they diverge. */
-static void start_found(struct cluster_fetch_session *session, struct cluster_replica *replica,
-                        int64_t start)
-{
-    struct diag name;
-    replica->is_out_of_range = false;
-    if (start <= store_log_end(replica->log) &&
-        store_log_start(replica->log) < store_log_end(replica->log)) {
-        start_take(session, replica, start);
-        replica_wait(replica, session, ERR_AGAIN);
-        return;
-    }
-    name_fill(session, replica, &name);
-    log_info(core_logger(session->all->options.core), "cluster",
-             "restarting the replica of %s at offset %lld, the start of the leader's log",
-             name.text, (long long)start);
-    restart(session, replica, start);
-}
 
 void cluster_fetcher_listed(void *arg, const void *message, const char *why)
 {

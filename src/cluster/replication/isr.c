@@ -20,6 +20,10 @@ void cluster_isr_free(struct cluster_isr *isr)
 {
     if (!isr)
         return;
+    if (isr->side)
+        isr->side->main = NULL;
+    if (isr->main)
+        isr->main->side = NULL;
     free(isr->followers);
     free(isr);
 }
@@ -30,6 +34,24 @@ struct cluster_follower_state *cluster_isr_follower(const struct cluster_isr *is
         if (isr->followers[i].id == id)
             return &isr->followers[i];
     return NULL;
+}
+
+void cluster_isr_link(struct cluster_isr *main, struct cluster_isr *side)
+{
+    main->side = side;
+    side->main = main;
+}
+
+/* Returns the state that holds the membership. */
+static const struct cluster_isr *main_of(const struct cluster_isr *isr)
+{
+    return isr->main ? isr->main : isr;
+}
+
+bool cluster_isr_has(const struct cluster_isr *isr, int32_t id)
+{
+    const struct cluster_follower_state *member = cluster_isr_follower(main_of(isr), id);
+    return member && member->is_in_sync;
 }
 
 static bool lists(const int32_t *ids, size_t count, int32_t id)
@@ -52,6 +74,7 @@ static struct cluster_follower_state follower_init(int32_t id, bool is_in_sync,
                                            .broker_epoch = -1,
                                            .caught_up_ns = is_in_sync ? at.now_ns : 0,
                                            .last_fetch_end = -1,
+ .progress_ns = at.now_ns,
                                            .is_in_sync = is_in_sync};
 }
 
@@ -96,9 +119,14 @@ enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
  * up until the moment at which the log grows. */
 static void end_take(struct cluster_isr *isr, struct cluster_moment at)
 {
-    for (size_t i = 0; i < isr->follower_count && at.end > isr->end; i++)
-        if (isr->followers[i].is_idle && isr->followers[i].end >= isr->end)
-            isr->followers[i].caught_up_ns = at.now_ns;
+    for (size_t i = 0; i < isr->follower_count && at.end > isr->end; i++) {
+        struct cluster_follower_state *follower = &isr->followers[i];
+        if (follower->end < isr->end)
+            continue;
+        follower->progress_ns = at.now_ns;
+        if (follower->is_idle)
+            follower->caught_up_ns = at.now_ns;
+    }
     isr->end = at.end;
 }
 
@@ -115,16 +143,49 @@ void cluster_isr_fetched(struct cluster_isr *isr, struct cluster_follower_state 
         follower->caught_up_ns = 0;
     else if (follower->last_fetch_end >= 0 && offset >= follower->last_fetch_end)
         follower->caught_up_ns = MAX(follower->caught_up_ns, follower->last_fetch_ns);
+    if (offset > follower->end)
+        follower->progress_ns = at.now_ns;
     follower->end = offset;
     follower->last_fetch_end = at.end;
     follower->last_fetch_ns = at.now_ns;
 }
 
-static bool is_caught_up(const struct cluster_isr *isr,
-                         const struct cluster_follower_state *follower, struct cluster_moment at)
+/* A condition on a follower in one log. */
+typedef bool (*follower_fn)(const struct cluster_isr *isr,
+                            const struct cluster_follower_state *follower, uint64_t now_ns);
+
+static bool holds_in_all_logs(const struct cluster_isr *isr, size_t index, follower_fn condition,
+                              uint64_t now_ns)
 {
-    return follower->end >= at.end ||
-           (follower->caught_up_ns > 0 && at.now_ns - follower->caught_up_ns <= isr->lag_ns);
+    const struct cluster_isr *main = main_of(isr), *side = main->side;
+    return condition(main, &main->followers[index], now_ns) &&
+           (!side || condition(side, &side->followers[index], now_ns));
+}
+
+static bool is_caught_up(const struct cluster_isr *isr,
+                         const struct cluster_follower_state *follower, uint64_t now_ns)
+{
+    return follower->end >= isr->end ||
+           (follower->caught_up_ns > 0 && now_ns - follower->caught_up_ns <= isr->lag_ns);
+}
+
+static bool has_answered(const struct cluster_isr *isr,
+                         const struct cluster_follower_state *follower, uint64_t now_ns)
+{
+    return follower->end >= isr->end && follower->round == isr->round;
+}
+
+/* The opposite of stalled: the leader has not waited for the follower for stall_ns. */
+static bool is_moving(const struct cluster_isr *isr, const struct cluster_follower_state *follower,
+                      uint64_t now_ns)
+{
+    return isr->stall_ns == 0 || has_answered(isr, follower, now_ns) || now_ns - follower->progress_ns <= isr->stall_ns;
+}
+
+static bool keeps_up(const struct cluster_isr *isr, const struct cluster_follower_state *follower,
+                     uint64_t now_ns)
+{
+    return is_caught_up(isr, follower, now_ns) && is_moving(isr, follower, now_ns);
 }
 
 /* While an ISR change is pending, both the old and the new ISR count: a joining replica may already
@@ -136,6 +197,7 @@ static bool is_counted(const struct cluster_isr *isr, const struct cluster_follo
 
 bool cluster_isr_lacks_replicas(const struct cluster_isr *isr)
 {
+    isr = main_of(isr);
     int32_t wanted = MIN(isr->in_sync_min, (int32_t)isr->follower_count + 1);
     int32_t count = 1;
     for (size_t i = 0; i < isr->follower_count; i++)
@@ -148,15 +210,16 @@ bool cluster_isr_lacks_replicas(const struct cluster_isr *isr)
  * eligible replica can lead (KIP-966). */
 bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at)
 {
+    const struct cluster_isr *main = main_of(isr);
     int64_t high_watermark = at.end;
     end_take(isr, at);
     if (cluster_isr_lacks_replicas(isr))
         return false;
     for (size_t i = 0; i < isr->follower_count; i++) {
-        const struct cluster_follower_state *follower = &isr->followers[i];
-        bool is_near = follower->may_join && is_caught_up(isr, follower, at);
-        if (is_counted(isr, follower) || is_near)
-            high_watermark = MIN(high_watermark, follower->end);
+        const struct cluster_follower_state *member = &main->followers[i];
+        if (is_counted(main, member) ||
+            (member->may_join && holds_in_all_logs(isr, i, keeps_up, at.now_ns)))
+            high_watermark = MIN(high_watermark, isr->followers[i].end);
     }
     if (high_watermark <= isr->high_watermark)
         return false;
@@ -175,15 +238,56 @@ bool cluster_isr_is_elsewhere(const struct cluster_isr *isr, int64_t first, int6
     return false;
 }
 
+/* --- read rounds ------------------------------------------------------------------------------ */
+
+void cluster_isr_round_begin(struct cluster_isr *side, uint64_t now_ns)
+{
+    for (size_t i = 0; i < side->follower_count; i++)
+        if (has_answered(side, &side->followers[i], now_ns))
+            side->followers[i].progress_ns = now_ns;
+    /* No earlier leadership of this process has used the number. */
+    side->round = MAX(side->round + 1, (int64_t)now_ns);
+}
+
+bool cluster_isr_is_confirmed(const struct cluster_isr *side)
+{
+    const struct cluster_isr *main = main_of(side);
+    for (size_t i = 0; i < side->follower_count; i++)
+        if (is_counted(main, &main->followers[i]) && side->followers[i].round != side->round)
+            return false;
+    return true;
+}
+
+bool cluster_isr_is_waiting(const struct cluster_isr *isr)
+{
+    for (size_t i = 0; i < isr->follower_count; i++)
+        if (main_of(isr)->followers[i].is_in_sync && !has_answered(isr, &isr->followers[i], 0))
+            return true;
+    return isr->high_watermark < isr->end;
+}
+
 /* --- ISR changes ------------------------------------------------------------------------------ */
 
 /* The follower must have every record that a consumer may have read, and be caught up to the log
  * end; reaching a stalled high watermark is not enough. */
-static bool should_join(const struct cluster_isr *isr,
-                        const struct cluster_follower_state *follower, struct cluster_moment at)
+static bool is_ready(const struct cluster_isr *isr, const struct cluster_follower_state *follower,
+                     uint64_t now_ns)
 {
-    return follower->may_join && follower->end >= isr->high_watermark &&
-           follower->end >= isr->epoch_start && is_caught_up(isr, follower, at);
+    /* A position in the side log may be that of an earlier process, whose disk is gone. */
+    const struct cluster_follower_state *member = cluster_isr_follower(main_of(isr), follower->id);
+    return member->may_join && member->broker_epoch == follower->broker_epoch &&
+           follower->end >= isr->high_watermark && follower->end >= isr->epoch_start &&
+           keeps_up(isr, follower, now_ns);
+}
+
+/* Stalled followers leave only if enough others stay. One follower at least must stay, because the
+ * fault lies more likely with a leader that hears from nobody. */
+static bool can_drop_stalled(const struct cluster_isr *isr, uint64_t now_ns)
+{
+    int32_t count = 1;
+    for (size_t i = 0; i < isr->follower_count; i++)
+        count += isr->followers[i].is_in_sync && holds_in_all_logs(isr, i, keeps_up, now_ns);
+    return count >= MAX(isr->in_sync_min, 2);
 }
 
 bool cluster_isr_propose(struct cluster_isr *isr, struct cluster_moment at)
@@ -192,10 +296,11 @@ bool cluster_isr_propose(struct cluster_isr *isr, struct cluster_moment at)
     end_take(isr, at);
     if (isr->is_pending)
         return false;
+    follower_fn stays = can_drop_stalled(isr, at.now_ns) ? keeps_up : is_caught_up;
     for (size_t i = 0; i < isr->follower_count; i++) {
         struct cluster_follower_state *follower = &isr->followers[i];
-        follower->is_proposed =
-            follower->is_in_sync ? is_caught_up(isr, follower, at) : should_join(isr, follower, at);
+        follower->is_proposed = 
+            holds_in_all_logs(isr, i, follower->is_in_sync ? stays : is_ready, at.now_ns);
         is_other |= follower->is_proposed != follower->is_in_sync;
     }
     isr->is_pending = is_other;

@@ -3,6 +3,9 @@
 //
 // A pure state machine: the caller passes in the time and the log end offset. "End" always means
 // the durable end, since records that are not yet on this node's disk do not count.
+//
+// A stream has a second cluster_isr for its side log, with its own positions and high watermark.
+// Only that of the messages decides and holds the membership, from the positions in both.
 #pragma once
 
 #include "lib/base/err.h"
@@ -17,6 +20,8 @@ struct cluster_follower_state {
     uint64_t caught_up_ns;  /* when it last had all of the leader's records */
     int64_t last_fetch_end; /* the leader's log end offset at its last Fetch */
     uint64_t last_fetch_ns; /* time of its last Fetch */
+    uint64_t progress_ns;   /* when it last advanced, or last had nothing to fetch */
+    int64_t round;          /* the last read round that it has confirmed */
     bool is_in_sync;        /* in the ISR that the controllers have committed */
     bool is_idle;           /* its fetch session omits the partition until the log grows */
     bool is_proposed;       /* in the proposed ISR */
@@ -31,10 +36,14 @@ struct cluster_isr {
     int64_t end;            /* log end offset at the last call */
     int32_t in_sync_min;
     uint64_t lag_ns; /* a follower that lags for longer leaves the ISR */
+    uint64_t stall_ns; /* so does one without progress for so long, if it is not needed; 0: never */
     bool is_pending; /* an ISR change is pending, or its outcome is unknown */
     bool is_sent;    /* the change has been sent to the controller */
     struct cluster_follower_state *followers;
     size_t follower_count;
+    struct cluster_isr *side; /* of the messages: that of the side log, or NULL */
+    struct cluster_isr *main; /* of a side log: that of the messages */
+    int64_t round;            /* of a side log: the newest read round */
 };
 
 NODISCARD struct cluster_isr *cluster_isr_new(uint64_t lag_ns); /* NULL if out of memory */
@@ -50,6 +59,8 @@ struct cluster_moment {
 NODISCARD enum err cluster_isr_update(struct cluster_isr *isr, int32_t node_id,
                                       const struct kafka_partition_record *partition,
                                       struct cluster_moment at);
+/* Makes side the state of main's side log. Both must have had the same updates. */
+void cluster_isr_link(struct cluster_isr *main, struct cluster_isr *side);
 /* Returns NULL if the broker is not a follower of the partition. */
 struct cluster_follower_state *cluster_isr_follower(const struct cluster_isr *isr, int32_t id);
 /* Records a Fetch: the follower has all records below offset. */
@@ -59,6 +70,14 @@ void cluster_isr_fetched(struct cluster_isr *isr, struct cluster_follower_state 
 bool cluster_isr_advance(struct cluster_isr *isr, struct cluster_moment at);
 /* Whether the ISR is smaller than min.insync.replicas. */
 bool cluster_isr_lacks_replicas(const struct cluster_isr *isr);
+/* Begins the next read round of a side log. */
+void cluster_isr_round_begin(struct cluster_isr *side, uint64_t now_ns);
+/* Whether every replica that could be the next leader has confirmed the newest read round. */
+bool cluster_isr_is_confirmed(const struct cluster_isr *side);
+/* Whether records of this log or a read round wait for a follower. */
+bool cluster_isr_is_waiting(const struct cluster_isr *isr);
+/* Whether the follower is in the ISR that the controllers have committed. */
+bool cluster_isr_has(const struct cluster_isr *isr, int32_t id);
 /* Whether another replica may have records between these offsets. A follower is assumed to have
  * them unless its last Fetch shows that it does not. */
 bool cluster_isr_is_elsewhere(const struct cluster_isr *isr, int64_t first, int64_t next);

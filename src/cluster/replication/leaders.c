@@ -10,12 +10,15 @@
 
 #define NS_PER_MS UINT64_C(1000000)
 #define RETRY_MS  50
+#define STALL_CHECKS 5 /* within the stall time */
 #define ALTER_MIN 3 /* the first version with broker epochs (KIP-903) */
 
 struct cluster_leaders {
     struct cluster_leaders_options options;
     struct core_timer timer; /* checks for lagging followers */
     struct core_timer send_timer;
+    struct core_timer stall_timer;
+    struct list waiting; /* replicas whose followers may stall, by waiting_node */
     struct cluster_client_request pending;
     struct kafka_alter_partition_request request;
     struct arena arena; /* for the request in flight */
@@ -44,6 +47,22 @@ static void moved(struct cluster_leaders *leaders, struct cluster_replica *repli
 {
     cluster_marks_high_raise(replica, replica->isr->high_watermark);
     leaders->options.ops->moved(leaders->options.arg, replica->holder);
+}
+
+/* Returns the replica whose state holds the membership of the ISR. */
+static struct cluster_replica *main_of(struct cluster_replica *replica)
+{
+    return replica->isr->main ? replica->partner : replica;
+}
+
+/* Call when the ISR has changed, which may release the high watermarks of both logs. */
+static void members_changed(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    struct cluster_replica *logs[] = {replica, replica->isr->side ? replica->partner : NULL};
+    for (size_t i = 0; i < COUNT_OF(logs) && logs[i]; i++) {
+        (void)cluster_isr_advance(logs[i]->isr, moment_of(leaders, logs[i]));
+        moved(leaders, logs[i]);
+    }
 }
 
 /* --- ISR changes ------------------------------------------------------------------------------ */
@@ -82,8 +101,7 @@ static void response_take(struct cluster_leaders *leaders, const struct uuid *to
                   "an ISR change failed with error %d", partition->error_code);
     cluster_isr_resolve(replica->isr, outcome, partition->isr, partition->isr_count,
                         partition->partition_epoch);
-    (void)cluster_isr_advance(replica->isr, moment_of(leaders, replica));
-    moved(leaders, replica);
+    members_changed(leaders, replica);
 }
 
 static void on_response(struct cluster_client_request *pending, const void *message,
@@ -191,8 +209,35 @@ static void send_run(struct core *core, struct core_timer *timer)
 
 static void isr_check(struct cluster_leaders *leaders, struct cluster_replica *replica)
 {
-    if (cluster_isr_propose(replica->isr, moment_of(leaders, replica)) && !leaders->is_pending)
+    struct cluster_replica *main = main_of(replica);
+    if (cluster_isr_propose(main->isr, moment_of(leaders, main)) && !leaders->is_pending)
         wake_in(leaders, &leaders->send_timer, 0);
+}
+
+/* Call when the followers have got something to fetch. */
+static void stall_watch(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    if (leaders->options.stall_ms == 0 || !list_empty(&replica->waiting_node))
+        return;
+    list_push_back(&leaders->waiting, &replica->waiting_node);
+    if (!core_timer_is_set(&leaders->stall_timer))
+        wake_in(leaders, &leaders->stall_timer, leaders->options.stall_ms / STALL_CHECKS + 1);
+}
+
+/* A stalled follower may leave the ISR, and one that was joining it holds nothing back any more. */
+static void stall_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_leaders *leaders = CONTAINER_OF(timer, struct cluster_leaders, stall_timer);
+    list_for_each_safe (node, following, &leaders->waiting) {
+        struct cluster_replica *replica = LIST_ENTRY(node, struct cluster_replica, waiting_node);
+        isr_check(leaders, replica);
+        if (cluster_isr_advance(replica->isr, moment_of(leaders, replica)))
+            moved(leaders, replica);
+        if (!cluster_isr_is_waiting(replica->isr))
+            list_remove(node);
+    }
+    if (!list_empty(&leaders->waiting))
+        wake_in(leaders, timer, leaders->options.stall_ms / STALL_CHECKS + 1);
 }
 
 /* Runs at Kafka's interval, half the lag time. Also resends changes whose outcome has not yet
@@ -264,7 +309,7 @@ enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, in
     cluster_isr_fetched(replica->isr, follower, has.next, at);
     if (cluster_isr_advance(replica->isr, at))
         moved(leaders, replica);
-    if (!follower->is_in_sync)
+    if (!cluster_isr_has(replica->isr, id))
         isr_check(leaders, replica);
     return ERR_OK;
 }
@@ -317,6 +362,13 @@ void cluster_leaders_grown(struct cluster_replica *replica)
         leaders->options.on_offline(leaders->options.offline_arg);
     if (cluster_isr_advance(replica->isr, moment_of(leaders, replica)))
         moved(leaders, replica);
+    stall_watch(leaders, replica);
+}
+
+void cluster_leaders_round_begin(struct cluster_replica *side)
+{
+    cluster_isr_round_begin(side->isr, core_now_ns(side->leaders->options.core));
+    stall_watch(side->leaders, side);
 }
 
 /* --- gaining and losing leadership ------------------------------------------------------------ */
@@ -356,7 +408,6 @@ static void isr_refresh(struct cluster_leaders *leaders, struct cluster_replica 
     for (size_t i = 0; i < replica->isr->follower_count; i++)
         replica->isr->followers[i].may_join = may_join(image, &replica->isr->followers[i]);
     isr_check(leaders, replica);
-    (void)cluster_isr_advance(replica->isr, moment_of(leaders, replica));
 }
 
 /* The high watermark starts at the value from this replica's last Fetch, or the value stored before
@@ -368,42 +419,77 @@ static bool leader_begin(struct cluster_leaders *leaders, struct cluster_replica
     replica->leaders = leaders;
     if (!replica->isr)
         return false;
+    replica->isr->stall_ns = leaders->options.stall_ms * NS_PER_MS;
+    replica->isr->end = end;
     replica->isr->high_watermark =
         MIN(MAX(replica->mark.high_watermark, store_log_start(replica->log)), end);
     return true;
+}
+
+/* Applies the metadata to one log, and begins to serve it. Returns false if out of memory. */
+static bool log_update(struct cluster_leaders *leaders, struct cluster_replica *replica,
+                       const struct kafka_partition_record *partition)
+{
+    bool is_fine = (replica->isr || leader_begin(leaders, replica)) &&
+                   cluster_isr_update(replica->isr, leaders->options.node_id, partition,
+                                      moment_of(leaders, replica)) == ERR_OK;
+    if (is_fine && !replica->holder)
+        replica->holder = leaders->options.ops->begin(leaders->options.arg, replica);
+    if (!replica->holder) {
+        cluster_isr_free(replica->isr);
+        replica->isr = NULL;
+        return false;
+    }
+    stall_watch(leaders, replica);
+    return is_fine;
+}
+
+/* Ends the leadership of a partition, and with it that of its side log. */
+static void leader_stop(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    struct cluster_replica *logs[] = {replica, replica->partner};
+    void *holders[COUNT_OF(logs)] = {NULL};
+    for (size_t i = 0; i < COUNT_OF(logs) && logs[i]; i++) {
+        holders[i] = logs[i]->holder;
+        logs[i]->holder = NULL;
+        list_remove(&logs[i]->waiting_node);
+    }
+    for (size_t i = 0; i < COUNT_OF(logs); i++)
+        if (holders[i])
+            leaders->options.ops->end(leaders->options.arg, holders[i]);
 }
 
 /* Returns false if out of memory. */
 static bool leader_update(struct cluster_leaders *leaders, struct cluster_replica *replica,
                           const struct cluster_image *image)
 {
+    struct cluster_replica *side = replica->partner && replica->partner->log ? replica->partner : NULL;
     struct kafka_partition_record partition;
     struct arena arena;
     arena_init(&arena, 0);
-    bool is_fine = (replica->isr || leader_begin(leaders, replica)) &&
-                   cluster_image_partition(image, &replica->key.topic,
+    bool is_fine = cluster_image_partition(image, &replica->key.topic,
                                            (int32_t)replica->key.partition, &arena, &partition) &&
-                   cluster_isr_update(replica->isr, leaders->options.node_id, &partition,
-                                      moment_of(leaders, replica)) == ERR_OK;
+                   log_update(leaders, replica, &partition) &&
+                   (!side || log_update(leaders, side, &partition));
     arena_deinit(&arena);
-    if (is_fine)
-        isr_refresh(leaders, replica, image);
-    if (is_fine && !replica->holder)
-        replica->holder = leaders->options.ops->begin(leaders->options.arg, replica);
-    if (is_fine && replica->holder)
-        moved(leaders, replica);
-    if (!replica->holder) {
-        cluster_isr_free(replica->isr);
-        replica->isr = NULL;
+    if (!is_fine) {
+        if (side) /* one log alone must not decide who is in sync */
+            leader_stop(leaders, replica);
+        return false;
     }
-    return is_fine && replica->holder;
+    if (side)
+        cluster_isr_link(replica->isr, side->isr);
+    isr_refresh(leaders, replica, image);
+    members_changed(leaders, replica);
+    return true;
 }
 
-static void leader_stop(struct cluster_leaders *leaders, struct cluster_replica *replica)
+/* Whether the log can be served now. If not, another update follows when it can. */
+static bool is_free(struct cluster_replica *replica)
 {
-    void *holder = replica->holder;
-    replica->holder = NULL;
-    leaders->options.ops->end(leaders->options.arg, holder);
+    bool is_so = replica->isr ? replica->holder != NULL : replica->in_flight == 0 && !replica->is_read;
+    replica->is_awaited |= !is_so;
+    return is_so && !replica->must_go;
 }
 
 void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluster_image *image,
@@ -413,17 +499,16 @@ void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluste
     size_t position = 0;
     bool is_fine = true;
     while ((replica = cluster_replicas_next_of(leaders->options.replicas, dirty, &position))) {
+        if (cluster_replicas_is_side(replica))
+            continue;
         bool is_here = replica->log && replica->is_assigned && !replica->must_go &&
                        replica->leader == leaders->options.node_id &&
                        !cluster_joining_hold(cluster_replicas_joining(leaders->options.replicas),
                                              &replica->key.topic, image);
-        if (replica->isr && !replica->holder)
-            continue; /* wait for cluster_replicas_return(), which triggers another update */
-        replica->is_awaited |= is_here && replica->in_flight > 0;
-        if (is_here && (replica->isr || replica->in_flight == 0))
-            is_fine &= leader_update(leaders, replica, image);
-        else if (replica->isr)
+        if (!is_here)
             leader_stop(leaders, replica);
+        else if (is_free(replica) && (!replica->partner || is_free(replica->partner)))
+            is_fine &= leader_update(leaders, replica, image);
     }
     is_fine &= leaders->options.ops->updated(leaders->options.arg, image);
     if (!is_fine)
@@ -441,6 +526,8 @@ struct cluster_leaders *cluster_leaders_new(const struct cluster_leaders_options
     arena_init(&leaders->arena, 0);
     core_timer_init(&leaders->timer, timer_run);
     core_timer_init(&leaders->send_timer, send_run);
+    core_timer_init(&leaders->stall_timer, stall_run);
+    list_init(&leaders->waiting);
     wake_in(leaders, &leaders->timer, options->lag_ms / 2);
     return leaders;
 }
@@ -450,7 +537,7 @@ void cluster_leaders_end(struct cluster_leaders *leaders)
     struct cluster_replica *replica;
     size_t position = 0;
     while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
-        if (is_led(replica))
+        if (!cluster_replicas_is_side(replica))
             leader_stop(leaders, replica);
     (void)leaders->options.ops->updated(leaders->options.arg, NULL);
 }
@@ -461,6 +548,9 @@ void cluster_leaders_free(struct cluster_leaders *leaders)
         return;
     core_timer_cancel(leaders->options.core, &leaders->timer);
     core_timer_cancel(leaders->options.core, &leaders->send_timer);
+    core_timer_cancel(leaders->options.core, &leaders->stall_timer);
+    while (list_pop_front(&leaders->waiting))
+        ;
     arena_deinit(&leaders->arena);
     free(leaders);
 }

@@ -12,7 +12,7 @@ struct cluster_leaders; /* on core 0 */
 /* Callbacks of the module that serves the partitions to clients and followers. All run on core
  * 0. */
 struct cluster_leaders_ops {
-    /* This node has become the leader. The callee owns the log until cluster_replicas_return().
+    /* This node has become the leader; for a stream, there is a later call for the side log. The callee owns the log until cluster_replicas_return().
      * Returns NULL if out of memory; the call is then retried. */
     void *(*begin)(void *arg, struct cluster_replica *replica);
     /* This node is no longer the leader. */
@@ -32,6 +32,7 @@ struct cluster_leaders_options {
     struct cluster_client *client;
     int32_t node_id;
     uint64_t lag_ms;     /* replica.lag.time.max.ms */
+    uint64_t stall_ms; /* leat.replica.stall.time.max.ms; 0 if unset */
     int32_t in_sync_min; /* min.insync.replicas from the configuration file; 0 if unset */
     const struct cluster_leaders_ops *ops;
     void *arg;
@@ -74,3 +75,5 @@ bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_sp
 bool cluster_leaders_has_lease(const struct cluster_replica *replica);
 /* Call when the durable end of the log has advanced. */
 void cluster_leaders_grown(struct cluster_replica *replica);
+/* Begins a read round of a side log. */
+void cluster_leaders_round_begin(struct cluster_replica *side);

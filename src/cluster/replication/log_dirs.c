@@ -94,12 +94,15 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
         return NULL;
     struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
     struct cluster_replica *replica = cluster_replicas_find(log_dirs->options.replicas, &key);
-    bool is_in_repair = replica && replica->repair.is_out;
+    struct cluster_replica *side = replica ? replica->partner : NULL;
+    bool is_in_repair = (replica && replica->repair.is_out) || (side && side->repair.is_out);
     if (uuid_equal(now, &lost)) {
         if (is_in_repair || (log_dirs->is_full && partition->leader >= 0))
             return NULL;
         if (replica)
             replica->repair.is_returning = true;
+        if (side)
+            side->repair.is_returning = true;
         return &log_dirs->directories[1];
     }
     if (is_in_repair || (log_dirs->is_full && can_leave(log_dirs, partition)))

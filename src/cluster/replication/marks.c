@@ -92,6 +92,7 @@ static void changed(struct cluster_replica *replica)
     if (list_empty(&replica->mark.unsaved_node))
         list_push_back(&marks->unsaved, &replica->mark.unsaved_node);
     save_later(marks);
+    cluster_replicas_stream_changed(replica);
 }
 
 /* --- the high watermark ----------------------------------------------------------------------- */
@@ -106,8 +107,12 @@ void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high_wate
 {
     if (high_watermark <= replica->mark.high_watermark)
         return;
+    bool is_first = replica->mark.high_watermark == 0;
     high_set(replica, high_watermark);
     changed(replica);
+    /* This mark protects a stream from a leader that has lost it. */
+    if (is_first && cluster_replicas_is_side(replica))
+        cluster_marks_save(replica, NULL, NULL);
 }
 
 void cluster_marks_truncated(struct cluster_replica *replica)
@@ -163,6 +168,13 @@ static void damage_found(void *arg, struct store_log_key key, int64_t first, int
     replica->mark.is_damage_reported = false;
     changed(replica);
     damaged_add(marks, replica);
+}
+
+void cluster_marks_distrust(struct cluster_replica *replica)
+{
+    int64_t start = store_log_start(replica->log), end = store_log_end(replica->log);
+    if (start < end)
+        damage_found(marks_of(replica), replica->key, start, end);
 }
 
 /* --- opening and closing ---------------------------------------------------------------------- */

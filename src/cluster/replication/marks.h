@@ -56,6 +56,8 @@ void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high_wate
 void cluster_marks_truncated(struct cluster_replica *replica);
 /* Returns the part of the known damage that is within the log. */
 struct cluster_span cluster_marks_damage(const struct cluster_replica *replica);
+/* Treats all records of the log as damaged, so that a repair copies them again. */
+void cluster_marks_distrust(struct cluster_replica *replica);
 void cluster_marks_damage_clear(struct cluster_replica *replica);
 /* Stores the marks now. done may be NULL. */
 void cluster_marks_save(struct cluster_replica *replica, store_done_fn done, void *arg);

@@ -50,6 +50,11 @@ static uint64_t now_ns(const struct cluster_replica *replica)
     return core_now_ns(cluster_replicas_marks(replica->set)->core);
 }
 
+static const char *kind_of(const struct cluster_replica *replica)
+{
+    return cluster_replicas_is_side(replica) ? "side log" : "replica";
+}
+
 static bool is_damaged(const struct cluster_replica *replica)
 {
     struct cluster_span span = cluster_marks_damage(replica);
@@ -66,7 +71,7 @@ static bool status_of(const struct cluster_repairs *repairs, const struct cluste
     arena_init(&arena, 0);
     bool is_known = cluster_image_topic_name(image, &replica->key.topic, &out->topic) &&
                     cluster_image_partition(image, &replica->key.topic,
-                                            (int32_t)replica->key.partition, &arena, &partition);
+                                            cluster_replicas_index(replica), &arena, &partition);
     for (size_t i = 0; is_known && i < partition.isr_count; i++) {
         int32_t id = partition.isr[i];
         out->is_in_sync |= id == self;
@@ -164,7 +169,6 @@ static void work_end(struct cluster_replica *replica)
 static void truncate_done(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
-    cluster_marks_truncated(replica);
     if (err)
         cluster_repairs_give_up(replica, false);
     else
@@ -176,21 +180,20 @@ static void truncate_recorded(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     int64_t start = store_log_start(replica->log);
+    int64_t from = MAX(replica->repair.from, start);
     if (err)
         truncate_done(replica, err);
-    else if (replica->repair.from <= start)
-        store_log_restart(replica->log, start, truncate_done, replica);
     else
-        store_log_truncate(replica->log, replica->repair.from, truncate_done, replica);
+        cluster_replicas_truncate(replica, from, from == start, truncate_done);
 }
 
 static void truncate_begin(struct cluster_repairs *repairs, struct cluster_replica *replica,
                            const struct status *status)
 {
     log_warn(core_logger(repairs->options.core), "cluster",
-             "truncating the damaged replica of %.*s-%u to offset %lld and fetching it again from "
+             "truncating the damaged %s of %.*s-%d to offset %lld and fetching it again from "
              "broker %d",
-             (int)status->topic.size, (const char *)status->topic.data, replica->key.partition,
+             kind_of(replica), (int)status->topic.size, (const char *)status->topic.data, cluster_replicas_index(replica),
              (long long)replica->repair.from, status->leader);
     work_begin(replica);
     replica->mark.is_truncated = true;
@@ -249,10 +252,11 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
     struct slice topic = status->topic;
     if (span.next > span.first && !mark->is_damage_reported)
         log_error(logger, "cluster",
-                  "records are damaged or missing on disk topic=%.*s partition=%u "
-                  "offsets=%lld..%lld",
-                  (int)topic.size, (const char *)topic.data, replica->key.partition,
-                  (long long)span.first, (long long)span.next - 1);
+                  "records are damaged or missing on disk topic=%.*s partition=%d "
+                  "offsets=%lld..%lld%s",
+                  (int)topic.size, (const char *)topic.data, cluster_replicas_index(replica),
+                  (long long)span.first, (long long)span.next - 1,
+ cluster_replicas_is_side(replica) ? " log=side" : "");
     mark->is_damage_reported = true;
     bool has_caught_up =
         replica->leader_end >= 0 && store_log_durable(replica->log) >= replica->leader_end;
@@ -261,9 +265,10 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
         return;
     mark->is_truncated = false;
     cluster_marks_save(replica, NULL, NULL);
+    cluster_replicas_stream_changed(replica);
     if (has_caught_up)
-        log_info(logger, "cluster", "the replica of %.*s-%u has caught up after its repair",
-                 (int)topic.size, (const char *)topic.data, replica->key.partition);
+        log_info(logger, "cluster", "the %s of %.*s-%d has caught up after its repair",
+                 kind_of(replica), (int)topic.size, (const char *)topic.data, cluster_replicas_index(replica));
 }
 
 static void step_next(struct cluster_repairs *repairs, struct cluster_replica *replica,

@@ -18,6 +18,8 @@
 #define PREFIX_SIZE (sizeof(PREFIX) - 1)
 #define KEY_SIZE    sizeof(((struct cluster_replica *)NULL)->bytes)
 #define DAY_MS      INT64_C(86400000)
+/* A side log's start moves often, and only whole segments free their space. */
+#define SIDE_SEGMENT_SIZE (4 << 20)
 
 struct cluster_replicas {
     struct core *core;
@@ -25,6 +27,9 @@ struct cluster_replicas {
     struct map map;
     void (*on_change)(void *arg);
     void *arg;
+    struct map claims; /* of struct uuid: the topics that are streams */
+    cluster_stream_fn on_stream;
+    void *stream_arg;
     struct core_task task;      /* reports a change outside the call that caused it */
     struct core_timer timer;    /* reports it after a delay */
     int64_t epoch;              /* the stored broker epoch */
@@ -77,6 +82,8 @@ static void change_notify(const struct cluster_replica *replica)
 
 static void replica_free(struct cluster_replica *replica)
 {
+    if (replica->partner)
+        replica->partner->partner = NULL;
     (void)map_remove(&replica->set->map, slice_make(replica->bytes, sizeof(replica->bytes)));
     cluster_marks_deinit(&replica->mark);
     free(replica);
@@ -96,6 +103,15 @@ struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *rep
     return map_get(&replicas->map, slice_make(bytes, sizeof(bytes)));
 }
 
+static void partner_link(struct cluster_replica *replica)
+{
+    struct store_log_key key = {replica->key.topic, replica->key.partition ^ CLUSTER_SIDE_PARTITION};
+    if (cluster_replicas_index(replica) == 0)
+        replica->partner = cluster_replicas_find(replica->set, &key);
+    if (replica->partner)
+        replica->partner->partner = replica;
+}
+
 static struct cluster_replica *replica_new(struct cluster_replicas *replicas,
                                            const struct store_log_key *key)
 {
@@ -110,10 +126,13 @@ static struct cluster_replica *replica_new(struct cluster_replicas *replicas,
     replica->config = config_unknown;
     cluster_marks_init(&replica->mark);
     key_write(key, replica->bytes);
-    if (map_put(&replicas->map, slice_make(replica->bytes, sizeof(replica->bytes)), replica, NULL))
-        return replica;
-    free(replica);
-    return NULL;
+    list_init(&replica->waiting_node);
+    if (!map_put(&replicas->map, slice_make(replica->bytes, KEY_SIZE), replica, NULL)) {
+        free(replica);
+        return NULL;
+    }
+    partner_link(replica);
+    return replica;
 }
 
 static enum err log_open(struct cluster_replica *replica, struct store_log **out)
@@ -219,7 +238,7 @@ static void left_over_forget(struct cluster_replicas *replicas)
 void cluster_replicas_rest(struct cluster_replica *replica)
 {
     struct store_log *log = replica->log;
-    if (replica->in_flight > 0 || replica->isr)
+    if (replica->in_flight > 0 || replica->isr || replica->is_read)
         return;
     if (replica->is_awaited)
         change_notify(replica);
@@ -230,7 +249,8 @@ void cluster_replicas_rest(struct cluster_replica *replica)
     uuid_to_text(&replica->key.topic, id);
     log_info(
         core_logger(replica->set->core), "cluster",
-        "the replica of partition %u of the topic with id %s %s", replica->key.partition, id,
+        "the %s of partition %d of the topic with id %s %s",
+ cluster_replicas_is_side(replica) ? "side log" : "replica", cluster_replicas_index(replica), id,
         replica->is_deleted
             ? "is deleted with its topic"
             : "is not assigned to this node: its files move to the directory " STORE_STRAY_FOLDER
@@ -264,6 +284,115 @@ void cluster_replicas_return(struct cluster_replica *replica)
     cluster_replicas_drop(replica);
     replica->is_awaited = true;
     cluster_replicas_rest(replica);
+}
+
+/* --- truncations and readers ------------------------------------------------------------------ */
+
+static void truncated(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    store_done_fn done = replica->truncation.done;
+    replica->truncation.done = NULL;
+    cluster_marks_truncated(replica);
+    done(replica, err);
+}
+
+static void truncation_start(struct cluster_replica *replica)
+{
+    replica->truncation.is_waiting = false;
+    if (replica->truncation.is_restart)
+        store_log_restart(replica->log, replica->truncation.offset, truncated, replica);
+    else
+        store_log_truncate(replica->log, replica->truncation.offset, truncated, replica);
+}
+
+void cluster_replicas_truncate(struct cluster_replica *replica, int64_t offset, bool is_restart,
+                               store_done_fn done)
+{
+    replica->truncation = (struct cluster_truncation){offset, is_restart, true, done};
+    cluster_replicas_stream_changed(replica);
+    if (!replica->is_read)
+        truncation_start(replica);
+}
+
+bool cluster_replicas_is_readable(const struct cluster_replica *replica, int32_t node_id)
+{
+    struct cluster_span damage = cluster_marks_damage(replica);
+    return replica->log && replica->is_assigned && !replica->must_go && !replica->isr &&
+           replica->leader != node_id && !replica->truncation.done && !replica->mark.is_truncated &&
+           damage.next <= damage.first;
+}
+
+void cluster_replicas_release(struct cluster_replica *replica)
+{
+    replica->is_read = false;
+    cluster_replicas_stream_changed(replica);
+    if (replica->truncation.is_waiting)
+        truncation_start(replica);
+    else
+        cluster_replicas_rest(replica);
+}
+
+/* --- streams ---------------------------------------------------------------------------------- */
+
+static struct slice claim_key(const struct uuid *topic)
+{
+    return slice_make(topic->bytes, sizeof(topic->bytes));
+}
+
+bool cluster_replicas_claim(struct cluster_replicas *replicas, const struct uuid *topic)
+{
+    if (map_get(&replicas->claims, claim_key(topic)))
+        return true;
+    struct uuid *copy = malloc(sizeof(*copy));
+    if (copy)
+        *copy = *topic;
+    if (!copy || !map_put(&replicas->claims, claim_key(copy), copy, NULL)) {
+        free(copy);
+        return false;
+    }
+    struct cluster_replica *main = cluster_replicas_find(replicas, &(struct store_log_key){*topic, 0});
+    if (main)
+        change_notify(main);
+    return true;
+}
+
+void cluster_replicas_unclaim(struct cluster_replicas *replicas, const struct uuid *topic)
+{
+    free(map_remove(&replicas->claims, claim_key(topic)));
+}
+
+void cluster_replicas_watch_streams(struct cluster_replicas *replicas, cluster_stream_fn fn,
+                                    void *arg)
+{
+    replicas->on_stream = fn;
+    replicas->stream_arg = arg;
+}
+
+void cluster_replicas_stream_changed(const struct cluster_replica *replica)
+{
+    if (replica->set->on_stream && (replica->partner || cluster_replicas_is_side(replica)))
+        replica->set->on_stream(replica->set->stream_arg, &replica->key.topic);
+}
+
+/* Whether the replica of the partition has a side log, or is to get one. */
+static bool is_stream(const struct cluster_replicas *replicas,
+                      const struct kafka_partition_record *partition)
+{
+    struct store_log_key side = {partition->topic_id, CLUSTER_SIDE_PARTITION};
+    return partition->partition_id == 0 && (cluster_replicas_find(replicas, &side) ||
+                                            map_get(&replicas->claims, claim_key(&side.topic)));
+}
+
+/* A stream's two logs are always updated together. */
+static void partners_add(const struct cluster_replicas *replicas, struct cluster_dirty *dirty)
+{
+    for (size_t i = 0, count = dirty->count; i < count && !dirty->is_all; i++) {
+        struct store_log_key key = dirty->keys[i];
+        key.partition ^= CLUSTER_SIDE_PARTITION;
+        if (key.partition == 0 || cluster_replicas_find(replicas, &key))
+            cluster_dirty_add(dirty, &key);
+    }
 }
 
 /* --- creating a replica ----------------------------------------------------------------------- */
@@ -326,7 +455,8 @@ static void replica_begin(struct cluster_replica *replica, int32_t partition_epo
 }
 
 /* A follower applies the topic's settings except retention: it deletes what its leader has deleted.
- * While this node leads, the log has the settings of the partition that is served. */
+ * While this node leads, the log has the settings of the partition that is served, unless it is a
+ * stream's: only JetStream removes records from those, and they are always synced. */
 static void config_take(struct cluster_replica *replica, const struct cluster_image *image)
 {
     struct cluster_replicas *replicas = replica->set;
@@ -338,14 +468,20 @@ static void config_take(struct cluster_replica *replica, const struct cluster_im
         return;
     }
     replica->config.retain = false;
-    if (!replica->isr)
+    if (replica->partner)
+        replica->config.compact = replica->config.async = false;
+    if (cluster_replicas_is_side(replica)) {
+        replica->config = config_unknown;
+        replica->config.segment_size_bytes = SIDE_SEGMENT_SIZE;
+    }
+    if (!replica->isr || replica->partner)
         store_log_config_set(replica->log, &replica->config);
 }
 
 static void partition_take(struct cluster_replicas *replicas, const struct cluster_image *image,
-                           const struct kafka_partition_record *partition)
+                           const struct kafka_partition_record *partition, uint32_t index)
 {
-    struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
+    struct store_log_key key = {partition->topic_id, index};
     struct cluster_replica *replica = cluster_replicas_find(replicas, &key);
     if (!replica) {
         replica = replica_new(replicas, &key);
@@ -364,6 +500,7 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
         replica->retry_ns = 0;
         replica->refusals = 0;
         replica->refusal = 0;
+        replica->round = 0;
     }
     replica->leader = partition->leader;
     replica->leader_epoch = partition->leader_epoch;
@@ -379,16 +516,21 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
     struct cluster_replica *replica;
     size_t position = 0;
     cluster_dirty_move(dirty, &replicas->dirty);
+    partners_add(replicas, dirty);
     while ((replica = cluster_replicas_next_of(replicas, dirty, &position)))
         replica->is_assigned = false;
     cluster_dirty_walk_begin(dirty, image, &walk);
-    while ((partition = cluster_dirty_walk_next(&walk)))
-        partition_take(replicas, image, partition);
+    while ((partition = cluster_dirty_walk_next(&walk))) {
+        if (is_stream(replicas, partition))
+            partition_take(replicas, image, partition, CLUSTER_SIDE_PARTITION);
+        partition_take(replicas, image, partition, (uint32_t)partition->partition_id);
+    }
     /* A replica is not deleted because an allocation failed while its partition was read. */
     if (walk.all.has_failed)
         cluster_replicas_recheck(replicas);
     position = 0;
     while ((replica = cluster_replicas_next_of(replicas, dirty, &position))) {
+        cluster_replicas_stream_changed(replica);
         if (replica->is_assigned || replica->must_go || walk.all.has_failed || !may_end)
             continue;
         replica->is_deleted =
@@ -454,6 +596,7 @@ enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
     core_task_init(&replicas->task, task_run);
     core_timer_init(&replicas->timer, timer_run);
     map_init(&replicas->map, core_random(replicas->core));
+    map_init(&replicas->claims, core_random(replicas->core));
     cluster_joining_init(&replicas->joining, replicas->core, store);
     store_fact_each(store, entry_found, replicas);
     cluster_marks_open(&replicas->marks, replicas->core, store, replicas);
@@ -482,6 +625,11 @@ void cluster_replicas_close(struct cluster_replicas *replicas)
     core_task_cancel(&replicas->task);
     core_timer_cancel(replicas->core, &replicas->timer);
     map_deinit(&replicas->map);
+    struct uuid *claim;
+    position = 0;
+    while ((claim = map_next(&replicas->claims, &position)))
+        free(claim);
+    map_deinit(&replicas->claims);
     cluster_dirty_deinit(&replicas->dirty);
     cluster_joining_deinit(&replicas->joining);
     cluster_marks_close(&replicas->marks);

@@ -15,9 +15,22 @@ struct cluster_isr;
 struct cluster_leaders;
 struct cluster_throttle;
 
+/* A stream's side log is a replica of its own, under the key of this partition. The metadata of
+ * partition 0 applies to it. */
+#define CLUSTER_SIDE_PARTITION (UINT32_C(1) << 30)
+
+/* A truncation or restart of a follower's log. */
+struct cluster_truncation {
+    int64_t offset;
+    bool is_restart;
+    bool is_waiting;    /* for the log's reader */
+    store_done_fn done; /* gets the replica; NULL if no truncation is in progress */
+};
+
 struct cluster_replica {
     struct cluster_replicas *set;
     struct store_log_key key;
+    struct cluster_replica *partner; /* a stream's other log, or NULL */
     uint8_t bytes[20];        /* the encoded key, for the map */
     struct store_log *log;    /* NULL until the replica is in the catalogue */
     struct store_log *coming; /* holds the log until the replica is in the catalogue */
@@ -31,6 +44,8 @@ struct cluster_replica {
     struct store_log_config config; /* log settings while this node is a follower */
     struct cluster_mark mark;
     struct cluster_repair repair;
+    struct cluster_truncation truncation;
+    bool is_read; /* a follower's log is lent to a reader, until cluster_replicas_release() */
     /* cluster/replication/throttle.c: NULL unless the topic lists this replica for that role */
     struct cluster_throttle *leader_throttle;
     struct cluster_throttle *follower_throttle;
@@ -43,6 +58,7 @@ struct cluster_replica {
     uint64_t retry_ns;     /* no Fetch is sent before this time */
     unsigned refusals;     /* consecutive errors from the leader */
     int64_t leader_end;    /* the leader's reported high watermark; -1 if unknown */
+    int64_t round; /* the last read round that the leader has announced in this epoch */
     uint64_t caught_up_ns; /* when the replica was last caught up; 0 if never */
     enum err err;          /* result of the last attempt */
     /* cluster/replication/leaders.c */
@@ -50,9 +66,21 @@ struct cluster_replica {
     struct cluster_isr *isr;
     struct cluster_leaders *leaders;
     void *holder;       /* the object that serves the partition, or NULL */
+    struct list waiting_node; /* linked while the leader waits for an in-sync follower */
     bool is_in_request; /* included in the current AlterPartition request */
     bool is_awaited;    /* leadership starts when pending I/O completes */
 };
+
+static inline bool cluster_replicas_is_side(const struct cluster_replica *replica)
+{
+    return replica->key.partition == CLUSTER_SIDE_PARTITION;
+}
+
+/* Returns the partition in the metadata to which the replica belongs. */
+static inline int32_t cluster_replicas_index(const struct cluster_replica *replica)
+{
+    return cluster_replicas_is_side(replica) ? 0 : (int32_t)replica->key.partition;
+}
 
 /* Loads the replicas of earlier runs. Call after store_open() and before store_logs_claimed(). */
 NODISCARD enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
@@ -99,3 +127,25 @@ void cluster_replicas_recheck(struct cluster_replicas *replicas);
 void cluster_replicas_return(struct cluster_replica *replica);
 /* Like cluster_replicas_return(), after the reactor has stopped. */
 void cluster_replicas_drop(struct cluster_replica *replica);
+/* Truncates or restarts a follower's log as soon as it has no reader, and corrects its marks. The
+ * caller counts the operation in in_flight. */
+void cluster_replicas_truncate(struct cluster_replica *replica, int64_t offset, bool is_restart,
+                               store_done_fn done);
+
+/* --- Streams --- */
+
+/* Gives partition 0 of the topic a side log whenever it has a replica here. Returns false if out of
+ * memory. */
+NODISCARD bool cluster_replicas_claim(struct cluster_replicas *replicas, const struct uuid *topic);
+void cluster_replicas_unclaim(struct cluster_replicas *replicas, const struct uuid *topic);
+/* Sets the callback for any change to the role, marks or logs of a stream. It must only schedule
+ * work. NULL unsets it. */
+typedef void (*cluster_stream_fn)(void *arg, const struct uuid *topic);
+void cluster_replicas_watch_streams(struct cluster_replicas *replicas, cluster_stream_fn fn,
+                                    void *arg);
+/* Calls that callback if the replica belongs to a stream. */
+void cluster_replicas_stream_changed(const struct cluster_replica *replica);
+/* Whether the log of a follower may have a reader, who sets is_read. When that changes, the reader
+ * must call cluster_replicas_release() soon, because other work waits for it. */
+bool cluster_replicas_is_readable(const struct cluster_replica *replica, int32_t node_id);
+void cluster_replicas_release(struct cluster_replica *replica);

@@ -183,6 +183,7 @@ static enum err number_apply(struct server_settings_cluster *cluster, const stru
         {"share.coordinator.state.topic.min.isr", &cluster->shares_in_sync_min, INT16_MAX},
         {"min.insync.replicas", &cluster->in_sync_min, INT32_MAX},
         {"replica.lag.time.max.ms", &cluster->lag_ms, INT32_MAX},
+        {"leat.replica.stall.time.max.ms", &cluster->stall_ms, INT32_MAX},
         {"broker.heartbeat.interval.ms", &cluster->heartbeat_ms, INT32_MAX},
         {"broker.session.timeout.ms", &cluster->session_ms, INT32_MAX},
     };
