@@ -373,8 +373,8 @@ struct broker_read {
                                              before offset; NULL: a client */
     int64_t replica_start;                /* that replica's log start offset; -1: not reported */
     int64_t replica_round; /* the read round of a side log that the replica confirms */
-    bool read_committed; /* Kafka's isolation level: reads end at the last stable offset, and
-                       store.aborted lists the aborted transactions in the range by first offset */
+    bool read_committed;   /* Kafka's isolation level: reads end at the last stable offset, and
+                         store.aborted lists the aborted transactions in the range by first offset */
     /* The result of broker_mask_find(); 0 reads in clear. A masked read returns no record before
      * offset. Its additional errors are BUSY (retriable) and RECORD_INVALID (the next record cannot
      * be parsed, and the mask stops there). */
@@ -385,10 +385,11 @@ struct broker_read {
     int64_t high_watermark;
     int64_t last_stable;
     int64_t log_start;
-    int64_t limit;    /* where this reader stops */
-    uint64_t version; /* for a replica: a watch with it fires when there is news other than records */
-    bool is_idle;     /* the replica is in sync and has everything: it needs no read until then */
-    int64_t round;    /* the read round that the replica is to confirm; 0: none */
+    int64_t limit; /* where this reader stops */
+    uint64_t
+        version;   /* for a replica: a watch with it fires when there is news other than records */
+    bool is_idle;  /* the replica is in sync and has everything: it needs no read until then */
+    int64_t round; /* the read round that the replica is to confirm; 0: none */
     struct store_read store; /* release chunks with broker_read_release */
 };
 void broker_read(struct core *core, struct broker_partition *partition, struct broker_read *read);

@@ -86,7 +86,8 @@ static void led_fill(struct broker *broker, const struct broker_topic *topic)
         const struct broker_leader *leader = replica ? replica->holder : NULL;
         if (leader)
             topic->partitions[i] = broker_partition_ref(leader->partition);
-        const struct broker_leader *side = leader && replica->partner ? replica->partner->holder : NULL;
+        const struct broker_leader *side =
+            leader && replica->partner ? replica->partner->holder : NULL;
         if (side)
             broker_topic_version_of(topic)->side = broker_partition_ref(side->partition);
     }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/hook.h"
 
+#include "broker/replication.h"
 #include "broker/state.h"
 
 static void hook_serve(struct core *core, struct broker_call *call);

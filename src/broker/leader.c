@@ -46,7 +46,8 @@ static void timer_set(struct broker_leader *leader, uint64_t deadline_ns)
 static enum err append_result(const struct broker_leader *leader, struct broker_append *append,
                               enum err err)
 {
-    if (!cluster_isr_lacks_replicas(leader->replica->isr) || ((append->internal || append->is_from_hook) && !err))
+    if (!cluster_isr_lacks_replicas(leader->replica->isr) ||
+        ((append->internal || append->is_from_hook) && !err))
         return err;
     append->lacks_replicas = true;
     return ERR_LIMIT;

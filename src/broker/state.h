@@ -128,7 +128,7 @@ struct broker_partition {
     int64_t high_watermark;                 /* readers see nothing from here on */
     struct broker_leader *leader; /* leader.c: the log is a cluster's; NULL: it is this node's */
     struct broker_followed *followed; /* followed.c: the log is a follower's, lent for reading */
-    bool is_stream; /* of a cluster: the log keeps its replica's settings */
+    bool is_stream;                   /* of a cluster: the log keeps its replica's settings */
     struct partition_traffic traffic;
     struct broker_usage usage;
 };

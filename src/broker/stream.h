@@ -41,7 +41,8 @@ struct broker_stream_listener {
      * leader, and a leader's term continues if only its leader epoch grows. */
     void (*begin)(struct broker_stream_listener *listener, struct broker_stream *stream);
     /* A high watermark, a log start, the leader epoch or the ISR may have changed. High watermarks
-     * never fall within a term; a follower's term ends before a log is truncated, and while one is damaged. */
+     * never fall within a term; a follower's term ends before a log is truncated, and while one is
+     * damaged. */
     void (*moved)(struct broker_stream_listener *listener, struct broker_stream *stream);
     /* The term ends, and stream is freed after the call. A hook that is still attached is closed
      * afterwards. is_removed: the topic is deleted, or the replica has moved to another node. */

@@ -63,7 +63,7 @@ struct cluster_options {
     void *log_config_arg;
     int32_t in_sync_min;   /* min.insync.replicas from the configuration file; 0 if unset */
     uint64_t lag_ms;       /* replica.lag.time.max.ms */
-    uint64_t stall_ms; /* leat.replica.stall.time.max.ms; 0 if unset */
+    uint64_t stall_ms;     /* leat.replica.stall.time.max.ms; 0 if unset */
     uint64_t session_ms;   /* broker.session.timeout.ms of the controllers */
     unsigned heartbeat_ms; /* broker.heartbeat.interval.ms; 0 for Kafka's default */
     bool stays_fenced;     /* never unfence, so clients and brokers are not directed here */

@@ -23,7 +23,8 @@ static void replica_add(struct cluster_describe *answer, const struct cluster_re
                         struct kafka_describe_log_dirs_response_result *log_dir)
 {
     struct slice name;
-    if (!replica->log || cluster_replicas_is_side(replica) || !cluster_image_topic_name(answer->image, &replica->key.topic, &name))
+    if (!replica->log || cluster_replicas_is_side(replica) ||
+        !cluster_image_topic_name(answer->image, &replica->key.topic, &name))
         return;
     struct kafka_describe_log_dirs_response_partition *partition =
         cluster_describe_alloc(answer, 1, sizeof(*partition));

@@ -354,7 +354,7 @@ static void fetch_wait(struct fetch *fetch)
                       .offset = MAX(part_limit(fetch, part), part->want.offset),
                       .read_committed = fetch->asked.isolation_level == 1,
                       .is_replica = fetch->replica != NULL,
- .version = part->read.version}};
+                      .version = part->read.version}};
         part->watched = true;
         fetch->watching++;
         broker_watch_arm(core, part->partition, &fetch->watches[i].watch);

@@ -16,10 +16,12 @@
 #define KAFKA_OUTPUT_SIZE_MAX  ((size_t)64 << 20)
 
 static void cluster_topic_changed(struct broker_topic_listener *listener,
-                                  const struct broker_topic *before, const struct broker_topic *after)
+                                  const struct broker_topic *before,
+                                  const struct broker_topic *after)
 {
     struct kafka_core *here = CONTAINER_OF(listener, struct kafka_core, cluster_topics);
-    struct core *core = reactor_core(kafka_reactor(here->kafka), (unsigned)(here - here->kafka->cores));
+    struct core *core =
+        reactor_core(kafka_reactor(here->kafka), (unsigned)(here - here->kafka->cores));
     bool is_led = false;
     for (uint32_t i = 0; after && i < after->partition_count; i++)
         is_led |= after->partitions[i] != NULL;

@@ -28,7 +28,7 @@ struct kafka_session_want {
     int32_t size_max_bytes;
     int64_t offset;
     int64_t log_start; /* of a replica's own log; -1: unknown */
-    int64_t round; /* the read round that a replica confirms */
+    int64_t round;     /* the read round that a replica confirms */
 };
 
 struct kafka_session_rest;
@@ -82,8 +82,8 @@ void kafka_session_cache_init(struct kafka_sessions *sessions, struct budget *bu
                               size_t count_max, uint64_t seed);
 /* No request is in flight. */
 void kafka_session_cache_deinit(struct kafka_sessions *sessions);
-/* Call when this node has begun to lead a partition. A follower adds it to its session only with its
- * next request, so the fetches of replicas wait only briefly for a while. */
+/* Call when this node has begun to lead a partition. A follower adds it to its session only with
+ * its next request, so the fetches of replicas wait only briefly for a while. */
 void kafka_session_cache_hurry(struct kafka_sessions *sessions, uint64_t now_ns);
 /* NULL when there is none (any more). */
 struct kafka_session *kafka_session_cache_find(struct kafka_sessions *sessions, int32_t id);

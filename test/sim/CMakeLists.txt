@@ -9,3 +9,10 @@ if(NOT LEAT_SANITIZE STREQUAL "thread")
   set_tests_properties(sim_cluster_model_test_encrypted PROPERTIES
     TIMEOUT 300 LABELS "unit;encrypted" ENVIRONMENT LEAT_TEST_ENCRYPTED=1)
 endif()
+
+# The same cluster with a stream's side log.
+add_executable(sim_side_log_test side_log_test.c)
+target_compile_options(sim_side_log_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
+target_link_libraries(sim_side_log_test PRIVATE leat_server cmocka)
+add_test(NAME sim_side_log_test COMMAND sim_side_log_test)
+set_tests_properties(sim_side_log_test PROPERTIES TIMEOUT 300 LABELS unit)

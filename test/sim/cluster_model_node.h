@@ -24,6 +24,8 @@ struct node {
     bool has_bad_disk;
     size_t direct_bytes; /* store options */
     size_t cache_bytes;
+    uint64_t stall_ms;
+    void (*on_start)(struct node *node); /* may be NULL */
     struct broker_settings settings;
     struct cluster_address controller;
     struct cluster_endpoint endpoint;
@@ -124,12 +126,15 @@ static inline bool node_cluster_open(struct node *node)
         .log_config = broker_cluster_log_config,
         .log_config_arg = node->broker,
         .lag_ms = LAG_MS,
+        .stall_ms = node->stall_ms,
         .session_ms = SESSION_MS,
     };
     if (node_fails(node, cluster_open(&options, &node->cluster, &diag), &diag))
         return false;
     kafka_join(node->kafka, node->cluster);
     broker_cluster_join(node->broker, node->cluster, &cluster_ops);
+    if (node->on_start)
+        node->on_start(node);
     return true;
 }
 

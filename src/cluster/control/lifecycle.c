@@ -14,16 +14,16 @@
 #include "lib/wire/kafka_broker_heartbeat.h"
 #include "lib/wire/kafka_broker_registration.h"
 
-#define NS_PER_MS          UINT64_C(1000000)
-#define TIMEOUT_MS_MIN 500
-#define TIMEOUT_MS_MAX 4500
-#define RETRY_MS           100  /* retry interval until the active controller is known */
-#define RETRY_REFUSED_MS   2000
-#define HEARTBEAT_MS       2000 /* default of broker.heartbeat.interval.ms */
-#define START_MS           50   /* heartbeat interval until the metadata is complete */
-#define LEAVE_MS           5000
-#define CORDON_SINCE       2 /* version of BrokerHeartbeat; Kafka 4.3 */
-#define REGISTRATION_MIN   3
+#define NS_PER_MS        UINT64_C(1000000)
+#define TIMEOUT_MS_MIN   500
+#define TIMEOUT_MS_MAX   4500
+#define RETRY_MS         100 /* retry interval until the active controller is known */
+#define RETRY_REFUSED_MS 2000
+#define HEARTBEAT_MS     2000 /* default of broker.heartbeat.interval.ms */
+#define START_MS         50   /* heartbeat interval until the metadata is complete */
+#define LEAVE_MS         5000
+#define CORDON_SINCE     2 /* version of BrokerHeartbeat; Kafka 4.3 */
+#define REGISTRATION_MIN 3
 
 struct cluster_lifecycle {
     struct cluster_lifecycle_options options;
@@ -214,7 +214,8 @@ static void request_send(struct cluster_lifecycle *lifecycle, struct cluster_req
     what.message = message;
     what.arg = lifecycle;
     /* After half a session there is still time to reach another controller. */
-    what.timeout_ms = (unsigned)MIN(MAX(lifecycle->options.session_ms / 2, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
+    what.timeout_ms =
+        (unsigned)MIN(MAX(lifecycle->options.session_ms / 2, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX);
     cluster_channel_send(lifecycle->channel, cluster_quorum_target(lifecycle->options.quorum),
                          &what);
 }

@@ -37,7 +37,8 @@ static void name_fill(const struct cluster_fetch_session *session,
     if (image)
         (void)!cluster_image_topic_name(image, &replica->key.topic, &name);
     diag_set(out, "%.*s-%d%s", (int)name.size, (const char *)name.data,
- cluster_replicas_index(replica), cluster_replicas_is_side(replica) ? " (side log)" : "");
+             cluster_replicas_index(replica),
+             cluster_replicas_is_side(replica) ? " (side log)" : "");
 }
 
 /* --- appends and truncations ------------------------------------------------------------------ */
@@ -187,7 +188,10 @@ static enum err batch_append(struct cluster_fetch_session *session, struct clust
         return ERR_NO_MEMORY;
     step->replica = replica;
     step->size = header->size;
-    step->append = (struct store_append){.batch = range, .header = *header, .may_use_reserve = cluster_replicas_is_side(replica), .done = append_done};
+    step->append = (struct store_append){.batch = range,
+                                         .header = *header,
+                                         .may_use_reserve = cluster_replicas_is_side(replica),
+                                         .done = append_done};
     step_begin(session, replica);
     enum err err = store_log_append_at(replica->log, &step->append);
     if (err) {

@@ -74,7 +74,7 @@ static struct cluster_follower_state follower_init(int32_t id, bool is_in_sync,
                                            .broker_epoch = -1,
                                            .caught_up_ns = is_in_sync ? at.now_ns : 0,
                                            .last_fetch_end = -1,
- .progress_ns = at.now_ns,
+                                           .progress_ns = at.now_ns,
                                            .is_in_sync = is_in_sync};
 }
 
@@ -179,7 +179,8 @@ static bool has_answered(const struct cluster_isr *isr,
 static bool is_moving(const struct cluster_isr *isr, const struct cluster_follower_state *follower,
                       uint64_t now_ns)
 {
-    return isr->stall_ns == 0 || has_answered(isr, follower, now_ns) || now_ns - follower->progress_ns <= isr->stall_ns;
+    return isr->stall_ns == 0 || has_answered(isr, follower, now_ns) ||
+           now_ns - follower->progress_ns <= isr->stall_ns;
 }
 
 static bool keeps_up(const struct cluster_isr *isr, const struct cluster_follower_state *follower,
@@ -299,7 +300,7 @@ bool cluster_isr_propose(struct cluster_isr *isr, struct cluster_moment at)
     follower_fn stays = can_drop_stalled(isr, at.now_ns) ? keeps_up : is_caught_up;
     for (size_t i = 0; i < isr->follower_count; i++) {
         struct cluster_follower_state *follower = &isr->followers[i];
-        follower->is_proposed = 
+        follower->is_proposed =
             holds_in_all_logs(isr, i, follower->is_in_sync ? stays : is_ready, at.now_ns);
         is_other |= follower->is_proposed != follower->is_in_sync;
     }

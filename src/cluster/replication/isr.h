@@ -35,10 +35,10 @@ struct cluster_isr {
     int64_t high_watermark; /* all in-sync replicas have the records below it */
     int64_t end;            /* log end offset at the last call */
     int32_t in_sync_min;
-    uint64_t lag_ns; /* a follower that lags for longer leaves the ISR */
+    uint64_t lag_ns;   /* a follower that lags for longer leaves the ISR */
     uint64_t stall_ns; /* so does one without progress for so long, if it is not needed; 0: never */
-    bool is_pending; /* an ISR change is pending, or its outcome is unknown */
-    bool is_sent;    /* the change has been sent to the controller */
+    bool is_pending;   /* an ISR change is pending, or its outcome is unknown */
+    bool is_sent;      /* the change has been sent to the controller */
     struct cluster_follower_state *followers;
     size_t follower_count;
     struct cluster_isr *side; /* of the messages: that of the side log, or NULL */

@@ -8,10 +8,10 @@
 #include "lib/base/text.h"
 #include "lib/wire/kafka_alter_partition.h"
 
-#define NS_PER_MS UINT64_C(1000000)
-#define RETRY_MS  50
+#define NS_PER_MS    UINT64_C(1000000)
+#define RETRY_MS     50
 #define STALL_CHECKS 5 /* within the stall time */
-#define ALTER_MIN 3 /* the first version with broker epochs (KIP-903) */
+#define ALTER_MIN    3 /* the first version with broker epochs (KIP-903) */
 
 struct cluster_leaders {
     struct cluster_leaders_options options;
@@ -463,7 +463,8 @@ static void leader_stop(struct cluster_leaders *leaders, struct cluster_replica 
 static bool leader_update(struct cluster_leaders *leaders, struct cluster_replica *replica,
                           const struct cluster_image *image)
 {
-    struct cluster_replica *side = replica->partner && replica->partner->log ? replica->partner : NULL;
+    struct cluster_replica *side =
+        replica->partner && replica->partner->log ? replica->partner : NULL;
     struct kafka_partition_record partition;
     struct arena arena;
     arena_init(&arena, 0);
@@ -487,7 +488,8 @@ static bool leader_update(struct cluster_leaders *leaders, struct cluster_replic
 /* Whether the log can be served now. If not, another update follows when it can. */
 static bool is_free(struct cluster_replica *replica)
 {
-    bool is_so = replica->isr ? replica->holder != NULL : replica->in_flight == 0 && !replica->is_read;
+    bool is_so =
+        replica->isr ? replica->holder != NULL : replica->in_flight == 0 && !replica->is_read;
     replica->is_awaited |= !is_so;
     return is_so && !replica->must_go;
 }

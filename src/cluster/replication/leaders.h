@@ -12,8 +12,9 @@ struct cluster_leaders; /* on core 0 */
 /* Callbacks of the module that serves the partitions to clients and followers. All run on core
  * 0. */
 struct cluster_leaders_ops {
-    /* This node has become the leader; for a stream, there is a later call for the side log. The callee owns the log until cluster_replicas_return().
-     * Returns NULL if out of memory; the call is then retried. */
+    /* This node has become the leader; for a stream, there is a later call for the side log. The
+     * callee owns the log until cluster_replicas_return(). Returns NULL if out of memory; the call
+     * is then retried. */
     void *(*begin)(void *arg, struct cluster_replica *replica);
     /* This node is no longer the leader. */
     void (*end)(void *arg, void *holder);
@@ -32,7 +33,7 @@ struct cluster_leaders_options {
     struct cluster_client *client;
     int32_t node_id;
     uint64_t lag_ms;     /* replica.lag.time.max.ms */
-    uint64_t stall_ms; /* leat.replica.stall.time.max.ms; 0 if unset */
+    uint64_t stall_ms;   /* leat.replica.stall.time.max.ms; 0 if unset */
     int32_t in_sync_min; /* min.insync.replicas from the configuration file; 0 if unset */
     const struct cluster_leaders_ops *ops;
     void *arg;

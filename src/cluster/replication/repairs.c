@@ -193,8 +193,8 @@ static void truncate_begin(struct cluster_repairs *repairs, struct cluster_repli
     log_warn(core_logger(repairs->options.core), "cluster",
              "truncating the damaged %s of %.*s-%d to offset %lld and fetching it again from "
              "broker %d",
-             kind_of(replica), (int)status->topic.size, (const char *)status->topic.data, cluster_replicas_index(replica),
-             (long long)replica->repair.from, status->leader);
+             kind_of(replica), (int)status->topic.size, (const char *)status->topic.data,
+             cluster_replicas_index(replica), (long long)replica->repair.from, status->leader);
     work_begin(replica);
     replica->mark.is_truncated = true;
     replica->leader_end = MAX(replica->leader_end, replica->mark.high_watermark);
@@ -256,7 +256,7 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
                   "offsets=%lld..%lld%s",
                   (int)topic.size, (const char *)topic.data, cluster_replicas_index(replica),
                   (long long)span.first, (long long)span.next - 1,
- cluster_replicas_is_side(replica) ? " log=side" : "");
+                  cluster_replicas_is_side(replica) ? " log=side" : "");
     mark->is_damage_reported = true;
     bool has_caught_up =
         replica->leader_end >= 0 && store_log_durable(replica->log) >= replica->leader_end;
@@ -268,7 +268,8 @@ static void report(struct cluster_repairs *repairs, struct cluster_replica *repl
     cluster_replicas_stream_changed(replica);
     if (has_caught_up)
         log_info(logger, "cluster", "the %s of %.*s-%d has caught up after its repair",
-                 kind_of(replica), (int)topic.size, (const char *)topic.data, cluster_replicas_index(replica));
+                 kind_of(replica), (int)topic.size, (const char *)topic.data,
+                 cluster_replicas_index(replica));
 }
 
 static void step_next(struct cluster_repairs *repairs, struct cluster_replica *replica,

@@ -105,7 +105,8 @@ struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *rep
 
 static void partner_link(struct cluster_replica *replica)
 {
-    struct store_log_key key = {replica->key.topic, replica->key.partition ^ CLUSTER_SIDE_PARTITION};
+    struct store_log_key key = {replica->key.topic,
+                                replica->key.partition ^ CLUSTER_SIDE_PARTITION};
     if (cluster_replicas_index(replica) == 0)
         replica->partner = cluster_replicas_find(replica->set, &key);
     if (replica->partner)
@@ -250,7 +251,8 @@ void cluster_replicas_rest(struct cluster_replica *replica)
     log_info(
         core_logger(replica->set->core), "cluster",
         "the %s of partition %d of the topic with id %s %s",
- cluster_replicas_is_side(replica) ? "side log" : "replica", cluster_replicas_index(replica), id,
+        cluster_replicas_is_side(replica) ? "side log" : "replica", cluster_replicas_index(replica),
+        id,
         replica->is_deleted
             ? "is deleted with its topic"
             : "is not assigned to this node: its files move to the directory " STORE_STRAY_FOLDER
@@ -351,7 +353,8 @@ bool cluster_replicas_claim(struct cluster_replicas *replicas, const struct uuid
         free(copy);
         return false;
     }
-    struct cluster_replica *main = cluster_replicas_find(replicas, &(struct store_log_key){*topic, 0});
+    struct cluster_replica *main =
+        cluster_replicas_find(replicas, &(struct store_log_key){*topic, 0});
     if (main)
         change_notify(main);
     return true;

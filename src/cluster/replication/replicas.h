@@ -31,11 +31,11 @@ struct cluster_replica {
     struct cluster_replicas *set;
     struct store_log_key key;
     struct cluster_replica *partner; /* a stream's other log, or NULL */
-    uint8_t bytes[20];        /* the encoded key, for the map */
-    struct store_log *log;    /* NULL until the replica is in the catalogue */
-    struct store_log *coming; /* holds the log until the replica is in the catalogue */
-    bool is_left_over;        /* the log was deleted, but its catalogue entry remains */
-    int32_t leader;           /* -1 if there is none */
+    uint8_t bytes[20];               /* the encoded key, for the map */
+    struct store_log *log;           /* NULL until the replica is in the catalogue */
+    struct store_log *coming;        /* holds the log until the replica is in the catalogue */
+    bool is_left_over;               /* the log was deleted, but its catalogue entry remains */
+    int32_t leader;                  /* -1 if there is none */
     int32_t leader_epoch;
     bool is_assigned;  /* the metadata assigns it here; false until that is loaded */
     bool was_assigned; /* assigned at some time since startup */
@@ -58,17 +58,17 @@ struct cluster_replica {
     uint64_t retry_ns;     /* no Fetch is sent before this time */
     unsigned refusals;     /* consecutive errors from the leader */
     int64_t leader_end;    /* the leader's reported high watermark; -1 if unknown */
-    int64_t round; /* the last read round that the leader has announced in this epoch */
+    int64_t round;         /* the last read round that the leader has announced in this epoch */
     uint64_t caught_up_ns; /* when the replica was last caught up; 0 if never */
     enum err err;          /* result of the last attempt */
     /* cluster/replication/leaders.c */
     /* NULL unless this node leads, or has led and cluster_replicas_return() is still to come */
     struct cluster_isr *isr;
     struct cluster_leaders *leaders;
-    void *holder;       /* the object that serves the partition, or NULL */
+    void *holder;             /* the object that serves the partition, or NULL */
     struct list waiting_node; /* linked while the leader waits for an in-sync follower */
-    bool is_in_request; /* included in the current AlterPartition request */
-    bool is_awaited;    /* leadership starts when pending I/O completes */
+    bool is_in_request;       /* included in the current AlterPartition request */
+    bool is_awaited;          /* leadership starts when pending I/O completes */
 };
 
 static inline bool cluster_replicas_is_side(const struct cluster_replica *replica)

@@ -99,7 +99,7 @@ struct server_settings_cluster {
     int in_sync_min;  /* of topics for which the cluster sets none; 0: one */
     int heartbeat_ms; /* 0: Kafka's default */
     int lag_ms;       /* of a replica in sync; 0: Kafka's default */
-    int stall_ms; /* without progress of a replica in sync; 0: no limit */
+    int stall_ms;     /* without progress of a replica in sync; 0: no limit */
     int session_ms;   /* after which the controllers take a broker for dead; likewise */
     const struct server_tls *controller_tls; /* NULL: bytes are plain */
     const struct server_tls *between_tls;
