@@ -22,7 +22,7 @@ struct broker_leader {
     /* The partition epoch at which replication.version was last incremented. */
     int32_t partition_epoch;
     /* Of a side log: the calls of broker_stream_confirm(), by broker_call.node. */
-    struct list confirming; /* those that wait for the newest round */
+    struct list confirming; /* calls that wait for the newest round */
     struct list next_round;
     struct core_timer round_timer;
     bool is_round_announced; /* a follower may know the newest round */

@@ -192,7 +192,7 @@ static void a_replica_without_the_side_log_is_never_in_sync(void **state)
     trial_free(s);
 }
 
-/* After a restart nobody claims the stream, and the new leader is alone for a while. */
+/* The new leader is alone for a while, and the old one restarts without claiming the stream. */
 static void a_new_leader_waits_for_both_high_watermarks(void **state)
 {
     struct stream_trial *s = trial_new(1, ALL, 0);

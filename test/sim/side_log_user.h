@@ -17,7 +17,7 @@
 #define KEPT        600 /* offsets that a trim leaves */
 #define NO_RECORD   UINT64_MAX
 
-/* What is known to be committed in one log. */
+/* The records of one log that are known to be committed. */
 struct truth {
     uint64_t values[OFFSETS_MAX]; /* 0: not seen yet */
     bool is_punched[OFFSETS_MAX];

@@ -282,7 +282,7 @@ static bool is_ready(const struct cluster_isr *isr, const struct cluster_followe
 }
 
 /* Stalled followers leave only if enough others stay. One follower at least must stay, because the
- * fault lies more likely with a leader that hears from nobody. */
+ * fault lies more likely with a leader that receives no Fetch at all. */
 static bool can_drop_stalled(const struct cluster_isr *isr, uint64_t now_ns)
 {
     int32_t count = 1;
