@@ -374,7 +374,7 @@ struct broker_read {
     int64_t replica_start;                /* that replica's log start offset; -1: not reported */
     int64_t replica_round; /* the read round of a side log that the replica confirms */
     bool read_committed;   /* Kafka's isolation level: reads end at the last stable offset, and
-                         store.aborted lists the aborted transactions in the range by first offset */
+                         store.aborted lists the range's aborted transactions by first offset */
     /* The result of broker_mask_find(); 0 reads in clear. A masked read returns no record before
      * offset. Its additional errors are BUSY (retriable) and RECORD_INVALID (the next record cannot
      * be parsed, and the mask stops there). */
