@@ -4,8 +4,10 @@
 
 #include <stdlib.h>
 
+#include "broker/binding.h"
 #include "broker/leader_state.h"
 #include "broker/owner.h"
+#include "broker/stream_config.h"
 #include "cluster/cluster.h"
 #include "cluster/replication/leaders.h"
 #include "lib/base/crc32c.h"
@@ -127,12 +129,39 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
     return settings;
 }
 
+/* Adds the settings of a stream, if the topic is one. Returns NULL if out of memory. */
+static struct topic_settings *stream_add(struct broker *broker, const struct uuid *id,
+                                         struct topic_settings *take_settings)
+{
+    struct broker_cluster_streams *streams = broker->cluster_changes.streams;
+    struct text config = {0}, subjects = {0};
+    struct diag diag;
+    if (!take_settings || !streams || !streams->find(streams, id, &config, &subjects))
+        return take_settings;
+    struct topic_settings *settings =
+        broker_topic_config_copy(take_settings, broker->cluster_defaults.version);
+    struct broker_setting_change change = {.value = slice_or_empty(text_slice(&subjects))};
+    if (settings && !config.failed && !subjects.failed &&
+        broker_binding_change(&settings->binding, &change, &diag) != ERR_NO_MEMORY) {
+        broker_stream_config_unref(settings->stream_config);
+        settings->stream_config = broker_stream_config_new(text_slice(&config));
+        settings->log.async = false;
+    }
+    text_deinit(&config);
+    text_deinit(&subjects);
+    broker_topic_config_unref(take_settings);
+    if (settings && settings->stream_config)
+        return settings;
+    broker_topic_config_unref(settings);
+    return NULL;
+}
+
 /* Returns NULL if out of memory. */
 static const struct broker_topic *topic_build(struct core *core, const struct cluster_image *image,
                                               const struct uuid *id, struct slice name)
 {
     struct broker *broker = broker_core(core)->broker;
-    struct topic_settings *settings = settings_get(core, image, id, name);
+    struct topic_settings *settings = stream_add(broker, id, settings_get(core, image, id, name));
     struct topic_version_options options = {
         .broker = broker,
         .id = *id,
@@ -186,6 +215,22 @@ static bool topic_update(struct core *core, const struct cluster_image *image,
     if (other && other != old && !topic_publish(core, broker_topic_ref(other), true, false))
         return false;
     return topic_publish(core, topic_build(core, image, id, name), false, !old);
+}
+
+void broker_cluster_streams_set(struct core *core, struct broker_cluster_streams *streams)
+{
+    broker_core(core)->broker->cluster_changes.streams = streams;
+}
+
+void broker_cluster_stream_changed(struct core *core, const struct uuid *topic_id)
+{
+    struct broker *broker = broker_core(core)->broker;
+    const struct cluster_image *image = broker->cluster_ops->metadata(broker->cluster);
+    if (!image || !broker_topic_view_find_id(&broker_core(core)->cluster, topic_id) ||
+        topic_update(core, image, topic_id))
+        return;
+    broker->cluster_changes.has_missed = true;
+    broker_cluster_settings_changed(broker);
 }
 
 /* --- changed topics --------------------------------------------------------------------------- */

@@ -28,6 +28,18 @@ void broker_cluster_listen(struct core *core, struct broker_topic_listener *list
  * reported topic may have existed for a long time. */
 bool broker_cluster_is_new(const struct core *core);
 
+/* The controllers do not store the settings nats.stream and nats.subjects. This supplies them for
+ * the topics of the cluster's streams. */
+struct broker_cluster_streams {
+    /* Appends the two values. Returns false if the topic is no stream. */
+    bool (*find)(struct broker_cluster_streams *streams, const struct uuid *topic_id,
+                 struct text *out_config, struct text *out_subjects);
+};
+/* Sets the source of these settings, or with NULL removes it. Core 0 only. */
+void broker_cluster_streams_set(struct core *core, struct broker_cluster_streams *streams);
+/* Publishes a new version of the topic, after the result of find has changed. Core 0 only. */
+void broker_cluster_stream_changed(struct core *core, const struct uuid *topic_id);
+
 struct cluster_share;
 /* Sends a request to the share coordinator of a share group, which must be another broker; see
  * cluster/shares.h. Cluster members only, on core 0. */

@@ -387,6 +387,7 @@ struct cluster_changes {
     uint64_t seen;     /* cluster_image_topic_changes() */
     uint64_t defaults; /* cluster_defaults.serial */
     struct list led;   /* topics of partitions that this node leads, or does not any more */
+    struct broker_cluster_streams *streams; /* NULL: no topic is a stream */
     bool has_missed;   /* an allocation for that list failed, so all topics are checked */
     bool is_beginning; /* the first ones are being made known */
 };

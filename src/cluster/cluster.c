@@ -316,6 +316,10 @@ static void on_change(void *arg)
     }
     cluster->is_assigned = count > 0;
     fence(cluster);
+    list_for_each (node, &cluster->listeners) {
+        struct cluster_listener *listener = LIST_ENTRY(node, struct cluster_listener, node);
+        listener->changed(listener);
+    }
 }
 
 static void on_stop(void *arg, const char *why)
@@ -545,6 +549,7 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     core_task_init(&cluster->task, task_run);
     core_task_init(&cluster->leaving, leaving_run);
     list_init(&cluster->creations);
+    list_init(&cluster->listeners);
     cluster_throttle_all_init(&cluster->throttles, cluster->core, options->replicas,
                               options->node_id);
     cluster_producer_ids_init(&cluster->producer_ids);
@@ -571,6 +576,11 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
 static const struct cluster_image *metadata(const struct cluster *cluster)
 {
     return cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
+}
+
+void cluster_listen(struct cluster *cluster, struct cluster_listener *listener)
+{
+    list_push_back(&cluster->listeners, &listener->node);
 }
 
 struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster)
@@ -614,5 +624,7 @@ void cluster_close(struct cluster *cluster)
     core_task_cancel(&cluster->leaving);
     security_tls_unref(cluster->options.take_controller_tls);
     security_tls_unref(cluster->options.take_between_tls);
+    while (list_pop_front(&cluster->listeners))
+        continue;
     free(cluster);
 }

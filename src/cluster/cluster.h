@@ -117,6 +117,13 @@ struct cluster_ops {
 };
 extern const struct cluster_ops cluster_ops;
 
+/* changed is called on core 0 after the metadata image may have changed. */
+struct cluster_listener {
+    void (*changed)(struct cluster_listener *listener);
+    struct list node; /* list_remove() unsubscribes, also after cluster_close() */
+};
+void cluster_listen(struct cluster *cluster, struct cluster_listener *listener);
+
 /* Returns cluster_options.replicas. */
 struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster);
 

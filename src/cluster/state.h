@@ -43,6 +43,7 @@ struct cluster {
     uint64_t acl_changes;                      /* ACL change count of that image */
     uint64_t quota_changes;     /* cluster_image_quota_changes() of the applied quotas */
     uint64_t default_changes;   /* likewise for the cluster-wide settings, plus 1 */
+    struct list listeners;      /* struct cluster_listener */
     struct list creations;      /* cluster/create.c: topic creations in progress */
     struct diag creation_error; /* error of the last creation; empty on success */
     struct cluster_producer_ids producer_ids;

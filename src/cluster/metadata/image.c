@@ -64,7 +64,7 @@ void cluster_image_watch(struct cluster_image *image, int32_t node_id, uint32_t 
 {
     image->node_id = node_id;
     image->topic_changes = image->here_changes = image->acl_changes = (uint64_t)serial << 32;
-    image->default_changes = image->quota_changes = image->acl_changes;
+    image->default_changes = image->quota_changes = image->state_changes = image->acl_changes;
 }
 
 size_t cluster_image_here(const struct cluster_image *image)
@@ -343,6 +343,20 @@ bool cluster_image_topic_changed(const struct cluster_image *image, uint64_t cha
     if (!is_kept(change, image->topic_changes))
         return false;
     *out_id = image->topics_changed[change % IMAGE_CHANGES_KEPT];
+    return true;
+}
+
+uint64_t cluster_image_state_changes(const struct cluster_image *image)
+{
+    return image->state_changes;
+}
+
+bool cluster_image_state_changed(const struct cluster_image *image, uint64_t change,
+                                 struct uuid *out_id)
+{
+    if (!is_kept(change, image->state_changes))
+        return false;
+    *out_id = image->states_changed[change % IMAGE_CHANGES_KEPT];
     return true;
 }
 

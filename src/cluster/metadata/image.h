@@ -88,6 +88,10 @@ uint64_t cluster_image_topic_changes(const struct cluster_image *image);
  * belongs to another image. */
 NODISCARD bool cluster_image_topic_changed(const struct cluster_image *image, uint64_t change,
                                            struct uuid *out_id);
+/* Like the previous two, but also for changes of any partition's leader, ISR or replicas. */
+uint64_t cluster_image_state_changes(const struct cluster_image *image);
+NODISCARD bool cluster_image_state_changed(const struct cluster_image *image, uint64_t change,
+                                           struct uuid *out_id);
 /* Iterate over a topic's partitions in index order. NULL marks the end. */
 const struct cluster_entry *cluster_image_partition_first(const struct cluster_image *image,
                                                           const struct uuid *topic);

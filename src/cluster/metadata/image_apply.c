@@ -541,8 +541,14 @@ static bool is_of_broker(enum cluster_record_type type)
     }
 }
 
+static void state_changed(struct cluster_image *image, const struct uuid *id)
+{
+    image->states_changed[image->state_changes++ % IMAGE_CHANGES_KEPT] = *id;
+}
+
 static void topic_changed(struct cluster_image *image, const struct uuid *id)
 {
+    state_changed(image, id);
     image->topics_changed[image->topic_changes % IMAGE_CHANGES_KEPT] = *id;
     image->topic_changes++;
 }
@@ -555,6 +561,8 @@ static void topics_note(struct cluster_image *image, const struct cluster_record
         topic_changed(image, &record->topic.topic_id);
     else if (record->type == CLUSTER_RECORD_PARTITION)
         topic_changed(image, &record->partition.topic_id);
+    else if (record->type == CLUSTER_RECORD_PARTITION_CHANGE)
+        state_changed(image, &record->partition_change.topic_id);
     else if (record->type == CLUSTER_RECORD_REMOVE_TOPIC)
         topic_changed(image, &record->remove_topic.topic_id);
     else if (record->type == CLUSTER_RECORD_CONFIG &&

@@ -19,6 +19,8 @@ struct cluster_image {
     struct list partitions_here; /* of cluster_entry.here */
     uint64_t topic_changes;
     struct uuid topics_changed[IMAGE_CHANGES_KEPT]; /* ring buffer, by change number */
+    uint64_t state_changes;
+    struct uuid states_changed[IMAGE_CHANGES_KEPT]; /* likewise */
     uint64_t here_changes;
     struct cluster_image_change here_changed[IMAGE_CHANGES_KEPT]; /* likewise */
     uint64_t acl_changes;

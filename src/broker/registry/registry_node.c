@@ -1,0 +1,104 @@
+// Reads and writes the JSON values that describe a node.
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/registry/node.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#include "lib/json/json.h"
+
+static int64_t limit_of(const struct json_node *root, const char *key)
+{
+    int64_t limit;
+    return json_to_int(json_get(root, key), &limit) ? limit : -1;
+}
+
+enum err broker_registry_node_parse(const struct broker_registry_entry *entry, struct arena *arena,
+                                    struct broker_registry_node *out)
+{
+    size_t skip = strlen(BROKER_REGISTRY_NODE_PREFIX);
+    struct json_node *root;
+    int64_t id;
+    if (entry->key.size <= skip ||
+        !text_parse_i64(slice_make(entry->key.data + skip, entry->key.size - skip), &id) ||
+        id < 0 || id > INT32_MAX)
+        return ERR_CORRUPT;
+    struct slice value = arena_copy(arena, entry->value);
+    enum err err = value.data ? json_parse(value, JSON_TREE_UNIQUE, arena, &root) : ERR_NO_MEMORY;
+    if (err || json_get_string(root, "name").size == 0)
+        return err == ERR_NO_MEMORY ? err : ERR_CORRUPT;
+    const struct json_node *list = json_get(root, "tags");
+    size_t count = json_is(list, JSON_ARRAY) ? list->count : 0;
+    struct slice *tags = arena_alloc_array(arena, count, sizeof(*tags));
+    if (!tags)
+        return ERR_NO_MEMORY;
+    *out = (struct broker_registry_node){
+        .id = (int32_t)id,
+        .name = json_get_string(root, "name"),
+        .tags = tags,
+        .memory_size_max = limit_of(root, "max_memory"),
+        .storage_size_max = limit_of(root, "max_storage"),
+        .level = json_get_int(root, "level"),
+    };
+    for (const struct json_node *tag = count > 0 ? list->first : NULL; tag; tag = tag->next)
+        if (tag->kind == JSON_STRING)
+            tags[out->tag_count++] = tag->text;
+    return ERR_OK;
+}
+
+void broker_registry_node_write(const struct broker_registry_node *node, struct text *out)
+{
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_int(w, "level", node->level);
+    json_string(w, "name", node->name);
+    json_array(w, "tags");
+    for (size_t i = 0; i < node->tag_count; i++)
+        json_string(w, NULL, node->tags[i]);
+    json_end(w);
+    json_int(w, "max_memory", node->memory_size_max);
+    json_int(w, "max_storage", node->storage_size_max);
+    json_end(w);
+}
+
+struct slice broker_registry_node_key(const char *prefix, int32_t id,
+                                      char memory[BROKER_REGISTRY_NODE_KEY_SIZE])
+{
+    (void)snprintf(memory, BROKER_REGISTRY_NODE_KEY_SIZE, "%s%d", prefix, id);
+    return slice_text(memory);
+}
+
+bool broker_registry_node_has_tag(const struct broker_registry_node *node, struct slice tag)
+{
+    for (size_t i = 0; i < node->tag_count && tag.size > 0; i++)
+        if (node->tags[i].size == tag.size &&
+            strncasecmp((const char *)node->tags[i].data, (const char *)tag.data, tag.size) == 0)
+            return true;
+    return false;
+}
+
+enum broker_registry_wanted broker_registry_node_wanted(const struct broker_registry *registry,
+                                                        int32_t id)
+{
+    char key[BROKER_REGISTRY_NODE_KEY_SIZE];
+    struct json_token state;
+    const struct broker_registry_entry *entry =
+        broker_registry_get(registry, broker_registry_node_key(BROKER_REGISTRY_LEAVING, id, key));
+    if (!entry)
+        return BROKER_REGISTRY_IN_SERVICE;
+    if (!json_find(entry->value, "wanted", &state))
+        return BROKER_REGISTRY_EVACUATING;
+    return slice_equal_text(state.raw, "removing")  ? BROKER_REGISTRY_REMOVING
+           : slice_equal_text(state.raw, "removed") ? BROKER_REGISTRY_REMOVED
+                                                    : BROKER_REGISTRY_EVACUATING;
+}
+
+struct slice broker_registry_node_wanted_value(enum broker_registry_wanted wanted)
+{
+    static const char *const values[] = {
+        [BROKER_REGISTRY_EVACUATING] = "{\"wanted\":\"evacuating\"}",
+        [BROKER_REGISTRY_REMOVING] = "{\"wanted\":\"removing\"}",
+        [BROKER_REGISTRY_REMOVED] = "{\"wanted\":\"removed\"}",
+    };
+    return values[wanted] ? slice_text(values[wanted]) : SLICE_NULL;
+}
