@@ -413,6 +413,13 @@ static struct journal_piece *dead_take(struct journal *journal, struct list *nod
     return LIST_ENTRY(node, struct journal_piece, node);
 }
 
+/* The manifest names the previous piece until the current one has a durable group, and a start
+ * refuses a journal that lacks that piece. */
+static bool is_in_manifest(struct journal *journal, const struct journal_piece *piece)
+{
+    return piece->number == journal->number_before && journal_current(journal)->used == 0;
+}
+
 /* A piece of the right size that no reader has open any more. */
 static struct journal_piece *recyclable_take(struct journal *journal)
 {
@@ -420,7 +427,7 @@ static struct journal_piece *recyclable_take(struct journal *journal)
     list_for_each (node, &journal->dead) {
         struct journal_piece *piece = LIST_ENTRY(node, struct journal_piece, node);
         if (piece->written == size && piece->used <= size && !piece->is_linked &&
-            atomic_load(&piece->file.refs) == 1)
+            atomic_load(&piece->file.refs) == 1 && !is_in_manifest(journal, piece))
             return dead_take(journal, node);
     }
     return NULL;
@@ -439,7 +446,7 @@ static struct journal_piece *deletable_take(struct journal *journal)
     uint64_t size = journal->options.piece_bytes;
     list_for_each (node, &journal->dead) {
         struct journal_piece *piece = LIST_ENTRY(node, struct journal_piece, node);
-        if (piece->is_linked && journal->is_kept)
+        if ((piece->is_linked && journal->is_kept) || is_in_manifest(journal, piece))
             continue;
         if (piece->is_linked || piece->written != size || piece->used > size ||
             journal->dead_count > dead_count_max(journal))
