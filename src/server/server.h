@@ -16,10 +16,11 @@ struct server_options {
     const struct server_settings *settings; /* lives as long as the server */
     const char *data_dir;                   /* absolute */
     unsigned core_count;
-    unsigned open_files_max;   /* descriptors that the process may have */
-    unsigned pid;              /* of this process */
-    uint64_t started_ns;       /* on the os's mono_ns clock */
-    const char *notify_socket; /* NOTIFY_SOCKET of the service manager; NULL: none */
+    size_t journal_piece_bytes; /* 0: the default; a simulated disk needs small journal files */
+    unsigned open_files_max;    /* descriptors that the process may have */
+    unsigned pid;               /* of this process */
+    uint64_t started_ns;        /* on the os's mono_ns clock */
+    const char *notify_socket;  /* NOTIFY_SOCKET of the service manager; NULL: none */
     /* Gets the line that says where the server listens. */
     void (*say)(void *arg, const char *line);
     /* SIGHUP: reads the configuration again, on a helper thread, since clients do not wait for

@@ -16,3 +16,7 @@ target_compile_options(sim_side_log_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_D
 target_link_libraries(sim_side_log_test PRIVATE leat_server cmocka)
 add_test(NAME sim_side_log_test COMMAND sim_side_log_test)
 set_tests_properties(sim_side_log_test PROPERTIES TIMEOUT 300 LABELS unit)
+
+add_executable(sim_jetstream_model_test jetstream_model_test.c)
+target_compile_options(sim_jetstream_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
+target_link_libraries(sim_jetstream_model_test PRIVATE leat_server cmocka)

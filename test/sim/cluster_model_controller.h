@@ -251,6 +251,9 @@ static inline void partition_add(struct controller *c, int32_t index)
     record.partition.directories = folders;
     record.partition.directories_count = count;
     record_add(c, &record);
+    TRACE(&c->host, "%s-%d: leader=%d epoch=%d replicas=%x in sync=%x eligible=%x",
+          partition->topic, partition->index, partition->leader, partition->leader_epoch,
+          partition->members, partition->in_sync, partition->eligible);
 }
 
 /* Returns the position in c->partitions, or -1. */

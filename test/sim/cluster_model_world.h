@@ -33,6 +33,7 @@ struct world {
     struct host *hosts[HOSTS_MAX];
     unsigned host_count;
     uint64_t turns;
+    bool is_logged;
 };
 
 /* A simulated worker thread of a core. */
@@ -89,8 +90,16 @@ static inline int64_t host_line_time(struct logger *logger)
 
 static inline struct logger *host_logger(struct host *host)
 {
-    return getenv("LEAT_TEST_LOG") ? &host->logger : NULL;
+    return host->world->is_logged ? &host->logger : NULL;
 }
+
+/* Adds a line of the test to the host's log. */
+#define TRACE(host, format, ...)                                                                   \
+    do {                                                                                           \
+        if ((host)->world->is_logged)                                                              \
+            (void)fprintf(stderr, "%8.3f %-10s " format "\n", (double)(host)->world->now_ns / 1e9, \
+                          (host)->name, __VA_ARGS__);                                              \
+    } while (0)
 
 /* --- hosts ------------------------------------------------------------------------------------ */
 
@@ -166,6 +175,12 @@ static inline void host_settle(struct host *host)
     }
     reactor_stop(host->reactor);
     reactor_run(host->reactor);
+}
+
+/* Schedules a turn of a running host, after the test has changed it between turns. */
+static inline void host_wake(struct host *host)
+{
+    host->others_wake_ns = 0;
 }
 
 /* Runs a turn of each core. With several cores, each sometimes falls behind the others. */
@@ -256,7 +271,7 @@ static inline bool world_step(struct world *world, uint64_t until_ns)
 
 static inline void world_init(struct world *world, uint64_t seed)
 {
-    *world = (struct world){.seed = seed, .random = {seed}};
+    *world = (struct world){.seed = seed, .random = {seed}, .is_logged = getenv("LEAT_TEST_LOG")};
     world->net = os_fake_net_new(dice(world, UINT64_MAX));
 }
 

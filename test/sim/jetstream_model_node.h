@@ -1,0 +1,184 @@
+// A complete server on a simulated machine, configured by the files of a JetStream cluster.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A killed server is not closed. Its memory is abandoned, as that of a killed process is, and the
+// test runs each history in a process of its own.
+#pragma once
+
+#define BROKERS 4
+
+#include "server/state.h"
+#include "server/stop.h"
+#include "sim/cluster_model_links.h"
+
+#define NATS_PORT          4222
+#define TUNED_SESSION_MS   2000
+#define JOURNAL_PIECE_SIZE 65536
+
+struct member {
+    struct host host;
+    int32_t id;
+    unsigned core_count;
+    bool has_bad_disk; /* a write may fail, or the disk may be full */
+    struct text config;
+    struct text properties;
+    struct server_settings settings;
+    struct server *server;
+    struct os_fake_snapshot *empty_disk;
+};
+
+static inline enum err member_file_read(void *arg, const char *path, struct arena *arena,
+                                        struct slice *out, struct diag *diag)
+{
+    const struct member *member = arg;
+    *out = text_slice(strstr(path, ".properties") ? &member->properties : &member->config);
+    return ERR_OK;
+}
+
+static inline const char *member_variable(void *arg, const char *name)
+{
+    return NULL;
+}
+
+static inline void member_say(void *arg, const char *line)
+{
+}
+
+/* The members must be the hosts that follow the controller, in the order of their ids. */
+static inline void member_configure(struct member *member, unsigned count)
+{
+    static const char *const arguments[] = {"leatd", "--config", "/leat.conf", "--kafka-config",
+                                            "/broker.properties"};
+    const struct conf_source source = {
+        .read = member_file_read, .env = member_variable, .arg = member};
+    const struct server_settings_input input = {COUNT_OF(arguments), arguments, &source};
+    unsigned address = member->host.address, controller = address - (unsigned)member->id;
+    struct diag diag = {""};
+    text_add_format(&member->config,
+                    "server_name: %s\nlisten: 10.0.0.%u:%d\nhttp: none\nmemory: 128m\n"
+                    "jetstream { max_file_store: 1G, max_memory_store: 64M }\n"
+                    "cluster { name: model, listen: 10.0.0.%u:6222, routes: [",
+                    member->host.name, address, NATS_PORT, address);
+    for (unsigned id = 1; id <= count; id++)
+        text_add_format(&member->config, "\"nats://10.0.0.%u:6222\"\n", controller + id);
+    text_add_text(&member->config, "] }\n");
+    text_add_format(&member->properties,
+                    "process.roles=broker\nleat.cluster.member=broker\nnode.id=%d\nlog.dirs=/data\n"
+                    "controller.quorum.bootstrap.servers=10.0.0.%u:%d\n"
+                    "controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://10.0.0.%u:9092\n"
+                    "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
+                    "broker.heartbeat.interval.ms=250\nbroker.session.timeout.ms=%d\n"
+                    "leat.replica.stall.time.max.ms=500\n",
+                    member->id, controller, CONTROLLER_PORT, address, TUNED_SESSION_MS);
+    if (server_settings_load(&member->settings, &input, &diag) != ERR_OK)
+        fail_msg("the settings are refused: %s", diag.text);
+}
+
+static inline void member_init(struct member *member, struct world *world, int32_t id,
+                               unsigned count)
+{
+    static const char *const names[] = {"", "n1", "n2", "n3", "n4"};
+    member->id = id;
+    member->core_count = 1 + (unsigned)dice(world, CORES_MAX);
+    host_init(&member->host, world, names[id]);
+    member->empty_disk = os_fake_snapshot_new(member->host.fake);
+    member_configure(member, count);
+}
+
+/* Ends the process. Unsynced writes may be lost with the power, and otherwise stay cached. */
+static inline void member_kill(struct member *member, bool is_power)
+{
+    struct host *host = &member->host;
+    if (is_power || os_fake_power_is_off(host->fake)) {
+        os_fake_net_power(host->fake, false);
+        os_fake_crash(host->fake, dice(host->world, UINT64_MAX), OS_FAKE_CRASH_RANDOM);
+    } else {
+        os_fake_kill(host->fake);
+    }
+    member->server = NULL;
+    host->reactor = NULL;
+    memset(host->workers, 0, sizeof(host->workers));
+    host->os = store_crypt_fixture_os(os_fake_os(host->fake), "/data", &host->crypt);
+}
+
+/* Returns false if the power or the disk failed during the start. */
+static inline bool member_start(struct member *member)
+{
+    struct host *host = &member->host;
+    struct diag diag = {""};
+    const struct server_options options = {.os = host->os,
+                                           .logger = host_logger(host),
+                                           .settings = &member->settings,
+                                           .data_dir = "/data",
+                                           .core_count = member->core_count,
+                                           .journal_piece_bytes = JOURNAL_PIECE_SIZE,
+                                           .open_files_max = 1024,
+                                           .say = member_say};
+    os_fake_net_power(host->fake, true);
+    if (server_open(&options, &member->server, &diag) != ERR_OK) {
+        if (!os_fake_power_is_off(host->fake) && !member->has_bad_disk)
+            fail_msg("LEAT_SEED=%llu: %s cannot start: %s", (unsigned long long)host->world->seed,
+                     host->name, diag.text);
+        member_kill(member, false);
+        return false;
+    }
+    host->reactor = member->server->reactor;
+    host->core = reactor_core(host->reactor, 0);
+    host->next_turn_ns = 0;
+    return true;
+}
+
+/* Ends the process if its power is off or it has drained. Returns true if it did. */
+static inline bool member_reap(struct member *member)
+{
+    if (member->server->drained) {
+        host_settle(&member->host);
+        ENSURE(member->host.world, server_close(member->server));
+    } else if (!os_fake_power_is_off(member->host.fake)) {
+        return false;
+    }
+    member_kill(member, false);
+    return true;
+}
+
+/* --- damage ----------------------------------------------------------------------------------- */
+
+/* A walk that chooses one of the files with content. */
+struct file_choice {
+    struct host *host;
+    const char *directory;
+    unsigned count;
+    char path[256];
+};
+
+static inline void file_consider(void *arg, const char *name, bool is_directory)
+{
+    struct file_choice *choice = arg;
+    struct os *os = os_fake_os(choice->host->fake);
+    const char *parent = choice->directory;
+    bool is_top = strcmp(parent, "/data") == 0;
+    char path[sizeof(choice->path)];
+    (void)snprintf(path, sizeof(path), "%s/%s", parent, name);
+    if (is_directory && strcmp(name, "journal") != 0 && strcmp(name, "catalogue") != 0) {
+        choice->directory = path;
+        (void)os->ops->list(os, path, file_consider, choice);
+        choice->directory = parent;
+    } else if (!is_directory && !is_top && os_fake_size(choice->host->fake, path, true) > 0 &&
+               dice(choice->host->world, ++choice->count) == 0) {
+        memcpy(choice->path, path, sizeof(path));
+    }
+}
+
+/* Flips a bit in a segment, an index or a stream checkpoint. Returns false if there is none. */
+static inline bool member_flip(struct member *member)
+{
+    struct host *host = &member->host;
+    struct os *os = os_fake_os(host->fake);
+    struct file_choice choice = {.host = host, .directory = "/data"};
+    (void)os->ops->list(os, "/data", file_consider, &choice);
+    if (choice.count == 0)
+        return false;
+    uint64_t at = dice(host->world, (uint64_t)os_fake_size(host->fake, choice.path, true));
+    TRACE(host, "has a flipped bit at %llu of %s", (unsigned long long)at, choice.path);
+    return os_fake_flip(host->fake, choice.path, at, (unsigned)dice(host->world, 8)) == 0;
+}
