@@ -82,8 +82,8 @@ class ElectionsTest(unittest.TestCase):
         self.assert_has_all(new)
         cluster.stop(1)
         self.assertEqual(ask(new, "UnregisterBroker", broker_id=1)["error_code"], 0)
-        self.assertEqual(ask(new, "DeleteTopics", 4, topic_names=["t"])["responses"],
-                         [{"name": "t", "error_code": 0}])
+        answer = ask(new, "DeleteTopics", 4, topic_names=["t"], timeout_ms=trio.WAIT_S * 1000)
+        self.assertEqual(answer["responses"], [{"name": "t", "error_code": 0}])
         trio.until(lambda: ("t", 0) not in new.partitions() and len(new.report()["brokers"]) == 3)
 
 

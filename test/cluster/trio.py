@@ -30,7 +30,7 @@ LONG_SESSION_MS = 600_000  # the nodes' lease if sessions do not expire
 
 BROKER = """process.roles=broker
 node.id={node.id}
-controller.quorum.bootstrap.servers=127.0.0.1:{controller}
+controller.quorum.bootstrap.servers={controllers}
 controller.listener.names=CONTROLLER
 listeners=INTERNAL://{node.address}
 advertised.listeners=INTERNAL://{node.address}
@@ -41,8 +41,8 @@ broker.session.timeout.ms={session_ms}
 offsets.topic.replication.factor={factor}
 """
 CONTROLLER = """process.roles=controller
-node.id=100
-controller.quorum.bootstrap.servers=127.0.0.1:{port}
+node.id={node}
+controller.quorum.voters={voters}
 controller.listener.names=CONTROLLER
 listeners=CONTROLLER://127.0.0.1:{port}
 listener.security.protocol.map=CONTROLLER:PLAINTEXT
@@ -52,7 +52,7 @@ controller.quorum.fetch.timeout.ms=1000
 controller.quorum.election.timeout.ms=500
 controller.quorum.election.backoff.max.ms=500
 auto.leader.rebalance.enable=false
-log.dirs={folder}/data
+log.dirs={node}
 """
 
 
@@ -68,22 +68,34 @@ def text_for(option, node):
     return option(node) if callable(option) else option
 
 
-class JavaController:
-    """One controller of Apache Kafka. It notices a dead node only when the session expires."""
+class JavaControllers:
+    """A quorum of Apache Kafka's controllers. It notices a dead node when the session expires."""
 
-    def __init__(self, session_ms):
-        self.port = leatd.free_port()
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-controller-"))
-        settings = self.folder / "controller.properties"
-        settings.write_text(CONTROLLER.format(port=self.port, session_ms=session_ms,
-                                              folder=self.folder), encoding="ascii")
-        java = ["java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
-                f"{KAFKA}/libs/*"]
-        with open(self.folder / "controller.log", "wb") as log:
-            subprocess.run([*java, "kafka.tools.StorageTool", "format", "--standalone", "-t",
-                            controller.CLUSTER_ID, "-c", settings], stdout=log, check=True)
-            self.process = subprocess.Popen([*java, "kafka.Kafka", settings], stdout=log,
-                                            stderr=log, cwd=self.folder)
+    def __init__(self, kafka, count, session_ms):
+        self.ports = {controller.NODE_ID + i: leatd.free_port() for i in range(count)}
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-controllers-"))
+        self.java = ["java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
+                     f"{kafka}/*:{kafka}/libs/*"]
+        self.processes = {}
+        voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in self.ports.items())
+        for node, port in self.ports.items():
+            (self.folder / f"{node}.properties").write_text(CONTROLLER.format(
+                node=node, port=port, voters=voters, session_ms=session_ms), encoding="ascii")
+            subprocess.run([*self.java, "kafka.tools.StorageTool", "format", "-t",
+                            controller.CLUSTER_ID, "-c", f"{node}.properties"], cwd=self.folder,
+                           capture_output=True, check=True)
+        for node in self.ports:
+            self.start(node)
+
+    def start(self, node):
+        with open(self.folder / "controllers.log", "ab") as log:
+            self.processes[node] = subprocess.Popen(
+                [*self.java, "kafka.Kafka", f"{node}.properties"], stdout=log, stderr=log,
+                cwd=self.folder)
+
+    def kill(self, node):
+        self.processes[node].kill()
+        self.processes[node].wait()
 
     def fence(self, node):
         pass
@@ -91,11 +103,11 @@ class JavaController:
     release = fence
 
     def state(self):
-        return (self.folder / "controller.log").read_text(encoding="utf-8")[-2000:]
+        return (self.folder / "controllers.log").read_text(encoding="utf-8")[-2000:]
 
     def close(self):
-        self.process.kill()
-        self.process.wait()
+        for node in self.processes:
+            self.kill(node)
         shutil.rmtree(self.folder)
 
 
@@ -149,16 +161,19 @@ class Trio:
     config, settings and cluster are more lines for leat.conf, broker.properties and the cluster
     block; jetstream is a boolean or the contents of that block. Each may be a function of the
     node's id. Without session_ms, the mock controller fences a node only when a test kills or
-    freezes it, and does so at once, so that a slow machine causes no elections."""
+    freezes it, and does so at once, so that a slow machine causes no elections. With
+    `kafka`, a directory with Kafka's jars, there are `controllers` real controllers instead."""
 
     def __init__(self, count=3, routes=True, jetstream=True, session_ms=None, cores=None,
-                 config="", settings="", cluster=""):
+                 config="", settings="", cluster="", kafka=KAFKA, controllers=1):
         self.routes, self.jetstream, self.cores = routes, jetstream, cores
         self.config, self.settings, self.cluster = config, settings, cluster
-        self.is_mock = not KAFKA
+        self.is_mock = not kafka
         self.session_ms = session_ms or (LONG_SESSION_MS if self.is_mock else SESSION_MS)
         self.controller = (kraft.Controller(session_ms=session_ms) if self.is_mock
-                           else JavaController(self.session_ms))
+                           else JavaControllers(kafka, controllers, self.session_ms))
+        self.controller_ports = ({controller.NODE_ID: self.controller.port} if self.is_mock
+                                 else self.controller.ports)
         self.nodes = {node: Node(node, cores) for node in range(1, count + 1)}
         for node in self:
             self.configure(node)
@@ -188,9 +203,11 @@ class Trio:
             lines.append(f"cluster {{\nname: {CLUSTER_NAME}\nlisten: 127.0.0.1:{node.route_port}\n"
                          f"routes: [{routes}]\n{text_for(self.cluster, node.id)}\n}}")
         node.config = "\n".join([*lines, text_for(self.config, node.id), config, ""])
+        addresses = ",".join(f"127.0.0.1:{port}" for port in self.controller_ports.values())
         node.settings = "\n".join([
-            BROKER.format(node=node, controller=self.controller.port, session_ms=self.session_ms,
+            BROKER.format(node=node, controllers=addresses, session_ms=self.session_ms,
                           factor=min(len(self.nodes), 3)),
+            "" if self.session_ms == LONG_SESSION_MS else "leat.replica.stall.time.max.ms=500",
             text_for(self.settings, node.id), settings, ""])
 
     # --- processes --------------------------------------------------------------------------------
@@ -287,9 +304,15 @@ class Trio:
 
     # --- metadata ---------------------------------------------------------------------------------
 
+    def active_controller(self):
+        if len(self.controller_ports) == 1:
+            return controller.NODE_ID
+        return until(lambda: max(0, *(node.report()["controller"] for node in self.running())))
+
     def ask(self, name, version=None, **fields):
-        """Sends a Kafka request directly to the controller."""
-        with contextlib.closing(api.Client(self.controller.port, timeout_s=WAIT_S)) as client:
+        """Sends a Kafka request directly to the active controller."""
+        port = self.controller_ports[self.active_controller()]
+        with contextlib.closing(api.Client(port, timeout_s=WAIT_S)) as client:
             return client.ask(name, version, **fields)
 
     def partitions(self):
