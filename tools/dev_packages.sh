@@ -1,0 +1,173 @@
+# A part of ./dev: finds the Debian packages that a command lacks, and installs them.
+# SPDX-License-Identifier: Apache-2.0
+#
+# Each need names what to look for, and the package that provides it.
+# shellcheck shell=sh disable=SC2154  # ./dev sets the variables
+
+need_command() {
+    have "$1" || missing="$missing $2"
+}
+
+need_header() {
+    for folder in /usr/include /usr/local/include /usr/include/*-linux-gnu; do
+        [ -e "$folder/$1" ] && return 0
+    done
+    have cc && echo "#include <$1>" | cc -E -x c - >/dev/null 2>&1 && return 0
+    missing="$missing $2"
+}
+
+need_module() {
+    [ -x "$python" ] && "$python" -c "import $1" >/dev/null 2>&1 || missing="$missing $2"
+}
+
+# need_file PATTERN PACKAGE: programs of administrators are not on everybody's path.
+need_file() {
+    # shellcheck disable=SC2086  # a pattern
+    ls $1 >/dev/null 2>&1 || missing="$missing $2"
+}
+
+need_fuzzer_runtime() {
+    have clang-14 && ls "$(clang-14 -print-resource-dir)"/lib/linux/libclang_rt.fuzzer-*.a \
+        >/dev/null 2>&1 || missing="$missing libclang-rt-14-dev"
+}
+
+need_for_build() {
+    need_command gcc gcc
+    need_command cmake cmake
+    need_command ninja ninja-build
+    need_command pkg-config pkg-config
+    need_command "$python" python3
+    need_header stdio.h libc6-dev
+    need_header zstd.h libzstd-dev
+    need_header lz4.h liblz4-dev
+    need_header snappy-c.h libsnappy-dev
+    need_header zlib.h zlib1g-dev
+    need_header roaring/roaring.h libroaring-dev
+    need_header crypt.h libcrypt-dev
+    need_header openssl/ssl.h libssl-dev
+    need_header sodium.h libsodium-dev
+    need_header sqlite3.h libsqlite3-dev
+}
+
+# The pages of the console; without npm, leatd has none.
+need_for_console() {
+    need_command node nodejs
+    need_command npm npm
+}
+
+need_for_leat() {
+    need_for_build
+    need_header librdkafka/rdkafka.h librdkafka-dev
+    need_header histedit.h libedit-dev
+}
+
+need_for_package() {
+    need_for_leat
+    need_command git git
+    need_command dpkg-shlibdeps dpkg-dev
+}
+
+need_for_image() {
+    need_for_package
+    case $(dpkg --print-architecture) in
+    amd64) need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu ;;
+    arm64) need_command x86_64-linux-gnu-gcc gcc-x86-64-linux-gnu ;;
+    *) die "image: build it on amd64 or arm64" ;;
+    esac
+}
+
+need_for_life() {
+    need_for_image
+    need_for_filter
+    need_command debootstrap debootstrap
+    need_command lintian lintian
+    need_module yaml python3-yaml
+    need_command unshare util-linux
+    need_command ip iproute2
+}
+
+need_for_unit_tests() {
+    need_for_leat
+    need_header cmocka.h libcmocka-dev
+}
+
+need_for_fuzz() {
+    need_for_leat
+    need_command clang-14 clang-14
+    need_fuzzer_runtime
+}
+
+need_for_check() {
+    need_for_unit_tests
+    need_command clang-format-14 clang-format-14
+    need_command clang-tidy-14 clang-tidy-14
+    need_command ctags universal-ctags
+}
+
+need_for_lint() {
+    need_command shellcheck shellcheck
+    need_module ensurepip python3-venv
+    need_command node nodejs
+    need_command npm npm
+}
+
+need_for_talk() {
+    need_for_unit_tests
+    need_command kcat kcat
+    need_command openssl openssl
+    need_command curl curl
+    need_command jq jq
+    need_module yaml python3-yaml
+    need_header librdkafka/rdkafka.h librdkafka-dev
+    need_header nats/nats.h libnats-dev
+    need_module kafka python3-kafka
+    need_module confluent_kafka python3-confluent-kafka
+    need_module cryptography python3-cryptography
+    need_command node nodejs
+    need_command npm npm
+    need_file /usr/sbin/krb5kdc krb5-kdc
+    need_file /usr/sbin/kadmin.local krb5-admin-server
+    need_command kinit krb5-user
+    need_file "/usr/lib/*/sasl2/libgssapiv2.so" libsasl2-modules-gssapi-mit
+    need_command make make
+    need_command ip iproute2
+    need_command unshare util-linux
+    need_for_filter
+}
+
+# The system call filter of the service, under which the tests run the server.
+need_for_filter() {
+    need_command systemd-analyze systemd
+    need_module seccomp python3-seccomp
+}
+
+need_for_browser() {
+    need_command chromium chromium
+}
+
+# provide NEED...: installs what the named needs miss.
+provide() {
+    missing=
+    for need in "$@"; do "need_for_$need"; done
+    [ -n "$missing" ] || return 0
+    # shellcheck disable=SC2086  # the list of packages is meant to be split
+    packages=$(printf '%s\n' $missing | sort -u | tr '\n' ' ')
+    line="apt-get install -y --no-install-recommends $packages"
+    have apt-get || die "missing, by Debian's names: $packages"
+    if [ "$(id -u)" -eq 0 ]; then
+        as=
+    elif have sudo; then
+        as=sudo
+    else
+        echo "dev: some packages are missing; as root, run:" >&2
+        echo "apt-get update && $line" >&2
+        exit 1
+    fi
+    echo "dev: installing $packages"
+    $as apt-get update || echo "dev: apt-get update failed; trying what is known" >&2
+    # shellcheck disable=SC2086  # the list of packages is meant to be split
+    $as env DEBIAN_FRONTEND=noninteractive $line || die "could not install: $packages"
+    missing=
+    for need in "$@"; do "need_for_$need"; done
+    [ -z "$missing" ] || die "still missing after the installation:$missing"
+}
