@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The rules are those of test/sim/jetstream_model_history.h. The events are in the order of their
-# completion, and each is judged by what was known when its request was sent.
+# completion, and each is compared with what was known when its request was sent.
 import bisect
 import collections
 import math

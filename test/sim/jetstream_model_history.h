@@ -1,4 +1,4 @@
-// What JetStream's responses have promised to the clients, and the checks of later responses.
+// Records the promises of JetStream's responses, and checks later responses against them.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Every published message is unique, and a response that names a sequence reveals its place in the

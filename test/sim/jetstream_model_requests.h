@@ -50,7 +50,7 @@ static inline int error_of(const struct response *response)
 }
 
 /* The same for a request to one of the streams or consumers that are never deleted. */
-static inline int lasting_error_of(struct client *client, const struct request *request,
+static inline int checked_error_of(struct client *client, const struct request *request,
                                    const struct response *response)
 {
     int error = error_of(response);
@@ -81,7 +81,7 @@ static inline bool puback_take(struct client *client, struct request *request,
 {
     struct history *h = &client->all->history;
     struct message *message = &h->messages[request->number];
-    int error = lasting_error_of(client, request, response);
+    int error = checked_error_of(client, request, response);
     uint64_t seq = number_in(member_of(response->data, "seq"));
     if (error == WRONG_LAST_SEQUENCE) {
         seq = number_in(
@@ -123,7 +123,7 @@ static inline bool get_take(struct client *client, struct request *request,
                             const struct response *response)
 {
     struct history *h = &client->all->history;
-    int error = lasting_error_of(client, request, response);
+    int error = checked_error_of(client, request, response);
     if (error == 0)
         present_seen(h, request->stream, request->seq, request->sent_at);
     else if (error == NO_MESSAGE)
@@ -138,7 +138,7 @@ static inline bool key_take(struct client *client, struct request *request,
 {
     struct history *h = &client->all->history;
     uint64_t seq = header_number(response, "Nats-Sequence");
-    int error = seq ? 0 : lasting_error_of(client, request, response);
+    int error = seq ? 0 : checked_error_of(client, request, response);
     if (error != 0 && error != NO_MESSAGE && response->status != 404)
         return true;
     if (seq)
@@ -204,7 +204,7 @@ static inline bool removal_take(struct client *client, struct request *request,
                                 const struct response *response)
 {
     struct history *h = &client->all->history;
-    int error = lasting_error_of(client, request, response);
+    int error = checked_error_of(client, request, response);
     struct slice why = member_of(member_of(response->data, "error"), "description");
     request->is_ok =
         error == 0 || error == NO_SEQUENCE || slice_equal(why, SLICE_LITERAL("no message found"));

@@ -198,7 +198,7 @@ static bool state_take(struct client *client, struct request *request,
     for (size_t i = 0; i < COUNT_OF(keys); i++)
         request->number = request->number * 1000003 +
                           number_in(member_of(member_of(response->data, "state"), keys[i]));
-    request->is_ok = lasting_error_of(client, request, response) == 0;
+    request->is_ok = checked_error_of(client, request, response) == 0;
     return true;
 }
 
@@ -209,7 +209,7 @@ static bool backlog_take(struct client *client, struct request *request,
     request->number = number_in(member_of(response->data, "num_pending")) +
                       number_in(member_of(response->data, "num_ack_pending"));
     request->is_ok =
-        lasting_error_of(client, request, response) == 0 && !(request->subject && request->number);
+        checked_error_of(client, request, response) == 0 && !(request->subject && request->number);
     return true;
 }
 
