@@ -237,6 +237,11 @@ static enum err entries_compile(struct core *core, const struct map *entries, co
     return ERR_OK;
 }
 
+static bool entry_is_shared(struct core *core, const struct table_entry *entry)
+{
+    return CONTAINER_OF(entry, struct authorizer_entry, entry)->account.size > 0;
+}
+
 const struct broker_table_kind broker_authorizer_table = {
     .id = BROKER_TABLE_ACL,
     .prefix = "acl/",
@@ -246,6 +251,7 @@ const struct broker_table_kind broker_authorizer_table = {
     .encode = entry_encode,
     .compile = entries_compile,
     .release = compiled_release,
+    .is_shared = entry_is_shared,
 };
 
 /* --- authorization ---------------------------------------------------------------------------- */
@@ -290,7 +296,7 @@ bool broker_authorizer_has_acls(const struct core *core, const struct security_p
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     const struct authorizer_sets *sets = sets_of(core);
     struct slice account = broker_account_prefix(principal, memory);
-    return account.data && account_find(sets, account);
+    return account.data && sets && (account_find(sets, account) || !broker_table_has_shared(core));
 }
 
 uint64_t broker_authorizer_generation(const struct core *core)
@@ -331,8 +337,8 @@ bool broker_authorizer_is_in_account(struct slice account, enum security_acl_res
     return true;
 }
 
-/* In a cluster, continuous queries are stored in ordinary topics. A user who writes them can act as
- * any user, so an ACL on all topics or transactional ids must not be enough. */
+/* In a cluster, continuous queries and the registry are stored in ordinary topics. A user who
+ * writes them can act as any user, so an ACL on all topics or transactional ids is not enough. */
 static bool is_for_brokers(const struct core *core, const struct security_acl_query *query)
 {
     return broker_core(core)->broker->cluster &&
@@ -351,6 +357,14 @@ static bool is_broker(const struct security_acl_set *set, struct security_acl_qu
     return security_acl_allows(set, &query);
 }
 
+bool broker_authorizer_is_node(const struct core *core, const struct broker_caller *caller)
+{
+    const struct security_acl_set *set = set_of(core, SLICE_NULL);
+    const struct security_acl_query query = {.user = caller->principal->name,
+                                             .address = caller->address};
+    return caller->is_inter_broker && (set ? is_broker(set, query) : caller->has_node_login);
+}
+
 bool broker_authorizer_allows(const struct core *core, const struct broker_caller *caller,
                               enum security_acl_resource resource,
                               enum security_acl_operation operation, struct slice name)
@@ -360,8 +374,10 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
         return true;
     struct slice account = broker_account_prefix(caller->principal, prefix), stored = name;
     if (!broker_authorizer_is_in_account(account, resource, &name, memory))
-        return false;
+        return operation != SECURITY_ACL_CREATE && broker_authorizer_is_node(core, caller);
     const struct security_acl_set *set = set_of(core, account);
+    if (set && account.data && !broker_table_has_shared(core))
+        return false;
     struct security_acl_query query = {.resource = resource,
                                        .operation = operation,
                                        .name = name,
@@ -373,6 +389,11 @@ bool broker_authorizer_allows(const struct core *core, const struct broker_calle
     if (set)
         return security_acl_allows(set, &query) &&
                (!is_for_brokers(core, &query) || is_broker(set, query));
+    if (is_for_brokers(core, &query) &&
+        (broker_tenant_exists(core) || slice_equal_text(name, BROKER_QUERY_NAMES_REGISTRY)))
+        return broker_authorizer_is_node(core, caller);
+    if (operation == SECURITY_ACL_CLUSTER_ACTION && broker_core(core)->broker->cluster)
+        return caller->is_inter_broker || !broker_tenant_exists(core);
     return resource != SECURITY_ACL_TOPIC || operation != SECURITY_ACL_READ ||
            !broker_tenant_is_exposed_by(core, caller->principal, stored);
 }
@@ -467,7 +488,7 @@ bool broker_authorizer_adopt(void *arg, const struct cluster_image *image)
     for (size_t i = 0; err && i < count; i++)
         broker_table_entry_unref(entries[i]);
     if (!err)
-        err = broker_table_adopt(core, &broker_authorizer_table, entries, count);
+        err = broker_table_adopt(core, &broker_authorizer_table, BROKER_TABLE_METADATA, entries, count);
     free(entries);
     if (err)
         log_error(broker->logger, "broker", "cannot apply the cluster's ACLs: %s", err_text(err));

@@ -156,6 +156,34 @@ static enum err table_complete(struct core *core, const struct broker_table_kind
     return kind->compile ? kind->compile(core, &table->entries, base, &table->compiled) : ERR_OK;
 }
 
+/* Returns a complete table with the local entries of `from` and the cluster's entries, or NULL if
+ * out of memory. */
+static struct broker_table *table_join(struct core *core, const struct broker_table_kind *kind,
+                                       const struct broker_table *from)
+{
+    struct broker_table *const *adopted = broker_of(core)->adopted[kind->id];
+    const struct broker_table *const parts[] = {adopted[BROKER_TABLE_METADATA],
+                                                adopted[BROKER_TABLE_REGISTRY], from,
+                                                from ? from->base : NULL};
+    struct broker_table *table = table_copy(core, NULL);
+    enum err err = table ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        const struct table_entry *entry;
+        size_t position = 0;
+        while (!err && parts[i] && (entry = map_next(&parts[i]->entries, &position))) {
+            bool is_kept = i < BROKER_TABLE_SOURCES ||
+                           (!entry->is_adopted &&
+                            (!parts[0] || kind->keeps_local || kind->is_shared(core, entry)));
+            if (is_kept && !map_get(&table->entries, entry->key))
+                err = table_put(table, broker_table_entry_ref(entry));
+        }
+    }
+    if (!err && !table_complete(core, kind, table))
+        return table;
+    table_unref(table);
+    return NULL;
+}
+
 const struct broker_table *broker_table_now(const struct core *core, enum broker_table_id id)
 {
     return broker_core(core)->tables[id];
@@ -192,6 +220,7 @@ struct table_write {
     struct broker_table_change *change;
     struct text key;
     struct text value; /* empty to delete the entry */
+    bool is_shared;    /* the registry gets it, and the catalogue loses the key */
 };
 
 struct broker_table_change {
@@ -204,8 +233,15 @@ struct broker_table_change {
     struct list writes; /* writes not yet submitted */
     struct list sent;
     size_t left; /* writes in flight */
+    size_t shared_count;
+    struct broker_call share;
     enum err err;
 };
+
+static struct slice value_of(const struct table_write *pending)
+{
+    return pending->value.size ? text_slice(&pending->value) : SLICE_NULL;
+}
 
 static void writes_free(struct list *writes)
 {
@@ -264,6 +300,17 @@ static void change_proceed(struct broker_table_change *change)
         writes_send(change);
         return;
     }
+    /* The cluster's entries may have changed during the writes. */
+    struct broker_table *const *adopted = broker_of(change->core)->adopted[change->kind->id];
+    if (adopted[BROKER_TABLE_METADATA] || adopted[BROKER_TABLE_REGISTRY]) {
+        struct broker_table *joined = table_join(change->core, change->kind, change->table);
+        table_unref(change->table);
+        change->table = joined;
+    }
+    if (!change->table) {
+        change_end(change->core, change, ERR_NO_MEMORY);
+        return;
+    }
     struct spread *spread = change->spread;
     change->spread = NULL;
     spread->apply = table_arrives;
@@ -291,10 +338,37 @@ static void writes_send(struct broker_table_change *change)
         list_push_back(&change->sent, node);
         change->left++;
         store_fact_put(store, text_slice(&pending->key),
-                       pending->value.size ? text_slice(&pending->value) : SLICE_NULL, write_done,
-                       pending);
+                       pending->is_shared ? SLICE_NULL : value_of(pending), write_done, pending);
     }
     change_proceed(change);
+}
+
+static void share_done(struct broker_call *call)
+{
+    struct broker_table_change *change = CONTAINER_OF(call, struct broker_table_change, share);
+    if (call->err)
+        change_end(change->core, change, call->err);
+    else
+        writes_send(change);
+}
+
+static void share_send(struct broker_table_change *change)
+{
+    struct broker_setting_pair *entries = calloc(change->shared_count, sizeof(*entries));
+    size_t count = 0;
+    if (!entries) {
+        change_end(change->core, change, ERR_NO_MEMORY);
+        return;
+    }
+    list_for_each (node, &change->writes) {
+        const struct table_write *pending = LIST_ENTRY(node, struct table_write, node);
+        if (pending->is_shared)
+            entries[count++] =
+                (struct broker_setting_pair){text_slice(&pending->key), value_of(pending)};
+    }
+    change->share.done = share_done;
+    broker_of(change->core)->table_share(change->core, entries, count, &change->share);
+    free(entries);
 }
 
 struct core *broker_table_change_core(const struct broker_table_change *change)
@@ -312,9 +386,19 @@ const void *broker_table_change_find(const struct broker_table_change *change, s
     return table_find(change_base(change), key);
 }
 
-/* Queues the catalogue write for key; a NULL entry deletes it. */
+static bool is_shared(const struct broker_table_change *change, struct slice key,
+                      const struct table_entry *entry)
+{
+    const struct broker *broker = broker_of(change->core);
+    if (!entry)
+        return table_find(broker->adopted[change->kind->id][BROKER_TABLE_REGISTRY], key) != NULL;
+    return broker->cluster && broker->table_share && change->kind->is_shared &&
+           change->kind->is_shared(change->core, entry);
+}
+
+/* Queues the write for key; a NULL entry deletes it. */
 static enum err change_note(struct broker_table_change *change, struct slice key,
-                            const struct table_entry *entry)
+                            struct table_entry *entry)
 {
     struct table_write *pending = calloc(1, sizeof(*pending));
     if (!change->table)
@@ -329,8 +413,12 @@ static enum err change_note(struct broker_table_change *change, struct slice key
     list_push_back(&change->writes, &pending->node);
     text_add_text(&pending->key, change->kind->prefix);
     text_add(&pending->key, key);
-    if (entry)
+    pending->is_shared = is_shared(change, key, entry);
+    change->shared_count += pending->is_shared;
+    if (entry) {
+        entry->is_adopted = pending->is_shared;
         change->kind->encode(entry, &pending->value);
+    }
     return pending->key.failed || pending->value.failed ? ERR_NO_MEMORY : ERR_OK;
 }
 
@@ -390,14 +478,17 @@ void broker_table_serve(struct core *core, struct broker_call *call,
     }
     if (err || !change->table)
         change_end(core, change, err);
+    else if (change->shared_count > 0)
+        share_send(change);
     else
         writes_send(change);
 }
 
-/* --- entries from a cluster's metadata -------------------------------------------------------- */
+/* --- entries of a cluster --------------------------------------------------------------------- */
 
 struct adoption {
     enum broker_table_id id;
+    enum broker_table_source source;
     struct broker_table *table;
 };
 
@@ -410,37 +501,56 @@ static void adoption_arrives(struct core *core, void *arg)
 static void adoption_end(struct core *core, void *arg)
 {
     struct adoption *adoption = arg;
+    struct broker *broker = broker_of(core);
     if (adoption->id == BROKER_TABLE_ACL)
-        atomic_store_explicit(&broker_of(core)->has_cluster_acls, true, memory_order_release);
+        atomic_store_explicit(adoption->source == BROKER_TABLE_METADATA
+                                  ? &broker->has_cluster_acls
+                                  : &broker->has_shared_tables,
+                              true, memory_order_release);
     table_unref(adoption->table);
     free(adoption);
 }
 
 enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
-                            struct table_entry **take_entries, size_t count)
+                            enum broker_table_source source, struct table_entry **take_entries,
+                            size_t count)
 {
+    struct broker_table **adopted = &broker_of(core)->adopted[kind->id][source], *old = *adopted;
     struct adoption *adoption = calloc(1, sizeof(*adoption));
-    struct broker_table *table = table_copy(core, NULL);
-    enum err err = adoption && table ? ERR_OK : ERR_NO_MEMORY;
-    for (size_t i = 0; i < count; i++)
+    *adopted = table_copy(core, NULL);
+    enum err err = adoption && *adopted ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < count; i++) {
+        take_entries[i]->is_adopted = true;
         if (err)
             broker_table_entry_unref(take_entries[i]);
         else
-            err = table_put(table, take_entries[i]);
-    if (!err)
-        err = table_complete(core, kind, table);
-    struct spread *spread = err ? NULL : broker_owner_spread_new(core, SLICE_NULL);
+            err = table_put(*adopted, take_entries[i]);
+    }
+    struct broker_table *table =
+        err ? NULL : table_join(core, kind, broker_table_now(core, kind->id));
+    struct spread *spread = table ? broker_owner_spread_new(core, SLICE_NULL) : NULL;
     if (!spread) {
         table_unref(table);
+        table_unref(*adopted);
+        *adopted = old;
         free(adoption);
-        return err ? err : ERR_NO_MEMORY;
+        return ERR_NO_MEMORY;
     }
-    *adoption = (struct adoption){kind->id, table};
+    table_unref(old);
+    *adoption = (struct adoption){kind->id, source, table};
     spread->apply = adoption_arrives;
     spread->done = adoption_end;
     spread->arg = adoption;
     broker_owner_spread(core, spread);
     return ERR_OK;
+}
+
+/* The registry's ACLs are adopted after its other tables. */
+bool broker_table_has_shared(const struct core *core)
+{
+    const struct broker *broker = broker_of(core);
+    return !broker->cluster || !broker->table_share ||
+           atomic_load_explicit(&broker->has_shared_tables, memory_order_acquire);
 }
 
 /* --- kinds ------------------------------------------------------------------------------------ */
@@ -509,6 +619,9 @@ enum err broker_table_loaded(struct broker *broker)
 
 void broker_table_close(struct broker *broker)
 {
+    for (unsigned id = 0; id < BROKER_TABLE_COUNT; id++)
+        for (unsigned source = 0; source < BROKER_TABLE_SOURCES; source++)
+            table_unref(broker->adopted[id][source]);
     for (unsigned i = 0; i < broker->core_count; i++) {
         for (unsigned id = 0; id < BROKER_TABLE_COUNT; id++) {
             table_unref(broker->cores[i].tables[id]);

@@ -6,6 +6,10 @@
 // the catalogue and sends the table to every core. Entries are immutable, too, and shared by the
 // tables that contain them. A large table that only gains entries is not copied: the new table has
 // the additions, and refers to the old one as its base.
+//
+// On a cluster member, a table also has entries from the cluster's metadata and from the registry.
+// For equal keys they take precedence in that order. The controllers do not know accounts, so the
+// entries of accounts are shared through the registry.
 #pragma once
 
 #include "broker/broker.h"
@@ -29,6 +33,7 @@ enum broker_table_id {
 struct table_entry {
     _Atomic uint32_t refs;
     uint32_t flags; /* defined by the module; a table has the union of its entries' flags */
+    bool is_adopted; /* it is the cluster's, and not in the catalogue */
     struct budget *budget;
     size_t size_bytes;                          /* charged to budget */
     struct slice key;                           /* its bytes follow the entry */
@@ -61,6 +66,10 @@ struct broker_table_kind {
      * result, or NULL. May return ERR_NO_MEMORY. compile and release may be NULL. */
     enum err (*compile)(struct core *core, const struct map *entries, const void *base, void **out);
     void (*release)(void *compiled); /* on any core */
+    /* Whether a cluster member stores the entry in the registry. If NULL, no entry is. */
+    bool (*is_shared)(struct core *core, const struct table_entry *entry);
+    /* Entries in the catalogue stay in effect beside the metadata's, even if they are not shared. */
+    bool keeps_local;
 };
 
 /* --- reading: any core; pointers valid for this turn --- */
@@ -105,10 +114,20 @@ NODISCARD enum err broker_table_change_put(struct broker_table_change *change,
 /* Removes an entry; a missing one is not an error. */
 NODISCARD enum err broker_table_change_remove(struct broker_table_change *change, struct slice key);
 
-/* Replaces the table on all cores with entries from a cluster's metadata, without changing the
- * catalogue. On error the entries are freed and the table is unchanged. */
+/* --- entries of a cluster: on core 0 --- */
+
+enum broker_table_source { BROKER_TABLE_METADATA, BROKER_TABLE_REGISTRY, BROKER_TABLE_SOURCES };
+/* Replaces the entries from that source on all cores, without changing the catalogue. On error the
+ * entries are freed and the table is unchanged. */
 NODISCARD enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
+                                      enum broker_table_source source,
                                       struct table_entry **take_entries, size_t count);
+/* Whether every core has the shared entries of all tables. True on a standalone server. Any core. */
+bool broker_table_has_shared(const struct core *core);
+/* Writes entries to the registry, under their keys in the catalogue; they are copied during the
+ * call. done is called once, never synchronously, and after the entries have been adopted. */
+typedef void (*broker_table_share_fn)(struct core *core, const struct broker_setting_pair *entries,
+                                      size_t count, struct broker_call *call);
 
 /* --- opening and closing, while the reactor is not running --- */
 

@@ -239,25 +239,15 @@ static void acls_follow(struct cluster *cluster, const struct cluster_image *ima
     fence(cluster);
 }
 
-static void quotas_follow(struct cluster *cluster, const struct cluster_image *image)
+/* Passes the image to `adopt` unless it has seen this change. */
+static void changes_follow(struct cluster *cluster, const struct cluster_image *image,
+                           bool (*adopt)(struct core *core, const struct cluster_image *image),
+                           uint64_t changes, uint64_t *seen)
 {
-    uint64_t changes = cluster_image_quota_changes(image);
-    if (!cluster->options.adopt_quotas || cluster->quota_changes == changes)
+    if (!adopt || *seen == changes)
         return;
-    if (cluster->options.adopt_quotas(cluster->core, image))
-        cluster->quota_changes = changes;
-    else
-        cluster_replicas_recheck(cluster->options.replicas);
-}
-
-/* Call before acls_follow(), because clients are served as soon as the ACLs are known. */
-static void defaults_follow(struct cluster *cluster, const struct cluster_image *image)
-{
-    uint64_t changes = cluster_image_default_changes(image) + 1;
-    if (!cluster->options.adopt_defaults || cluster->default_changes == changes)
-        return;
-    if (cluster->options.adopt_defaults(cluster->core, image))
-        cluster->default_changes = changes;
+    if (adopt(cluster->core, image))
+        *seen = changes;
     else
         cluster_replicas_recheck(cluster->options.replicas);
 }
@@ -268,9 +258,14 @@ static void on_replicas(void *arg)
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
     if (!image)
         return;
-    defaults_follow(cluster, image);
+    /* The ACLs come after these, because clients are served as soon as the ACLs are known. */
+    changes_follow(cluster, image, cluster->options.adopt_defaults,
+                   cluster_image_default_changes(image) + 1, &cluster->default_changes);
+    changes_follow(cluster, image, cluster->options.adopt_users, cluster_image_user_changes(image),
+                   &cluster->user_changes);
     acls_follow(cluster, image);
-    quotas_follow(cluster, image);
+    changes_follow(cluster, image, cluster->options.adopt_quotas,
+                   cluster_image_quota_changes(image), &cluster->quota_changes);
     replicas_follow(cluster, image);
 }
 

@@ -54,6 +54,8 @@ struct cluster_options {
     void *adopt_arg;
     /* Likewise for client quotas. If NULL, they are not enforced. */
     bool (*adopt_quotas)(struct core *core, const struct cluster_image *image);
+    /* Likewise for SCRAM users and delegation tokens. May be NULL. */
+    bool (*adopt_users)(struct core *core, const struct cluster_image *image);
     /* Likewise for the cluster-wide broker settings. May be NULL. */
     bool (*adopt_defaults)(struct core *core, const struct cluster_image *image);
     /* Resolves a topic's log settings. Precedence: the topic's own, this broker's, the cluster-wide

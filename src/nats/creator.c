@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "broker/account.h"
+#include "broker/query_names.h"
 #include "broker/run_as.h"
 #include "broker/subject.h"
 #include "broker/table.h"
@@ -68,6 +69,13 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
     text_add(out, CONTAINER_OF(entry, struct creator, entry)->value);
 }
 
+/* The registry exists in every cluster that has replicated streams. */
+static bool entry_is_shared(struct core *core, const struct table_entry *entry)
+{
+    return broker_topic_find(core, BROKER_SCOPE_CLUSTER,
+                             SLICE_LITERAL(BROKER_QUERY_NAMES_REGISTRY)) != NULL;
+}
+
 static const struct broker_table_kind table = {
     .id = BROKER_TABLE_MAKER,
     .prefix = "maker/",
@@ -75,6 +83,7 @@ static const struct broker_table_kind table = {
     .count_max = CREATORS_MAX,
     .decode = entry_decode,
     .encode = entry_encode,
+    .is_shared = entry_is_shared,
 };
 
 const struct broker_module nats_creator_module = {.table = &table};

@@ -12,6 +12,7 @@
 #include "server/cluster_quotas.h"
 #include "server/settings/settings_cluster.h"
 #include "service/mask/mask.h"
+#include "state/users/cluster.h"
 
 /* Kafka's defaults. */
 #define REPLICAS    3
@@ -63,6 +64,7 @@ enum err server_cluster_open(const struct server_options *options,
         .leaders_arg = parts->broker,
         .adopt_acls = broker_authorizer_adopt,
         .adopt_quotas = server_cluster_quotas_adopt,
+        .adopt_users = users_cluster_adopt,
         .adopt_defaults = mask_table_adopt,
         .adopt_arg = parts->broker,
         .log_config = broker_cluster_log_config,
@@ -89,7 +91,7 @@ enum err server_cluster_open(const struct server_options *options,
     if (err)
         diag_set(diag, "cannot join the cluster: %s", why.text);
     else
-        kafka_join(parts->kafka, *out);
+        kafka_join(parts->kafka, *out, &cluster);
     if (!err && wanted->holds_partitions)
         broker_cluster_join(parts->broker, *out, &cluster_ops);
     return err;

@@ -223,6 +223,7 @@ static void tick(struct core *core, struct core_timer *timer)
         broker_registry_follow_wake(registry);
     broker_registry_notify(registry);
     broker_registry_write_proceed(registry);
+    broker_registry_tables_update(registry);
     broker_registry_replicas_update(registry);
 }
 
@@ -266,6 +267,7 @@ static enum err module_open(struct core *core)
     list_init(&registry->operations);
     core_timer_init(&registry->tick, tick);
     broker_registry_follow_init(registry);
+    broker_registry_tables_init(registry);
     broker_cluster_listen(core, &registry->topics);
     broker_of(core)->registry = registry;
     tick_in(registry, 0);

@@ -46,6 +46,11 @@ struct broker_registry {
     struct list operations;
     size_t decisions; /* appends with a term that have not completed */
 
+    /* registry_tables.c */
+    struct broker_registry_listener tables;
+    unsigned stale_tables; /* one bit for each broker_table_id */
+    enum err tables_err;   /* as last logged */
+
     /* registry_replicas.c */
     struct broker_registry_request *request; /* to the controller, or NULL */
     uint64_t request_ns;                     /* no request is sent before this time */
@@ -76,6 +81,11 @@ void broker_registry_follow_deinit(struct broker_registry *registry);
 /* Completes the calls whose records have been read, or whose time is over. */
 void broker_registry_write_proceed(struct broker_registry *registry);
 void broker_registry_write_deinit(struct broker_registry *registry);
+
+/* --- registry_tables.c --- */
+void broker_registry_tables_init(struct broker_registry *registry);
+/* Passes the entries that have changed to the broker's tables. */
+void broker_registry_tables_update(struct broker_registry *registry);
 
 /* --- registry_replicas.c --- */
 /* Creates the topic if it is required, or gives it the replicas that it should have. */

@@ -65,6 +65,7 @@ void cluster_image_watch(struct cluster_image *image, int32_t node_id, uint32_t 
     image->node_id = node_id;
     image->topic_changes = image->here_changes = image->acl_changes = (uint64_t)serial << 32;
     image->default_changes = image->quota_changes = image->state_changes = image->acl_changes;
+    image->user_changes = image->acl_changes;
 }
 
 size_t cluster_image_here(const struct cluster_image *image)
@@ -80,6 +81,11 @@ uint64_t cluster_image_acl_changes(const struct cluster_image *image)
 uint64_t cluster_image_quota_changes(const struct cluster_image *image)
 {
     return image->quota_changes;
+}
+
+uint64_t cluster_image_user_changes(const struct cluster_image *image)
+{
+    return image->user_changes;
 }
 
 uint64_t cluster_image_here_changes(const struct cluster_image *image)

@@ -128,5 +128,7 @@ NODISCARD bool cluster_image_here_changed(const struct cluster_image *image, uin
 uint64_t cluster_image_acl_changes(const struct cluster_image *image);
 /* Counts client quota changes. */
 uint64_t cluster_image_quota_changes(const struct cluster_image *image);
+/* Counts changes of SCRAM users and delegation tokens. */
+uint64_t cluster_image_user_changes(const struct cluster_image *image);
 /* Returns the finalized level of a feature, or 0 if it is not set. */
 int16_t cluster_image_feature(const struct cluster_image *image, const char *name);

@@ -592,6 +592,10 @@ enum err cluster_image_apply(struct cluster_image *image, struct slice value, st
     if (!err && (record.type == CLUSTER_RECORD_ACCESS_CONTROL_ENTRY ||
                  record.type == CLUSTER_RECORD_REMOVE_ACCESS_CONTROL_ENTRY))
         image->acl_changes++;
+    image->user_changes += !err && (record.type == CLUSTER_RECORD_USER_SCRAM_CREDENTIAL ||
+                                    record.type == CLUSTER_RECORD_REMOVE_USER_SCRAM_CREDENTIAL ||
+                                    record.type == CLUSTER_RECORD_DELEGATION_TOKEN ||
+                                    record.type == CLUSTER_RECORD_REMOVE_DELEGATION_TOKEN);
     arena_reset(&image->arena);
     if (err == ERR_NO_MEMORY)
         diag_set(diag, "%s", err_text(err));

@@ -25,6 +25,7 @@ struct cluster_image {
     struct cluster_image_change here_changed[IMAGE_CHANGES_KEPT]; /* likewise */
     uint64_t acl_changes;
     uint64_t quota_changes;
+    uint64_t user_changes;
     uint64_t default_changes;
     struct wire_writer key; /* key of the entry being looked up or changed */
     struct wire_writer value;

@@ -71,8 +71,6 @@ static enum err create_prepare(struct mask_change *change)
     struct mask_definition definition;
     if (!broker_authorizer_is_enabled(core))
         return refuse(change, ERR_INVALID, "Masks require the authorizer, which is off.");
-    if (request->account.data && request->masks->options.cluster)
-        return refuse(change, ERR_INVALID, "On a cluster member, only $G can have masks.");
     enum err err = definition_read(change, &definition);
     if (err)
         return err;

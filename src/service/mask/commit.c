@@ -155,7 +155,7 @@ void mask_commit_start(struct mask_change *change)
     enum err err = change->adds_describe ? acl_fill(change) : ERR_OK;
     if (err)
         change->done(change, err);
-    else if (change->request->masks->options.cluster)
+    else if (change->request->masks->options.cluster && !change->request->account.data)
         controller_send(change, change->adds_describe);
     else if (change->adds_describe)
         acl_add(change);

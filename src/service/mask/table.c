@@ -104,6 +104,11 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
     text_add(out, CONTAINER_OF(entry, struct mask_entry, mask.entry)->json);
 }
 
+static bool entry_is_shared(struct core *core, const struct table_entry *entry)
+{
+    return !broker_account_has_id(NULL, entry->key);
+}
+
 static const struct broker_table_kind kind = {
     .id = BROKER_TABLE_MASK,
     .prefix = "mask/",
@@ -113,6 +118,7 @@ static const struct broker_table_kind kind = {
     .encode = entry_encode,
     .compile = broker_mask_compile,
     .release = broker_mask_release,
+    .is_shared = entry_is_shared,
 };
 
 const struct broker_module mask_module = {.table = &kind};
@@ -157,7 +163,7 @@ bool mask_table_adopt(struct core *core, const struct cluster_image *image)
     for (size_t i = 0; err && i < count; i++)
         broker_table_entry_unref(entries[i]);
     if (!err)
-        err = broker_table_adopt(core, &kind, entries, count);
+        err = broker_table_adopt(core, &kind, BROKER_TABLE_METADATA, entries, count);
     arena_deinit(&arena);
     if (err)
         log_error(core_logger(core), "mask", "cannot apply the cluster's masks: %s", err_text(err));

@@ -212,7 +212,7 @@ enum err quota_adopt(struct core *core, const struct quota_change *changes, size
     for (size_t i = 0; err && i < made; i++)
         broker_table_entry_unref(entries[i]);
     if (!err)
-        err = broker_table_adopt(core, &quota_table, entries, made);
+        err = broker_table_adopt(core, &quota_table, BROKER_TABLE_METADATA, entries, made);
     free(entries);
     return err;
 }

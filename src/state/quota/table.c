@@ -1,5 +1,6 @@
 // The table of quota rules: its entries and their encoding in the catalogue.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/account.h"
 #include "state/quota/state.h"
 
 struct quota_entry *quota_table_entry_new(struct core *core, struct slice key)
@@ -45,6 +46,15 @@ static void rule_encode(const struct table_entry *entry, struct text *out)
     text_add(out, slice_make(value, quota_facts_value(&rule->face, value)));
 }
 
+static bool rule_is_shared(struct core *core, const struct table_entry *entry)
+{
+    const struct slice *names = CONTAINER_OF(entry, struct quota_entry, entry)->face.entity.names;
+    for (unsigned i = 0; i < QUOTA_PART_COUNT; i++)
+        if (!broker_account_has_id(NULL, names[i]))
+            return true;
+    return false;
+}
+
 const struct broker_table_kind quota_table = {
     .id = BROKER_TABLE_QUOTA,
     .prefix = "quota/",
@@ -52,4 +62,5 @@ const struct broker_table_kind quota_table = {
     .count_max = QUOTA_RULES_MAX,
     .decode = rule_decode,
     .encode = rule_encode,
+    .is_shared = rule_is_shared,
 };

@@ -71,6 +71,24 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
     users_scram_record_encode(slice_make(stored, size + name.size), &user->keys, out);
 }
 
+static bool entry_is_shared(struct core *core, const struct table_entry *entry)
+{
+    return CONTAINER_OF(entry, struct scram_user, entry)->account.data != NULL;
+}
+
+struct table_entry *users_scram_entry_adopt(struct core *core, struct slice record, enum err *err)
+{
+    uint8_t bytes[KEY_SIZE_MAX];
+    struct security_scram_keys keys;
+    struct slice name;
+    if (users_scram_record_decode(record, &name, &keys) != ERR_OK || keys.hash == 0 ||
+        name.size > SECURITY_NAME_SIZE_MAX || !broker_account_has_id(NULL, name))
+        return NULL;
+    struct table_entry *entry = entry_new(core, key_of(keys.hash, name, bytes), SLICE_NULL, &keys);
+    *err = entry ? ERR_OK : ERR_NO_MEMORY;
+    return entry;
+}
+
 const struct broker_table_kind users_scram_table = {
     .id = BROKER_TABLE_SCRAM,
     .prefix = "user-scram/",
@@ -78,6 +96,8 @@ const struct broker_table_kind users_scram_table = {
     .count_max = USERS_SCRAM_MAX + 1,
     .decode = entry_decode,
     .encode = entry_encode,
+    .is_shared = entry_is_shared,
+    .keeps_local = true,
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -89,7 +109,8 @@ const struct security_scram_keys *users_scram_find(const struct core *core, stru
     struct slice key = key_of(hash, name, bytes);
     const struct scram_user *user =
         key.data ? broker_table_find(core, BROKER_TABLE_SCRAM, key) : NULL;
-    return user ? &user->keys : NULL;
+    /* In a cluster, two accounts can take a name at the same time, with different hashes. */
+    return user && slice_equal(user->account, users_scram_account(core, name)) ? &user->keys : NULL;
 }
 
 struct slice users_scram_account(const struct core *core, struct slice name)
@@ -117,8 +138,7 @@ bool users_scram_next(const struct core *core, size_t *position, struct users_sc
 
 size_t users_scram_count(const struct core *core)
 {
-    size_t count = broker_table_count(core, BROKER_TABLE_SCRAM);
-    return count > 0 ? count - 1 : 0;
+    return broker_table_count(core, BROKER_TABLE_SCRAM) - (users_scram_secret(core).data != NULL);
 }
 
 struct slice users_scram_secret(const struct core *core)

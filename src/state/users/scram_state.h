@@ -7,6 +7,10 @@
 
 extern const struct broker_table_kind users_scram_table;
 
+/* Returns the entry for a record of a cluster's metadata. Returns NULL if Leat does not accept the
+ * credential or, with *err set, if out of memory. */
+struct table_entry *users_scram_entry_adopt(struct core *core, struct slice record, enum err *err);
+
 /* Encodes a user as a UserScramCredentialRecord of Kafka's metadata log. */
 void users_scram_record_encode(struct slice name, const struct security_scram_keys *keys,
                                struct text *out);

@@ -5,6 +5,7 @@
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 
+#include "broker/account.h"
 #include "broker/settings.h"
 #include "state/users/token_state.h"
 
@@ -56,6 +57,20 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
     text_add(out, slice_make(token->record, token->record_size));
 }
 
+static bool entry_is_shared(struct core *core, const struct table_entry *entry)
+{
+    return !broker_account_has_id(NULL, CONTAINER_OF(entry, struct token_entry, entry)->token.owner);
+}
+
+struct table_entry *users_token_entry_adopt(struct core *core, struct slice record, enum err *err)
+{
+    struct table_entry *entry = NULL;
+    struct users_token token;
+    if (!users_token_record_decode(record, &token) && broker_account_has_id(NULL, token.owner))
+        *err = entry_new(core, token.id, record, &entry);
+    return entry;
+}
+
 const struct broker_table_kind users_token_table = {
     .id = BROKER_TABLE_TOKEN,
     .prefix = "delegation-token/",
@@ -63,6 +78,8 @@ const struct broker_table_kind users_token_table = {
     .count_max = USERS_TOKEN_COUNT_MAX,
     .decode = entry_decode,
     .encode = entry_encode,
+    .is_shared = entry_is_shared,
+    .keeps_local = true,
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */

@@ -8,6 +8,9 @@
 
 extern const struct broker_table_kind users_token_table;
 
+/* Like users_scram_entry_adopt(). */
+struct table_entry *users_token_entry_adopt(struct core *core, struct slice record, enum err *err);
+
 /* Computes the token's HMAC. Returns false if OpenSSL is out of memory. */
 NODISCARD bool users_token_sign(struct slice secret, struct slice id,
                                 uint8_t out[USERS_TOKEN_HMAC_SIZE]);

@@ -1,0 +1,129 @@
+// Keeps the shared entries of the broker's tables in the registry.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "broker/registry/state.h"
+#include "broker/state.h"
+
+#define PREFIX "table/" /* precedes the entry's key in the catalogue */
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+static struct slice slice_after(struct slice slice, size_t size)
+{
+    return slice_make(slice.data + size, slice.size - size);
+}
+
+/* An unreadable entry could be an ACL that denies, so the table then stays as it is. */
+static enum err table_adopt(struct broker_registry *registry, const struct broker_table_kind *kind)
+{
+    const struct broker_registry_entry *each = NULL;
+    struct diag diag;
+    size_t all = 0, count = 0;
+    diag_set(&diag, PREFIX "%s", kind->prefix);
+    const struct diag name = diag;
+    struct slice prefix = slice_text(name.text);
+    while ((each = broker_registry_after(registry, prefix, each ? each->key : SLICE_NULL)))
+        all++;
+    struct table_entry **entries = reallocarray(NULL, all + 1, sizeof(*entries));
+    enum err err = entries ? ERR_OK : ERR_NO_MEMORY;
+    while (!err && (each = broker_registry_after(registry, prefix, each ? each->key : SLICE_NULL))) {
+        err = kind->decode(registry->core, slice_after(each->key, prefix.size), each->value,
+                           &entries[count], &diag);
+        count += !err;
+    }
+    for (size_t i = 0; err && i < count; i++)
+        broker_table_entry_unref(entries[i]);
+    if (!err)
+        err = broker_table_adopt(registry->core, kind, BROKER_TABLE_REGISTRY, entries, count);
+    free(entries);
+    return err;
+}
+
+/* The ACLs, which are the first kind, are adopted last: they end the wait of clients. */
+void broker_registry_tables_update(struct broker_registry *registry)
+{
+    const struct broker *broker = broker_of(registry->core);
+    size_t count = 0;
+    while (broker_table_kind_at(broker, count))
+        count++;
+    while (registry->is_current && registry->stale_tables && count-- > 0) {
+        const struct broker_table_kind *kind = broker_table_kind_at(broker, count);
+        enum err err = registry->stale_tables >> kind->id & 1 ? table_adopt(registry, kind) : ERR_OK;
+        if (err && err != registry->tables_err)
+            log_error(core_logger(registry->core), "cluster",
+                      "cannot apply %s that the cluster shares: %s", kind->what, err_text(err));
+        if (err)
+            registry->tables_err = err;
+        else
+            registry->stale_tables &= ~(1u << kind->id);
+    }
+    if (!registry->stale_tables)
+        registry->tables_err = ERR_OK;
+}
+
+static void entry_changed(struct broker_registry_listener *listener,
+                          const struct broker_registry_entry *entry)
+{
+    struct broker_registry *registry = CONTAINER_OF(listener, struct broker_registry, tables);
+    const struct broker_table_kind *kind;
+    for (size_t i = 0; (kind = broker_table_kind_at(broker_of(registry->core), i)); i++)
+        if (kind->is_shared && broker_table_owns(kind, slice_after(entry->key, strlen(PREFIX))))
+            registry->stale_tables |= 1u << kind->id;
+}
+
+static void entries_updated(struct broker_registry_listener *listener)
+{
+    broker_registry_tables_update(CONTAINER_OF(listener, struct broker_registry, tables));
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+struct share {
+    struct broker_registry_call write;
+    struct core *core;
+    struct broker_call *call;
+};
+
+static void share_done(struct broker_registry_call *write)
+{
+    struct share *share = CONTAINER_OF(write, struct share, write);
+    bool is_unavailable = write->err == ERR_MOVED || write->err == ERR_LIMIT;
+    broker_call_fail(share->core, share->call, is_unavailable ? ERR_TIMEOUT : write->err);
+    free(share);
+}
+
+static void share_send(struct core *core, const struct broker_setting_pair *entries, size_t count,
+                       struct broker_call *call)
+{
+    struct arena arena;
+    arena_init(&arena, 0);
+    struct broker_registry_change *changes = arena_alloc_array(&arena, count, sizeof(*changes));
+    struct share *share = changes ? calloc(1, sizeof(*share)) : NULL;
+    size_t made = 0;
+    for (uint8_t *key; share && made < count; made++) {
+        size_t size = strlen(PREFIX) + entries[made].name.size;
+        if (!(key = arena_alloc(&arena, size)))
+            break;
+        memcpy(mempcpy(key, PREFIX, strlen(PREFIX)), entries[made].name.data,
+               entries[made].name.size);
+        changes[made] = (struct broker_registry_change){slice_make(key, size), entries[made].value};
+    }
+    if (share && made == count) {
+        *share = (struct share){.write.done = share_done, .core = core, .call = call};
+        broker_registry_write(broker_registry_of(core), 0, changes, count, &share->write);
+    } else {
+        free(share);
+        broker_call_fail(core, call, ERR_NO_MEMORY);
+    }
+    arena_deinit(&arena);
+}
+
+void broker_registry_tables_init(struct broker_registry *registry)
+{
+    registry->tables = (struct broker_registry_listener){
+        .prefix = PREFIX, .changed = entry_changed, .updated = entries_updated};
+    registry->stale_tables = 1u << BROKER_TABLE_ACL;
+    broker_registry_listen(registry, &registry->tables);
+    broker_of(registry->core)->table_share = share_send;
+}
