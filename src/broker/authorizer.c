@@ -362,7 +362,7 @@ bool broker_authorizer_is_node(const struct core *core, const struct broker_call
     const struct security_acl_set *set = set_of(core, SLICE_NULL);
     const struct security_acl_query query = {.user = caller->principal->name,
                                              .address = caller->address};
-    return caller->is_inter_broker && (set ? is_broker(set, query) : caller->has_node_login);
+    return caller->may_be_node && (!set || is_broker(set, query));
 }
 
 bool broker_authorizer_allows(const struct core *core, const struct broker_caller *caller,
@@ -488,7 +488,8 @@ bool broker_authorizer_adopt(void *arg, const struct cluster_image *image)
     for (size_t i = 0; err && i < count; i++)
         broker_table_entry_unref(entries[i]);
     if (!err)
-        err = broker_table_adopt(core, &broker_authorizer_table, BROKER_TABLE_METADATA, entries, count);
+        err = broker_table_adopt(core, &broker_authorizer_table, BROKER_TABLE_METADATA, entries,
+                                 count);
     free(entries);
     if (err)
         log_error(broker->logger, "broker", "cannot apply the cluster's ACLs: %s", err_text(err));

@@ -32,8 +32,7 @@ struct broker_caller {
     bool by_subjects;
     /* A user of $G on the inter-broker listener of a cluster member. */
     bool is_inter_broker;
-    /* It has this node's own user name, the node has none, or there are no accounts to protect. */
-    bool has_node_login;
+    bool may_be_node; /* such a user is a node, unless the ACLs deny it ClusterAction */
 };
 void broker_authorizer_caller(const struct security_principal *principal,
                               const struct sockaddr_storage *peer, struct broker_caller *out);
@@ -63,7 +62,8 @@ uint64_t broker_authorizer_generation(const struct core *core);
 bool broker_authorizer_allows(const struct core *core, const struct broker_caller *caller,
                               enum security_acl_resource resource,
                               enum security_acl_operation operation, struct slice name);
-/* Whether the caller is another node of the cluster, which reaches the resources of all accounts. */
+/* Whether the caller is another node of the cluster, which reaches the resources of all accounts.
+ */
 bool broker_authorizer_is_node(const struct core *core, const struct broker_caller *caller);
 /* Whether the caller may perform the operation on any resource of this type. Scans all ACLs. */
 bool broker_authorizer_allows_any(const struct core *core, const struct broker_caller *caller,

@@ -9,6 +9,7 @@
 #include "broker/owner.h"
 #include "broker/stream_config.h"
 #include "cluster/cluster.h"
+#include "cluster/query_nodes.h"
 #include "cluster/replication/leaders.h"
 #include "lib/base/crc32c.h"
 
@@ -32,6 +33,17 @@ bool broker_cluster_is_on(const struct core *core)
 bool broker_cluster_is_known(const struct core *core)
 {
     return !broker_cluster_is_on(core) || broker_core(core)->is_cluster_known;
+}
+
+const char *broker_cluster_account_error(const struct core *core)
+{
+    if (!broker_cluster_is_on(core))
+        return "this node holds no partitions, so it does not serve accounts";
+    if (atomic_load_explicit(&broker_of(core)->has_other_brokers, memory_order_relaxed))
+        return "the cluster has a broker that does not know accounts";
+    return broker_cluster_is_known(core) && broker_table_has_shared(core)
+               ? NULL
+               : "the users and ACLs of accounts are not loaded yet";
 }
 
 bool broker_cluster_is_new(const struct core *core)
@@ -344,10 +356,28 @@ static bool known_publish(struct core *core, bool is_known)
     return true;
 }
 
+static bool has_other_brokers(const struct cluster_image *image)
+{
+    const struct cluster_entry *entry = cluster_image_first(image, CLUSTER_RECORD_REGISTER_BROKER);
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (; entry; entry = cluster_image_next(entry)) {
+        struct cluster_record record;
+        if (cluster_record_decode(entry->value, &arena, &record, NULL) ||
+            !cluster_query_nodes_is(&record.register_broker))
+            break;
+    }
+    arena_deinit(&arena);
+    return entry != NULL;
+}
+
 bool broker_cluster_update(void *arg, const struct cluster_image *image)
 {
     struct broker *broker = arg;
     struct core *core = reactor_core(broker->reactor, 0);
+    if (image)
+        atomic_store_explicit(&broker->has_other_brokers, has_other_brokers(image),
+                              memory_order_relaxed);
     broker->cluster_changes.is_beginning = !broker_core(core)->is_cluster_known;
     bool is_fine = (!image || broker_cluster_settings_update(broker, image)) &&
                    changed_update(core, image) && led_update(core, image) &&

@@ -16,6 +16,9 @@ bool broker_cluster_is_on(const struct core *core);
  * without a cluster. */
 bool broker_cluster_is_known(const struct core *core);
 
+/* Returns why a cluster member cannot serve topics to the clients of an account now, or NULL. */
+const char *broker_cluster_account_error(const struct core *core);
+
 /* Implements cluster_options.log_config; arg is the broker. Also works on a member that leads no
  * partitions. */
 bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
@@ -44,6 +47,11 @@ struct cluster_share;
 /* Sends a request to the share coordinator of a share group, which must be another broker; see
  * cluster/shares.h. Cluster members only, on core 0. */
 void broker_cluster_share_send(struct core *core, struct cluster_share *share);
+
+struct cluster_append;
+/* Sends one batch to a partition that another broker leads; see cluster/appends.h. Cluster members
+ * only, on core 0. */
+void broker_cluster_append_send(struct core *core, struct cluster_append *append);
 
 struct cluster_groups;
 /* Lists the groups that other brokers coordinate; see cluster/groups.h. Core 0 only. Without a

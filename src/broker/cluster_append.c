@@ -7,6 +7,7 @@
 // trips for small messages.
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "cluster/appends.h"
 #include "cluster/cluster.h"
@@ -411,6 +412,12 @@ void broker_cluster_append(struct core *core, const struct broker_topic *topic, 
     buf_ref(append->batch.buf);
     broker_hold(core);
     broker_call_to_owner(core, &append->call, append_serve);
+}
+
+void broker_cluster_append_send(struct core *core, struct cluster_append *append)
+{
+    const struct broker *broker = broker_of(core);
+    broker->cluster_ops->append(broker->cluster, append);
 }
 
 void broker_cluster_append_close(struct broker *broker)

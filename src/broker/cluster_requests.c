@@ -5,6 +5,7 @@
 #include "broker/authorizer.h"
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "broker/tenant.h"
 #include "cluster/cluster.h"
 #include "cluster/create.h"
 #include "cluster/markers.h"
@@ -174,8 +175,8 @@ static void topic_arrives(struct core *core, struct core_message *message)
     broker->cluster_ops->create_topic(broker->cluster, &request->wanted);
 }
 
-/* An internal topic is created in this node's own name. It fails with ERR_TIMEOUT unless the
- * controller has refused it. */
+/* An internal topic, and that of an account, is created in this node's own name. The first fails
+ * with ERR_TIMEOUT unless the controller has refused it. */
 void broker_cluster_topic_create(struct core *core, struct broker_topic_create *create)
 {
     const struct broker_caller *caller = create->caller;
@@ -192,9 +193,9 @@ void broker_cluster_topic_create(struct core *core, struct broker_topic_create *
     core_timer_init(&request->timer, topic_poll);
     request->wanted = (struct cluster_create_request){
         .done = topic_done,
-        .user = create->internal ? SLICE_NULL
-                : is_known       ? caller->principal->name
-                                 : SLICE_LITERAL("ANONYMOUS"),
+        .user = create->internal || (is_known && broker_tenant_is(caller->principal)) ? SLICE_NULL
+                : is_known ? caller->principal->name
+                           : SLICE_LITERAL("ANONYMOUS"),
         .address = slice_make(request->address, sizeof(request->address)),
         .name = create->name,
         .partition_count = create->partition_count,
@@ -259,7 +260,7 @@ static void removal_arrives(struct core *core, struct core_message *message)
     broker->cluster_ops->delete_topic(broker->cluster, &request->removal);
 }
 
-/* Without a caller, the topic is deleted in this node's own name. */
+/* Without a caller, or for a tenant, the topic is deleted in this node's own name. */
 void broker_cluster_topic_delete(struct core *core, const struct broker_topic *topic,
                                  struct broker_topic_delete *delete)
 {
@@ -281,7 +282,8 @@ void broker_cluster_topic_delete(struct core *core, const struct broker_topic *t
     core_timer_init(&request->timer, removal_poll);
     request->removal = (struct cluster_removal){
         .done = removal_done,
-        .user = caller ? caller->principal->name : SLICE_NULL,
+        .user =
+            caller && !broker_tenant_is(caller->principal) ? caller->principal->name : SLICE_NULL,
         .address = slice_make(request->address, sizeof(request->address)),
         .topic = delete->id,
     };

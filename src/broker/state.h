@@ -428,12 +428,12 @@ struct broker {
     const struct cluster_ops *cluster_ops;
     struct cluster_changes cluster_changes; /* core 0: cluster.c */
     struct cluster_defaults cluster_defaults;
-    struct map senders;            /* core 0: cluster_append.c */
+    struct map senders; /* core 0: cluster_append.c */
     struct broker_table *adopted[BROKER_TABLE_COUNT][BROKER_TABLE_SOURCES]; /* on core 0 */
     broker_table_share_fn table_share; /* NULL without the registry's module */
     _Atomic bool has_shared_tables;
     _Atomic bool has_other_brokers; /* a registered broker does not know accounts */
-    _Atomic bool has_cluster_acls; /* the ACLs are the cluster's */
+    _Atomic bool has_cluster_acls;  /* the ACLs are the cluster's */
     /* space */
     char *data_dir;
     struct core_work space_work;

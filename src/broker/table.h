@@ -32,7 +32,7 @@ enum broker_table_id {
 /* The first member of every entry. */
 struct table_entry {
     _Atomic uint32_t refs;
-    uint32_t flags; /* defined by the module; a table has the union of its entries' flags */
+    uint32_t flags;  /* defined by the module; a table has the union of its entries' flags */
     bool is_adopted; /* it is the cluster's, and not in the catalogue */
     struct budget *budget;
     size_t size_bytes;                          /* charged to budget */
@@ -68,7 +68,8 @@ struct broker_table_kind {
     void (*release)(void *compiled); /* on any core */
     /* Whether a cluster member stores the entry in the registry. If NULL, no entry is. */
     bool (*is_shared)(struct core *core, const struct table_entry *entry);
-    /* Entries in the catalogue stay in effect beside the metadata's, even if they are not shared. */
+    /* Entries in the catalogue stay in effect beside the metadata's, even if they are not shared.
+     */
     bool keeps_local;
 };
 
@@ -122,7 +123,8 @@ enum broker_table_source { BROKER_TABLE_METADATA, BROKER_TABLE_REGISTRY, BROKER_
 NODISCARD enum err broker_table_adopt(struct core *core, const struct broker_table_kind *kind,
                                       enum broker_table_source source,
                                       struct table_entry **take_entries, size_t count);
-/* Whether every core has the shared entries of all tables. True on a standalone server. Any core. */
+/* Whether every core has the shared entries of all tables. True on a standalone server. Any core.
+ */
 bool broker_table_has_shared(const struct core *core);
 /* Writes entries to the registry, under their keys in the catalogue; they are copied during the
  * call. done is called once, never synchronously, and after the entries have been adopted. */

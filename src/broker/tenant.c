@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tenant.h"
 
+#include "broker/query_names.h"
 #include "broker/state.h"
 
 bool broker_tenant_is(const struct security_principal *principal)
@@ -55,6 +56,8 @@ bool broker_tenant_has_topic(const struct security_principal *principal, struct 
     size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
     if (principal->login == SECURITY_LOGIN_INTERNAL)
         return true;
+    if (slice_equal_text(stored, BROKER_QUERY_NAMES_REGISTRY))
+        return false;
     if (!prefix.data || !broker_topic_name_is_hidden(stored))
         return !prefix.data && !broker_topic_name_is_hidden(stored);
     return stored.size >= start + prefix.size - 1 &&

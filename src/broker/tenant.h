@@ -20,7 +20,7 @@ struct slice broker_tenant_id(const struct security_principal *principal, struct
 struct slice broker_tenant_plain(const struct security_principal *principal, struct slice stored,
                                  uint8_t *memory);
 
-/* Whether the topic belongs to the user's account and is not private to JetStream. Always true for
+/* Whether the topic belongs to the user's account and is not private to the server. Always true for
  * the server's internal principal. */
 bool broker_tenant_has_topic(const struct security_principal *principal, struct slice stored);
 /* Records on the core whether the server has accounts other than $G and the system account. */

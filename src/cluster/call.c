@@ -208,14 +208,13 @@ static void relayed(struct cluster_client_request *pending, const void *response
     cluster_call_finish(call, err);
 }
 
-/* The request needs no code callback: the controller's ApiVersions response already shows whether
- * it supports the request. */
 static void relay_serve(struct cluster_call *call)
 {
     call->pending = (struct cluster_client_request){
         .request = call->request,
         .message = call->asked,
         .response = call->response,
+        .code = call->code,
         .done = relayed,
     };
     cluster_client_send_controller(call->cluster->client, &call->pending);

@@ -24,7 +24,11 @@ struct cluster_call {
     bool (*hides)(const struct cluster_call *call, const struct core *core, struct slice topic);
     struct slice bytes; /* the encoded request, including its header */
     struct slice client_id;
-    struct slice user; /* the principal; has_token means it used a delegation token */
+    /* For cluster_call_relay(): as in struct cluster_client_request. NULL if the request only
+     * reads. */
+    int16_t (*code)(const void *response);
+    /* The principal, or null for this node. has_token means that it used a delegation token. */
+    struct slice user;
     bool has_token;
     struct slice address; /* the client's IP address; 4 or 16 bytes */
     /* out */

@@ -252,12 +252,8 @@ static void changes_follow(struct cluster *cluster, const struct cluster_image *
         cluster_replicas_recheck(cluster->options.replicas);
 }
 
-static void on_replicas(void *arg)
+static void tables_follow(struct cluster *cluster, const struct cluster_image *image)
 {
-    struct cluster *cluster = arg;
-    const struct cluster_image *image = cluster_observer_image(cluster->observer);
-    if (!image)
-        return;
     /* The ACLs come after these, because clients are served as soon as the ACLs are known. */
     changes_follow(cluster, image, cluster->options.adopt_defaults,
                    cluster_image_default_changes(image) + 1, &cluster->default_changes);
@@ -266,6 +262,15 @@ static void on_replicas(void *arg)
     acls_follow(cluster, image);
     changes_follow(cluster, image, cluster->options.adopt_quotas,
                    cluster_image_quota_changes(image), &cluster->quota_changes);
+}
+
+static void on_replicas(void *arg)
+{
+    struct cluster *cluster = arg;
+    const struct cluster_image *image = cluster_observer_image(cluster->observer);
+    if (!image)
+        return;
+    tables_follow(cluster, image);
     replicas_follow(cluster, image);
 }
 
@@ -300,9 +305,7 @@ static void on_change(void *arg)
     }
     if (image) {
         cordon_check(cluster, image);
-        defaults_follow(cluster, image);
-        acls_follow(cluster, image);
-        quotas_follow(cluster, image);
+        tables_follow(cluster, image);
         cluster_fetcher_renew(cluster->fetcher);
         cluster_client_renew(cluster->client);
         if (cluster->here_changes != cluster_image_here_changes(image) ||

@@ -185,7 +185,9 @@ static bool creation_send(struct creation *creation, const struct cluster_call *
 void cluster_create_for_client(struct cluster_call *call, struct slice name)
 {
     struct creation *creation = creation_new(call->cluster, name);
-    if (creation && !creation_send(creation, call))
+    if (creation && !call->user.data)
+        internal_send(creation);
+    else if (creation && !creation_send(creation, call))
         creation_free(creation);
 }
 

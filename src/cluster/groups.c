@@ -364,25 +364,30 @@ static void stage_done(struct cluster_client_request *pending, const void *respo
 
 /* --- ListGroups ------------------------------------------------------------------------------- */
 
-static void list_take(struct cluster_coordinator_query *query,
+/* Returns false if out of memory. */
+static bool list_take(struct cluster_coordinator_query *query,
                       const struct kafka_list_groups_response *from)
 {
     struct arena *arena = &query->groups->arena;
+    struct slice only = query->groups->only;
     query->list = arena_alloc_array(arena, from->groups_count, sizeof(*query->list));
     for (size_t i = 0; query->list && i < from->groups_count; i++) {
+        struct cluster_group *group = &query->list[query->count];
+        if (only.data && !slice_equal(only, from->groups[i].group_id))
+            continue;
         bool is_empty = slice_equal_text(from->groups[i].group_state, "Empty") ||
                         slice_equal_text(from->groups[i].group_state, "Dead");
-        query->list[i] = (struct cluster_group){
+        *group = (struct cluster_group){
             .id = arena_copy(arena, from->groups[i].group_id),
             .type = arena_copy(arena, from->groups[i].group_type),
             .state = arena_copy(arena, from->groups[i].group_state),
             .member_count = is_empty ? 0 : -1,
         };
-        if (query->list[i].id.data && query->list[i].type.data && query->list[i].state.data)
-            query->count++;
-        else
-            break;
+        if (!group->id.data || !group->type.data || !group->state.data)
+            return false;
+        query->count++;
     }
+    return query->list || from->groups_count == 0;
 }
 
 static void list_done(struct cluster_client_request *pending, const void *message, const char *why)
@@ -394,8 +399,7 @@ static void list_done(struct cluster_client_request *pending, const void *messag
         query_fail(query, why);
         return;
     }
-    list_take(query, response);
-    if (query->count < response->groups_count)
+    if (!list_take(query, response))
         query_fail(query, err_text(ERR_NO_MEMORY));
     else if (response->error_code != CLUSTER_CODE_NONE)
         query_fail(query, "it is still loading them");

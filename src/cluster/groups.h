@@ -35,6 +35,7 @@ struct cluster_group {
 struct cluster_groups {
     void (*done)(struct cluster_groups *groups); /* called once, possibly synchronously */
     struct arena arena;                          /* owned by the caller; holds the results */
+    struct slice only;                           /* if not null, all other groups are left out */
     struct cluster_group *list;                  /* out */
     size_t count;
     struct text fault; /* out, freed by the caller: which groups are missing and why, or empty */

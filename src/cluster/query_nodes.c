@@ -5,21 +5,14 @@
 #include "cluster/metadata/image.h"
 #include "cluster/state.h"
 
-static bool runs_queries(const struct kafka_register_broker_record *broker)
-{
-    for (size_t i = 0; i < broker->features_count; i++)
-        if (slice_equal_text(broker->features[i].name, CLUSTER_LIFECYCLE_QUERIES))
-            return true;
-    return false;
-}
-
 bool cluster_query_nodes_has(const struct cluster *cluster, int32_t broker)
 {
     const struct cluster_image *image = cluster_ops.metadata(cluster);
     struct kafka_register_broker_record found;
     struct arena arena;
     arena_init(&arena, 0);
-    bool has = image && cluster_image_broker(image, broker, &arena, &found) && runs_queries(&found);
+    bool has = image && cluster_image_broker(image, broker, &arena, &found) &&
+               cluster_query_nodes_is(&found);
     arena_deinit(&arena);
     return has;
 }
@@ -34,7 +27,8 @@ static bool nodes_collect(const struct cluster_image *image, bool with_cordoned,
         const struct kafka_register_broker_record *broker = &record.register_broker;
         if (cluster_record_decode(entry->value, arena, &record, NULL))
             return false;
-        if (!runs_queries(broker) || (broker->cordoned_log_dirs_count > 0 && !with_cordoned))
+        if (!cluster_query_nodes_is(broker) ||
+            (broker->cordoned_log_dirs_count > 0 && !with_cordoned))
             continue;
         size_t at =
             broker->fenced || broker->in_controlled_shutdown ? out->count : out->live_count++;

@@ -2,11 +2,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "cluster/control/lifecycle.h"
 #include "lib/base/arena.h"
+#include "lib/wire/kafka_metadata_records.h"
 
 struct cluster;
 
 #define CLUSTER_QUERY_NODES_REPLICAS 3 /* of a partition that is placed on them, at most */
+
+static inline bool cluster_query_nodes_is(const struct kafka_register_broker_record *broker)
+{
+    for (size_t i = 0; i < broker->features_count; i++)
+        if (slice_equal_text(broker->features[i].name, CLUSTER_LIFECYCLE_QUERIES))
+            return true;
+    return false;
+}
 
 /* The functions run on core 0. */
 bool cluster_query_nodes_has(const struct cluster *cluster, int32_t broker);

@@ -42,7 +42,7 @@ struct cluster {
     const struct cluster_image *image_adopted; /* the image whose ACLs are applied */
     uint64_t acl_changes;                      /* ACL change count of that image */
     uint64_t quota_changes;     /* cluster_image_quota_changes() of the applied quotas */
-    uint64_t user_changes; /* likewise for users and tokens */
+    uint64_t user_changes;      /* likewise for users and tokens */
     uint64_t default_changes;   /* likewise for the cluster-wide settings, plus 1 */
     struct list listeners;      /* struct cluster_listener */
     struct list creations;      /* cluster/create.c: topic creations in progress */

@@ -3,6 +3,7 @@
 #include "kafka/account.h"
 
 #include "broker/binding.h"
+#include "broker/cluster.h"
 #include "kafka/configs.h"
 #include "kafka/conn.h"
 #include "kafka/consumer_protocol.h"
@@ -17,9 +18,11 @@ bool kafka_account_enter(struct kafka_request *request)
 {
     struct broker_account *account = arena_alloc(&request->arena, sizeof(*account));
     struct slice name = kafka_conn_principal(request->conn)->account;
-    if (kafka_core(request->core)->kafka->cluster) {
-        kafka_request_reject(request, ERR_UNSUPPORTED,
-                             "Kafka clients of an account are not supported in a cluster");
+    const char *why = kafka_core(request->core)->kafka->cluster
+                          ? broker_cluster_account_error(request->core)
+                          : NULL;
+    if (why) {
+        kafka_request_reject(request, ERR_UNSUPPORTED, why);
         return false;
     }
     if (!account || !broker_account_init(account, name, &request->arena)) {
@@ -33,6 +36,8 @@ bool kafka_account_enter(struct kafka_request *request)
 bool kafka_account_has(const struct kafka_request *request, enum security_acl_resource resource,
                        struct slice name)
 {
+    if (request->is_of_node)
+        return true;
     switch (resource) {
     case SECURITY_ACL_TOPIC:
         return broker_account_has_topic(request->account, name) || name.size == 0 ||

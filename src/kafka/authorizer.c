@@ -8,6 +8,7 @@
 #include "kafka/audit.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
+#include "kafka/state.h"
 #include "lib/wire/kafka_add_raft_voter.h"
 #include "lib/wire/kafka_alter_client_quotas.h"
 #include "lib/wire/kafka_alter_partition_reassignments.h"
@@ -231,15 +232,34 @@ static bool is_allowed(const struct kafka_request *request, const struct cluster
             kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION));
 }
 
+/* A node's client id is its id. That proves nothing, but it keeps the ordinary clients of a
+ * listener that also serves as the inter-broker listener within their account. */
+static void node_identify(struct kafka_request *request, const struct kafka *kafka)
+{
+    struct broker_caller *caller = &request->caller;
+    int64_t id;
+    caller->is_inter_broker =
+        !request->account && kafka->inter_broker &&
+        !strcmp(kafka_conn_listener(request->conn)->name, kafka->inter_broker);
+    caller->may_be_node =
+        caller->is_inter_broker && text_parse_i64(request->frame.header.client_id, &id) &&
+        (broker_authorizer_is_enabled(request->core) || !broker_tenant_exists(request->core) ||
+         !kafka->node_user.data || slice_equal(kafka->node_user, caller->principal->name));
+    request->is_of_node = broker_authorizer_is_node(request->core, caller);
+}
+
 bool kafka_authorizer_admits(struct kafka_request *request)
 {
+    const struct kafka *kafka = kafka_core(request->core)->kafka;
     bool is_audited = audit_is_on(request->core);
     bool needs_caller = broker_authorizer_is_enabled(request->core) || is_audited ||
-                        request->account || broker_tenant_exists(request->core);
+                        request->account || broker_tenant_exists(request->core) || kafka->cluster;
     if (!needs_caller || !request->frame.api)
         return true;
     broker_authorizer_caller(security_principal_ref(kafka_conn_principal(request->conn)),
                              conn_peer_address(kafka_conn_conn(request->conn)), &request->caller);
+    if (kafka->cluster)
+        node_identify(request, kafka);
     if (is_audited)
         kafka_audit_begin(request);
     const struct cluster_api *api = cluster_api_of(request);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "cluster/cluster.h"
 #include "kafka/conn.h"
 #include "kafka/gate.h"
 #include "kafka/state.h"
@@ -66,8 +67,10 @@ struct reactor *kafka_reactor(const struct kafka *kafka)
     return kafka->options.reactor;
 }
 
-void kafka_join(struct kafka *kafka, struct cluster *cluster)
+void kafka_join(struct kafka *kafka, struct cluster *cluster, const struct cluster_options *options)
 {
+    kafka->inter_broker = options->between;
+    kafka->node_user = options->between_login ? options->between_login->name : SLICE_NULL;
     kafka->cluster = cluster;
 }
 

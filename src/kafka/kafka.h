@@ -44,7 +44,9 @@ struct kafka_listener_options {
 NODISCARD enum err kafka_open(const struct kafka_options *options, struct kafka **out);
 struct reactor *kafka_reactor(const struct kafka *kafka);
 /* Before the reactor runs: this node is a member of the cluster, and answers clients for it. */
-void kafka_join(struct kafka *kafka, struct cluster *cluster);
+struct cluster_options;
+void kafka_join(struct kafka *kafka, struct cluster *cluster,
+                const struct cluster_options *options);
 /* After the reactor has stopped. */
 void kafka_close(struct kafka *kafka);
 NODISCARD enum err kafka_listen(struct kafka *kafka, const struct kafka_listener_options *options,

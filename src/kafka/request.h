@@ -45,8 +45,9 @@ struct kafka_request {
     void *response;
     struct broker_caller caller;          /* principal NULL: there is no authorizer */
     const struct broker_account *account; /* kafka/account.h; NULL: $G */
-    struct kafka_audit *audit;            /* kafka/audit.h; NULL: there is no audit log */
-    int16_t refusal; /* the answer has this wherever it has room for an error; 0: none */
+    bool is_of_node;           /* another node of the cluster has sent it, for any account */
+    struct kafka_audit *audit; /* kafka/audit.h; NULL: there is no audit log */
+    int16_t refusal;           /* the answer has this wherever it has room for an error; 0: none */
     /* the conversation's */
     size_t charged;       /* of the budget */
     size_t arena_charged; /* of that, for the arena */

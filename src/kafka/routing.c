@@ -9,16 +9,15 @@
 #include "broker/mask.h"
 #include "broker/query_names.h"
 #include "cluster/call.h"
+#include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
+#include "kafka/routing_topics.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
 #include "lib/wire/kafka_alter_configs.h"
 #include "lib/wire/kafka_codecs.h"
-#include "lib/wire/kafka_create_partitions.h"
-#include "lib/wire/kafka_create_topics.h"
-#include "lib/wire/kafka_delete_topics.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 #include "lib/wire/kafka_describe_topic_partitions.h"
@@ -63,9 +62,11 @@ static bool route_hides(const struct cluster_call *call, const struct core *core
                         struct slice topic)
 {
     const struct kafka_request *request = CONTAINER_OF(call, const struct route, call)->request;
-    return request->caller.principal &&
-           !broker_authorizer_allows(core, &request->caller, SECURITY_ACL_TOPIC,
-                                     SECURITY_ACL_DESCRIBE, topic);
+    return !kafka_account_has(request, SECURITY_ACL_TOPIC, topic) ||
+           slice_equal_text(topic, BROKER_QUERY_NAMES_REGISTRY) ||
+           (request->caller.principal &&
+            !broker_authorizer_allows(core, &request->caller, SECURITY_ACL_TOPIC,
+                                      SECURITY_ACL_DESCRIBE, topic));
 }
 
 /* Copies the caller's identity, since the connection may close while the call is in flight. Returns
@@ -85,7 +86,7 @@ static struct route *route_new(struct kafka_request *request)
         .listener = kafka_conn_listener(request->conn)->name,
         .bytes = request->bytes,
         .client_id = request->frame.header.client_id,
-        .user = arena_copy(&request->arena, principal->name),
+        .user = request->account ? SLICE_NULL : arena_copy(&request->arena, principal->name),
         .has_token = principal->login == SECURITY_LOGIN_DELEGATION_TOKEN,
         .address = address_of(request),
         .hides = route_hides,
@@ -317,7 +318,8 @@ static void route_answer(struct kafka_request *request, int16_t code)
         asked->allow_auto_topic_creation &=
             broker_settings_now(request->core)->auto_create_topics_enable;
         for (size_t i = 0; i < asked->topics_count; i++)
-            asked->allow_auto_topic_creation &= !broker_query_names_has(asked->topics[i].name);
+            asked->allow_auto_topic_creation &=
+                kafka_routing_topics_may_appear(request, asked->topics[i].name);
     }
     if (request->frame.api->key == KAFKA_API_INIT_PRODUCER_ID) {
         const struct kafka_init_producer_id_request *asked = route->asked;
@@ -362,57 +364,29 @@ static void route_forward(struct kafka_request *request, int16_t code)
     cluster_call_forward(cluster_of(request), request->core, &route->call);
 }
 
-static bool deletes_query_topic(const struct route *route)
+/* The controller does not know accounts, so this node sends their requests in its own name. */
+static void account_relay(struct route *route)
 {
-    const struct kafka_delete_topics_request *asked = route->asked;
-    bool is_found = false;
-    for (size_t i = 0; i < asked->topic_names_count; i++)
-        is_found |= broker_query_names_has(asked->topic_names[i]);
-    for (size_t i = 0; i < asked->topics_count; i++) {
-        const struct broker_topic *topic = broker_topic_find_id(
-            route->request->core, BROKER_SCOPE_CLUSTER, &asked->topics[i].topic_id);
-        is_found |= broker_query_names_has(asked->topics[i].name) ||
-                    (topic && broker_query_names_has(topic->name));
-    }
-    return is_found;
+    if (!kafka_routing_topics_prepare(route->request, route->asked, &route->call.code))
+        return;
+    route->call.done = answered;
+    cluster_call_relay(cluster_of(route->request), route->request->core, &route->call);
 }
 
-static bool changes_query_topic(const struct route *route)
-{
-    const struct kafka_create_topics_request *create = route->asked;
-    const struct kafka_create_partitions_request *grow = route->asked;
-    const struct kafka_alter_configs_request *alter = route->asked;
-    const struct kafka_incremental_alter_configs_request *change = route->asked;
-    int16_t key = route->request->frame.api->key;
-    bool is_found = key == KAFKA_API_DELETE_TOPICS && deletes_query_topic(route);
-    for (size_t i = 0; key == KAFKA_API_CREATE_TOPICS && i < create->topics_count; i++)
-        is_found |= broker_query_names_has(create->topics[i].name);
-    for (size_t i = 0; key == KAFKA_API_CREATE_PARTITIONS && i < grow->topics_count; i++)
-        is_found |= broker_query_names_has(grow->topics[i].name);
-    for (size_t i = 0; key == KAFKA_API_ALTER_CONFIGS && i < alter->resources_count; i++)
-        is_found |= alter->resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
-                    broker_query_names_has(alter->resources[i].resource_name);
-    for (size_t i = 0; key == KAFKA_API_INCREMENTAL_ALTER_CONFIGS && i < change->resources_count;
-         i++)
-        is_found |= change->resources[i].resource_type == KAFKA_RESOURCE_TOPIC &&
-                    broker_query_names_has(change->resources[i].resource_name);
-    return is_found;
-}
-
-/* The controller does not know that the topics of continuous queries need ClusterAction. If the
- * request is refused, the API's own handler builds the response and changes nothing. */
+/* If the request is refused, the API's own handler builds the response and changes nothing. */
 static void forward_unless_refused(struct route *route)
 {
     struct kafka_request *request = route->request;
-    if (changes_query_topic(route) &&
-        !kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION))
-        request->refusal = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (!request->refusal)
+        request->refusal = kafka_routing_topics_refusal(request, route->asked);
     if (request->refusal) {
         kafka_handlers_find(request->frame.api->key)->handle(request);
-        return;
+    } else if (request->account) {
+        account_relay(route);
+    } else {
+        route->call.done = forwarded;
+        cluster_call_forward(cluster_of(request), request->core, &route->call);
     }
-    route->call.done = forwarded;
-    cluster_call_forward(cluster_of(request), request->core, &route->call);
 }
 
 static void route_topics(struct kafka_request *request, int16_t code)
@@ -513,9 +487,28 @@ static void route_relay(struct kafka_request *request, int16_t code)
     cluster_call_relay(cluster_of(request), request->core, &route->call);
 }
 
-static void route_hide(struct kafka_request *request, int16_t code)
+/* --- users, tokens, ACLs and quotas ----------------------------------------------------------- */
+
+/* Those of an account are in this node's tables, which share them through the registry. */
+static void route_table(struct kafka_request *request,
+                        void (*global)(struct kafka_request *request, int16_t code))
 {
-    kafka_request_reject(request, ERR_UNSUPPORTED, "this API is not supported in a cluster");
+    (request->account ? route_lead : global)(request, KAFKA_NONE);
+}
+
+static void route_table_change(struct kafka_request *request, int16_t code)
+{
+    route_table(request, route_forward);
+}
+
+static void route_table_answer(struct kafka_request *request, int16_t code)
+{
+    route_table(request, route_answer);
+}
+
+static void route_table_relay(struct kafka_request *request, int16_t code)
+{
+    route_table(request, route_relay);
 }
 
 /* --- features --------------------------------------------------------------------------------- */
@@ -555,17 +548,19 @@ kafka_routing_features(const struct kafka_request *request)
 
 /* --- the table -------------------------------------------------------------------------------- */
 
-#define route_ANSWER     route_answer
-#define route_FORWARD    route_forward
-#define route_RELAY      route_relay
-#define route_REFUSE     route_refuse
-#define route_COORDINATE route_coordinate
-#define route_OFFSETS    route_offsets
-#define route_CLOSE      route_close
-#define route_LEAD       route_lead
-#define route_HIDE       route_hide
-#define route_TOPICS     route_topics
-#define route_SETTINGS   route_settings
+#define route_ANSWER       route_answer
+#define route_FORWARD      route_forward
+#define route_RELAY        route_relay
+#define route_REFUSE       route_refuse
+#define route_COORDINATE   route_coordinate
+#define route_OFFSETS      route_offsets
+#define route_CLOSE        route_close
+#define route_LEAD         route_lead
+#define route_TABLE_CHANGE route_table_change
+#define route_TABLE_ANSWER route_table_answer
+#define route_TABLE_RELAY  route_table_relay
+#define route_TOPICS       route_topics
+#define route_SETTINGS     route_settings
 
 #define KAFKA_ROUTE(api, kind, code)                                                               \
     static void handle_##api(struct kafka_request *request)                                        \
@@ -582,11 +577,10 @@ static void handle_API_VERSIONS(struct kafka_request *request)
 
 static const struct {
     int16_t key;
-    bool is_hidden;
     kafka_handler_fn handle;
 } routes[] = {
-    {KAFKA_API_API_VERSIONS, false, handle_API_VERSIONS},
-#define KAFKA_ROUTE(api, kind, code) {KAFKA_API_##api, route_##kind == route_hide, handle_##api},
+    {KAFKA_API_API_VERSIONS, handle_API_VERSIONS},
+#define KAFKA_ROUTE(api, kind, code) {KAFKA_API_##api, handle_##api},
 #include "kafka/routing.def"
 #undef KAFKA_ROUTE
 };
@@ -625,8 +619,5 @@ kafka_handler_fn kafka_routing_handler(const struct kafka_request *request,
 
 bool kafka_routing_advertises(const struct kafka_request *request, int16_t key)
 {
-    for (size_t i = 0; cluster_of(request) && i < COUNT_OF(routes); i++)
-        if (routes[i].key == key)
-            return !routes[i].is_hidden;
     return cluster_of(request) || !is_between_brokers(key);
 }

@@ -42,6 +42,8 @@ struct kafka_listener {
 struct kafka {
     struct kafka_options options;
     struct cluster *cluster;          /* NULL: this node is in none */
+    const char *inter_broker;         /* the name of the cluster's inter-broker listener */
+    struct slice node_user;           /* with which this node logs in there; null if it does not */
     struct kafka_listener *listeners; /* as long as the room, since connections outlive listening */
     struct listener *first;           /* the others count with it; NULL: none yet */
     struct kafka_core *cores;         /* one a core */

@@ -131,7 +131,7 @@ static inline bool node_cluster_open(struct node *node)
     };
     if (node_fails(node, cluster_open(&options, &node->cluster, &diag), &diag))
         return false;
-    kafka_join(node->kafka, node->cluster);
+    kafka_join(node->kafka, node->cluster, &options);
     broker_cluster_join(node->broker, node->cluster, &cluster_ops);
     if (node->on_start)
         node->on_start(node);

@@ -27,7 +27,8 @@ static enum err table_adopt(struct broker_registry *registry, const struct broke
         all++;
     struct table_entry **entries = reallocarray(NULL, all + 1, sizeof(*entries));
     enum err err = entries ? ERR_OK : ERR_NO_MEMORY;
-    while (!err && (each = broker_registry_after(registry, prefix, each ? each->key : SLICE_NULL))) {
+    while (!err &&
+           (each = broker_registry_after(registry, prefix, each ? each->key : SLICE_NULL))) {
         err = kind->decode(registry->core, slice_after(each->key, prefix.size), each->value,
                            &entries[count], &diag);
         count += !err;
@@ -49,7 +50,8 @@ void broker_registry_tables_update(struct broker_registry *registry)
         count++;
     while (registry->is_current && registry->stale_tables && count-- > 0) {
         const struct broker_table_kind *kind = broker_table_kind_at(broker, count);
-        enum err err = registry->stale_tables >> kind->id & 1 ? table_adopt(registry, kind) : ERR_OK;
+        enum err err =
+            registry->stale_tables >> kind->id & 1 ? table_adopt(registry, kind) : ERR_OK;
         if (err && err != registry->tables_err)
             log_error(core_logger(registry->core), "cluster",
                       "cannot apply %s that the cluster shares: %s", kind->what, err_text(err));

@@ -98,8 +98,8 @@ static const char *validate_for_cluster(struct core *core, const struct change *
 {
     if (!broker_cluster_is_on(core))
         return NULL;
-    if (broker_tenant_is(change->caller.principal))
-        return "Topics of accounts cannot be created in a cluster.";
+    if (broker_tenant_is(change->caller.principal) && broker_cluster_account_error(core))
+        return "Topics of accounts can be created only while all brokers of the cluster run Leat.";
     return broker_topic_find(core, BROKER_SCOPE_BOTH, change->stored)
                ? "A topic with this name already exists."
                : NULL;

@@ -22,10 +22,8 @@ const char *join_obstacle(const struct broker_topic *topic)
     return topic->stream_config ? "it is a JetStream stream"
            : broker_topic_name_is_hidden(topic->name)
                ? "it belongs to an account other than $G, or is visible only to NATS"
-           : topic->binding                            ? "it is bound to subjects (nats.subjects)"
-           : slice_equal_text(topic->name, "_schemas") ? "this node's schema registry keeps its "
-                                                         "schemas there"
-                                                       : NULL;
+           : topic->binding ? "it is bound to subjects (nats.subjects)"
+                            : NULL;
 }
 
 static bool is_alone(const struct join *join, const struct kafka_partition_record *partition)

@@ -1,55 +1,31 @@
-// Serves one request at a time: catches up with the topic, runs the route, appends its records.
+// Serves one request at a time: catches up with the topic, and runs the route.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/schemas/schemas.h"
 
 #include <stdlib.h>
 
 #include "broker/tenant.h"
-#include "lib/record/build.h"
-#include "state/group/group.h"
+#include "lib/record/codec.h"
+#include "service/schemas/job.h"
 
 #define READ_SIZE        ((size_t)1 << 20)
-#define BATCH_SIZE_MAX   ((size_t)8 << 20)
 #define DECOMPRESSED_MAX ((size_t)64 << 20) /* limit on one decompressed batch */
 /* The group in which Confluent's registries elect their leader. */
 #define CONFLUENT_GROUP "schema-registry"
+#define NO_LEADER       "The leader of the topic _schemas does not respond"
+#define PROPOSAL_NS     UINT64_C(20000000000) /* limit on the attempts to append in a cluster */
 
-struct schemas {
-    struct core *core;
-    struct arena arena;
-    struct slice name; /* stored name of the topic; confluent_group is a stored name too */
-    struct slice confluent_group;
-    struct schemas_state state; /* owned by the worker thread while it runs, else by core 0 */
-    size_t charged;             /* bytes charged to the budget for the state */
-    size_t count;               /* number of schemas, as last counted on core 0 */
-    struct list waiting;
-    struct schemas_job *job; /* the request being served, or NULL */
-    struct schemas_response response;
-    const struct broker_topic *topic; /* a reference; NULL until the topic exists */
-    int64_t offset;                   /* offset of the next record to read */
-    int64_t offset_before; /* value of offset before the batches that are being applied */
-    struct broker_read read;
-    struct core_work work;
-    struct slice batches;  /* owned; the worker thread applies them */
-    size_t skipped;        /* invalid records that the worker skipped */
-    bool is_out_of_memory; /* the worker ran out of memory; the batches must be applied again */
-    struct group_describe confluent;
-    struct broker_topic_create create;
-    struct broker_append append;
-    struct schemas_job load; /* a no-op request that preloads the topic for the first client */
-    bool is_stopping;
-};
-
-static void follow(struct schemas *schemas);
 static void job_next(struct schemas *schemas);
 
 /* --- completing a request --------------------------------------------------------------------- */
 
-static void finish(struct schemas *schemas)
+void schemas_job_finish(struct schemas *schemas)
 {
     struct schemas_job *job = schemas->job;
     struct schemas_response response = schemas->response;
     struct core *core = schemas->core;
+    buf_unref(schemas->proposal.batch.buf);
+    schemas->proposal.batch.buf = NULL;
     schemas->job = NULL; /* done() may submit the next request */
     job->done(job, response.status, text_slice(&response.body));
     schemas_routes_response_deinit(&response);
@@ -57,12 +33,22 @@ static void finish(struct schemas *schemas)
     broker_release(core);
 }
 
-static void fail(struct schemas *schemas, int code, const char *message)
+void schemas_job_fail(struct schemas *schemas, int code, const char *message)
 {
     struct schemas_response *response = &schemas->response;
     schemas_json_write_error(&response->body, code, slice_text(message));
     response->status = code / 100;
-    finish(schemas);
+    schemas_job_finish(schemas);
+}
+
+void schemas_job_restart(struct schemas *schemas)
+{
+    buf_unref(schemas->proposal.batch.buf);
+    schemas->proposal.batch.buf = NULL;
+    schemas_routes_response_deinit(&schemas->response);
+    schemas_routes_response_init(&schemas->response);
+    schemas->end = -1;
+    schemas_job_follow(schemas);
 }
 
 /* --- applying records ------------------------------------------------------------------------- */
@@ -79,6 +65,13 @@ static void batch_apply(struct schemas *schemas, struct slice batch, struct code
     schemas->skipped += err && err != ERR_NO_MEMORY;
     if (err || header.attributes & BATCH_CONTROL)
         return;
+    struct proposal *proposal = &schemas->proposal;
+    if (proposal->batch.buf && proposal->outcome == PROPOSAL_OPEN &&
+        header.producer_id >= proposal->producer_id)
+        proposal->outcome = header.producer_id == proposal->producer_id &&
+                                    schemas_shared_digest(records) == proposal->digest
+                                ? PROPOSAL_WON
+                                : PROPOSAL_LOST;
     while (!schemas->is_out_of_memory && record_next(&records, &record) == ERR_OK) {
         err = schemas_state_apply(&schemas->state, record.key, record.value,
                                   header.base_timestamp_ms + record.timestamp_delta_ms);
@@ -127,19 +120,19 @@ static void batches_applied(struct core *core, struct core_work *work)
     budget_charge_always(budget, schemas->charged); /* bounded by the size of the topic */
     count_schemas(schemas);
     if (!schemas->is_out_of_memory) {
-        follow(schemas);
+        schemas_job_follow(schemas);
         return;
     }
     /* Fail the request: if a schema in the topic were missed, its id would be assigned again. */
     schemas->is_out_of_memory = false;
     schemas->offset = schemas->offset_before;
-    fail(schemas, 50301, "The server is out of memory");
+    schemas_job_fail(schemas, 50301, "The server is out of memory");
 }
 
 /* Copies the chunks into one buffer, because a batch may span two of them. */
 static bool read_copy(struct schemas *schemas)
 {
-    const struct store_read *read = &schemas->read.store;
+    const struct store_read *read = &schemas->routed.read.store;
     uint8_t *copy = malloc(read->size);
     size_t at = 0;
     for (unsigned i = 0; i < read->chunk_count && copy; i++) {
@@ -154,112 +147,22 @@ static bool read_copy(struct schemas *schemas)
 
 /* --- responding ------------------------------------------------------------------------------- */
 
-static void records_appended(struct broker_call *call)
-{
-    struct schemas *schemas = CONTAINER_OF(call, struct schemas, append.call);
-    buf_unref(schemas->append.batch.buf);
-    if (call->err)
-        fail(schemas, 50001, call->diag.text[0] ? call->diag.text : err_text(call->err));
-    else
-        finish(schemas);
-}
-
-static enum err batch_build(struct schemas *schemas, struct buf_range *out)
-{
-    struct build build;
-    build_init(&build, BATCH_SIZE_MAX);
-    enum err err = ERR_OK;
-    for (const struct schemas_record *one = schemas->response.records; one && !err;
-         one = one->next) {
-        const struct build_record record = {
-            .timestamp_ms = core_wall_ms(schemas->core), .key = one->key, .value = one->value};
-        err = build_add(&build, &record);
-    }
-    struct buf *buf = err ? NULL : buf_pool_get(core_buffers(schemas->core), build_size(&build));
-    if (buf) {
-        build_write(&build, buf->data);
-        *out = (struct buf_range){.buf = buf, .size = (uint32_t)build_size(&build)};
-    }
-    build_deinit(&build);
-    return err || buf ? err : ERR_NO_MEMORY;
-}
-
-static void records_append(struct schemas *schemas)
-{
-    if (strcmp(schemas->topic->config->cleanup_policy, "compact") != 0) {
-        fail(schemas, 50001,
-             "The topic _schemas would lose schemas because its cleanup.policy is not compact: set "
-             "cleanup.policy=compact");
-        return;
-    }
-    schemas->append =
-        (struct broker_append){.call.done = records_appended, .internal = true, .is_open = true};
-    enum err err = batch_build(schemas, &schemas->append.batch);
-    if (err)
-        broker_call_fail(schemas->core, &schemas->append.call, err);
-    else
-        broker_append(schemas->core, schemas->topic, 0, &schemas->append);
-}
-
-static void topic_created(struct broker_call *call)
-{
-    struct schemas *schemas = CONTAINER_OF(call, struct schemas, create.call);
-    const struct broker_topic *topic =
-        broker_topic_find(schemas->core, BROKER_SCOPE_LOCAL, schemas->name);
-    if (!topic) {
-        fail(schemas, 50001, call->diag.text[0] ? call->diag.text : err_text(call->err));
-        return;
-    }
-    schemas->topic = broker_topic_ref(topic);
-    schemas->offset = 0;
-    records_append(schemas);
-}
-
-static void topic_create(struct schemas *schemas)
-{
-    static const struct broker_setting_pair settings[] = {
-        {SLICE_LITERAL("cleanup.policy"), SLICE_LITERAL("compact")}};
-    schemas->create = (struct broker_topic_create){.call.done = topic_created,
-                                                   .name = schemas->name,
-                                                   .partition_count = 1,
-                                                   .replication_factor = -1,
-                                                   .settings = settings,
-                                                   .setting_count = COUNT_OF(settings)};
-    broker_topic_create(schemas->core, &schemas->create);
-}
-
-/* Refuses to write while a Confluent registry is running, because two writers would assign the same
- * id twice. */
-static void confluent_described(struct broker_call *call)
-{
-    struct schemas *schemas = CONTAINER_OF(call, struct schemas, confluent.call);
-    bool is_there = !call->err && schemas->confluent.member_count > 0;
-    arena_deinit(&schemas->confluent.arena);
-    if (is_there)
-        fail(schemas, 50004,
-             "Another schema registry is running (consumer group schema-registry) and is the only "
-             "writer: send the request to it, or stop it");
-    else if (schemas->topic)
-        records_append(schemas);
-    else
-        topic_create(schemas);
-}
-
 static void response_built(struct core *core, struct core_work *work)
 {
     struct schemas *schemas = CONTAINER_OF(work, struct schemas, work);
+    if (schemas->is_stale && (schemas->response.records || schemas->response.status >= 400)) {
+        schemas_job_fail(schemas, 50003, NO_LEADER);
+        return;
+    }
     if (!schemas->response.records) {
-        finish(schemas);
+        schemas_job_finish(schemas);
         return;
     }
     if (budget_is_full(reactor_budget(core_reactor(core)))) {
-        fail(schemas, 50301, "The server is out of memory");
+        schemas_job_fail(schemas, 50301, "The server is out of memory");
         return;
     }
-    schemas->confluent = (struct group_describe){.call.done = confluent_described,
-                                                 .group_id = schemas->confluent_group};
-    arena_init(&schemas->confluent.arena, 0);
-    group_describe(core, &schemas->confluent);
+    schemas_write_start(schemas);
 }
 
 /* Runs on a worker thread. */
@@ -281,13 +184,48 @@ static void work_submit(struct schemas *schemas, void (*run)(struct core_work *w
 
 /* --- following the topic ---------------------------------------------------------------------- */
 
-static void read_done(struct broker_call *call)
+static void state_is_current(struct schemas *schemas)
 {
-    struct schemas *schemas = CONTAINER_OF(call, struct schemas, read.call);
-    struct broker_read *read = &schemas->read;
+    schemas->is_loaded = true;
+    if (schemas->proposal.batch.buf)
+        schemas_write_judge(schemas);
+    else
+        work_submit(schemas, response_build, response_built);
+}
+
+/* Without the leader, a request can still find the schemas that this node has read. */
+static void read_fail(struct schemas *schemas, enum err err)
+{
+    if (err != ERR_MOVED) {
+        schemas_job_fail(schemas, 50001, err_text(err));
+    } else if (schemas->proposal.batch.buf) {
+        schemas_write_judge(schemas);
+    } else if (schemas->is_loaded && !schemas->job->run) {
+        schemas->is_stale = true;
+        work_submit(schemas, response_build, response_built);
+    } else {
+        schemas_job_fail(schemas, 50003, NO_LEADER);
+    }
+}
+
+static void end_found(struct broker_routed_call *call)
+{
+    struct schemas *schemas = CONTAINER_OF(call, struct schemas, routed);
+    if (call->err) {
+        read_fail(schemas, call->err);
+        return;
+    }
+    schemas->end = call->end;
+    schemas_job_follow(schemas);
+}
+
+static void read_done(struct broker_routed_call *call)
+{
+    struct schemas *schemas = CONTAINER_OF(call, struct schemas, routed);
+    struct broker_read *read = &call->read;
     if (call->err == ERR_OUT_OF_RANGE && schemas->offset < read->log_start) {
         schemas->offset = read->log_start;
-        follow(schemas);
+        schemas_job_follow(schemas);
         return;
     }
     if (call->err == ERR_CORRUPT && read->store.offset_next > schemas->offset) {
@@ -296,16 +234,16 @@ static void read_done(struct broker_call *call)
                   (long long)read->store.offset_next);
         schemas_state_lose(&schemas->state, read->store.offset_next - schemas->offset);
         schemas->offset = read->store.offset_next;
-        follow(schemas);
+        schemas_job_follow(schemas);
         return;
     }
     if (call->err) {
-        fail(schemas, 50001, call->diag.text[0] ? call->diag.text : err_text(call->err));
+        read_fail(schemas, call->err);
         return;
     }
     if (read->store.offset_next <= schemas->offset) {
         broker_read_release(read);
-        work_submit(schemas, response_build, response_built);
+        state_is_current(schemas);
         return;
     }
     bool is_copied = read->store.size == 0 || read_copy(schemas);
@@ -316,20 +254,38 @@ static void read_done(struct broker_call *call)
     if (is_copied)
         work_submit(schemas, batches_apply, batches_applied);
     else
-        fail(schemas, 50301, "The server is out of memory");
+        schemas_job_fail(schemas, 50301, "The server is out of memory");
+}
+
+static void local_read_done(struct broker_call *call)
+{
+    struct schemas *schemas = CONTAINER_OF(call, struct schemas, routed.read.call);
+    schemas->routed.err = call->err;
+    read_done(&schemas->routed);
+}
+
+/* A member keeps the topic that it had as a standalone server, until it is moved to the cluster. */
+const struct broker_topic *schemas_job_topic(const struct schemas *schemas)
+{
+    const struct broker_topic *topic =
+        broker_topic_find(schemas->core, BROKER_SCOPE_LOCAL, schemas->name);
+    return topic ? topic : broker_topic_find(schemas->core, BROKER_SCOPE_CLUSTER, schemas->name);
 }
 
 /* Looks up the topic, which may have been deleted and recreated. */
 static void topic_refresh(struct schemas *schemas)
 {
-    const struct broker_topic *topic =
-        broker_topic_find(schemas->core, BROKER_SCOPE_LOCAL, schemas->name);
+    const struct broker_topic *topic = schemas_job_topic(schemas);
+    schemas->is_shared = topic && broker_topic_is_in_cluster(schemas->core, topic);
     if (schemas->topic && (!topic || !uuid_equal(&topic->id, &schemas->topic->id))) {
         uint64_t seed = schemas->state.seed;
         schemas_state_deinit(&schemas->state);
         schemas_state_init(&schemas->state, seed);
         schemas->offset = 0;
         schemas->count = 0;
+        schemas->end = -1;
+        schemas->is_loaded = false;
+        schemas->proposal.outcome = PROPOSAL_LOST;
     }
     if (topic == schemas->topic)
         return;
@@ -338,25 +294,41 @@ static void topic_refresh(struct schemas *schemas)
     schemas->topic = topic ? broker_topic_ref(topic) : NULL;
 }
 
-/* Reads to the end of the topic, then serves the request. */
-static void follow(struct schemas *schemas)
+void schemas_job_follow(struct schemas *schemas)
 {
     if (schemas->is_stopping) {
-        fail(schemas, 50301, "The server is stopping");
+        schemas_job_fail(schemas, 50301, "The server is stopping");
         return;
     }
     topic_refresh(schemas);
-    if (!schemas->topic) {
-        work_submit(schemas, response_build, response_built);
+    if (!schemas->topic && !broker_cluster_is_known(schemas->core)) {
+        schemas_job_fail(schemas, 50003, "The topics of the cluster are not known yet");
         return;
     }
-    schemas->read = (struct broker_read){.call.done = read_done,
-                                         .offset = schemas->offset,
-                                         .epoch = BROKER_EPOCH_ANY,
-                                         .size_max = READ_SIZE,
-                                         .want_one = true,
-                                         .want_memory = true};
-    broker_read(schemas->core, broker_partition_at(schemas->topic, 0), &schemas->read);
+    if (!schemas->topic ||
+        (schemas->is_shared && schemas->end >= 0 && schemas->offset >= schemas->end)) {
+        state_is_current(schemas);
+        return;
+    }
+    struct broker_routed_call *routed = &schemas->routed;
+    *routed = (struct broker_routed_call){.done = schemas->end < 0 ? end_found : read_done,
+                                          .topic = schemas->topic,
+                                          .is_committed = true,
+                                          .may_retry = true};
+    if (schemas->is_shared && schemas->end < 0) {
+        broker_routed_ends(schemas->core, routed);
+        return;
+    }
+    routed->read = (struct broker_read){.call.done = local_read_done,
+                                        .offset = schemas->offset,
+                                        .epoch = BROKER_EPOCH_ANY,
+                                        .size_max = READ_SIZE,
+                                        .want_one = true,
+                                        .want_memory = true};
+    if (schemas->is_shared)
+        broker_routed_read(schemas->core, routed, schemas->end);
+    else
+        broker_read(schemas->core, broker_partition_at(schemas->topic, 0), &routed->read);
 }
 
 static void job_next(struct schemas *schemas)
@@ -366,8 +338,11 @@ static void job_next(struct schemas *schemas)
         return;
     schemas->job = LIST_ENTRY(node, struct schemas_job, node);
     schemas_routes_response_init(&schemas->response);
+    schemas->end = -1;
+    schemas->is_stale = false;
+    schemas->deadline_ns = core_now_ns(schemas->core) + PROPOSAL_NS;
     broker_hold(schemas->core);
-    follow(schemas);
+    schemas_job_follow(schemas);
 }
 
 /* --- public functions ------------------------------------------------------------------------- */
@@ -417,6 +392,7 @@ enum err schemas_open(struct core *core, struct slice account, struct schemas **
     }
     schemas->core = core;
     list_init(&schemas->waiting);
+    core_timer_init(&schemas->proposal.timer, schemas_write_retry);
     schemas_state_init(&schemas->state, core_random(core));
     *out = schemas;
     return ERR_OK;
@@ -430,6 +406,8 @@ void schemas_close(struct schemas *schemas)
         schemas_routes_response_deinit(&schemas->response);
     if (schemas->topic)
         broker_topic_unref(schemas->topic);
+    core_timer_cancel(schemas->core, &schemas->proposal.timer);
+    buf_unref(schemas->proposal.batch.buf);
     free((void *)schemas->batches.data);
     schemas_state_deinit(&schemas->state);
     arena_deinit(&schemas->arena);

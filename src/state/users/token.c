@@ -59,7 +59,8 @@ static void entry_encode(const struct table_entry *entry, struct text *out)
 
 static bool entry_is_shared(struct core *core, const struct table_entry *entry)
 {
-    return !broker_account_has_id(NULL, CONTAINER_OF(entry, struct token_entry, entry)->token.owner);
+    return !broker_account_has_id(NULL,
+                                  CONTAINER_OF(entry, struct token_entry, entry)->token.owner);
 }
 
 struct table_entry *users_token_entry_adopt(struct core *core, struct slice record, enum err *err)

@@ -1,0 +1,132 @@
+// Authorizes the topic changes that go to a controller, where its own checks are not enough.
+// SPDX-License-Identifier: Apache-2.0
+#include "kafka/routing_topics.h"
+
+#include "broker/query_names.h"
+#include "kafka/account.h"
+#include "kafka/authorizer.h"
+#include "kafka/configs.h"
+#include "kafka/error.h"
+#include "lib/wire/kafka_alter_configs.h"
+#include "lib/wire/kafka_create_partitions.h"
+#include "lib/wire/kafka_create_topics.h"
+#include "lib/wire/kafka_delete_topics.h"
+#include "lib/wire/kafka_incremental_alter_configs.h"
+
+/* --- authorization ---------------------------------------------------------------------------- */
+
+/* The controller authorizes a client of $G, but not one of another account. */
+static bool allows(const struct kafka_request *request, enum security_acl_operation operation,
+                   struct slice name)
+{
+    if (broker_query_names_has(name))
+        return broker_authorizer_is_enabled(request->core)
+                   ? kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION)
+                   : kafka_authorizer_topic(request, SECURITY_ACL_WRITE, name) == KAFKA_NONE;
+    if (!kafka_account_has(request, SECURITY_ACL_TOPIC, name))
+        return false;
+    return !request->account ||
+           (operation == SECURITY_ACL_CREATE &&
+            kafka_authorizer_allows_cluster(request, operation)) ||
+           kafka_authorizer_topic(request, operation, name) == KAFKA_NONE;
+}
+
+static bool allows_resource(const struct kafka_request *request, int8_t type, struct slice name)
+{
+    if (type == KAFKA_RESOURCE_TOPIC)
+        return allows(request, SECURITY_ACL_ALTER_CONFIGS, name);
+    if (request->account)
+        return !kafka_configs_refusal(request, type, name, SECURITY_ACL_ALTER_CONFIGS);
+    return type != KAFKA_RESOURCE_GROUP || kafka_account_has(request, SECURITY_ACL_GROUP, name);
+}
+
+/* An id that this node does not know yet may be that of any topic. */
+static int16_t deletion_refusal(const struct kafka_request *request,
+                                const struct kafka_delete_topics_request *asked)
+{
+    bool is_allowed = true;
+    for (size_t i = 0; i < asked->topic_names_count; i++)
+        is_allowed &= allows(request, SECURITY_ACL_DELETE, asked->topic_names[i]);
+    for (size_t i = 0; i < asked->topics_count; i++) {
+        const struct broker_topic *topic =
+            broker_topic_find_id(request->core, BROKER_SCOPE_CLUSTER, &asked->topics[i].topic_id);
+        if (asked->topics[i].name.data)
+            is_allowed &= allows(request, SECURITY_ACL_DELETE, asked->topics[i].name);
+        if (topic)
+            is_allowed &= allows(request, SECURITY_ACL_DELETE, topic->name);
+        else if (request->account && !uuid_is_zero(&asked->topics[i].topic_id))
+            return KAFKA_UNKNOWN_TOPIC_ID;
+    }
+    return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const void *asked)
+{
+    const struct kafka_create_topics_request *create = asked;
+    const struct kafka_create_partitions_request *grow = asked;
+    const struct kafka_alter_configs_request *alter = asked;
+    const struct kafka_incremental_alter_configs_request *change = asked;
+    int16_t key = request->frame.api->key;
+    bool is_allowed = true;
+    if (key == KAFKA_API_DELETE_TOPICS)
+        return deletion_refusal(request, asked);
+    for (size_t i = 0; key == KAFKA_API_CREATE_TOPICS && i < create->topics_count; i++)
+        is_allowed &= allows(request, SECURITY_ACL_CREATE, create->topics[i].name);
+    for (size_t i = 0; key == KAFKA_API_CREATE_PARTITIONS && i < grow->topics_count; i++)
+        is_allowed &= allows(request, SECURITY_ACL_ALTER, grow->topics[i].name);
+    for (size_t i = 0; key == KAFKA_API_ALTER_CONFIGS && i < alter->resources_count; i++)
+        is_allowed &= allows_resource(request, alter->resources[i].resource_type,
+                                      alter->resources[i].resource_name);
+    for (size_t i = 0; key == KAFKA_API_INCREMENTAL_ALTER_CONFIGS && i < change->resources_count;
+         i++)
+        is_allowed &= allows_resource(request, change->resources[i].resource_type,
+                                      change->resources[i].resource_name);
+    return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+/* A topic that exists needs no creation, and so no right to create it. */
+bool kafka_routing_topics_may_appear(const struct kafka_request *request, struct slice name)
+{
+    return !broker_query_names_has(name) &&
+           (broker_topic_find(request->core, BROKER_SCOPE_CLUSTER, name) ||
+            allows(request, SECURITY_ACL_CREATE, name));
+}
+
+/* --- requests in this node's name ------------------------------------------------------------- */
+
+/* A controller that is not active gives all elements the same code. */
+#define CODE_OF(api, list)                                                                         \
+    static int16_t api##_code(const void *message)                                                 \
+    {                                                                                              \
+        const struct kafka_##api##_response *response = message;                                   \
+        return response->list##_count > 0 ? response->list[0].error_code : KAFKA_NONE;             \
+    }
+CODE_OF(create_topics, topics)
+CODE_OF(create_partitions, results)
+CODE_OF(delete_topics, responses)
+CODE_OF(alter_configs, responses)
+CODE_OF(incremental_alter_configs, responses)
+
+/* Version 6 has the names in another field. */
+static bool deletion_prepare(struct kafka_request *request,
+                             struct kafka_delete_topics_request *asked)
+{
+    if (asked->topic_names_count == 0)
+        return true;
+    asked->topics = kafka_request_alloc(request, asked->topic_names_count, sizeof(*asked->topics));
+    for (size_t i = 0; asked->topics && i < asked->topic_names_count; i++)
+        asked->topics[asked->topics_count++].name = asked->topic_names[i];
+    return asked->topics != NULL;
+}
+
+bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,
+                                  int16_t (**out_code)(const void *response))
+{
+    int16_t key = request->frame.api->key;
+    *out_code = key == KAFKA_API_CREATE_TOPICS       ? create_topics_code
+                : key == KAFKA_API_CREATE_PARTITIONS ? create_partitions_code
+                : key == KAFKA_API_DELETE_TOPICS     ? delete_topics_code
+                : key == KAFKA_API_ALTER_CONFIGS     ? alter_configs_code
+                                                     : incremental_alter_configs_code;
+    return key != KAFKA_API_DELETE_TOPICS || deletion_prepare(request, asked);
+}

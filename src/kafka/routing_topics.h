@@ -1,0 +1,15 @@
+// The checks of topic changes that a controller cannot make: accounts and Leat's own topics.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "kafka/request.h"
+
+/* asked is a decoded CreateTopics, CreatePartitions, DeleteTopics, AlterConfigs or
+ * IncrementalAlterConfigs. Returns the error code with which the whole request is refused, or 0. */
+int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const void *asked);
+/* Prepares such a request to be sent in any version, and sets the function that finds the error
+ * code of its response. Returns false if the request was rejected. */
+bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,
+                                  int16_t (**out_code)(const void *response));
+/* Whether a Metadata request that names the topic may create it. */
+bool kafka_routing_topics_may_appear(const struct kafka_request *request, struct slice name);
