@@ -17,6 +17,7 @@ leat_talk(NAME talk_cluster_masks SCRIPT masks.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_shares SCRIPT shares.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_failover SCRIPT failover.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_elections SCRIPT elections.py LABEL talk TIMEOUT 180)
+leat_talk(NAME talk_cluster_tenants SCRIPT tenants.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")

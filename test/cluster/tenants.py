@@ -1,0 +1,220 @@
+"""SCRAM users, accounts and schemas are the same on every node of a cluster."""
+# SPDX-License-Identifier: Apache-2.0
+import concurrent.futures
+import contextlib
+import hashlib
+import http.client
+import json
+import time
+import unittest
+
+import trio
+
+from lib import api
+from lib import batch
+from lib import leatd
+from lib import raw
+
+REGISTRY = "__leat_metadata"
+TOPIC_AUTHORIZATION_FAILED = 29
+ACCOUNTS = """accounts {
+    SHOP { users: [ { user: alice, password: a } ] }
+    BANK { users: [ { user: bob, password: b } ] }
+}
+kafka { anonymous: true, users: [ { user: gus, password: g } ] }
+"""
+LISTENERS = """listeners=INTERNAL://{node.address},CLIENT://127.0.0.1:{node.client_port}
+advertised.listeners=INTERNAL://{node.address},CLIENT://127.0.0.1:{node.client_port}
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,CLIENT:SASL_PLAINTEXT
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256
+offsets.topic.num.partitions=1
+"""
+
+
+class Case(unittest.TestCase):
+    settings = ""
+
+    def setUp(self):
+        self.cluster = trio.Trio(routes=False, jetstream=False, config=ACCOUNTS)
+        self.addCleanup(self.cluster.close)
+        trio.show_on_failure(self, self.cluster)
+        for node in self.cluster:
+            node.client_port = leatd.free_port()
+            self.cluster.configure(node, settings=LISTENERS.format(node=node) + self.settings)
+        self.cluster.start()
+
+    def connect(self, node, user, password=None):
+        client = api.Client(self.cluster[node].client_port, timeout_s=trio.WAIT_S)
+        self.addCleanup(client.close)
+        self.assertEqual(client.login(user, password or user[0])["error_code"], 0)
+        return client
+
+    def ask(self, node, user, name, version=None, **fields):
+        """A node closes the connection of an account's client until it has loaded the registry."""
+        def attempt():
+            with contextlib.suppress(raw.Closed, ConnectionError):
+                return self.connect(node, user).ask(name, version, **fields)
+            return None
+        return trio.until(attempt)
+
+    def may_log_in(self, node, user, password):
+        with contextlib.closing(api.Client(node.client_port, timeout_s=trio.WAIT_S)) as client:
+            return client.login_scram(user, password)["error_code"] == 0
+
+    def add_user(self, node, creator, name):
+        salted = hashlib.pbkdf2_hmac("sha256", name[0].encode(), b"salt", 4096)
+        return self.ask(node, creator, "AlterUserScramCredentials", upsertions=[{
+            "name": name, "mechanism": 1, "iterations": 4096, "salt": b"salt",
+            "salted_password": salted}])["results"][0]["error_code"]
+
+    def create(self, node, user, name):
+        return self.ask(node, user, "CreateTopics", topics=[
+            {"name": name, "num_partitions": 1, "replication_factor": 3}])["topics"][0]
+
+    def topics(self, node, user):
+        return [each["name"] for each in self.ask(node, user, "Metadata", topics=None)["topics"]]
+
+    def produce(self, node, user, topic, value):
+        records = batch.build([(b"k", value, ())], int(time.time() * 1000))
+        return self.ask(node, user, "Produce", 12, acks=-1, timeout_ms=trio.WAIT_S * 1000,
+                        topic_data=[{"name": topic,
+                                     "partition_data": [{"index": 0, "records": records}]}]
+                        )["responses"][0]["partition_responses"][0]["error_code"]
+
+    def fetch(self, node, user, topic, replica=-1):
+        """Returns the error code and the values."""
+        found = self.ask(node, user, "Fetch", 12, replica_id=replica, session_epoch=-1, topics=[
+            {"topic": topic, "partitions": [{"partition": 0, "partition_max_bytes": 1 << 20}]}]
+        )["responses"][0]["partitions"][0]
+        return found["error_code"], [value for each in batch.split(found["records"] or b"")
+                                     for _, _, value, _ in each.records()]
+
+
+class AccountsTest(Case):
+    def test_users_log_in_everywhere_until_they_are_deleted(self):
+        for creator, name in (("gus", "global"), ("alice", "tenant")):
+            self.assertEqual(self.add_user(1, creator, name), 0)
+            for node in self.cluster:
+                trio.until(lambda n=node, u=name: self.may_log_in(n, u, u[0]))
+                self.assertFalse(self.may_log_in(node, name, "wrong"))
+            self.assertNotEqual(self.add_user(2, "bob", name), 0)
+        self.assertEqual(self.cluster.controller.users, {("global", 1)})
+        self.cluster.wipe(3)
+        self.cluster.restart(3)
+        for creator, name in (("gus", "global"), ("alice", "tenant")):
+            trio.until(lambda u=name: self.may_log_in(self.cluster[3], u, u[0]))
+            self.ask(3, creator, "AlterUserScramCredentials",
+                     deletions=[{"name": name, "mechanism": 1}])
+            for node in self.cluster:
+                trio.until(lambda n=node, u=name: not self.may_log_in(n, u, u[0]))
+
+    def test_topics_are_replicated_and_stay_in_their_account(self):
+        stored = "__stream.SHOP.orders"
+        self.assertEqual(self.add_user(1, "alice", "tenant"), 0)
+        self.assertEqual(self.create(2, "alice", "orders")["name"], "orders")
+        self.cluster.wait_in_sync()
+        leader = self.cluster.leader(stored)
+        trio.until(lambda: self.produce(leader, "alice", "orders", b"one") == 0)
+        self.cluster.kill(leader)
+        leader = self.cluster.leader(stored)
+        trio.until(lambda: self.fetch(leader, "alice", "orders") == (0, [b"one"]))
+        self.assertEqual([self.topics(leader, user) for user in ("alice", "bob", "gus")],
+                         [["orders"], [], []])
+        for user in ("bob", "gus"):
+            for name in (stored, REGISTRY):
+                node = self.cluster.leader(name)
+                for replica in (-1, self.cluster.others(node)[0].id):
+                    code, values = self.fetch(node, user, name, replica)
+                    self.assertEqual((code != 0, values), (True, []))
+                self.assertNotEqual(self.produce(node, user, name, b"two"), 0)
+                for version, field in ((4, {"topic_names": [name]}), (6, {"topics": [
+                        {"name": None, "topic_id": self.cluster.controller.ids[name]}]})):
+                    self.assertNotEqual(self.ask(node, user, "DeleteTopics", version, **field)
+                                        ["responses"][0]["error_code"], 0)
+        self.assertEqual(self.ask(leader, "alice", "DeleteTopics", 4, topic_names=["orders"])
+                         ["responses"], [{"name": "orders", "error_code": 0}])
+        self.assertEqual(set(self.cluster.topics()), {REGISTRY})
+
+    def test_accounts_are_refused_beside_a_java_broker(self):
+        self.assertEqual(self.topics(1, "alice"), [])
+        self.cluster.controller.add_foreign_broker(9)
+        self.cluster.settle()
+        with self.assertRaises((raw.Closed, ConnectionError)):
+            self.connect(1, "alice").ask("Metadata", topics=None)
+        self.assertEqual(self.topics(1, "gus"), [])
+
+
+class RightsTest(Case):
+    settings = """authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS;User:alice
+"""
+
+    def test_the_acls_of_an_account_hold_on_every_node(self):
+        acl = {"resource_type": 2, "resource_name": "orders", "resource_pattern_type": 3,
+               "principal": "User:tenant", "host": "*", "operation": 8, "permission_type": 3}
+        self.assertEqual(self.add_user(1, "alice", "tenant"), 0)
+        self.assertEqual(self.create(1, "alice", "orders")["error_code"], 0)
+        trio.until(lambda: self.may_log_in(self.cluster[2], "tenant", "t"))
+        for user in ("tenant", "bob"):
+            self.assertEqual(self.create(2, user, "mine")["error_code"], TOPIC_AUTHORIZATION_FAILED)
+            self.ask(2, user, "Metadata", topics=[{"name": "mine"}], allow_auto_topic_creation=True)
+        self.assertEqual(self.topics(2, "tenant"), [])
+        self.assertEqual(self.ask(3, "alice", "CreateAcls", creations=[acl])["results"][0]
+                         ["error_code"], 0)
+        trio.until(lambda: self.topics(2, "tenant") == ["orders"])
+        self.cluster.stop(2)
+        self.cluster.restart(2)
+        trio.until(lambda: self.may_log_in(self.cluster[2], "tenant", "t"))
+        self.assertEqual(self.topics(2, "tenant"), ["orders"])
+        self.ask(1, "alice", "DeleteAcls", filters=[
+            {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1,
+             "permission_type": 1}])
+        trio.until(lambda: self.topics(2, "tenant") == [])
+        self.assertEqual(set(self.cluster.topics()), {REGISTRY, "__stream.SHOP.orders"})
+
+
+class SchemasTest(unittest.TestCase):
+    def setUp(self):
+        self.ports = {node: leatd.free_port() for node in (1, 2, 3)}
+        self.cluster = trio.start(
+            self, routes=False, jetstream=False,
+            config=lambda node: f'schema_registry: "http://127.0.0.1:{self.ports[node]}"')
+
+    def call(self, node, path, body=None):
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.ports[node], timeout=trio.WAIT_S)) as connection:
+            connection.request("POST" if body else "GET", path, body and json.dumps(body),
+                               {"Content-Type": "application/json"})
+            response = connection.getresponse()
+            return response.status, json.loads(response.read())
+
+    def register(self, node, name):
+        """Returns the id. Like any client, this retries after an error of the server."""
+        body = {"schema": json.dumps({"type": "record", "name": name, "fields": []})}
+        return trio.until(lambda: self.call(node, f"/subjects/{name}/versions", body)[1].get("id"))
+
+    def name_of(self, node, schema_id):
+        return json.loads(self.call(node, f"/schemas/ids/{schema_id}")[1]["schema"])["name"]
+
+    def test_concurrent_writers_on_all_nodes_get_different_ids(self):
+        names = [f"s{i}" for i in range(18)]
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            ids = list(pool.map(self.register, [1, 2, 3] * 6, names))
+        self.assertEqual(sorted(ids), list(range(1, 19)))
+        self.cluster.wait_in_sync()
+        self.cluster.kill(self.cluster.leader("_schemas"))
+        for node in self.cluster.running():
+            self.assertEqual(self.register(node.id, "later"), 19)
+            self.assertEqual([self.name_of(node.id, each) for each in ids], names)
+
+    def test_without_a_leader_known_schemas_are_served_and_no_other_is_denied(self):
+        known = self.register(1, "known")
+        self.cluster.wait_in_sync()
+        self.cluster.lead(2, "_schemas")
+        self.cluster.kill(2, fence=False)
+        self.assertEqual(self.name_of(1, known), "known")
+        self.assertEqual(self.call(1, "/schemas/ids/99")[1]["error_code"], 50003)
+
+
+if __name__ == "__main__":
+    unittest.main()
