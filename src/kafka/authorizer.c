@@ -232,17 +232,26 @@ static bool is_allowed(const struct kafka_request *request, const struct cluster
             kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION));
 }
 
-/* A node's client id is its id. That proves nothing, but it keeps the ordinary clients of a
- * listener that also serves as the inter-broker listener within their account. */
+/* A node's client id is its id, or that of a fetcher. That proves nothing, but it keeps the
+ * ordinary clients of a listener that also serves as the inter-broker listener within their
+ * account. */
+static bool has_node_client_id(const struct kafka_request *request)
+{
+    const struct slice fetcher = SLICE_LITERAL("broker-");
+    struct slice name = request->frame.header.client_id;
+    int64_t id;
+    return text_parse_i64(name, &id) ||
+           (name.size > fetcher.size && slice_equal(slice_make(name.data, fetcher.size), fetcher));
+}
+
 static void node_identify(struct kafka_request *request, const struct kafka *kafka)
 {
     struct broker_caller *caller = &request->caller;
-    int64_t id;
     caller->is_inter_broker =
         !request->account && kafka->inter_broker &&
         !strcmp(kafka_conn_listener(request->conn)->name, kafka->inter_broker);
     caller->may_be_node =
-        caller->is_inter_broker && text_parse_i64(request->frame.header.client_id, &id) &&
+        caller->is_inter_broker && has_node_client_id(request) &&
         (broker_authorizer_is_enabled(request->core) || !broker_tenant_exists(request->core) ||
          !kafka->node_user.data || slice_equal(kafka->node_user, caller->principal->name));
     request->is_of_node = broker_authorizer_is_node(request->core, caller);

@@ -1,6 +1,8 @@
 // Fetch: which partitions (with sessions, KIP-227), what was found, and the answer.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/query_names.h"
 #include "broker/stream.h"
+#include "broker/topic_name.h"
 #include "kafka/authorizer.h"
 #include "kafka/conn.h"
 #include "kafka/error.h"
@@ -125,10 +127,14 @@ static void fetch_answer_later(struct kafka_request *request)
 }
 
 /* Replicas copy what a member of a cluster leads; a single node has none. */
-static int16_t part_judge_replica(const struct fetch *fetch)
+static int16_t part_judge_replica(const struct fetch *fetch, const struct broker_topic *topic)
 {
     if (!kafka_authorizer_allows_cluster(fetch->request, SECURITY_ACL_CLUSTER_ACTION))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    if (topic && !fetch->request->is_of_node &&
+        (broker_topic_name_is_hidden(topic->name) ||
+         slice_equal_text(topic->name, BROKER_QUERY_NAMES_REGISTRY)))
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return kafka_core(fetch->request->core)->kafka->cluster ? KAFKA_NONE
                                                             : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
@@ -137,7 +143,7 @@ static int16_t part_judge(const struct fetch *fetch, struct fetch_part *part)
 {
     const struct kafka_request *request = fetch->request;
     if (fetch->replica)
-        return part_judge_replica(fetch);
+        return part_judge_replica(fetch, part->topic);
     return by_id(request) ? kafka_authorizer_read_by_id(request, part->topic, &part->mask)
                           : kafka_authorizer_read(request, part->want.topic, &part->mask);
 }
@@ -422,7 +428,7 @@ static struct kafka_session *session_new(const struct fetch *fetch)
     if (!fetch->replica)
         return kafka_session_cache_new(sessions, asked_count(&fetch->asked), core_now_ns(core),
                                        core_random(core));
-    if (part_judge_replica(fetch) != KAFKA_NONE)
+    if (part_judge_replica(fetch, NULL) != KAFKA_NONE)
         return NULL;
     return kafka_session_cache_new_replica(sessions, fetch->replica, core_now_ns(core),
                                            core_random(core));

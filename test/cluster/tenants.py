@@ -21,7 +21,7 @@ ACCOUNTS = """accounts {
     SHOP { users: [ { user: alice, password: a } ] }
     BANK { users: [ { user: bob, password: b } ] }
 }
-kafka { anonymous: true, users: [ { user: gus, password: g } ] }
+kafka { anonymous: true, users { gus: g } }
 """
 LISTENERS = """listeners=INTERNAL://{node.address},CLIENT://127.0.0.1:{node.client_port}
 advertised.listeners=INTERNAL://{node.address},CLIENT://127.0.0.1:{node.client_port}
