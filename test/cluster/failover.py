@@ -382,7 +382,9 @@ class FailoverTest(QueryCase):
                     ("IncrementalAlterConfigs", 1, {"resources": resources})):
                 self.assertEqual(browser.error_codes(client.ask(request, version, **fields)),
                                  {TOPIC_AUTHORIZATION_FAILED}, request)
-        self.assertEqual(self.controller.envelopes, [])
+        # A producer that asks for its topic before the node knows it causes a CreateTopics.
+        self.assertEqual([(name, request) for name, request, _ in self.controller.envelopes
+                          if name != "CreateTopics" or len(request["topics"]) > 1], [])
         acl(2, 4, "kafka-cluster", 9)  # ClusterAction
         self.until(codes, lambda found: TOPIC_AUTHORIZATION_FAILED not in found)
         client.ask("DeleteTopics", 6, topics=[

@@ -1,5 +1,6 @@
 """SCRAM users, accounts and schemas are the same on every node of a cluster."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import concurrent.futures
 import contextlib
 import hashlib
@@ -127,8 +128,11 @@ class AccountsTest(Case):
                     code, values = self.fetch(node, user, name, replica)
                     self.assertEqual((code != 0, values), (True, []))
                 self.assertNotEqual(self.produce(node, user, name, b"two"), 0)
-                for version, field in ((4, {"topic_names": [name]}), (6, {"topics": [
-                        {"name": None, "topic_id": self.cluster.controller.ids[name]}]})):
+                topic_id = next(base64.urlsafe_b64decode(each["id"] + "==")
+                                for each in node.report("?topics=1")["topics"]
+                                if each["name"] == name)
+                for version, field in ((4, {"topic_names": [name]}),
+                                       (6, {"topics": [{"name": None, "topic_id": topic_id}]})):
                     self.assertNotEqual(self.ask(node, user, "DeleteTopics", version, **field)
                                         ["responses"][0]["error_code"], 0)
         self.assertEqual(self.ask(leader, "alice", "DeleteTopics", 4, topic_names=["orders"])
