@@ -27,6 +27,12 @@ response
         behind_ms        int64  2+  tag=10002 default=-1
         # Likewise: the error with which the leader refuses to send records to the replica.
         fetch_error      int16  2+  tag=10003
+        # Likewise: bytes written per second, averaged over about a minute.
+        write_rate       int64  2+  tag=10004
     total_bytes          int64  4+  default=-1
     usable_bytes         int64  4+  default=-1
     is_cordoned          bool  5+
+    # Leat's own: the forecast of the time until the disk is full.
+    full_in_ms           int64  2+  tag=10000 default=-1
+    # Likewise: the size of former replicas, which are deleted when the disk needs the space.
+    stray_bytes          int64  2+  tag=10001

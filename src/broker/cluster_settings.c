@@ -51,10 +51,12 @@ static bool is_throttle(struct slice name)
            slice_equal_text(name, CLUSTER_THROTTLE_FOLLOWER_REPLICAS);
 }
 
-/* Whether the setting is a mask, a throttle, or one that the controllers apply. */
+/* Whether the setting is a mask, a throttle, one of repair, or one that the controllers apply. */
 static bool is_applied_elsewhere(struct slice name)
 {
     return broker_mask_setting_name(name).data || is_throttle(name) ||
+           slice_equal_text(slice_make(name.data, MIN(name.size, strlen("leat.repair"))),
+                            "leat.repair") ||
            slice_equal_text(name, "unclean.leader.election.enable");
 }
 

@@ -436,6 +436,7 @@ struct broker {
     _Atomic bool has_cluster_acls;  /* the ACLs are the cluster's */
     /* space */
     char *data_dir;
+    struct broker_forecast *forecast; /* NULL without its module */
     struct core_work space_work;
     _Atomic bool space_busy;
     _Atomic uint64_t space_ns;

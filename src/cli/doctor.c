@@ -241,6 +241,15 @@ static void check_disks(struct checkup *c, int32_t node)
         } else {
             level = cli_advice_disk(folder->total_bytes, folder->usable_bytes, &what, &fix);
         }
+        if (folder->full_in_ms > 0 && folder->full_in_ms <= DAY_MS) {
+            text_add_format(
+                &what, ", and at the present rate it will be full in %" PRId64 " h %" PRId64 " min",
+                folder->full_in_ms / 3600000, folder->full_in_ms / 60000 % 60);
+            if (level == CLI_ADVICE_OK)
+                text_add_text(&fix, "leat topic list shows the largest topics; retention.ms and "
+                                    "retention.bytes limit their size");
+            level = MAX(level, CLI_ADVICE_WARNING);
+        }
         report_texts(c, level, &what, &fix);
         check_damage(c, folder);
     }

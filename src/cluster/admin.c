@@ -240,6 +240,7 @@ static void admin_finish(struct cluster_admin *admin, enum err err)
 {
     if (err && !admin->error.text[0])
         diag_set(&admin->error, "%s", err_text(err));
+    list_remove(&admin->node);
     arena_deinit(&admin->arena);
     admin->err = err;
     admin->message.run = admin_return;
@@ -272,6 +273,7 @@ void cluster_admin_send(struct cluster *cluster, struct cluster_admin *admin)
     const struct kind *kind = &kinds[admin->kind];
     admin->cluster = cluster;
     admin->error.text[0] = 0;
+    list_push_back(&cluster->admins, &admin->node);
     arena_init(&admin->arena, 0);
     union message *message = arena_alloc(&admin->arena, sizeof(*message));
     if (!cluster->client || cluster->is_leaving) {
@@ -288,4 +290,17 @@ void cluster_admin_send(struct cluster *cluster, struct cluster_admin *admin)
             .done = admin_answered};
         cluster_client_send_controller(cluster->client, &admin->pending);
     }
+}
+
+bool cluster_admin_is_current(const struct cluster *cluster, uint64_t age_ms_max)
+{
+    uint64_t fresh_ns = cluster->observer ? cluster_observer_fresh_ns(cluster->observer) : 0;
+    return fresh_ns > 0 && (core_now_ns(cluster->core) - fresh_ns) / 1000000 <= age_ms_max;
+}
+
+void cluster_admin_close(struct cluster *cluster)
+{
+    struct list *node;
+    while ((node = list_pop_front(&cluster->admins)))
+        arena_deinit(&LIST_ENTRY(node, struct cluster_admin, node)->arena);
 }

@@ -43,7 +43,8 @@ struct cluster_admin_setting {
     enum cluster_admin_operation operation;
 };
 
-/* The struct and the data that it points to must stay valid until done. */
+/* The struct and the data that it points to must stay valid until done, or until cluster_close().
+ */
 struct cluster_admin {
     void (*done)(struct cluster_admin *admin); /* called once, never synchronously */
     enum cluster_admin_kind kind;
@@ -66,6 +67,7 @@ struct cluster_admin {
     struct uuid topic_id;
     /* private */
     struct cluster *cluster;
+    struct list node;
     struct cluster_client_request pending;
     struct core_message message;
     struct arena arena;
@@ -73,3 +75,7 @@ struct cluster_admin {
 
 /* Core 0 only. */
 void cluster_admin_send(struct cluster *cluster, struct cluster_admin *admin);
+/* Whether the metadata image had all committed changes at most this long ago. Core 0 only. */
+bool cluster_admin_is_current(const struct cluster *cluster, uint64_t age_ms_max);
+/* Drops the pending requests without a callback; private to this room. */
+void cluster_admin_close(struct cluster *cluster);

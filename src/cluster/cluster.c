@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/admin.h"
 #include "cluster/control/identity.h"
 #include "cluster/state.h"
 #include "lib/wire/kafka_describe_cluster.h"
@@ -503,6 +504,8 @@ static void parts_close(struct cluster *cluster)
     cluster->leaders = NULL;
     cluster_client_free(client);
     cluster_create_close(cluster);
+    cluster_admin_close(cluster);
+    cluster_load_stop(&cluster->sampler, cluster->core);
     cluster_lifecycle_free(cluster->lifecycle);
     cluster_observer_free(cluster->observer);
     cluster->fetcher = NULL;
@@ -548,6 +551,8 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     core_task_init(&cluster->leaving, leaving_run);
     list_init(&cluster->creations);
     list_init(&cluster->listeners);
+    list_init(&cluster->admins);
+    cluster_load_start(&cluster->sampler, cluster->core, options->replicas);
     cluster_throttle_all_init(&cluster->throttles, cluster->core, options->replicas,
                               options->node_id);
     cluster_producer_ids_init(&cluster->producer_ids);

@@ -39,6 +39,7 @@ static void replica_add(struct cluster_describe *answer, const struct cluster_re
     partition->partition_size = (int64_t)MIN(size, (uint64_t)INT64_MAX);
     partition->offset_lag = lag_of(replica);
     partition->behind_ms = behind_ms(replica, answer->call->cluster->core);
+    partition->write_rate = (int64_t)replica->load.rate;
     partition->fetch_error = replica->refusal;
     struct cluster_span damage = cluster_marks_damage(replica);
     partition->damage_first = damage.first;
@@ -99,6 +100,7 @@ void cluster_describe_log_dirs(struct cluster_describe *answer)
         return;
     kafka_describe_log_dirs_response_result_init(log_dir);
     log_dir->log_dir = slice_text(options->data_dir);
+    log_dir->stray_bytes = (int64_t)cluster_strays_size(answer->call->cluster->strays);
     log_dir->is_cordoned = options->is_cordoned;
     if (asked->topics)
         requested_add(answer, log_dir);

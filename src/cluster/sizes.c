@@ -115,3 +115,17 @@ void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size)
     size->name.data = size->name_bytes;
     cluster_client_add(cluster->client, leader, &sizes_ops, &size->node);
 }
+
+void cluster_sizes_describe(struct cluster *cluster, int32_t broker,
+                            struct cluster_client_request *request)
+{
+    if (cluster->client)
+        cluster_client_send(cluster->client, broker, request);
+    else
+        request->done(request, NULL, err_text(ERR_CANCELLED));
+}
+
+uint64_t cluster_sizes_throttled(const struct cluster *cluster, bool as_leader)
+{
+    return as_leader ? cluster->throttles.leader.bytes : cluster->throttles.follower.bytes;
+}

@@ -21,3 +21,9 @@ struct cluster_size {
 };
 /* Core 0 only. Lookups for the same broker share one request. */
 void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size);
+/* Sends a DescribeLogDirs request to a broker, which may be this node; see cluster_client_send().
+ * Core 0 only. */
+void cluster_sizes_describe(struct cluster *cluster, int32_t broker,
+                            struct cluster_client_request *request);
+/* Returns the bytes that this node has sent, or else fetched, under a replication throttle. */
+uint64_t cluster_sizes_throttled(const struct cluster *cluster, bool as_leader);

@@ -37,6 +37,8 @@ struct cluster {
     struct cluster_leaders *leaders; /* this and log_dirs are NULL if this node cannot lead */
     struct cluster_log_dirs *log_dirs;
     struct cluster_throttles throttles;
+    struct cluster_load_sampler sampler;
+    struct list admins;     /* cluster/admin.c: requests in progress */
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* cluster_image_topic_changes() at that update */
     const struct cluster_image *image_adopted; /* the image whose ACLs are applied */

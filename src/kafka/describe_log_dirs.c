@@ -1,5 +1,6 @@
 // DescribeLogDirs: the data folder, its space, and the size and damage of each partition in it.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/forecast.h"
 #include "kafka/account.h"
 #include "kafka/error.h"
 #include "kafka/handlers.h"
@@ -37,6 +38,7 @@ static void dirs_answer(struct kafka_request *request)
     bool is_known = total_bytes != OS_SPACE_UNKNOWN && !request->account;
     dir.total_bytes = is_known ? (int64_t)MIN(total_bytes, (uint64_t)INT64_MAX) : -1;
     dir.usable_bytes = is_known ? (int64_t)MIN(free_bytes, (uint64_t)INT64_MAX) : -1;
+    dir.full_in_ms = is_known ? broker_forecast_full_in_ms(request->core) : -1;
     response.results = &dir;
     response.results_count = 1;
     kafka_request_answer(request, &kafka_describe_log_dirs_response_codec, &response);

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 
 #include "broker/cluster.h"
+#include "broker/forecast.h"
 #include "broker/mask.h"
 #include "broker/query_names.h"
 #include "cluster/call.h"
@@ -128,6 +129,7 @@ static void log_dirs_finish(const struct route *route)
     if (response->results_count == 0 || total_bytes == OS_SPACE_UNKNOWN)
         return;
     response->results[0].total_bytes = (int64_t)MIN(total_bytes, (uint64_t)INT64_MAX);
+    response->results[0].full_in_ms = broker_forecast_full_in_ms(route->request->core);
     response->results[0].usable_bytes = (int64_t)MIN(free_bytes, (uint64_t)INT64_MAX);
 }
 

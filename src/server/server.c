@@ -286,6 +286,26 @@ static enum err open_cluster(struct server *server, struct diag *diag)
     return server_cluster_open(&server->options, &parts, &server->cluster, diag);
 }
 
+static enum err open_repair(struct server *server, struct diag *diag)
+{
+    const struct server_settings *settings = server->options.settings;
+    const struct repair_options options = {
+        .reactor = server->reactor,
+        .cluster = server->cluster,
+        .node_id = settings->broker.node_id,
+        .settings = settings->cluster.repair,
+        .is_read_only = settings->console_is_read_only,
+    };
+    if (!server->cluster || !settings->cluster.holds_partitions)
+        return ERR_OK;
+    enum err err = repair_open(&options, &server->repair);
+    if (err)
+        diag_set(diag, "cannot start: %s", err_text(err));
+    else if (server->http.admin)
+        admin_add(server->http.admin, repair_pages(server->repair));
+    return err;
+}
+
 static enum err open_nats(struct server *server, struct diag *diag)
 {
     const struct server_settings *settings = server->options.settings;
@@ -375,6 +395,7 @@ static enum err open_pages(struct server *server, struct diag *diag)
         .nats = server->nats,
         .jetstream = server->jetstream,
         .cluster = server->cluster,
+        .repair = server->repair,
         .draining = &server->sending_away,
         .starting = &server->is_waiting,
         .started_ns = server->options.started_ns,
@@ -483,7 +504,7 @@ enum err server_open(const struct server_options *options, struct server **out, 
     static enum err (*const steps[])(struct server *, struct diag *) = {
         open_reactor, open_signals, open_store,   open_backup, open_broker,
         open_secure,  open_kafka,   open_cluster, open_nats,   open_jetstream,
-        open_http,    open_pages,   open_doors,
+        open_http,    open_repair,  open_pages,   open_doors,
     };
     struct server *server = calloc(1, sizeof(*server));
     if (!server) {
@@ -545,6 +566,7 @@ bool server_close(struct server *server)
     if (!server_http_close(&server->http))
         return false;
     cluster_close(server->cluster);
+    repair_close(server->repair);
     monitor_system_close(server->system);
     if (server->jetstream)
         jetstream_close(server->jetstream);

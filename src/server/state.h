@@ -12,6 +12,7 @@
 #include "server/settings/sasl.h"
 #include "server/topics.h"
 #include "service/monitor/system.h"
+#include "service/repair/repair.h"
 
 struct server {
     struct server_options options;
@@ -30,6 +31,7 @@ struct server {
     const void *secured[SERVER_TLS_RELOAD_MAX];
     struct cluster *cluster;           /* NULL on a standalone server */
     struct cluster_replicas *replicas; /* also set after the node has left its cluster */
+    struct repair *repair;             /* NULL unless the node holds cluster partitions */
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */

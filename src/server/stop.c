@@ -57,6 +57,7 @@ void server_stop_listeners(struct server *server)
     server->listener_count = 0;
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
+    repair_stop(server->repair);
     server_http_stop(&server->http);
     server_backup_stop_listening(&server->backup);
 }

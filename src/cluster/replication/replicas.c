@@ -36,6 +36,7 @@ struct cluster_replicas {
     int64_t epoch_next;         /* the epoch that is being stored */
     unsigned epoch_puts;        /* the number of epoch writes in progress */
     struct cluster_dirty dirty; /* replicas that have changed since the last update */
+    uint64_t strayed_bytes;
     bool has_left_over;
     struct cluster_joining joining;
     struct cluster_marks marks;
@@ -203,6 +204,11 @@ bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epo
     return false;
 }
 
+uint64_t cluster_replicas_strayed(const struct cluster_replicas *replicas)
+{
+    return replicas->strayed_bytes;
+}
+
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
 {
     return store_lacks_space(replicas->store);
@@ -258,6 +264,7 @@ void cluster_replicas_rest(struct cluster_replica *replica)
             : "is not assigned to this node: its files move to the directory " STORE_STRAY_FOLDER
               " for up to 24 hours");
     replica->log = NULL;
+    replica->set->strayed_bytes += replica->is_deleted ? 0 : store_log_size(log);
     if (replica->is_deleted)
         store_log_delete(log, log_gone, replica);
     else

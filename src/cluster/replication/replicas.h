@@ -4,6 +4,7 @@
 
 #include "cluster/metadata/image.h"
 #include "cluster/replication/dirty.h"
+#include "cluster/replication/load.h"
 #include "cluster/replication/marks.h"
 #include "cluster/replication/repairs.h"
 #include "lib/base/map.h"
@@ -42,6 +43,7 @@ struct cluster_replica {
     bool must_go;
     bool is_deleted; /* with must_go: its topic was deleted; otherwise the replica is a stray */
     struct store_log_config config; /* log settings while this node is a follower */
+    struct cluster_load load;
     struct cluster_mark mark;
     struct cluster_repair repair;
     struct cluster_truncation truncation;
@@ -108,6 +110,8 @@ int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
 bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch);
 /* Whether the disk is too full to accept records. */
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas);
+/* Returns the bytes of all replicas that have become strays since startup. */
+uint64_t cluster_replicas_strayed(const struct cluster_replicas *replicas);
 /* Returns NULL if there is no such replica. */
 struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *replicas,
                                               const struct store_log_key *key);

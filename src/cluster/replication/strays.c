@@ -25,8 +25,13 @@ struct cluster_strays {
     struct core_timer timer;
     struct core_work work;
     bool is_working;
-    bool is_freed; /* freed while the worker thread was running */
+    bool is_freed;    /* freed while the worker thread was running */
+    uint64_t size;    /* of the strays when the directory was last measured */
+    uint64_t counted; /* cluster_replicas_strayed() at that time */
     /* The worker thread owns these fields while it runs. */
+    bool must_measure;
+    uint64_t measured;
+    uint64_t strayed; /* cluster_replicas_strayed() when the job began */
     bool is_full;
     int64_t now_ms;
     int64_t due_ms; /* no directory expires earlier */
@@ -91,6 +96,31 @@ static int directory_remove(struct os *os, const char *parent, const char *name)
     return error < 0 ? error : os->ops->rmdir(os, path);
 }
 
+/* Returns the size of all files in the directories below parent. */
+static uint64_t size_measure(struct os *os, const char *parent)
+{
+    char path[PATH_SIZE_MAX];
+    struct names directories = {0};
+    uint64_t size = 0;
+    arena_init(&directories.arena, 0);
+    (void)os->ops->list(os, parent, name_add, &directories);
+    for (size_t d = 0; d < directories.count; d++) {
+        struct names files = {0};
+        struct os_stat stat;
+        arena_init(&files.arena, 0);
+        (void)snprintf(path, sizeof(path), "%s/%s", parent, directories.items[d]);
+        (void)os->ops->list(os, path, name_add, &files);
+        for (size_t i = 0; i < files.count; i++) {
+            (void)snprintf(path, sizeof(path), "%s/%s/%s", parent, directories.items[d],
+                           files.items[i]);
+            size += os->ops->stat(os, path, &stat) == 0 ? stat.size_bytes : 0;
+        }
+        arena_deinit(&files.arena);
+    }
+    arena_deinit(&directories.arena);
+    return size;
+}
+
 static bool needs_space(const struct cluster_strays *strays, struct os *os)
 {
     struct os_space space;
@@ -99,10 +129,8 @@ static bool needs_space(const struct cluster_strays *strays, struct os *os)
             space.free_bytes < MIN(space.total_bytes / FREE_SHARE, FREE_BYTES_MAX));
 }
 
-static void work_run(struct core_work *work)
+static void due_remove(struct cluster_strays *strays, struct os *os)
 {
-    struct cluster_strays *strays = CONTAINER_OF(work, struct cluster_strays, work);
-    struct os *os = core_os(work->core);
     struct names directories = {0};
     if (strays->now_ms < strays->due_ms && !needs_space(strays, os))
         return;
@@ -126,6 +154,15 @@ static void work_run(struct core_work *work)
     arena_deinit(&directories.arena);
 }
 
+static void work_run(struct core_work *work)
+{
+    struct cluster_strays *strays = CONTAINER_OF(work, struct cluster_strays, work);
+    due_remove(strays, core_os(work->core));
+    strays->must_measure |= strays->removed > 0;
+    if (strays->must_measure)
+        strays->measured = size_measure(core_os(work->core), strays->dir);
+}
+
 static void work_done(struct core *core, struct core_work *work)
 {
     struct cluster_strays *strays = CONTAINER_OF(work, struct cluster_strays, work);
@@ -134,6 +171,12 @@ static void work_done(struct core *core, struct core_work *work)
         free(strays);
         return;
     }
+    if (strays->must_measure) {
+        strays->size = strays->measured;
+        strays->counted = strays->strayed;
+    }
+    /* A replica that has just become a stray may have been missed, as it is renamed later. */
+    strays->must_measure &= strays->removed > 0;
     if (strays->removed > 0)
         log_info(core_logger(core), "cluster", "deleted %u stray replicas from %s", strays->removed,
                  strays->dir);
@@ -150,6 +193,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     strays->is_working = true;
     strays->is_full = cluster_replicas_lack_space(strays->replicas);
     strays->now_ms = core_wall_ms(core);
+    strays->strayed = cluster_replicas_strayed(strays->replicas);
     strays->removed = 0;
     strays->error = 0;
     strays->work = (struct core_work){.run = work_run, .done = work_done};
@@ -165,10 +209,16 @@ struct cluster_strays *cluster_strays_new(struct core *core, const char *data_di
         return NULL;
     strays->core = core;
     strays->replicas = replicas;
+    strays->must_measure = true;
     (void)snprintf(strays->dir, size, "%s/" STORE_STRAY_FOLDER, data_dir);
     core_timer_init(&strays->timer, timer_run);
     core_timer_set(core, &strays->timer, core_now_ns(core));
     return strays;
+}
+
+uint64_t cluster_strays_size(const struct cluster_strays *strays)
+{
+    return strays->size + cluster_replicas_strayed(strays->replicas) - strays->counted;
 }
 
 void cluster_strays_free(struct cluster_strays *strays)

@@ -14,6 +14,7 @@
 #include "server/settings/address.h"
 #include "server/settings/diagnostics.h"
 #include "server/settings/tls.h"
+#include "service/repair/settings.h"
 #include "store/store.h"
 
 enum server_settings_limit {
@@ -105,6 +106,7 @@ struct server_settings_cluster {
     const struct server_tls *between_tls;
     const struct cluster_login *controller_login; /* NULL: none */
     const struct cluster_login *between_login;
+    struct repair_settings repair;
     struct cluster_address *controllers;
     size_t controller_count;
     struct cluster_endpoint *endpoints;

@@ -201,6 +201,16 @@ static enum err number_apply(struct server_settings_cluster *cluster, const stru
     return ERR_NOT_FOUND;
 }
 
+/* Returns ERR_NOT_FOUND for other settings. */
+static enum err repair_apply(struct server_settings_cluster *cluster, const struct conf_pair *pair,
+                             struct diag *diag)
+{
+    struct slice text = is_text(&pair->value) ? pair->value.text : SLICE_NULL;
+    struct diag why;
+    enum err err = repair_settings_apply(&cluster->repair, pair->key, text, &why);
+    return err == ERR_INVALID ? conf_complain(diag, &pair->value.place, "%s", why.text) : err;
+}
+
 enum err server_settings_cluster_apply(struct server_settings *settings,
                                        const struct conf_pair *pair, struct diag *diag)
 {
@@ -231,7 +241,8 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
     if (conf_key_equal(pair->key, "default.replication.factor"))
         return server_settings_unsupported_apply(server_settings_unsupported_member(pair->key),
                                                  pair, "Kafka", &settings->report, diag);
-    return number_apply(cluster, pair, diag);
+    enum err err = repair_apply(cluster, pair, diag);
+    return err == ERR_NOT_FOUND ? number_apply(cluster, pair, diag) : err;
 }
 
 /* --- final validation ------------------------------------------------------------------------- */

@@ -5,11 +5,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/forecast.h"
 #include "jetstream/report.h"
 #include "kafka/report.h"
 #include "lib/base/exposition.h"
 #include "nats/report.h"
 #include "service/continuous/report.h"
+#include "service/repair/repair.h"
 #include "state/telemetry/telemetry.h"
 
 /* A scrape in flight, waiting for the topic statistics and the kernel's process statistics. */
@@ -133,6 +135,13 @@ static void add_resources(const struct monitor_pages *pages, struct text *out)
     exposition_gauge(out, "leat_disk_full",
                      "Whether the disk is full, so that writes are refused: 1 or 0.",
                      store_lacks_space(pages->options.store));
+    int64_t full_in_ms = broker_forecast_full_in_ms(reactor_core(reactor, 0));
+    exposition_family(out, "leat_disk_full_in_seconds", "gauge",
+                      "Forecast of the time until the disk is full; +Inf if none is foreseen.");
+    if (full_in_ms < 0)
+        text_add_text(out, "leat_disk_full_in_seconds +Inf\n");
+    else
+        text_add_format(out, "leat_disk_full_in_seconds %" PRId64 "\n", full_in_ms / 1000);
 }
 
 static double age_of(const struct monitor_pages *pages)
@@ -177,6 +186,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
         jetstream_report_metrics(pages->options.jetstream, out);
     if (pages->options.continuous)
         continuous_report_metrics(pages->options.continuous, out);
+    repair_report_metrics(pages->options.repair, out);
     text_add(out, text_slice(&metrics->sorted));
 }
 

@@ -26,6 +26,7 @@ struct monitor_pages_options {
     struct nats *nats;
     struct jetstream *jetstream;   /* NULL: off */
     struct cluster *cluster;       /* NULL: this node is in none */
+    struct repair *repair;         /* NULL unless the node holds cluster partitions */
     struct schemas *schemas;       /* NULL: there is no schema registry */
     struct continuous *continuous; /* may be NULL */
     const struct monitor_registry_metrics *registry_metrics;

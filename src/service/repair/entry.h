@@ -1,0 +1,58 @@
+// The registry entries of actions: move/ while one is in progress, and moved/ afterwards.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/text.h"
+#include "service/repair/plan.h"
+
+#define REPAIR_ENTRY_MOVE    "move/"
+#define REPAIR_ENTRY_MOVED   "moved/"
+#define REPAIR_ENTRY_REQUEST "repair/balance" /* exists while a requested balancing is under way   \
+                                               */
+
+enum repair_state {
+    REPAIR_STARTED,
+    REPAIR_DONE,
+    REPAIR_CANCELLED,
+    REPAIR_FAILED,
+    REPAIR_STATE_COUNT
+};
+
+/* Nodes are identified by their id. */
+struct repair_entry {
+    struct uuid topic_id;
+    struct slice topic;
+    int32_t partition;
+    enum repair_reason reason;
+    int32_t from;
+    int32_t to;
+    int32_t *replicas; /* before the action */
+    size_t replica_count;
+    int64_t size;
+    int64_t rate;
+    bool is_throttled;
+    struct slice user; /* who has asked for the action; may be null */
+    enum repair_state state;
+    struct slice why; /* the cause of a cancellation or failure */
+    int64_t time_ms;  /* when it entered its state */
+};
+
+static inline bool repair_entry_is_election(const struct repair_entry *entry)
+{
+    return entry->reason >= REPAIR_PREFERRED;
+}
+
+const char *repair_entry_state_name(enum repair_state state);
+/* Appends the key for the entry's state. A partition has one action in progress. Of those that have
+ * ended, it keeps the last move and the last election. */
+void repair_entry_key(const struct repair_entry *entry, enum repair_state state, struct text *out);
+/* Appends the members of the value to an open JSON object. */
+struct json_writer;
+void repair_entry_write(const struct repair_entry *entry, struct json_writer *w);
+/* The result points into the value and the arena. Returns false if the value is malformed or of a
+ * later format, or if out of memory; topic_id and partition are then set if they are known. */
+NODISCARD bool repair_entry_parse(struct slice value, struct arena *arena,
+                                  struct repair_entry *out);
+/* Writes the replicas after the action to out, which has room for replica_count, and returns their
+ * number. */
+size_t repair_entry_target(const struct repair_entry *entry, int32_t *out);
