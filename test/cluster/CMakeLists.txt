@@ -23,6 +23,8 @@ if(TARGET leat)
             ENV "LEAT=$<TARGET_FILE:leat>")
   leat_talk(NAME talk_cluster_replication SCRIPT replication.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")
+  leat_talk(NAME talk_cluster_repair SCRIPT repair.py LABEL talk TIMEOUT 300
+            ENV "LEAT=$<TARGET_FILE:leat>")
   leat_talk(NAME talk_cluster_moves SCRIPT moves.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")
 endif()

@@ -20,3 +20,10 @@ set_tests_properties(sim_side_log_test PROPERTIES TIMEOUT 300 LABELS unit)
 add_executable(sim_jetstream_model_test jetstream_model_test.c)
 target_compile_options(sim_jetstream_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
 target_link_libraries(sim_jetstream_model_test PRIVATE leat_server cmocka)
+
+# Five nodes that repair and balance their cluster.
+add_executable(sim_repair_model_test repair_model_test.c)
+target_compile_options(sim_repair_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
+target_link_libraries(sim_repair_model_test PRIVATE leat_server cmocka)
+add_test(NAME sim_repair_model_test COMMAND sim_repair_model_test)
+set_tests_properties(sim_repair_model_test PROPERTIES TIMEOUT 300 LABELS unit)

@@ -26,6 +26,8 @@ struct node {
     size_t cache_bytes;
     uint64_t stall_ms;
     void (*on_start)(struct node *node); /* may be NULL */
+    void (*on_stop)(struct node *node);  /* likewise; may be called twice */
+    void (*on_close)(struct node *node); /* likewise; the cluster is closed */
     struct broker_settings settings;
     struct cluster_address controller;
     struct cluster_endpoint endpoint;
@@ -147,7 +149,11 @@ static inline void node_close(struct node *node)
     host_settle(&node->host);
     if (node->listener)
         listener_close(node->listener);
+    if (node->on_stop)
+        node->on_stop(node);
     cluster_close(node->cluster);
+    if (node->on_close)
+        node->on_close(node);
     if (node->kafka)
         kafka_close(node->kafka);
     if (node->broker)
@@ -183,7 +189,7 @@ static inline bool node_start(struct node *node)
 static inline void node_init(struct node *node, struct world *world, int32_t id,
                              const struct host *controller)
 {
-    static const char *const names[] = {"", "node1", "node2", "node3"};
+    static const char *const names[] = {"", "node1", "node2", "node3", "node4", "node5"};
     node->id = id;
     host_init(&node->host, world, names[id]);
     broker_settings_init(&node->settings);
@@ -221,6 +227,8 @@ static inline void node_clients_leave(void *arg)
     struct node *node = arg;
     listener_close(node->listener);
     node->listener = NULL;
+    if (node->on_stop)
+        node->on_stop(node);
     conn_shutdown_all(node->host.reactor, 10000, node_conns_are_closed, node);
 }
 

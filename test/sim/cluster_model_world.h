@@ -19,7 +19,7 @@
 #include "store/crypt/crypt_fixture.h"
 
 #define MS           UINT64_C(1000000)
-#define HOSTS_MAX    6
+#define HOSTS_MAX    7
 #define CORES_MAX    2
 #define TURN_NS      20000 /* duration of a turn on a healthy machine */
 #define WORKER_NS    (2 * MS)

@@ -5,10 +5,11 @@
 #include "lib/base/text.h"
 #include "service/repair/plan.h"
 
-#define REPAIR_ENTRY_MOVE    "move/"
-#define REPAIR_ENTRY_MOVED   "moved/"
-#define REPAIR_ENTRY_REQUEST "repair/balance" /* exists while a requested balancing is under way   \
-                                               */
+#define REPAIR_ENTRY_MOVE  "move/"
+#define REPAIR_ENTRY_MOVED "moved/"
+#define REPAIR_ENTRY_REQUEST                                                                       \
+    "repair/balance" /* exists while a requested balancing is under way                            \
+                      */
 
 enum repair_state {
     REPAIR_STARTED,

@@ -55,9 +55,11 @@ static const struct repair_replica *replica_on(const struct repair_partition *p,
 /* --- clusters --------------------------------------------------------------------------------- */
 
 /* Healthy nodes, of which only the first `used` have replicas. */
-static void world_init(struct world *w, int32_t node_count, int32_t used, size_t count, size_t factor)
+static void world_init(struct world *w, int32_t node_count, int32_t used, size_t count,
+                       size_t factor)
 {
-    *w = (struct world){.seed = w->seed, .random = w->seed, .node_count = node_count, .count = count};
+    *w = (struct world){
+        .seed = w->seed, .random = w->seed, .node_count = node_count, .count = count};
     arena_init(&w->arena, 0);
     arena_init(&w->plan_arena, 0);
     repair_settings_complete(&w->settings, true);
@@ -177,20 +179,21 @@ static void action_apply(struct world *w, const struct repair_action *action)
         p->leader = action->to;
 }
 
-/* Applies the due actions of one plan after another. Returns the number of actions. */
+/* Applies the due actions of one plan after another. Returns the number of replicas moved. */
 static size_t converge(struct world *w)
 {
-    size_t total = 0;
+    size_t total = 0, moved = 0;
     while (plan_make(w)->action_count > 0) {
         size_t before = total;
         for (size_t i = 0; i < w->plan.action_count; i++)
             if (w->plan.actions[i].is_due) {
                 action_apply(w, &w->plan.actions[i]);
                 total++;
+                moved += w->plan.actions[i].reason < REPAIR_PREFERRED;
             }
         ENSURE(w, total > before && total <= 10 * w->count);
     }
-    return total;
+    return moved;
 }
 
 /* --- the rules -------------------------------------------------------------------------------- */
@@ -294,7 +297,8 @@ static void test_random_plans_are_safe_and_converge(void **state)
         tally_init(&w, &tally);
         const struct repair_plan *plan = plan_make(&w);
         bool *has_action = arena_alloc_array(&w.plan_arena, w.count, sizeof(*has_action));
-        for (const struct repair_action *a = plan->actions; a < plan->actions + plan->action_count; a++) {
+        for (const struct repair_action *a = plan->actions; a < plan->actions + plan->action_count;
+             a++) {
             ENSURE(&w, !has_action[a->partition - plan->partitions]);
             ENSURE(&w, a == plan->actions || a[-1].reason <= a->reason);
             has_action[a->partition - plan->partitions] = true;
@@ -302,7 +306,8 @@ static void test_random_plans_are_safe_and_converge(void **state)
             seen[a->reason]++;
         }
         converge(&w);
-        for (const struct repair_partition *p = plan->partitions; p < plan->partitions + w.count; p++)
+        for (const struct repair_partition *p = plan->partitions; p < plan->partitions + w.count;
+             p++)
             for (size_t i = 0; i < p->replica_count && !p->is_stream; i++)
                 ENSURE(&w, !is_lost(&w, p->replicas[i].node) || p->blocked);
         world_deinit(&w);
@@ -332,7 +337,7 @@ static void test_a_new_node_takes_its_share_of_every_measure(void **state)
         w.partitions[i].size = dice(&w, 64 * MIB << dice(&w, 5));
         w.partitions[i].rate = dice(&w, 4) ? 0 : dice(&w, MIB);
     }
-    assert_in_range(converge(&w), 1, w.count * 3 / 4);
+    assert_in_range(converge(&w), 1, w.count * 3 / 5); /* no more moves than its share */
     for (enum repair_measure measure = 0; measure < REPAIR_MEASURE_COUNT; measure++)
         assert_even(&w, measure, 20);
     world_deinit(&w);
@@ -344,7 +349,8 @@ static void test_leaders_follow_the_bytes_written(void **state)
     world_init(&w, 3, 3, 90, 3);
     for (size_t i = 0; i < w.count; i++)
         w.partitions[i].rate = w.partitions[i].leader == 0 ? MIB : 0;
-    assert_int_equal(plan_make(&w)->action_count, w.plan.counts[REPAIR_LEADERS]);
+    plan_make(&w);
+    assert_int_equal(w.plan.action_count, w.plan.counts[REPAIR_LEADERS]);
     converge(&w);
     assert_even(&w, REPAIR_LED_RATE, 20);
     assert_even(&w, REPAIR_LED, 20);

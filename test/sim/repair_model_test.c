@@ -1,0 +1,418 @@
+// Five nodes repair and balance their cluster while machines and links fail.
+// SPDX-License-Identifier: Apache-2.0
+//
+// In each history one node is destroyed and another joins late. Nodes flap, and faults are aimed at
+// the meta leader and the target of a move in progress, so that a deposed meta leader and its
+// successor act at the same time. LEAT_SEED, LEAT_SEEDS and LEAT_TEST_LOG are those of
+// cluster_model_test.c.
+#define BROKERS 5
+
+#include "broker/query_names.h"
+#include "service/repair/state.h"
+#include "sim/cluster_model_faults.h"
+
+#define SEED_COUNT  3
+#define IDLE_TOPICS 6
+#define FACTOR      3
+#define NEW_NODE    5
+#define TROUBLE_MS  100000
+#define SETTLE_MS   240000
+#define QUIET_MS    20000
+#define CALM_MS     8000 /* between two aimed faults */
+#define NEVER       UINT64_MAX
+
+struct history {
+    struct trial trial;
+    struct repair *repairs[BROKERS + 1];
+    void (*on_grown)(struct controller *c);
+    struct model_partition known[PARTITIONS_MAX]; /* before the controller's last change */
+    unsigned committed[PARTITIONS_MAX];           /* the targets that the registry has named */
+    int32_t destroyed;
+    uint64_t changed_ns; /* when a partition last changed */
+    uint64_t calm_ns;    /* no fault is aimed before this time */
+    bool has_rivals;
+};
+
+struct totals {
+    uint64_t moves;
+    uint64_t aimed;
+    uint64_t rivalries; /* histories in which two nodes took themselves for the meta leader */
+    uint64_t acked;
+};
+
+static int count_of(unsigned set)
+{
+    return __builtin_popcount(set);
+}
+
+static bool is_registry(const struct model_partition *partition)
+{
+    return strcmp(partition->topic, BROKER_QUERY_NAMES_REGISTRY) == 0;
+}
+
+/* --- nodes ------------------------------------------------------------------------------------ */
+
+static struct history *history_of(struct node *node)
+{
+    return CONTAINER_OF(node->host.world, struct history, trial.world);
+}
+
+static void repair_begin(struct node *node)
+{
+    const struct repair_options options = {.reactor = node->host.reactor,
+                                           .cluster = node->cluster,
+                                           .node_id = node->id,
+                                           .settings = {.mode = REPAIR_MODE_BALANCE,
+                                                        .dead_ms = 4000,
+                                                        .settle_ms = 2000,
+                                                        .cooldown_ms = 10000,
+                                                        .interval_ms = 1000,
+                                                        .rate = 200000}};
+    ENSURE(node->host.world, repair_open(&options, &history_of(node)->repairs[node->id]) == ERR_OK);
+}
+
+static void repair_halt(struct node *node)
+{
+    repair_stop(history_of(node)->repairs[node->id]);
+}
+
+static void repair_end(struct node *node)
+{
+    repair_close(history_of(node)->repairs[node->id]);
+    history_of(node)->repairs[node->id] = NULL;
+}
+
+/* --- invariants ------------------------------------------------------------------------------- */
+
+/* Only the registry changes its number of replicas. */
+static void partition_check(struct history *h, int32_t at)
+{
+    const struct model_partition *now = &h->trial.controller.partitions[at], *old = &h->known[at];
+    struct world *world = &h->trial.world;
+    unsigned lost = old->in_sync & ~old->adding & ~now->members;
+    unsigned gained = now->in_sync & (old->adding | ~old->members);
+    if (now->partition_epoch != old->partition_epoch)
+        h->changed_ns = world->now_ns;
+    if (!old->topic || is_registry(now))
+        return;
+    ENSURE(world, count_of(lost) <= count_of(gained));
+    ENSURE(world, count_of(now->members & ~now->adding) == FACTOR);
+    ENSURE(world, (now->members & ~old->members & ~h->committed[at]) == 0);
+}
+
+static void changes_check(struct controller *c)
+{
+    struct history *h = CONTAINER_OF(c, struct history, trial.controller);
+    for (int32_t at = 0; at < c->partition_count; at++) {
+        partition_check(h, at);
+        h->known[at] = c->partitions[at];
+    }
+    h->on_grown(c);
+}
+
+/* --- faults ----------------------------------------------------------------------------------- */
+
+static void isolate(struct trial *t, const struct node *node, uint64_t until_ns)
+{
+    for (unsigned other = 1; other <= t->world.host_count; other++)
+        if (other != node->host.address) {
+            link_cut(t, node->host.address, other, until_ns);
+            link_cut(t, other, node->host.address, until_ns);
+        }
+}
+
+/* A node that is cut off or paused for longer than its session is replaced, and later sends what it
+ * had decided. */
+static void interrupt(struct trial *t, struct node *node)
+{
+    uint64_t until_ns = later_ns(t, 15000) + SESSION_MS * MS;
+    if (!is_up(node))
+        return;
+    switch (dice(&t->world, 5)) {
+    case 0:
+        isolate(t, node, until_ns);
+        break;
+    case 1:
+        link_cut(t, node->host.address, t->controller.host.address, until_ns);
+        break;
+    case 2:
+        node->host.next_turn_ns = until_ns;
+        break;
+    case 3:
+        node_kill(t, node, dice(&t->world, 2));
+        break;
+    default:
+        if (!node->is_leaving)
+            node_leave(node);
+    }
+}
+
+/* Notes what the node has committed. Returns the target of one of its moves, or 0. */
+static int32_t moves_look(struct history *h, const struct repair *repair)
+{
+    int32_t target = 0;
+    list_for_each (node, &repair->moves) {
+        const struct repair_entry *entry = &LIST_ENTRY(node, struct repair_move, node)->entry;
+        int32_t at = partition_find(&h->trial.controller, &entry->topic_id, entry->partition);
+        struct text key = {0};
+        if (entry->to < 0)
+            continue;
+        repair_entry_key(entry, REPAIR_STARTED, &key);
+        if (broker_registry_get(repair->registry, text_slice(&key)))
+            h->committed[at] |= 1u << entry->to;
+        text_deinit(&key);
+        target = entry->to;
+    }
+    return target;
+}
+
+static void nodes_look(struct history *h, struct totals *totals)
+{
+    struct trial *t = &h->trial;
+    unsigned leaders = 0;
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        node_look(t, &t->nodes[id]);
+        int32_t target = h->repairs[id] ? moves_look(h, h->repairs[id]) : 0;
+        leaders += h->repairs[id] && h->repairs[id]->term != 0;
+        if (!target || t->world.now_ns < h->calm_ns || dice(&t->world, 150) > 0)
+            continue;
+        h->calm_ns = t->world.now_ns + CALM_MS * MS;
+        totals->aimed++;
+        interrupt(t, &t->nodes[dice(&t->world, 3) ? id : target]);
+    }
+    h->has_rivals |= leaders > 1;
+}
+
+static void history_run(struct history *h, uint64_t until_ns, struct totals *totals)
+{
+    while (world_step(&h->trial.world, until_ns))
+        nodes_look(h, totals);
+}
+
+/* A machine is destroyed only while each of its partitions has another in-sync replica. */
+static void destroy_try(struct history *h)
+{
+    struct trial *t = &h->trial;
+    struct node *node = &t->nodes[1 + dice(&t->world, NEW_NODE - 1)];
+    for (int32_t at = 0; at < t->controller.partition_count; at++)
+        if (t->controller.partitions[at].in_sync != t->controller.partitions[at].members)
+            return;
+    if (!is_up(node))
+        return;
+    node_kill(t, node, true);
+    t->until_ns[node->id][FAULT_POWER] = NEVER;
+    h->destroyed = node->id;
+}
+
+static void trouble(struct history *h, struct totals *totals)
+{
+    struct trial *t = &h->trial;
+    uint64_t destroy_ns = later_ns(t, TROUBLE_MS / 3);
+    while (t->world.now_ns < TROUBLE_MS * MS) {
+        history_run(h, later_ns(t, 3000), totals);
+        faults_end(t, false);
+        if (!h->destroyed && t->world.now_ns >= destroy_ns)
+            destroy_try(h);
+        if (dice(&t->world, 15) == 0)
+            interrupt(t, &t->nodes[1 + dice(&t->world, BROKERS)]);
+        if (dice(&t->world, 10) == 0)
+            fault_on_net(t);
+    }
+    h->calm_ns = NEVER;
+    faults_end(t, true);
+    if (h->destroyed)
+        t->until_ns[h->destroyed][FAULT_POWER] = NEVER;
+}
+
+/* --- the end ---------------------------------------------------------------------------------- */
+
+static bool has_converged(const struct history *h)
+{
+    const struct controller *c = &h->trial.controller;
+    int counts[BROKERS + 1] = {0}, low = INT32_MAX, high = 0;
+    for (const struct model_partition *p = c->partitions; p < c->partitions + c->partition_count;
+         p++) {
+        if (p->in_sync != p->members || p->adding || p->removing)
+            return false;
+        for (int32_t id = 1; id <= BROKERS; id++)
+            counts[id] += (p->members >> id) & 1;
+    }
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        if (id == h->destroyed)
+            continue;
+        if (!h->repairs[id] || !list_empty(&h->repairs[id]->moves) ||
+            broker_registry_after(h->repairs[id]->registry, SLICE_LITERAL(REPAIR_ENTRY_MOVE),
+                                  SLICE_NULL) ||
+            repair_throttle_has_rate(repair_image(h->repairs[id])))
+            return false;
+        low = MIN(low, counts[id]);
+        high = MAX(high, counts[id]);
+    }
+    return high - low <= 1 && clients_are_done(&h->trial.clients);
+}
+
+static void partitions_print(const struct controller *c)
+{
+    for (const struct model_partition *p = c->partitions; p < c->partitions + c->partition_count;
+         p++)
+        printf("%s %d: leader=%d members=%x in_sync=%x adding=%x removing=%x\n", p->topic, p->index,
+               p->leader, p->members, p->in_sync, p->adding, p->removing);
+}
+
+static void converge(struct history *h, struct totals *totals)
+{
+    struct trial *t = &h->trial;
+    uint64_t until_ns = t->world.now_ns + SETTLE_MS * MS;
+    t->clients.is_over = true;
+    do {
+        history_run(h, t->world.now_ns + QUIET_MS * MS, totals);
+        if (t->world.now_ns > until_ns)
+            partitions_print(&t->controller);
+        ENSURE(&t->world, t->world.now_ns <= until_ns);
+    } while (t->world.now_ns - h->changed_ns < QUIET_MS * MS || !has_converged(h));
+}
+
+struct reading {
+    struct clients *clients;
+    int32_t partition;
+    int64_t count;
+};
+
+static void record_check(void *arg, int64_t offset, uint64_t record)
+{
+    struct reading *reading = arg;
+    ENSURE(reading->clients->host.world, offset == reading->count++);
+    record_known(reading->clients, reading->partition, offset, record);
+}
+
+static void read_done(struct store_read *read)
+{
+}
+
+/* The replica must have every acknowledged record at its offset. */
+static void replica_check(struct trial *t, const struct node *node, int32_t partition)
+{
+    struct store_log *log = replica_of(node, partition)->log;
+    struct reading reading = {&t->clients, partition, 0};
+    struct text bytes = {0};
+    for (int64_t offset = 0; offset < store_log_durable(log);) {
+        struct store_read read = {.offset = offset,
+                                  .offset_limit = store_log_durable(log),
+                                  .size_max = 1 << 20,
+                                  .want_one = true,
+                                  .want_memory = true,
+                                  .result = ERR_AGAIN,
+                                  .done = read_done};
+        enum err err = store_log_read(log, &read);
+        for (; err == ERR_AGAIN; err = read.result)
+            run(t, t->world.now_ns + MS);
+        ENSURE(&t->world, err == ERR_OK && read.offset_next > offset);
+        for (unsigned i = 0; i < read.chunk_count; i++)
+            text_add(&bytes, buf_range_slice(read.chunks[i].bytes));
+        offset = read.offset_next;
+        store_read_release(&read);
+    }
+    (void)records_walk(&t->world, text_slice(&bytes), 0, record_check, &reading);
+    ENSURE(&t->world, reading.count > t->clients.logs[partition].acked);
+    text_deinit(&bytes);
+}
+
+/* --- histories -------------------------------------------------------------------------------- */
+
+static int64_t start_of(void *arg, int32_t partition)
+{
+    return 0;
+}
+
+static void idle_topics_create(struct controller *c)
+{
+    struct arena arena;
+    arena_init(&arena, 0);
+    for (int32_t i = 0; i < IDLE_TOPICS; i++) {
+        char name[] = {'i', 'd', 'l', 'e', (char)('0' + i), 0};
+        int32_t ids[FACTOR] = {1 + i % 4, 1 + (i + 1) % 4, 1 + (i + 2) % 4};
+        struct kafka_create_topics_request_assignment assignment = {0, ids, FACTOR};
+        struct kafka_create_topics_request_topic topic = {
+            .name = slice_text(name), .assignments = &assignment, .assignments_count = 1};
+        struct kafka_create_topics_response response;
+        on_create_topics(c,
+                         &(struct kafka_create_topics_request){.topics = &topic, .topics_count = 1},
+                         &response, &arena);
+        ENSURE(c->host.world, response.topics->error_code == 0);
+    }
+    config_add(c, CLUSTER_RESOURCE_TOPIC, SLICE_LITERAL(TOPIC_NAME),
+               SLICE_LITERAL("follower.replication.throttled.replicas"), SLICE_LITERAL("*"));
+    records_write(c);
+    arena_deinit(&arena);
+}
+
+static struct history *history_new(uint64_t seed)
+{
+    struct history *h = calloc(1, sizeof(*h));
+    struct trial *t = &h->trial;
+    world_init(&t->world, seed);
+    controller_open(&t->controller, &t->world);
+    h->on_grown = t->controller.on_grown;
+    t->controller.on_grown = changes_check;
+    for (int32_t id = 1; id <= BROKERS; id++) {
+        struct node *node = &t->nodes[id];
+        node_init(node, &t->world, id, &t->controller.host);
+        os_fake_capacity_set(node->host.fake, DISK_BYTES);
+        node->on_start = repair_begin;
+        node->on_stop = repair_halt;
+        node->on_close = repair_end;
+        t->clients.nodes[id] = &node->host;
+    }
+    t->until_ns[NEW_NODE][FAULT_POWER] = later_ns(t, TROUBLE_MS / 2) + BEGIN_MS * MS;
+    t->clients.start_of = start_of;
+    clients_open(&t->clients, &t->world, &t->controller);
+    return h;
+}
+
+static void seed_run(uint64_t seed, struct totals *totals)
+{
+    struct history *h = history_new(seed);
+    struct trial *t = &h->trial;
+    h->calm_ns = t->world.now_ns + BEGIN_MS * MS;
+    history_run(h, h->calm_ns, totals);
+    idle_topics_create(&t->controller);
+    trouble(h, totals);
+    converge(h, totals);
+    for (int32_t at = 0; at < t->controller.partition_count; at++)
+        totals->moves += (uint64_t)count_of(h->committed[at]);
+    for (int32_t partition = 0; partition < PARTITIONS; partition++)
+        for (int32_t id = 1; id <= BROKERS; id++)
+            if (t->controller.partitions[partition].members & 1u << id)
+                replica_check(t, &t->nodes[id], partition);
+    totals->rivalries += h->has_rivals;
+    totals->acked += t->clients.acked_count;
+    clients_close(&t->clients);
+    for (int32_t id = 1; id <= BROKERS; id++)
+        if (is_up(&t->nodes[id]))
+            node_close(&t->nodes[id]);
+    controller_close(&t->controller);
+    world_deinit(&t->world);
+    free(h);
+}
+
+static void random_histories(void **state)
+{
+    uint64_t first = number_of("LEAT_SEED", 1);
+    uint64_t count = number_of("LEAT_SEEDS", getenv("LEAT_SEED") ? 1 : SEED_COUNT);
+    struct totals totals = {0};
+    for (uint64_t seed = first; seed < first + count; seed++)
+        seed_run(seed, &totals);
+    print_message("%llu histories: %llu targets, %llu aimed faults, %llu with rival meta leaders, "
+                  "%llu records acknowledged\n",
+                  (unsigned long long)count, (unsigned long long)totals.moves,
+                  (unsigned long long)totals.aimed, (unsigned long long)totals.rivalries,
+                  (unsigned long long)totals.acked);
+    assert_true(totals.moves >= 3 * count && totals.acked > 200 * count);
+    assert_true(count < SEED_COUNT || (totals.aimed >= count && totals.rivalries > 0));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_histories)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
