@@ -24,6 +24,9 @@ const char *broker_cluster_account_error(const struct core *core);
 bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
                                struct store_log_config *out);
 
+/* Implements cluster_options.node_setting, for the settings of ignored_config.def. */
+const char *broker_cluster_node_setting(void *arg, const char *name);
+
 /* Like broker_topic_listen(), for cluster topics. The listener is also called when this node gains
  * or loses leadership of a partition. It is never called without a cluster. */
 void broker_cluster_listen(struct core *core, struct broker_topic_listener *listener);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/cluster.h"
+#include "broker/ignored_config.h"
 #include "broker/leader_state.h"
 #include "broker/mask.h"
 #include "cluster/metadata/image.h"
@@ -198,4 +199,10 @@ bool broker_cluster_log_config(void *arg, const struct cluster_image *image, str
     *out = settings->log;
     broker_topic_config_unref(settings);
     return true;
+}
+
+const char *broker_cluster_node_setting(void *arg, const char *name)
+{
+    const struct broker *broker = arg;
+    return broker_ignored_config_value(broker->cores[0].settings->node_idle, name);
 }

@@ -42,7 +42,8 @@ static void append_finish(struct cluster_append *append, enum err err)
     struct core *core = append->cluster->core;
     append->err = err;
     append->message.run = append_return;
-    core_send(core, core_id(core), &append->message);
+    if (!append->cluster->is_closed)
+        core_send(core, core_id(core), &append->message);
 }
 
 static void append_fail(struct list *node)

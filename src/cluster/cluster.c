@@ -555,6 +555,8 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     cluster_load_start(&cluster->sampler, cluster->core, options->replicas);
     cluster_throttle_all_init(&cluster->throttles, cluster->core, options->replicas,
                               options->node_id);
+    cluster->throttles.node_setting = options->node_setting;
+    cluster->throttles.node_setting_arg = options->log_config_arg;
     cluster_producer_ids_init(&cluster->producer_ids);
     cluster_quorum_init(&cluster->quorum, options->controllers, options->controller_count);
     cluster->quorum.secure =
@@ -623,6 +625,7 @@ void cluster_close(struct cluster *cluster)
 {
     if (!cluster)
         return;
+    cluster->is_closed = true;
     parts_close(cluster);
     core_task_cancel(&cluster->leaving);
     security_tls_unref(cluster->options.take_controller_tls);

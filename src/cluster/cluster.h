@@ -62,6 +62,9 @@ struct cluster_options {
      * defaults, the configuration file. Runs on core 0. Returns false if out of memory. */
     bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,
                        struct store_log_config *out);
+    /* Returns a dynamic setting of this broker alone, which is stored on the node, or NULL. Runs on
+     * core 0, with log_config_arg. May be NULL. */
+    const char *(*node_setting)(void *arg, const char *name);
     void *log_config_arg;
     int32_t in_sync_min;   /* min.insync.replicas from the configuration file; 0 if unset */
     uint64_t lag_ms;       /* replica.lag.time.max.ms */

@@ -38,7 +38,8 @@ static void read_finish(struct cluster_read *read, enum err err)
     struct core *core = read->cluster->core;
     read->err = err;
     read->message.run = read_return;
-    core_send(core, core_id(core), &read->message);
+    if (!read->cluster->is_closed)
+        core_send(core, core_id(core), &read->message);
 }
 
 static void read_fail(struct list *node)

@@ -63,6 +63,7 @@ struct cluster {
     bool is_unconfirmed;   /* no controller has accepted the configured cluster id yet */
     bool is_cordon_logged; /* the warning that the controllers ignore the cordon was logged */
     bool is_leaving;
+    bool is_closed;   /* the reactor has stopped, so reads and appends get no result */
     bool has_stopped; /* the observer has stopped reading the metadata */
     bool lacks_acls;  /* the cluster's newest ACLs have not been applied */
     bool has_failed;  /* a log that this node led has failed */

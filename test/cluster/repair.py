@@ -26,7 +26,7 @@ leat.repair.interval.ms=50
 leat.repair.disk.max.percent=100
 leat.audit.log=true
 """
-LOGINS = "authorization { users: [%s] }" % ", ".join(
+LOGINS = "kafka { anonymous: true }\nauthorization { users: [%s] }" % ", ".join(
     f"{{ user: {name}, password: secret }}" for name in ("admin", "viewer", "eve"))
 ACLS = """authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS;User:admin
@@ -84,7 +84,9 @@ class RepairCase(unittest.TestCase):
         trio.until(lambda: read() == self.written[index])
 
     def configure(self, kind, name, values):
-        (answer,) = ask(self.cluster.running()[0], "IncrementalAlterConfigs", resources=[
+        """Like Kafka's tools, it sends the settings of one broker to that broker."""
+        node = self.cluster[int(name)] if name.isdigit() else self.cluster.running()[0]
+        (answer,) = ask(node, "IncrementalAlterConfigs", resources=[
             {"resource_type": kind, "resource_name": name, "configs": [
                 {"name": key, "config_operation": int(value is None), "value": value}
                 for key, value in values.items()]}])["responses"]
@@ -131,9 +133,9 @@ class RepairTest(RepairCase):
                                for each in cluster.partitions().values()))
         node = cluster.running()[0]
         self.until(lambda: self.actions(node).count(("dead", "done", None)) == 6)
-        self.until(lambda: 6 == sum(
+        self.until(lambda: sum(
             (each["topic"], each["reason"], each["state"], each["from"]) ==
-            ("t", "dead", "done", lost.id) for each in self.audit()))
+            ("t", "dead", "done", lost.id) for each in self.audit()) == 6)
 
         new = cluster.add()
         self.wait_for_registry()
@@ -190,8 +192,7 @@ class RepairTest(RepairCase):
         self.until(lambda: ("dead", "cancelled", "the node has returned")
                    in self.actions(cluster[3]))
         self.assertEqual(cluster.partition("t").replicas, [1, 2, 3])
-        self.until(lambda: self.throttles() == {"follower.replication.throttled.replicas": "7:7",
-                                                "follower.replication.throttled.rate": "1"})
+        self.until(lambda: self.throttles() == {"follower.replication.throttled.replicas": "7:7"})
 
     def test_rights(self):
         cluster = self.start(1, ACLS, config=LOGINS)

@@ -295,6 +295,7 @@ async function cluster() {
   await row(/^7 127\.0\.0\.1:\d+ r7 \d+ \d+ active/).waitFor()
   await row(new RegExp(`^${partition} .*out of sync leader`)).waitFor()
   await see('0 of 1 new replica in sync')
+  await see('Repair only advises')
   await look('cluster')
   await act(`Cancel the move of ${partition}…`, {}, 'Cancel the move')
   await act(`Move ${partition}…`, { Nodes: '1, 7' }, 'Move')

@@ -9,6 +9,8 @@ export type Pulse = {
   diskFree: number
   diskSize: number
   isFull: boolean
+  /** The forecast of the time until the disk is full; 0 if there is none. */
+  fullInMs: number
   kafka: number
   nats: number
   /** Mean journal commit latency in ms since the last poll; null if nothing was written. */
@@ -28,7 +30,7 @@ const COMMIT = 'leat_journal_commit_seconds'
 type Metric = { name: string; labels: string; value: number }
 const METRICS = `(select name, labels, value from sys.metrics
   where name like '${COMMIT}%' or name in ('leat_bytes_sent_total', 'leat_disk_free_bytes',
-    'leat_disk_bytes', 'leat_disk_full')
+    'leat_disk_bytes', 'leat_disk_full', 'leat_disk_full_in_seconds')
   union all select 'connections', protocol, count(*) from sys.connections group by protocol)`
 let before: { sum: number; count: number; buckets: [number, number][] } | null = null
 
@@ -75,6 +77,7 @@ export const pulse = new Live(async (): Promise<Pulse> => {
     diskFree: one('leat_disk_free_bytes'),
     diskSize: one('leat_disk_bytes'),
     isFull: one('leat_disk_full') > 0,
+    fullInMs: 1000 * one('leat_disk_full_in_seconds'),
     kafka,
     nats,
     commit,

@@ -79,15 +79,28 @@ static bool creation_plan(struct broker_registry_request *request,
     return request->admin.replica_count > 0;
 }
 
-/* min.insync.replicas follows the number of replicas only when no reassignment is in progress. */
+static bool are_live(const struct cluster_query_nodes *nodes, const int32_t *ids, size_t count)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++)
+        for (size_t n = 0; n < nodes->live_count; n++)
+            found += nodes->ids[n] == ids[i];
+    return found == count;
+}
+
+/* min.insync.replicas follows the number of replicas only when no reassignment is in progress. An
+ * extension to a node that has failed meanwhile is cancelled, because it might never complete. */
 static bool change_plan(struct broker_registry_request *request,
                         const struct cluster_query_nodes *nodes, const struct cluster_image *image,
                         struct arena *arena)
 {
     struct kafka_partition_record partition;
     if (!cluster_image_partition(image, &request->registry->topic->id, 0, arena, &partition) ||
-        partition.adding_replicas_count + partition.removing_replicas_count > 0)
+        partition.removing_replicas_count > 0)
         return false;
+    request->admin.kind = CLUSTER_ADMIN_CANCEL;
+    if (partition.adding_replicas_count > 0)
+        return !are_live(nodes, partition.adding_replicas, partition.adding_replicas_count);
     size_t count = partition.replicas_count, majority = count / 2 + 1;
     if ((size_t)cluster_leaders_in_sync_min(image, request->admin.topic, 0) != majority &&
         partition.isr_count >= majority) {

@@ -84,10 +84,17 @@ struct slice cluster_throttle_setting(const struct cluster_entry *first, const c
     return value;
 }
 
-static uint64_t rate_of(const struct cluster_image *image, const char *name)
+/* A broker's own setting is stored on the node if a client has sent it there, and otherwise in the
+ * metadata. */
+static uint64_t rate_of(const struct cluster_throttles *throttles,
+                        const struct cluster_image *image, const char *name)
 {
-    struct slice value = cluster_throttle_setting(cluster_image_default_first(image, true), name);
+    struct slice value = SLICE_NULL;
     uint64_t rate;
+    if (throttles->node_setting)
+        value = slice_text(throttles->node_setting(throttles->node_setting_arg, name));
+    if (!value.data)
+        value = cluster_throttle_setting(cluster_image_default_first(image, true), name);
     if (!value.data)
         value = cluster_throttle_setting(cluster_image_default_first(image, false), name);
     if (!text_parse_u64(field_take(&value, ','), &rate) || rate >= INT64_MAX)
@@ -151,9 +158,9 @@ void cluster_throttle_all_update(struct cluster_throttles *throttles,
 {
     uint64_t now_ns = core_now_ns(throttles->core);
     cluster_throttle_rate_set(&throttles->leader, now_ns,
-                              rate_of(image, CLUSTER_THROTTLE_LEADER_RATE));
+                              rate_of(throttles, image, CLUSTER_THROTTLE_LEADER_RATE));
     cluster_throttle_rate_set(&throttles->follower, now_ns,
-                              rate_of(image, CLUSTER_THROTTLE_FOLLOWER_RATE));
+                              rate_of(throttles, image, CLUSTER_THROTTLE_FOLLOWER_RATE));
     role_update(throttles, image, dirty, true);
     role_update(throttles, image, dirty, false);
 }

@@ -43,6 +43,8 @@ struct cluster_throttles {
     struct core *core;
     struct cluster_replicas *replicas;
     int32_t node_id;
+    const char *(*node_setting)(void *arg, const char *name); /* see cluster_options */
+    void *node_setting_arg;
 };
 
 void cluster_throttle_all_init(struct cluster_throttles *throttles, struct core *core,

@@ -8,7 +8,7 @@
 #define REPAIR_ENTRY_MOVE  "move/"
 #define REPAIR_ENTRY_MOVED "moved/"
 #define REPAIR_ENTRY_REQUEST                                                                       \
-    "repair/balance" /* exists while a requested balancing is under way                            \
+    "repair/balance" /* exists during a requested balancing                                        \
                       */
 
 enum repair_state {
@@ -32,7 +32,7 @@ struct repair_entry {
     int64_t size;
     int64_t rate;
     bool is_throttled;
-    struct slice user; /* who has asked for the action; may be null */
+    struct slice user; /* the user who requested the action; may be null */
     enum repair_state state;
     struct slice why; /* the cause of a cancellation or failure */
     int64_t time_ms;  /* when it entered its state */
@@ -44,8 +44,8 @@ static inline bool repair_entry_is_election(const struct repair_entry *entry)
 }
 
 const char *repair_entry_state_name(enum repair_state state);
-/* Appends the key for the entry's state. A partition has one action in progress. Of those that have
- * ended, it keeps the last move and the last election. */
+/* Appends the key for the entry's state. A partition has one action in progress. Of the ended
+ * actions, it keeps the last move and the last election. */
 void repair_entry_key(const struct repair_entry *entry, enum repair_state state, struct text *out);
 /* Appends the members of the value to an open JSON object. */
 struct json_writer;

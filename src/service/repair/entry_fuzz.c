@@ -1,4 +1,4 @@
-// Parses any text as an action. What parses must survive writing, and must keep its replica count.
+// Parses any text as an action. A valid one must survive writing, and keep its replica count.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/json/json.h"
 #include "service/repair/entry.h"

@@ -177,7 +177,7 @@ static bool has_replicas(const struct kafka_partition_record *partition, const i
                          size_t count, size_t more)
 {
     for (size_t i = 0; i < count; i++)
-        if (!repair_contains(partition->replicas, partition->replicas_count, ids[i]))
+        if (!repair_state_contains(partition->replicas, partition->replicas_count, ids[i]))
             return false;
     return partition->replicas_count == count + more;
 }
@@ -237,7 +237,7 @@ static void started_step(struct repair_move *move, const struct cluster_image *i
     } else if (stage == STAGE_AFTER) {
         if (!repair_entry_is_election(entry) || partition->leader == entry->to)
             outcome_set(move, REPAIR_DONE, "");
-        else if (!repair_contains(partition->isr, partition->isr_count, entry->to))
+        else if (!repair_state_contains(partition->isr, partition->isr_count, entry->to))
             outcome_set(move, REPAIR_CANCELLED, "the target is no longer in sync");
         else if (!move->is_elected)
             request_send(move, image, CLUSTER_ADMIN_ELECT);

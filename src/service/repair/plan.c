@@ -12,6 +12,7 @@
 #define MARGIN_PERCENT        5 /* of its disk that a target keeps free, unless it repairs */
 #define PASSES                3
 #define CLASSES               64
+#define HEAVY_CLASSES         5
 #define REGISTRY_REPLICAS_MIN 3
 
 /* A mean counts as at least this, so that differences between idle nodes move nothing. */
@@ -21,8 +22,9 @@ struct planner {
     struct repair_plan *plan;
     struct repair_node *nodes;
     int32_t node_count;
-    struct repair_partition **order; /* the heaviest first */
+    struct repair_partition **order; /* in which the partitions are considered */
     double means[REPAIR_MEASURE_COUNT];
+    bool is_strict;   /* balancing moves only from above the mean to below it */
     bool is_copying;  /* replicas are moving, or are planned to */
     bool is_waiting;  /* a balancing action is not due, so no later one is */
     size_t elections; /* that are due */
@@ -111,14 +113,19 @@ static void loads_count(struct planner *planner)
         planner->means[m] = MAX(planner->means[m] / MAX(serving, 1), floors[m]);
 }
 
+/* Partitions that weigh much on a node come first, by the binary logarithm of their weight. The
+ * others are shuffled, so that a new node gains all measures and all topics at the same pace. */
 static size_t class_of(const struct planner *planner, const struct repair_partition *p)
 {
-    double share = (double)p->size / planner->means[REPAIR_BYTES] +
-                   (double)p->rate / planner->means[REPAIR_RATE];
-    return share > 0 ? (size_t)MIN(MAX(16 - ilogb(share), 0), CLASSES - 1) : CLASSES - 1;
+    double share = MAX((double)p->size / planner->means[REPAIR_BYTES],
+                       (double)p->rate / planner->means[REPAIR_RATE]);
+    uint64_t hash = (be64_get(p->topic_id.bytes) + (uint64_t)p->index) * 0x9e3779b97f4a7c15u;
+    if (share >= 1.0 / (1 << (HEAVY_CLASSES - 1)))
+        return (size_t)MAX(-ilogb(share), 0);
+    return HEAVY_CLASSES + (size_t)(hash >> 32) % (CLASSES - HEAVY_CLASSES);
 }
 
-/* A counting sort by the binary logarithm of the weight. */
+/* A counting sort by class. */
 static void order_fill(struct planner *planner)
 {
     const struct repair_plan *plan = planner->plan;
@@ -138,13 +145,17 @@ static bool gain_set(const struct planner *planner, const struct repair_partitio
 {
     double threshold = (double)planner->plan->settings.imbalance_percent / 100;
     enum repair_measure end = is_election ? REPAIR_MEASURE_COUNT : REPAIR_LED;
+    const struct repair_node *from = &planner->nodes[choice->from],
+                             *to = &planner->nodes[choice->to];
     bool is_needed = false;
     for (enum repair_measure m = is_election ? REPAIR_LED : REPAIR_REPLICAS; m < end; m++) {
         int64_t weight = weight_of(p, m);
-        int64_t gap = planner->nodes[choice->from].after[m] - planner->nodes[choice->to].after[m];
+        int64_t gap = from->after[m] - to->after[m];
         double mean = planner->means[m];
         choice->gain += (double)weight / mean * (double)(gap - weight) / mean;
-        is_needed |= weight > 0 && gap > weight && (double)gap > threshold * mean;
+        bool crosses = (double)from->after[m] > mean && (double)to->after[m] < mean;
+        is_needed |= weight > 0 && gap > weight && (double)gap > threshold * mean &&
+                     (crosses || !planner->is_strict);
     }
     return is_needed && choice->gain > 0;
 }
@@ -184,7 +195,7 @@ static bool accepts(const struct planner *planner, const struct repair_partition
            !is_above(node, node->incoming + p->size, percent);
 }
 
-/* Counts the replicas in the rack of a node, except the one on `from` and those that must go. */
+/* Counts the replicas in the rack of a node, except on `from` and on dead or leaving nodes. */
 static int rack_count(const struct planner *planner, const struct repair_partition *p, int32_t node,
                       int32_t from)
 {
@@ -471,8 +482,10 @@ bool repair_plan_make(struct repair_plan *plan, struct arena *arena)
     if (may_balance && has_racks(&planner))
         moves_plan(&planner, REPAIR_RACK);
     moves_plan(&planner, REPAIR_DISK);
-    for (int pass = 0; may_balance && pass < PASSES; pass++)
+    for (int pass = 0; may_balance && pass < PASSES; pass++) {
+        planner.is_strict = pass < PASSES - 1;
         moves_plan(&planner, REPAIR_BALANCE);
+    }
     for (size_t i = 0; wants(&planner, REPAIR_PREFERRED) && i < count; i++)
         preferred_elect(&planner, planner.order[i]);
     for (size_t i = 0; may_balance && wants(&planner, REPAIR_LEADERS) && i < PASSES * count; i++)

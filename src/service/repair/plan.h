@@ -24,7 +24,7 @@ enum repair_reason {
     REPAIR_REASON_COUNT
 };
 
-/* What a node carries. Rates are bytes written per second. */
+/* The measures of a node's load. Rates are bytes written per second. */
 enum repair_measure {
     REPAIR_REPLICAS,
     REPAIR_BYTES,

@@ -71,6 +71,7 @@ static void world_init(struct world *w, int32_t node_count, int32_t used, size_t
         size_t wanted = factor ? factor : (size_t)(1 + dice(w, MIN(used, REPLICAS_MAX)));
         p->replicas = arena_alloc_array(&w->arena, wanted, sizeof(*p->replicas));
         p->avoided = REPAIR_NONE;
+        p->index = (int32_t)(p - w->partitions);
         while (p->replica_count < wanted) {
             int32_t node = (int32_t)dice(w, used);
             if (!replica_on(p, node))
@@ -198,7 +199,7 @@ static size_t converge(struct world *w)
 
 /* --- the rules -------------------------------------------------------------------------------- */
 
-struct tally {
+struct totals {
     int64_t moves[NODES_MAX];
     int64_t incoming[NODES_MAX];
     int64_t reserved[NODES_MAX];
@@ -223,9 +224,9 @@ static int rack_mates(const struct world *w, const struct repair_action *action,
     return count;
 }
 
-static void tally_init(const struct world *w, struct tally *t)
+static void totals_init(const struct world *w, struct totals *t)
 {
-    *t = (struct tally){0};
+    *t = (struct totals){0};
     for (int32_t n = 0; n < w->node_count; n++) {
         bool has_replicas = false, is_serving = !w->nodes[n].is_fenced && !w->nodes[n].is_leaving;
         for (const struct repair_partition *p = w->partitions; p < w->partitions + w->count; p++) {
@@ -238,7 +239,7 @@ static void tally_init(const struct world *w, struct tally *t)
     }
 }
 
-static void move_check(const struct world *w, const struct repair_action *action, struct tally *t)
+static void move_check(const struct world *w, const struct repair_action *action, struct totals *t)
 {
     const struct repair_partition *p = action->partition;
     const struct repair_node *from = &w->nodes[action->from], *to = &w->nodes[action->to];
@@ -261,7 +262,8 @@ static void move_check(const struct world *w, const struct repair_action *action
     ENSURE(w, action->reason < REPAIR_DISK || !p->keeps_replicas);
 }
 
-static void action_check(const struct world *w, const struct repair_action *action, struct tally *t)
+static void action_check(const struct world *w, const struct repair_action *action,
+                         struct totals *t)
 {
     const struct repair_partition *p = action->partition;
     const struct repair_node *to = &w->nodes[action->to];
@@ -292,9 +294,9 @@ static void test_random_plans_are_safe_and_converge(void **state)
     size_t seen[REPAIR_REASON_COUNT] = {0};
     for (uint64_t seed = first; seed < first + count; seed++) {
         struct world w;
-        struct tally tally;
+        struct totals totals;
         world_random(&w, seed);
-        tally_init(&w, &tally);
+        totals_init(&w, &totals);
         const struct repair_plan *plan = plan_make(&w);
         bool *has_action = arena_alloc_array(&w.plan_arena, w.count, sizeof(*has_action));
         for (const struct repair_action *a = plan->actions; a < plan->actions + plan->action_count;
@@ -302,7 +304,7 @@ static void test_random_plans_are_safe_and_converge(void **state)
             ENSURE(&w, !has_action[a->partition - plan->partitions]);
             ENSURE(&w, a == plan->actions || a[-1].reason <= a->reason);
             has_action[a->partition - plan->partitions] = true;
-            action_check(&w, a, &tally);
+            action_check(&w, a, &totals);
             seen[a->reason]++;
         }
         converge(&w);

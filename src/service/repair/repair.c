@@ -71,7 +71,7 @@ int64_t repair_node_state(struct repair *repair, int32_t id, bool *out_is_fenced
     }
     if (watch->is_fenced != is_fenced || watch->epoch != present.epoch)
         *watch = present;
-    uint64_t since_ns = MAX(watch->since_ns, is_fenced ? repair->term_ns : 0);
+    uint64_t since_ns = MAX(watch->since_ns, is_fenced ? repair->leading_ns : 0);
     return (int64_t)((now_ns - since_ns) / REPAIR_NS_PER_MS);
 }
 
@@ -188,7 +188,7 @@ static void blocked_report(struct repair *repair, const struct repair_plan *plan
              p->blocked);
 }
 
-/* A plan is dropped if the term, the mode or the request has changed while it was made. */
+/* A plan is dropped if the term, the mode or the request has changed during the round. */
 static void round_done(struct repair_round *round)
 {
     struct repair *repair = round->repair;
@@ -233,11 +233,14 @@ static void moves_forget(struct repair *repair)
 static void term_update(struct repair *repair)
 {
     uint64_t term = broker_registry_term(repair->registry);
+    if (broker_registry_leader(repair->registry) != repair->options.node_id)
+        repair->leading_ns = 0;
+    else if (repair->leading_ns == 0)
+        repair->leading_ns = core_now_ns(repair->core);
     if (term == repair->term)
         return;
     moves_forget(repair);
     repair->term = term;
-    repair->term_ns = term ? core_now_ns(repair->core) : 0;
     repair->is_changed = true;
     if (term && !repair_move_adopt(repair)) {
         moves_forget(repair);

@@ -11,7 +11,7 @@
 
 #define REPAIR_NS_PER_MS UINT64_C(1000000)
 
-/* What this node has observed of a broker. */
+/* The state of a broker as this node has observed it. */
 struct repair_watch {
     bool is_fenced; /* or shutting down, or not registered */
     int64_t epoch;
@@ -30,7 +30,7 @@ struct repair_round {
     bool lacks_reports;           /* a live broker has not responded */
     uint64_t term;                /* at the start */
     struct slice user;            /* of the requested balancing, or null */
-    struct repair_entry *entries; /* the actions in progress, and then those that have ended */
+    struct repair_entry *entries; /* the actions in progress, and then the ended ones */
     size_t entry_count;
     struct map topics; /* by name: the topic's first partition in the plan */
     size_t pending;    /* reports */
@@ -83,9 +83,9 @@ struct repair {
     struct core *core;
     struct broker_registry *registry;
     struct core_timer timer;
-    struct map watches; /* by node id */
-    uint64_t term;      /* 0 unless this node is the meta leader */
-    uint64_t term_ns;   /* when the term began */
+    struct map watches;  /* by node id */
+    uint64_t term;       /* 0 unless this node is the meta leader */
+    uint64_t leading_ns; /* since when it leads the registry, over several terms; or 0 */
     struct list moves;
     struct repair_rate rate;
     struct repair_round *round; /* the executor's, while it runs */
@@ -105,7 +105,7 @@ struct repair {
     bool is_stopping;
 };
 
-static inline bool repair_contains(const int32_t *ids, size_t count, int32_t id)
+static inline bool repair_state_contains(const int32_t *ids, size_t count, int32_t id)
 {
     for (size_t i = 0; i < count; i++)
         if (ids[i] == id)
@@ -117,7 +117,7 @@ static inline bool repair_contains(const int32_t *ids, size_t count, int32_t id)
 /* Returns NULL unless the metadata is current and the registry is loaded. */
 const struct cluster_image *repair_image(const struct repair *repair);
 /* Returns how long the node has been in its present state. A node that is not registered is fenced.
- * A meta leader counts the time of a fenced node from the start of its term. */
+ * A meta leader counts the time of a fenced node from when it became the leader. */
 int64_t repair_node_state(struct repair *repair, int32_t id, bool *out_is_fenced);
 /* Returns the set of reasons for which a mode acts. */
 unsigned repair_reasons(enum repair_mode mode, bool is_requested);

@@ -156,10 +156,10 @@ static void partition_add(struct view *view, struct slice topic,
         int32_t id = record->replicas[i];
         struct repair_replica *replica = &p->replicas[p->replica_count++];
         replica->node = node_get(view, id);
-        replica->is_in_sync = repair_contains(record->isr, record->isr_count, id);
-        if (repair_contains(record->adding_replicas, record->adding_replicas_count, id))
+        replica->is_in_sync = repair_state_contains(record->isr, record->isr_count, id);
+        if (repair_state_contains(record->adding_replicas, record->adding_replicas_count, id))
             replica->role = REPAIR_ADDING;
-        if (repair_contains(record->removing_replicas, record->removing_replicas_count, id))
+        if (repair_state_contains(record->removing_replicas, record->removing_replicas_count, id))
             replica->role = REPAIR_REMOVING;
         view->round->has_failed |= replica->node == REPAIR_NONE;
     }

@@ -10,6 +10,7 @@ import { Failed, Find, say, Waiting } from '../parts'
 import { link, place } from '../route'
 import { type Column, Loaded, PageHead, Section, Table } from '../table'
 import { compareNames, count, known, plural, size } from '../words'
+import { Repair } from './repair'
 
 type Partition = {
   topic: string
@@ -217,6 +218,7 @@ export function Cluster() {
               ]}
             />
           </Section>
+          <Repair />
           <Moves partitions={partitions} />
           <Replicas nodes={[...ids].sort((a, b) => a - b)} partitions={partitions} />
         </>

@@ -18,7 +18,7 @@ import { Alert, Command, Failed } from '../parts'
 import { type Pulse, pulse, trails } from '../pulse'
 import { link } from '../route'
 import { SpanPick, spanWords, useSpan } from '../span'
-import { count, few, known, plural, rate, short, size } from '../words'
+import { count, duration, few, known, plural, rate, short, size } from '../words'
 import { GroupRows } from './groups'
 import { Start } from './topics'
 
@@ -26,7 +26,7 @@ type Warning = { title: string; words: string; isBad: boolean; act: ComponentChi
 
 /** Returns the warnings, most severe first, each with a suggested action. */
 function warningsOf(now: Pulse, list: Group[]): Warning[] {
-  const { health, isFull, diskFree, diskSize } = now
+  const { health, isFull, fullInMs, diskFree, diskSize } = now
   const largest = (
     <a class="btn" href="#/topics?sort=-size">
       Show the largest topics
@@ -54,7 +54,14 @@ function warningsOf(now: Pulse, list: Group[]): Warning[] {
       isBad: true,
       act: <Command text="leat doctor" />,
     })
-  if (!isFull && diskSize > 0 && diskFree < diskSize / 10)
+  if (fullInMs > 0 && fullInMs <= 86_400_000)
+    found.push({
+      title: `The disk will be full in ${duration(fullInMs)}`,
+      words: `${size(diskFree)} are free, and the forecast assumes the present rate.`,
+      isBad: false,
+      act: largest,
+    })
+  else if (!isFull && diskSize > 0 && diskFree < diskSize / 10)
     found.push({
       title: `${Math.round((100 * diskFree) / diskSize)}% of the disk is left`,
       words: `${size(diskFree)} are free.`,
