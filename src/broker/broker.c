@@ -274,6 +274,7 @@ static void open_core(struct broker *broker, unsigned id)
     broker_topic_view_init(&here->cluster, core);
     list_init(&here->moves);
     list_init(&here->dying);
+    list_init(&here->leaders);
     list_init(&here->recodes);
     map_init(&here->recode_queues, core_random(core));
     broker_append_core_init(here);
@@ -293,7 +294,7 @@ static enum err open_memory(const struct broker_options *options, struct broker 
     broker->mask_key = options->mask_key;
     broker->modules = options->modules ? options->modules : no_modules;
     broker->core_count = reactor_core_count(options->reactor);
-    list_init(&broker->leaders);
+    broker_led_init(broker);
     list_init(&broker->cluster_changes.led);
     broker->cores = calloc(broker->core_count, sizeof(*broker->cores));
     broker->owner = calloc(1, sizeof(*broker->owner));
@@ -390,10 +391,11 @@ void broker_close(struct broker *broker)
             (*module)->close(core);
     if (core)
         broker_table_close(broker);
-    for (unsigned i = 0; core && i < broker->core_count; i++)
+    for (unsigned i = 0; core && i < broker->core_count; i++) {
         broker_stream_close(broker->cores[i].core);
-    if (core)
-        broker_leader_close(broker);
+        broker_leader_close(broker->cores[i].core);
+        broker_cluster_settings_close(&broker->cores[i].replica_defaults);
+    }
     if (core)
         broker_cluster_close(broker);
     while (core && (topic = broker_topic_after(core, BROKER_SCOPE_LOCAL,

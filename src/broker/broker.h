@@ -508,7 +508,7 @@ unsigned broker_partition_home(const struct broker_partition *partition);
 /* --- Producer ids: reserved durably in blocks before use. --- */
 struct broker_producer_id {
     struct broker_call call;
-    enum broker_scope scope; /* unless local, a member asks the controllers (core 0 only) */
+    enum broker_scope scope; /* unless local, a member asks the controllers */
     int64_t producer_id;     /* out */
     int16_t epoch;           /* out */
 };

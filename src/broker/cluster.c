@@ -10,7 +10,6 @@
 #include "broker/stream_config.h"
 #include "cluster/cluster.h"
 #include "cluster/query_nodes.h"
-#include "cluster/replication/leaders.h"
 #include "lib/base/crc32c.h"
 
 const struct broker_replica broker_cluster_self = {.id = -1, .epoch = -1};
@@ -87,26 +86,6 @@ static uint32_t partitions_count(const struct cluster_image *image, const struct
     return count;
 }
 
-/* Fills in the partitions that this node leads; the others stay NULL. */
-static void led_fill(struct broker *broker, const struct broker_topic *topic)
-{
-    struct list *node = list_first(&broker->leaders);
-    if (!node)
-        return;
-    const struct cluster_replicas *all = LIST_ENTRY(node, struct broker_leader, node)->replica->set;
-    for (uint32_t i = 0; i < topic->partition_count; i++) {
-        struct store_log_key key = {topic->id, i};
-        const struct cluster_replica *replica = cluster_replicas_find(all, &key);
-        const struct broker_leader *leader = replica ? replica->holder : NULL;
-        if (leader)
-            topic->partitions[i] = broker_partition_ref(leader->partition);
-        const struct broker_leader *side =
-            leader && replica->partner ? replica->partner->holder : NULL;
-        if (side)
-            broker_topic_version_of(topic)->side = broker_partition_ref(side->partition);
-    }
-}
-
 static bool has_replica(const struct cluster_image *image, const struct uuid *id)
 {
     const struct cluster_entry *entry = cluster_image_partition_first(image, id);
@@ -125,7 +104,7 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
     struct text ignored;
     text_init(&ignored);
     struct topic_settings *settings =
-        broker_cluster_settings_of(here->broker, image, name, &ignored);
+        broker_cluster_settings_of(&here->broker->cluster_defaults, image, name, &ignored);
     if (settings && ignored.size > 0 && has_replica(image, id)) {
         settings->ignored_crc = crc32c(0, ignored.data, ignored.size);
         if (!old || broker_topic_version_of(old)->settings->ignored_crc != settings->ignored_crc)
@@ -186,7 +165,7 @@ static const struct broker_topic *topic_build(struct core *core, const struct cl
     broker_topic_config_unref(settings);
     if (!version)
         return NULL;
-    led_fill(broker, &version->topic);
+    broker_led_fill(broker, &version->topic);
     return &version->topic;
 }
 
@@ -371,17 +350,17 @@ static bool has_other_brokers(const struct cluster_image *image)
     return entry != NULL;
 }
 
-bool broker_cluster_update(void *arg, const struct cluster_image *image)
+bool broker_cluster_update(struct core *core, const struct cluster_image *image)
 {
-    struct broker *broker = arg;
-    struct core *core = reactor_core(broker->reactor, 0);
+    struct broker *broker = broker_of(core);
     if (image)
         atomic_store_explicit(&broker->has_other_brokers, has_other_brokers(image),
                               memory_order_relaxed);
     broker->cluster_changes.is_beginning = !broker_core(core)->is_cluster_known;
-    bool is_fine = (!image || broker_cluster_settings_update(broker, image)) &&
-                   changed_update(core, image) && led_update(core, image) &&
-                   known_publish(core, image != NULL);
+    bool is_fine =
+        (!image || broker_cluster_settings_update(core, &broker->cluster_defaults, image)) &&
+        changed_update(core, image) && led_update(core, image) &&
+        known_publish(core, image != NULL);
     broker->cluster_changes.is_beginning = false;
     return is_fine;
 }
@@ -389,7 +368,7 @@ bool broker_cluster_update(void *arg, const struct cluster_image *image)
 void broker_cluster_settings_changed(struct broker *broker)
 {
     if (broker->cluster)
-        cluster_replicas_recheck(cluster_replicas_of(broker->cluster));
+        cluster_recheck(broker->cluster);
 }
 
 void broker_cluster_close(struct broker *broker)
@@ -397,7 +376,8 @@ void broker_cluster_close(struct broker *broker)
     struct list *node;
     if (broker->cluster)
         broker_cluster_append_close(broker);
-    broker_cluster_settings_close(broker);
+    broker_cluster_settings_close(&broker->cluster_defaults);
+    broker_led_close(broker);
     while ((node = list_pop_front(&broker->cluster_changes.led)))
         free(LIST_ENTRY(node, struct led_change, node));
 }

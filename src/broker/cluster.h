@@ -19,10 +19,10 @@ bool broker_cluster_is_known(const struct core *core);
 /* Returns why a cluster member cannot serve topics to the clients of an account now, or NULL. */
 const char *broker_cluster_account_error(const struct core *core);
 
-/* Implements cluster_options.log_config; arg is the broker. Also works on a member that leads no
+/* Implements cluster_options.log_config. Also works on a member that leads no
  * partitions. */
-bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
-                               struct store_log_config *out);
+bool broker_cluster_log_config(struct core *core, const struct cluster_image *image,
+                               struct slice topic, struct store_log_config *out);
 
 /* Implements cluster_options.node_setting, for the settings of ignored_config.def. */
 const char *broker_cluster_node_setting(void *arg, const char *name);

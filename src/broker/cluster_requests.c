@@ -29,21 +29,27 @@ static void id_done(struct cluster_producer_id *remote)
     struct broker_producer_id *call = request->call;
     call->producer_id = remote->id;
     call->epoch = remote->id >= 0 ? 0 : -1;
-    broker_call_fail(request->core, &call->call, remote->id >= 0 ? ERR_OK : ERR_TIMEOUT);
+    broker_call_finish(request->core, &call->call, remote->id >= 0 ? ERR_OK : ERR_TIMEOUT);
     free(request);
 }
 
-void broker_cluster_producer_id_get(struct core *core, struct broker_producer_id *call)
+static void id_serve(struct core *core, struct broker_call *head)
 {
+    struct broker_producer_id *call = CONTAINER_OF(head, struct broker_producer_id, call);
     struct id_request *request = calloc(1, sizeof(*request));
     if (!request) {
-        broker_call_fail(core, &call->call, ERR_NO_MEMORY);
+        broker_call_finish(core, head, ERR_NO_MEMORY);
         return;
     }
     *request = (struct id_request){.remote.done = id_done, .core = core, .call = call};
     list_init(&request->remote.node);
     const struct broker *broker = broker_core(core)->broker;
     broker->cluster_ops->get_producer_id(broker->cluster, &request->remote);
+}
+
+void broker_cluster_producer_id_get(struct core *core, struct broker_producer_id *call)
+{
+    broker_call_to_owner(core, &call->call, id_serve);
 }
 
 /* --- markers ---------------------------------------------------------------------------------- */

@@ -92,10 +92,10 @@ static bool defaults_add(struct settings_version *version, const struct cluster_
 }
 
 /* Returns NULL if out of memory. */
-static struct settings_version *defaults_build(struct broker *broker,
-                                               const struct cluster_image *image, bool must_warn)
+static struct settings_version *defaults_build(struct core *core, const struct cluster_image *image,
+                                               bool must_warn)
 {
-    struct settings_version *version = broker_settings_version_copy(broker->cores[0].settings);
+    struct settings_version *version = broker_settings_version_copy(broker_core(core)->settings);
     struct text ignored;
     if (!version)
         return NULL;
@@ -103,7 +103,7 @@ static struct settings_version *defaults_build(struct broker *broker,
     bool is_made = defaults_add(version, cluster_image_default_first(image, false), &ignored) &&
                    defaults_add(version, cluster_image_default_first(image, true), &ignored);
     if (must_warn && ignored.size > 0)
-        log_warn(broker->logger, "broker",
+        log_warn(core_logger(core), "broker",
                  "these broker settings of the cluster have no effect on this node: %s",
                  ignored.data);
     text_deinit(&ignored);
@@ -114,14 +114,16 @@ static struct settings_version *defaults_build(struct broker *broker,
     return NULL;
 }
 
-bool broker_cluster_settings_update(struct broker *broker, const struct cluster_image *image)
+bool broker_cluster_settings_update(struct core *core, struct cluster_defaults *defaults,
+                                    const struct cluster_image *image)
 {
-    struct cluster_defaults *defaults = &broker->cluster_defaults;
+    bool may_warn = defaults == &broker_of(core)->cluster_defaults;
     uint64_t changes = cluster_image_default_changes(image);
-    uint64_t generation = broker->cores[0].settings->generation;
+    uint64_t generation = broker_core(core)->settings->generation;
     if (defaults->plain && defaults->changes == changes && defaults->generation == generation)
         return true;
-    struct settings_version *version = defaults_build(broker, image, defaults->changes != changes);
+    struct settings_version *version =
+        defaults_build(core, image, may_warn && defaults->changes != changes);
     struct topic_settings *plain = version ? broker_topic_config_new(version) : NULL;
     if (!plain) {
         broker_settings_version_unref(version);
@@ -129,16 +131,16 @@ bool broker_cluster_settings_update(struct broker *broker, const struct cluster_
     }
     /* A replica must have its records on disk before it reports them as replicated. */
     plain->log.async = false;
-    broker_cluster_settings_close(broker);
+    broker_cluster_settings_close(defaults);
     *defaults =
         (struct cluster_defaults){version, plain, changes, generation, defaults->serial + 1};
     return true;
 }
 
-void broker_cluster_settings_close(struct broker *broker)
+void broker_cluster_settings_close(struct cluster_defaults *defaults)
 {
-    broker_settings_version_unref(broker->cluster_defaults.version);
-    broker_topic_config_unref(broker->cluster_defaults.plain);
+    broker_settings_version_unref(defaults->version);
+    broker_topic_config_unref(defaults->plain);
 }
 
 /* --- one topic -------------------------------------------------------------------------------- */
@@ -155,11 +157,10 @@ static enum err setting_add(struct topic_settings *settings,
                                       : broker_topic_config_change(settings, &change, &diag);
 }
 
-struct topic_settings *broker_cluster_settings_of(struct broker *broker,
+struct topic_settings *broker_cluster_settings_of(const struct cluster_defaults *defaults,
                                                   const struct cluster_image *image,
                                                   struct slice name, struct text *ignored)
 {
-    const struct cluster_defaults *defaults = &broker->cluster_defaults;
     const struct cluster_entry *each =
         cluster_image_setting_first(image, CLUSTER_RESOURCE_TOPIC, name);
     if (!each) /* the common case */
@@ -187,12 +188,12 @@ struct topic_settings *broker_cluster_settings_of(struct broker *broker,
     return settings;
 }
 
-bool broker_cluster_log_config(void *arg, const struct cluster_image *image, struct slice topic,
-                               struct store_log_config *out)
+bool broker_cluster_log_config(struct core *core, const struct cluster_image *image,
+                               struct slice topic, struct store_log_config *out)
 {
-    struct broker *broker = arg;
-    struct topic_settings *settings = broker_cluster_settings_update(broker, image)
-                                          ? broker_cluster_settings_of(broker, image, topic, NULL)
+    struct cluster_defaults *defaults = &broker_core(core)->replica_defaults;
+    struct topic_settings *settings = broker_cluster_settings_update(core, defaults, image)
+                                          ? broker_cluster_settings_of(defaults, image, topic, NULL)
                                           : NULL;
     if (!settings)
         return false;

@@ -35,13 +35,11 @@ static const struct broker_replication_ops followed_ops = {
 
 struct broker_partition *broker_followed_open(struct core *core, struct cluster_replica *replica)
 {
-    struct broker_core *here = broker_core(core);
     struct broker_followed *followed = calloc(1, sizeof(*followed));
-    struct topic_settings *settings = broker_topic_config_new(here->settings);
+    struct topic_settings *settings = broker_topic_config_new(broker_core(core)->settings);
     struct broker_partition *partition =
-        followed && settings
-            ? broker_partition_lend(here->broker, &replica->key, settings, replica->log)
-            : NULL;
+        followed && settings ? broker_partition_lend(core, &replica->key, settings, replica->log)
+                             : NULL;
     broker_topic_config_unref(settings);
     if (!partition) {
         free(followed);

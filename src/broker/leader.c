@@ -15,11 +15,6 @@ static struct broker_leader *leader_of(struct broker_replication *replication)
     return CONTAINER_OF(replication, struct broker_leader, replication);
 }
 
-static struct core *core_of(const struct broker_leader *leader)
-{
-    return reactor_core(leader->broker->reactor, 0);
-}
-
 /* --- appends waiting for replication ---------------------------------------------------------- */
 
 static struct broker_append *append_of(struct list *node)
@@ -38,7 +33,7 @@ static void timer_set(struct broker_leader *leader, uint64_t deadline_ns)
     if (core_timer_is_set(&leader->timer) && leader->deadline_ns <= deadline_ns)
         return;
     leader->deadline_ns = deadline_ns;
-    core_timer_set(core_of(leader), &leader->timer, deadline_ns);
+    core_timer_set(leader->core, &leader->timer, deadline_ns);
 }
 
 /* If too few replicas are in sync now, the append fails: it is written but may still be lost. An
@@ -62,7 +57,7 @@ static void waiting_complete(struct broker_leader *leader)
         if (append_end(append) > leader->partition->high_watermark)
             return;
         list_remove(node);
-        broker_call_finish(core_of(leader), &append->call, append_result(leader, append, ERR_OK));
+        broker_call_finish(leader->core, &append->call, append_result(leader, append, ERR_OK));
     }
 }
 
@@ -96,7 +91,7 @@ static void trims_complete(struct broker_leader *leader)
 {
     if (list_empty(&leader->trims))
         return;
-    struct core *core = core_of(leader);
+    struct core *core = leader->core;
     int64_t low = cluster_leaders_low_watermark(leader->replica);
     uint64_t now_ns = core_now_ns(core), next_ns = now_ns + TRIM_POLL_NS;
     list_for_each_safe (node, following, &leader->trims) {
@@ -161,19 +156,19 @@ static void replication_trimmed(struct broker_replication *replication)
 {
     replication->version++;
     cluster_replicas_stream_changed(leader_of(replication)->replica);
-    broker_watch_wake(core_of(leader_of(replication)), leader_of(replication)->partition);
+    broker_watch_wake(leader_of(replication)->core, leader_of(replication)->partition);
 }
 
 static void replication_closed(struct broker_replication *replication)
 {
     struct broker_leader *leader = leader_of(replication);
     struct list *node;
-    core_timer_cancel(core_of(leader), &leader->timer);
+    core_timer_cancel(leader->core, &leader->timer);
     while ((node = list_pop_front(&leader->waiting)))
-        broker_call_finish(core_of(leader), &append_of(node)->call, ERR_MOVED);
-    core_timer_cancel(core_of(leader), &leader->trim_timer);
+        broker_call_finish(leader->core, &append_of(node)->call, ERR_MOVED);
+    core_timer_cancel(leader->core, &leader->trim_timer);
     while ((node = list_pop_front(&leader->trims)))
-        broker_call_finish(core_of(leader), &trim_of(node)->call, ERR_MOVED);
+        broker_call_finish(leader->core, &trim_of(node)->call, ERR_MOVED);
     broker_rounds_fail(leader, ERR_MOVED);
 }
 
@@ -183,7 +178,7 @@ static bool replication_hold(struct broker_replication *replication, struct brok
     if (append_end(append) <= leader->partition->high_watermark)
         return false;
     bool is_patient = append->is_from_hook && append->wait_ns == 0;
-    append->deadline_ns = is_patient ? UINT64_MAX : core_now_ns(core_of(leader)) + append->wait_ns;
+    append->deadline_ns = is_patient ? UINT64_MAX : core_now_ns(leader->core) + append->wait_ns;
     list_push_back(&leader->waiting, &append->call.node);
     if (!is_patient)
         timer_set(leader, append->deadline_ns);
@@ -193,7 +188,7 @@ static bool replication_hold(struct broker_replication *replication, struct brok
 static void replication_hold_trim(struct broker_replication *replication, struct broker_trim *trim)
 {
     struct broker_leader *leader = leader_of(replication);
-    trim->deadline_ns = core_now_ns(core_of(leader)) + trim->wait_ns;
+    trim->deadline_ns = core_now_ns(leader->core) + trim->wait_ns;
     list_push_back(&leader->trims, &trim->call.node);
     trims_complete(leader);
 }
@@ -231,7 +226,8 @@ static struct cluster_throttle *replication_throttle(struct broker_replication *
         return NULL;
     const struct cluster_follower_state *follower =
         cluster_isr_follower(replica->isr, read->replica->id);
-    return follower && !follower->is_in_sync ? replica->leader_throttle : NULL;
+    return follower && !cluster_isr_has(replica->isr, follower->id) ? replica->leader_throttle
+                                                                    : NULL;
 }
 
 /* Decides whether a reader may skip damaged records. If not, a client gets ERR_MOVED, so that it
@@ -260,30 +256,31 @@ static const struct broker_replication_ops replication_ops = {
 
 /* --- gaining and losing leadership ------------------------------------------------------------ */
 
-static void *leader_begin(void *arg, struct cluster_replica *replica)
+static void *leader_begin(struct core *core, struct cluster_replica *replica)
 {
-    struct broker *broker = arg;
-    struct core *core = reactor_core(broker->reactor, 0);
+    struct broker_led *led = malloc(sizeof(*led));
     struct broker_leader *leader = calloc(1, sizeof(*leader));
     struct topic_settings *settings = broker_topic_config_new(broker_core(core)->settings);
     if (settings) /* delete nothing until broker_cluster_update() applies the topic's settings */
         settings->log.retain = settings->log.compact = settings->log.async = false;
-    if (leader && settings)
-        leader->partition = broker_partition_lend(broker, &replica->key, settings, replica->log);
+    if (leader && led && settings)
+        leader->partition = broker_partition_lend(core, &replica->key, settings, replica->log);
     broker_topic_config_unref(settings);
     if (!leader || !leader->partition) {
         free(leader);
+        free(led);
         return NULL;
     }
     leader->replication = (struct broker_replication){.ops = &replication_ops, .version = 1};
-    leader->broker = broker;
+    leader->core = core;
+    leader->led = led;
     leader->replica = replica;
     list_init(&leader->waiting);
     list_init(&leader->trims);
     core_timer_init(&leader->timer, timer_run);
     core_timer_init(&leader->trim_timer, trim_timer_run);
     broker_rounds_init(leader);
-    list_push_back(&broker->leaders, &leader->node);
+    list_push_back(&broker_core(core)->leaders, &leader->node);
     leader->partition->is_stream = replica->partner != NULL;
     if (!replica->partner)
         store_log_config_set(replica->log, &leader->partition->settings->log);
@@ -291,20 +288,20 @@ static void *leader_begin(void *arg, struct cluster_replica *replica)
     leader->partition->replication = &leader->replication;
     leader->partition->high_watermark = replica->isr->high_watermark;
     atomic_store_explicit(&leader->partition->epoch, replica->isr->epoch, memory_order_relaxed);
-    broker_cluster_leader_changed(broker, &replica->key.topic);
+    broker_led_begin(core, led, leader->partition);
     return leader;
 }
 
-static void leader_end(void *arg, void *holder)
+static void leader_end(void *holder)
 {
     const struct broker_leader *leader = holder;
-    broker_cluster_leader_changed(leader->broker, &leader->partition->topic_id);
+    broker_led_end(leader->core, leader->led);
     if (leader->partition->is_stream)
-        broker_stream_deposed(core_of(leader), &leader->partition->topic_id);
-    broker_partition_close(core_of(leader), leader->partition);
+        broker_stream_deposed(leader->core, &leader->partition->topic_id);
+    broker_partition_close(leader->core, leader->partition);
 }
 
-static void leader_changed(void *arg, void *holder)
+static void leader_changed(void *holder)
 {
     struct broker_leader *leader = holder;
     struct broker_partition *partition = leader->partition;
@@ -346,10 +343,9 @@ void broker_leader_return(struct broker_partition *partition, bool is_stopped)
     else
         cluster_replicas_return(leader->replica);
     partition->leader = NULL;
-    core_timer_cancel(core_of(leader),
-                      &leader->timer); /* appends may still be waiting at shutdown */
-    core_timer_cancel(core_of(leader), &leader->trim_timer);
-    core_timer_cancel(core_of(leader), &leader->round_timer);
+    core_timer_cancel(leader->core, &leader->timer); /* appends may still be waiting at shutdown */
+    core_timer_cancel(leader->core, &leader->trim_timer);
+    core_timer_cancel(leader->core, &leader->round_timer);
     list_remove(&leader->node);
     free(leader);
 }
@@ -359,9 +355,9 @@ const struct cluster_leaders_ops broker_leader_ops = {.begin = leader_begin,
                                                       .moved = leader_changed,
                                                       .updated = broker_cluster_update};
 
-void broker_leader_close(struct broker *broker)
+void broker_leader_close(struct core *core)
 {
     struct list *node;
-    while ((node = list_first(&broker->leaders)))
+    while ((node = list_first(&broker_core(core)->leaders)))
         broker_partition_drop(LIST_ENTRY(node, struct broker_leader, node)->partition);
 }

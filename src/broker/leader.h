@@ -10,8 +10,8 @@
 #include "cluster/replication/leaders.h"
 
 /* Whether this node leads the cluster's partition, holds its lease, and knows which records are
- * committed. Core 0 only. */
+ * committed. Call on its home core, which is core 0 for the server's own topics. */
 bool broker_leader_is_established(const struct broker_partition *partition);
 
-/* For cluster_leaders_options; arg is the broker. */
+/* For cluster_options.leaders. */
 extern const struct cluster_leaders_ops broker_leader_ops;

@@ -8,10 +8,20 @@
 struct cluster_image;
 struct cluster_replica;
 
+/* A partition that this node leads, as core 0 knows it. */
+struct broker_led {
+    struct tree_node node;
+    struct store_log_key key;
+    struct broker_partition *partition; /* a reference */
+    struct core_message begun;
+    struct core_message ended;
+};
+
 struct broker_leader {
     struct broker_replication replication;
-    struct list node; /* in broker.leaders */
-    struct broker *broker;
+    struct list node; /* in broker_core.leaders */
+    struct core *core;
+    struct broker_led *led;
     struct cluster_replica *replica;
     struct broker_partition *partition;
     struct list waiting;     /* appends above the high watermark, by broker_call.node */
@@ -37,7 +47,19 @@ bool broker_leader_is_behind(const struct broker_leader *leader);
  * stopped. */
 void broker_leader_return(struct broker_partition *partition, bool is_stopped);
 /* Call after the reactor has stopped. */
-void broker_leader_close(struct broker *broker);
+void broker_leader_close(struct core *core);
+
+/* --- led.c: core 0's list of the partitions that any core leads --- */
+void broker_led_init(struct broker *broker);
+/* Call on the home core when the leadership of the partition begins, and when it ends. The caller
+ * allocates the entry with malloc(). */
+void broker_led_begin(struct core *core, struct broker_led *led,
+                      struct broker_partition *partition);
+void broker_led_end(struct core *core, struct broker_led *take_led);
+/* Core 0: gives a new topic version its partitions and its side log, as far as they are led. */
+void broker_led_fill(const struct broker *broker, const struct broker_topic *topic);
+/* Call after the reactor has stopped. */
+void broker_led_close(struct broker *broker);
 
 /* --- rounds.c: read rounds; leader is that of a side log --- */
 void broker_rounds_init(struct broker_leader *leader);
@@ -64,23 +86,23 @@ void broker_stream_close(struct core *core);
  * broker_cluster_update() applies the change later. */
 void broker_cluster_leader_changed(struct broker *broker, const struct uuid *topic_id);
 /* Implements the `updated` callback of struct cluster_leaders_ops. */
-bool broker_cluster_update(void *arg, const struct cluster_image *image);
+bool broker_cluster_update(struct core *core, const struct cluster_image *image);
 /* Schedules an update of the cluster's topics after this node's own settings have changed. */
 void broker_cluster_settings_changed(struct broker *broker);
 /* Call after the reactor has stopped. */
 void broker_cluster_close(struct broker *broker);
 
-/* --- cluster_settings.c, on core 0 --- */
-/* Updates broker.cluster_defaults. Returns false if out of memory. */
-NODISCARD bool broker_cluster_settings_update(struct broker *broker,
+/* --- cluster_settings.c --- */
+/* Updates the defaults. Returns false if out of memory. */
+NODISCARD bool broker_cluster_settings_update(struct core *core, struct cluster_defaults *defaults,
                                               const struct cluster_image *image);
 /* Returns a reference to a topic's effective settings, or NULL if out of memory. Call
  * broker_cluster_settings_update() first. Appends the names of ignored settings to ignored, which
  * may be NULL. */
-struct topic_settings *broker_cluster_settings_of(struct broker *broker,
+struct topic_settings *broker_cluster_settings_of(const struct cluster_defaults *defaults,
                                                   const struct cluster_image *image,
                                                   struct slice name, struct text *ignored);
-void broker_cluster_settings_close(struct broker *broker);
+void broker_cluster_settings_close(struct cluster_defaults *defaults);
 
 /* --- cluster_read.c --- */
 struct cluster_read;

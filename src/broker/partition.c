@@ -105,15 +105,14 @@ enum err broker_partition_new(struct broker *broker, struct core *core,
     return ERR_OK;
 }
 
-struct broker_partition *broker_partition_lend(struct broker *broker,
-                                               const struct store_log_key *key,
+struct broker_partition *broker_partition_lend(struct core *core, const struct store_log_key *key,
                                                struct topic_settings *settings,
                                                struct store_log *log)
 {
-    struct broker_partition *partition = partition_make(broker, key, settings);
+    struct broker_partition *partition = partition_make(broker_of(core), key, settings);
     if (!partition)
         return NULL;
-    partition_begin(partition, reactor_core(broker->reactor, 0), log);
+    partition_begin(partition, core, log);
     return partition;
 }
 

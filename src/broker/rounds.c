@@ -14,13 +14,12 @@ static void calls_finish(struct broker_leader *leader, struct list *calls, enum 
 {
     struct list *node;
     while ((node = list_pop_front(calls)))
-        broker_call_finish(broker_partition_core(leader->partition),
-                           LIST_ENTRY(node, struct broker_call, node), err);
+        broker_call_finish(leader->core, LIST_ENTRY(node, struct broker_call, node), err);
 }
 
 void broker_rounds_fail(struct broker_leader *leader, enum err err)
 {
-    core_timer_cancel(broker_partition_core(leader->partition), &leader->round_timer);
+    core_timer_cancel(leader->core, &leader->round_timer);
     calls_finish(leader, &leader->confirming, err);
     calls_finish(leader, &leader->next_round, err);
 }
@@ -33,7 +32,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 /* Wakes the parked Fetch requests, which then announce the round. */
 static void round_begin(struct broker_leader *leader)
 {
-    struct core *core = broker_partition_core(leader->partition);
+    struct core *core = leader->core;
     list_splice_back(&leader->confirming, &leader->next_round);
     leader->is_round_announced = false;
     cluster_leaders_round_begin(leader->replica);
@@ -52,7 +51,7 @@ void broker_rounds_check(struct broker_leader *leader)
         }
         if (!cluster_isr_is_confirmed(isr))
             return;
-        core_timer_cancel(broker_partition_core(leader->partition), &leader->round_timer);
+        core_timer_cancel(leader->core, &leader->round_timer);
         calls_finish(leader, &leader->confirming, ERR_OK);
         if (!list_empty(&leader->next_round))
             round_begin(leader);

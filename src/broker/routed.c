@@ -56,9 +56,11 @@ bool broker_routed_is_replica_damaged(struct core *core, const struct broker_top
 {
     const struct broker *broker = broker_core(core)->broker;
     struct store_log_key key = {topic->id, (uint32_t)partition};
-    const struct cluster_replica *replica =
-        broker->cluster ? cluster_replicas_find(cluster_replicas_of(broker->cluster), &key) : NULL;
-    return replica && cluster_marks_damage(replica).next > 0;
+    struct store_log_key side = {topic->id, key.partition | CLUSTER_SIDE_PARTITION};
+    const struct map *damage =
+        broker->cluster ? cluster_homes_damage(cluster_homes_of(broker->cluster)) : NULL;
+    return damage && (map_get(damage, slice_make(&key, sizeof(key))) ||
+                      map_get(damage, slice_make(&side, sizeof(side))));
 }
 
 size_t broker_routed_partition_count(struct core *core)

@@ -138,7 +138,7 @@ NODISCARD enum err broker_partition_new(struct broker *broker, struct core *core
                                         struct topic_settings *settings,
                                         struct broker_partition **out);
 /* The same for a log that is lent: the caller sets leader or followed. NULL: out of memory. */
-NODISCARD struct broker_partition *broker_partition_lend(struct broker *broker,
+NODISCARD struct broker_partition *broker_partition_lend(struct core *core,
                                                          const struct store_log_key *key,
                                                          struct topic_settings *settings,
                                                          struct store_log *log);
@@ -162,7 +162,7 @@ void broker_damage_close(struct broker *broker);
 void broker_partition_pending_done(struct core *core, struct broker_partition *partition);
 /* Whether this core is the partition's home and the partition is not in transit. */
 bool broker_partition_is_here(const struct core *core, const struct broker_partition *partition);
-/* Whether a hook or replication keeps the partition on core 0. */
+/* Whether a hook or replication keeps the partition on its core. */
 bool broker_partition_is_pinned(const struct broker_partition *partition);
 /* The log is deleted or about to be. */
 bool broker_partition_is_gone(const struct broker_partition *partition);
@@ -357,6 +357,15 @@ struct broker_streams {
 
 /* --- broker.c --- */
 
+/* The defaults of a cluster's topics, from one metadata image. */
+struct cluster_defaults {
+    struct settings_version *version; /* this node's settings with the cluster's; NULL: not yet */
+    struct topic_settings *plain;     /* of topics without settings of their own */
+    uint64_t changes;                 /* cluster_image_default_changes() */
+    uint64_t generation;              /* of this node's settings */
+    uint64_t serial;                  /* grows with each version */
+};
+
 struct broker_core {
     bool has_tenants; /* broker/tenant.h */
     struct broker *broker;
@@ -365,6 +374,8 @@ struct broker_core {
     struct topic_view cluster; /* its cluster's; none without one */
     bool is_cluster_known;     /* cluster.c: its topics are there */
     struct broker_streams streams;
+    struct list leaders;                      /* of broker_leader.node */
+    struct cluster_defaults replica_defaults; /* from this core's excerpt of the metadata */
     struct settings_version *settings;
     struct broker_table *tables[BROKER_TABLE_COUNT]; /* NULL: no entries */
     struct list moves;                               /* of move_part.node: partitions in transit */
@@ -392,15 +403,6 @@ struct cluster_changes {
     bool is_beginning; /* the first ones are being made known */
 };
 
-/* The defaults of a cluster's topics; on core 0. */
-struct cluster_defaults {
-    struct settings_version *version; /* this node's settings with the cluster's; NULL: not yet */
-    struct topic_settings *plain;     /* of topics without settings of their own */
-    uint64_t changes;                 /* cluster_image_default_changes() */
-    uint64_t generation;              /* of this node's settings */
-    uint64_t serial;                  /* grows with each version */
-};
-
 struct broker {
     struct reactor *reactor;
     struct store *store;
@@ -423,11 +425,12 @@ struct broker {
     struct slice mask_key;
     struct broker_masker *masker; /* mask.h; may be NULL */
     struct broker_damage *damage; /* core 0: damage.c */
-    struct list leaders;          /* core 0: of broker_leader.node */
     struct cluster *cluster;      /* cluster.c; NULL: no partitions of a cluster are here */
     const struct cluster_ops *cluster_ops;
-    struct cluster_changes cluster_changes; /* core 0: cluster.c */
-    struct cluster_defaults cluster_defaults;
+    struct cluster_changes cluster_changes;   /* core 0: cluster.c */
+    struct cluster_defaults cluster_defaults; /* core 0 */
+    struct tree led;                          /* core 0: of broker_led.node */
+    struct core_task led_task;
     struct map senders; /* core 0: cluster_append.c */
     struct broker_table *adopted[BROKER_TABLE_COUNT][BROKER_TABLE_SOURCES]; /* on core 0 */
     broker_table_share_fn table_share; /* NULL without the registry's module */

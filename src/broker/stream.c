@@ -37,7 +37,7 @@ static struct slice key_of(const struct uuid *id)
 static struct cluster_replicas *replicas_of(const struct core *core)
 {
     struct cluster *cluster = broker_core(core)->broker->cluster;
-    return cluster ? cluster_replicas_of(cluster) : NULL;
+    return cluster ? cluster_homes_at(cluster_homes_of(cluster), core_id(core))->replicas : NULL;
 }
 
 static void retry(struct broker_streams *streams)
@@ -260,7 +260,10 @@ void broker_stream_listen(struct core *core, struct broker_stream_listener *list
 
 unsigned broker_stream_home(const struct core *core, const struct uuid *topic_id)
 {
-    return 0;
+    const struct cluster *cluster = broker_of(core)->cluster;
+    return cluster ? cluster_homes_find(cluster_homes_of(cluster),
+                                        &(struct store_log_key){*topic_id, 0})
+                   : 0;
 }
 
 bool broker_stream_claim(struct core *core, const struct uuid *topic_id)

@@ -13,6 +13,7 @@
 #define NS_PER_MS          UINT64_C(1000000)
 #define REQUEST_TIMEOUT_MS 2000
 #define RETRY_MS           500
+#define RECHECK_MS         100
 #define CORDON_LEVEL       30 /* metadata.version 4.3 adds cordoning (KIP-1066) */
 #define CONTROLLERS        2  /* endpoint_type of DescribeCluster (KIP-919) */
 
@@ -187,7 +188,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 static void fence(struct cluster *cluster)
 {
-    bool is_idle = cluster->is_assigned && !cluster->leaders;
+    bool is_idle = cluster->is_assigned && !cluster->options.leaders;
     cluster_lifecycle_fence(cluster->lifecycle, cluster->has_stopped || cluster->has_failed ||
                                                     cluster->lacks_acls || is_idle);
 }
@@ -207,22 +208,30 @@ static void on_offline(void *arg)
     fence(cluster);
 }
 
-/* Applies metadata changes to the replicas: additions, leader changes and removals. */
-static void replicas_follow(struct cluster *cluster, const struct cluster_image *image)
+/* Applies metadata changes to the replicas, and then to the topics that clients see. */
+static void replicas_follow(struct cluster *cluster, const struct cluster_image *image, bool is_all)
 {
-    struct cluster_dirty dirty = {0};
-    cluster_dirty_add_changes(&dirty, image, cluster->here_changes);
+    const struct cluster_leaders_ops *ops = cluster->options.leaders;
+    bool has_changed = cluster->here_changes != cluster_image_here_changes(image) ||
+                       cluster->topic_changes != cluster_image_topic_changes(image);
     cluster->here_changes = cluster_image_here_changes(image);
     cluster->topic_changes = cluster_image_topic_changes(image);
-    cluster_replicas_update(cluster->options.replicas, image,
-                            cluster_lifecycle_is_in_image(cluster->lifecycle, image), &dirty);
-    cluster_throttle_all_update(&cluster->throttles, image, &dirty);
-    if (cluster->leaders) {
-        cluster_leaders_update(cluster->leaders, image, &dirty);
-        cluster_log_dirs_update(cluster->log_dirs, image, &dirty);
-    }
-    cluster_fetcher_update(cluster->fetcher, &dirty);
-    cluster_dirty_deinit(&dirty);
+    cluster_replication_update(cluster->replication, is_all);
+    if (ops && (is_all || has_changed) && !ops->updated(cluster->core, image))
+        cluster_recheck(cluster);
+}
+
+/* The lease or this node's state may have changed. */
+static void on_standing(void *arg)
+{
+    cluster_replication_update(((struct cluster *)arg)->replication, false);
+}
+
+void cluster_recheck(struct cluster *cluster)
+{
+    if (cluster->observer)
+        core_timer_set(cluster->core, &cluster->recheck,
+                       core_now_ns(cluster->core) + RECHECK_MS * NS_PER_MS);
 }
 
 static void acls_follow(struct cluster *cluster, const struct cluster_image *image)
@@ -234,7 +243,7 @@ static void acls_follow(struct cluster *cluster, const struct cluster_image *ima
     cluster->image_adopted =
         cluster->options.adopt_acls(cluster->options.adopt_arg, image) ? image : NULL;
     if (!cluster->image_adopted)
-        cluster_replicas_recheck(cluster->options.replicas);
+        cluster_recheck(cluster);
     /* A node without the current ACLs must not lead: it would deny clients or apply stale ACLs. */
     cluster->lacks_acls = !cluster->image_adopted;
     fence(cluster);
@@ -250,7 +259,7 @@ static void changes_follow(struct cluster *cluster, const struct cluster_image *
     if (adopt(cluster->core, image))
         *seen = changes;
     else
-        cluster_replicas_recheck(cluster->options.replicas);
+        cluster_recheck(cluster);
 }
 
 static void tables_follow(struct cluster *cluster, const struct cluster_image *image)
@@ -265,14 +274,14 @@ static void tables_follow(struct cluster *cluster, const struct cluster_image *i
                    cluster_image_quota_changes(image), &cluster->quota_changes);
 }
 
-static void on_replicas(void *arg)
+static void recheck_run(struct core *core, struct core_timer *timer)
 {
-    struct cluster *cluster = arg;
+    struct cluster *cluster = CONTAINER_OF(timer, struct cluster, recheck);
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
     if (!image)
         return;
     tables_follow(cluster, image);
-    replicas_follow(cluster, image);
+    replicas_follow(cluster, image, true);
 }
 
 static void cordon_check(struct cluster *cluster, const struct cluster_image *image)
@@ -295,7 +304,7 @@ static void on_change(void *arg)
     struct cluster *cluster = arg;
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
     size_t count = image ? cluster_image_here(image) : 0;
-    if (count > 0 && !cluster->is_assigned && !cluster->leaders)
+    if (count > 0 && !cluster->is_assigned && !cluster->options.leaders)
         log_warn(logger_of(cluster), "cluster",
                  "%zu %s a replica on broker %d, which copies them and fences itself: "
                  "with leat.cluster.member=live it does not lead, and is never in sync",
@@ -307,11 +316,8 @@ static void on_change(void *arg)
     if (image) {
         cordon_check(cluster, image);
         tables_follow(cluster, image);
-        cluster_fetcher_renew(cluster->fetcher);
         cluster_client_renew(cluster->client);
-        if (cluster->here_changes != cluster_image_here_changes(image) ||
-            cluster->topic_changes != cluster_image_topic_changes(image))
-            replicas_follow(cluster, image);
+        replicas_follow(cluster, image, false);
     }
     cluster->is_assigned = count > 0;
     fence(cluster);
@@ -361,62 +367,28 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
     return ERR_INVALID;
 }
 
-/* Creates the components that a node needs to lead partitions. */
-static bool leaders_open(struct cluster *cluster)
+static struct cluster_replication *replication_new(struct cluster *cluster,
+                                                   const struct cluster_inter_broker *between)
 {
     const struct cluster_options *options = &cluster->options;
-    struct cluster_leaders_options leaders = {
-        .core = cluster->core,
-        .replicas = options->replicas,
+    struct cluster_replication_options replication = {
+        .homes = options->homes,
         .observer = cluster->observer,
         .lifecycle = cluster->lifecycle,
         .client = cluster->client,
+        .between = *between,
+        .throttles = &cluster->throttles,
         .node_id = options->node_id,
+        .directory_id = cluster->identity.directory_id,
         .lag_ms = options->lag_ms,
         .stall_ms = options->stall_ms,
         .in_sync_min = options->in_sync_min,
-        .ops = options->leaders,
-        .arg = options->leaders_arg,
+        .log_config = options->log_config,
+        .leaders = options->leaders,
         .on_offline = on_offline,
-        .offline_arg = cluster,
+        .arg = cluster,
     };
-    struct cluster_log_dirs_options log_dirs = {
-        .core = cluster->core,
-        .replicas = options->replicas,
-        .observer = cluster->observer,
-        .lifecycle = cluster->lifecycle,
-        .client = cluster->client,
-        .node_id = options->node_id,
-        .directory_id = cluster->identity.directory_id,
-    };
-    cluster->leaders = cluster_leaders_new(&leaders);
-    cluster->log_dirs = cluster_log_dirs_new(&log_dirs);
-    return cluster->leaders && cluster->log_dirs;
-}
-
-/* The components that keep this node's replicas up to date. */
-static bool fetcher_open(struct cluster *cluster, const struct cluster_inter_broker *between)
-{
-    const struct cluster_options *options = &cluster->options;
-    struct cluster_fetcher_options fetcher = {
-        .core = cluster->core,
-        .replicas = options->replicas,
-        .between = *between,
-        .lifecycle = cluster->lifecycle,
-        .node_id = options->node_id,
-    };
-    cluster->fetcher = cluster_fetcher_new(&fetcher);
-    struct cluster_repairs_options repairs = {
-        .core = cluster->core,
-        .replicas = options->replicas,
-        .fetcher = cluster->fetcher,
-        .observer = cluster->observer,
-        .node_id = options->node_id,
-        .may_lead = options->leaders != NULL,
-    };
-    cluster->repairs = cluster_repairs_new(&repairs);
-    cluster_replicas_configure(options->replicas, options->log_config, options->log_config_arg);
-    return cluster->fetcher && cluster->repairs;
+    return cluster_replication_new(&replication);
 }
 
 static int64_t epoch_load(void *replicas)
@@ -441,6 +413,7 @@ static bool parts_open(struct cluster *cluster)
         .node_id = options->node_id,
         .directory_id = cluster->identity.directory_id,
         .on_change = on_change,
+        .on_fresh = on_standing,
         .on_stop = on_stop,
         .arg = cluster,
     };
@@ -458,7 +431,9 @@ static bool parts_open(struct cluster *cluster)
         .session_ms = options->session_ms,
         .heartbeat_ms = options->heartbeat_ms,
         .epoch_ops = options->leaders ? &epoch_ops : NULL,
-        .epoch_arg = options->replicas,
+        .epoch_arg = cluster_homes_at(options->homes, 0)->replicas,
+        .on_response = on_standing,
+        .arg = cluster,
         .stays_fenced = options->stays_fenced,
         .runs_queries = options->leaders && !options->stays_fenced,
         .is_cordoned = options->is_cordoned,
@@ -466,16 +441,13 @@ static bool parts_open(struct cluster *cluster)
     cluster->lifecycle = cluster_lifecycle_new(&lifecycle);
     struct cluster_inter_broker between = {
         cluster->observer, options->between, {options->take_between_tls, options->between_login}};
-    if (!fetcher_open(cluster, &between))
-        return false;
-    cluster->strays = cluster_strays_new(cluster->core, options->data_dir, options->replicas);
-    cluster_replicas_watch(options->replicas, on_replicas, cluster);
+    cluster->strays = cluster_strays_new(cluster->core, options->data_dir,
+                                         cluster_homes_at(options->homes, 0)->replicas);
     cluster->client = cluster_client_new(cluster->core, cluster->name, &cluster->quorum, &between);
     cluster->channel = cluster_channel_new(cluster->core, cluster->name, cluster->quorum.secure);
-    if (options->leaders && !leaders_open(cluster))
-        return false;
+    cluster->replication = replication_new(cluster, &between);
     return cluster->observer && cluster->lifecycle && cluster->client && cluster->channel &&
-           cluster->strays;
+           cluster->strays && cluster->replication;
 }
 
 /* Starts from a task, because the core's clock does not advance until the core runs. */
@@ -492,35 +464,20 @@ static void parts_close(struct cluster *cluster)
     core_timer_cancel(cluster->core, &cluster->timer);
     core_task_cancel(&cluster->task);
     cluster_channel_free(cluster->channel);
-    cluster_replicas_watch(cluster->options.replicas, NULL, NULL);
-    cluster_repairs_free(cluster->repairs);
-    cluster_fetcher_free(cluster->fetcher);
     cluster_strays_free(cluster->strays);
-    cluster_log_dirs_free(cluster->log_dirs);
-    cluster_leaders_free(cluster->leaders);
     /* The callbacks of failed requests may send new ones, which must find no client. */
     struct cluster_client *client = cluster->client;
     cluster->client = NULL;
-    cluster->leaders = NULL;
     cluster_client_free(client);
     cluster_create_close(cluster);
     cluster_admin_close(cluster);
-    cluster_load_stop(&cluster->sampler, cluster->core);
     cluster_lifecycle_free(cluster->lifecycle);
     cluster_observer_free(cluster->observer);
-    cluster->fetcher = NULL;
-    cluster->repairs = NULL;
     cluster->strays = NULL;
-    cluster->log_dirs = NULL;
     cluster->channel = NULL;
     cluster->lifecycle = NULL;
     cluster->observer = NULL;
-}
-
-static void marks_saved(void *arg, enum err err)
-{
-    struct cluster *cluster = arg;
-    cluster->done(cluster->done_arg);
+    core_timer_cancel(cluster->core, &cluster->recheck);
 }
 
 /* Runs as a task, so that the lifecycle is not freed inside its own callback. */
@@ -528,10 +485,10 @@ static void leaving_run(struct core *core, struct core_task *task)
 {
     struct cluster *cluster = CONTAINER_OF(task, struct cluster, leaving);
     cluster_client_end(cluster->client);
-    if (cluster->leaders)
-        cluster_leaders_end(cluster->leaders);
+    cluster_replication_stop(cluster->replication, cluster->done, cluster->done_arg);
+    if (cluster->options.leaders)
+        (void)cluster->options.leaders->updated(core, NULL);
     parts_close(cluster);
-    cluster_marks_flush(cluster_replicas_marks(cluster->options.replicas), marks_saved, cluster);
 }
 
 enum err cluster_open(const struct cluster_options *options, struct cluster **out,
@@ -547,16 +504,15 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
     cluster->options = *options;
     cluster->core = reactor_core(options->reactor, 0);
     core_timer_init(&cluster->timer, timer_run);
+    core_timer_init(&cluster->recheck, recheck_run);
     core_task_init(&cluster->task, task_run);
     core_task_init(&cluster->leaving, leaving_run);
     list_init(&cluster->creations);
     list_init(&cluster->listeners);
     list_init(&cluster->admins);
-    cluster_load_start(&cluster->sampler, cluster->core, options->replicas);
-    cluster_throttle_all_init(&cluster->throttles, cluster->core, options->replicas,
-                              options->node_id);
+    cluster_throttle_all_init(&cluster->throttles, options->node_id);
     cluster->throttles.node_setting = options->node_setting;
-    cluster->throttles.node_setting_arg = options->log_config_arg;
+    cluster->throttles.node_setting_arg = options->adopt_arg;
     cluster_producer_ids_init(&cluster->producer_ids);
     cluster_quorum_init(&cluster->quorum, options->controllers, options->controller_count);
     cluster->quorum.secure =
@@ -588,9 +544,9 @@ void cluster_listen(struct cluster *cluster, struct cluster_listener *listener)
     list_push_back(&cluster->listeners, &listener->node);
 }
 
-struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster)
+struct cluster_homes *cluster_homes_of(const struct cluster *cluster)
 {
-    return cluster->options.replicas;
+    return cluster->options.homes;
 }
 
 const struct cluster_ops cluster_ops = {
@@ -627,6 +583,7 @@ void cluster_close(struct cluster *cluster)
         return;
     cluster->is_closed = true;
     parts_close(cluster);
+    cluster_replication_free(cluster->replication);
     core_task_cancel(&cluster->leaving);
     security_tls_unref(cluster->options.take_controller_tls);
     security_tls_unref(cluster->options.take_between_tls);

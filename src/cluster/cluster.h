@@ -3,13 +3,12 @@
 #pragma once
 
 #include "cluster/control/lifecycle.h"
-#include "cluster/replication/replicas.h"
+#include "cluster/replication/homes.h"
 #include "lib/base/text.h"
 
 struct cluster; /* lives on core 0 */
 struct cluster_image;
 struct cluster_leaders_ops;
-struct cluster_replicas;
 
 /* The settings with which this node creates one of Kafka's internal topics if it does not exist
  * yet. */
@@ -35,9 +34,8 @@ struct cluster_options {
     struct cluster_internal_topic offsets_topic;
     struct cluster_internal_topic transactions_topic;
     struct cluster_internal_topic shares_topic;
-    struct cluster_replicas
-        *replicas;       /* see cluster/replication/replicas.h; outlives the cluster */
-    const char *between; /* name of the inter-broker listener */
+    struct cluster_homes *homes; /* the replicas; they outlive the cluster */
+    const char *between;         /* name of the inter-broker listener */
     /* The cluster takes over one reference to each TLS object, even if cluster_open() fails. NULL
      * means plaintext. */
     struct security_tls *take_controller_tls;
@@ -47,7 +45,6 @@ struct cluster_options {
     /* Callbacks that serve the partitions this node leads; see cluster/replication/leaders.h. If
      * NULL, the node leads no partitions and fences itself when it is assigned replicas. */
     const struct cluster_leaders_ops *leaders;
-    void *leaders_arg;
     /* Called when the metadata is loaded and after each ACL change. If it returns false, it is
      * retried soon. */
     bool (*adopt_acls)(void *arg, const struct cluster_image *image);
@@ -59,13 +56,12 @@ struct cluster_options {
     /* Likewise for the cluster-wide broker settings. May be NULL. */
     bool (*adopt_defaults)(struct core *core, const struct cluster_image *image);
     /* Resolves a topic's log settings. Precedence: the topic's own, this broker's, the cluster-wide
-     * defaults, the configuration file. Runs on core 0. Returns false if out of memory. */
-    bool (*log_config)(void *arg, const struct cluster_image *image, struct slice topic,
-                       struct store_log_config *out);
+     * defaults, the configuration file. Runs on any core, with that core's excerpt of the metadata.
+     * Returns false if out of memory. */
+    cluster_log_config_fn log_config;
     /* Returns a dynamic setting of this broker alone, which is stored on the node, or NULL. Runs on
-     * core 0, with log_config_arg. May be NULL. */
+     * core 0, with adopt_arg. May be NULL. */
     const char *(*node_setting)(void *arg, const char *name);
-    void *log_config_arg;
     int32_t in_sync_min;   /* min.insync.replicas from the configuration file; 0 if unset */
     uint64_t lag_ms;       /* replica.lag.time.max.ms */
     uint64_t stall_ms;     /* leat.replica.stall.time.max.ms; 0 if unset */
@@ -129,14 +125,17 @@ struct cluster_listener {
 };
 void cluster_listen(struct cluster *cluster, struct cluster_listener *listener);
 
-/* Returns cluster_options.replicas. */
-struct cluster_replicas *cluster_replicas_of(const struct cluster *cluster);
+/* Returns cluster_options.homes. Any core. */
+struct cluster_homes *cluster_homes_of(const struct cluster *cluster);
+/* Applies all metadata again soon, after a failure or a change of this node's own settings. Core 0
+ * only. */
+void cluster_recheck(struct cluster *cluster);
 
-/* Core 0: calls fn for each replica of this node with damage at offsets first to next - 1. The
- * range may be empty. */
+/* Core 0: calls fn for each replica of this node with damage at offsets first to next - 1. */
 typedef void (*cluster_damage_fn)(void *arg, struct slice topic, uint32_t partition, int64_t first,
                                   int64_t next);
 void cluster_report_damage(const struct cluster *cluster, cluster_damage_fn fn, void *arg);
-/* Appends this node's state and the brokers as a JSON object, optionally with topics. Core 0
- * only. */
-void cluster_report(const struct cluster *cluster, bool with_topics, struct text *out);
+/* Reports this node's state and the brokers as a JSON object, optionally with topics. body is null
+ * if memory ran out, and valid during the call, which may be synchronous. Core 0 only. */
+void cluster_report(const struct cluster *cluster, bool with_topics,
+                    void (*done)(void *arg, struct slice body), void *arg);

@@ -325,6 +325,10 @@ void cluster_describe_fill(struct cluster_call *call, const struct cluster_image
         cluster_producer_ids_get(call);
         return;
     }
+    if (call->request->key == KAFKA_API_DESCRIBE_LOG_DIRS) {
+        cluster_describe_log_dirs(call);
+        return;
+    }
     nodes_fill(&answer);
     if (!answer.has_failed) {
         switch (call->request->key) {
@@ -336,9 +340,6 @@ void cluster_describe_fill(struct cluster_call *call, const struct cluster_image
             break;
         case KAFKA_API_DESCRIBE_CLUSTER:
             describe_cluster(&answer);
-            break;
-        case KAFKA_API_DESCRIBE_LOG_DIRS:
-            cluster_describe_log_dirs(&answer);
             break;
         case KAFKA_API_DESCRIBE_CLIENT_QUOTAS:
             cluster_describe_client_quotas(&answer);

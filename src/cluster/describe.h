@@ -43,7 +43,8 @@ void cluster_describe_topic_partitions(struct cluster_describe *answer);
 
 /* --- cluster/describe_logs.c --- */
 
-void cluster_describe_log_dirs(struct cluster_describe *answer);
+/* Finishes the call later, after it has visited every core. */
+void cluster_describe_log_dirs(struct cluster_call *call);
 
 /* --- cluster/describe_users.c --- */
 

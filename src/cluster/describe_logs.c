@@ -4,6 +4,15 @@
 #include "cluster/state.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 
+/* The response, while the replicas of all cores are added to it. */
+struct logs {
+    struct cluster_survey survey;
+    struct cluster_describe answer; /* its image is the excerpt of the current core */
+    const struct cluster_home *home;
+    struct kafka_describe_log_dirs_response_result log_dir;
+    size_t capacity; /* of log_dir.topics */
+};
+
 /* Returns the number of offsets by which this replica trails the leader. */
 static int64_t lag_of(const struct cluster_replica *replica)
 {
@@ -19,17 +28,35 @@ static int64_t behind_ms(const struct cluster_replica *replica, const struct cor
                                  : -1;
 }
 
-static void replica_add(struct cluster_describe *answer, const struct cluster_replica *replica,
-                        struct kafka_describe_log_dirs_response_result *log_dir)
+/* Returns the next entry of the response, or NULL if out of memory. */
+static struct kafka_describe_log_dirs_response_topic *topic_next(struct logs *logs)
 {
+    struct kafka_describe_log_dirs_response_result *log_dir = &logs->log_dir;
+    if (log_dir->topics_count == logs->capacity) {
+        size_t capacity = MAX(2 * logs->capacity, 16);
+        struct kafka_describe_log_dirs_response_topic *grown =
+            cluster_describe_alloc(&logs->answer, capacity, sizeof(*grown));
+        if (!grown)
+            return NULL;
+        for (size_t i = 0; i < log_dir->topics_count; i++)
+            grown[i] = log_dir->topics[i];
+        log_dir->topics = grown;
+        logs->capacity = capacity;
+    }
+    return &log_dir->topics[log_dir->topics_count++];
+}
+
+static void replica_add(struct logs *logs, const struct cluster_replica *replica)
+{
+    struct cluster_describe *answer = &logs->answer;
     struct slice name;
     if (!replica->log || cluster_replicas_is_side(replica) ||
         !cluster_image_topic_name(answer->image, &replica->key.topic, &name))
         return;
     struct kafka_describe_log_dirs_response_partition *partition =
         cluster_describe_alloc(answer, 1, sizeof(*partition));
-    struct kafka_describe_log_dirs_response_topic *topic = &log_dir->topics[log_dir->topics_count];
-    if (!partition)
+    struct kafka_describe_log_dirs_response_topic *topic = partition ? topic_next(logs) : NULL;
+    if (!topic)
         return;
     kafka_describe_log_dirs_response_partition_init(partition);
     partition->partition_index = (int32_t)replica->key.partition;
@@ -38,7 +65,7 @@ static void replica_add(struct cluster_describe *answer, const struct cluster_re
         size += store_log_size(replica->partner->log);
     partition->partition_size = (int64_t)MIN(size, (uint64_t)INT64_MAX);
     partition->offset_lag = lag_of(replica);
-    partition->behind_ms = behind_ms(replica, answer->call->cluster->core);
+    partition->behind_ms = behind_ms(replica, logs->home->core);
     partition->write_rate = (int64_t)replica->load.rate;
     partition->fetch_error = replica->refusal;
     struct cluster_span damage = cluster_marks_damage(replica);
@@ -48,64 +75,60 @@ static void replica_add(struct cluster_describe *answer, const struct cluster_re
     topic->name = cluster_describe_copy(answer, name);
     topic->partitions = partition;
     topic->partitions_count = 1;
-    log_dir->topics_count++;
-}
-
-static void all_add(struct cluster_describe *answer,
-                    struct kafka_describe_log_dirs_response_result *log_dir)
-{
-    const struct cluster_replicas *replicas = answer->call->cluster->options.replicas;
-    const struct cluster_replica *replica;
-    size_t position = 0, count = 0;
-    while (cluster_replicas_next(replicas, &position))
-        count++;
-    log_dir->topics = cluster_describe_alloc(answer, count, sizeof(*log_dir->topics));
-    position = 0;
-    while (log_dir->topics && (replica = cluster_replicas_next(replicas, &position)))
-        replica_add(answer, replica, log_dir);
 }
 
 /* Looks up only the requested partitions, since other nodes poll for a few out of many. */
-static void requested_add(struct cluster_describe *answer,
-                          struct kafka_describe_log_dirs_response_result *log_dir)
+static void requested_add(struct logs *logs,
+                          const struct kafka_describe_log_dirs_request_topic *topic)
 {
-    const struct kafka_describe_log_dirs_request *asked = answer->call->asked;
-    const struct cluster_replicas *replicas = answer->call->cluster->options.replicas;
-    size_t count = 0;
-    for (size_t i = 0; i < asked->topics_count; i++)
-        count += asked->topics[i].partitions_count;
-    log_dir->topics = cluster_describe_alloc(answer, count, sizeof(*log_dir->topics));
-    for (size_t i = 0; log_dir->topics && i < asked->topics_count; i++) {
-        const struct kafka_describe_log_dirs_request_topic *topic = &asked->topics[i];
-        struct store_log_key key;
-        if (!cluster_image_topic(answer->image, topic->topic, &key.topic))
-            continue;
-        for (size_t p = 0; p < topic->partitions_count; p++) {
-            key.partition = (uint32_t)topic->partitions[p];
-            const struct cluster_replica *replica = cluster_replicas_find(replicas, &key);
-            if (replica)
-                replica_add(answer, replica, log_dir);
-        }
+    struct store_log_key key;
+    if (!cluster_image_topic(logs->answer.image, topic->topic, &key.topic))
+        return;
+    for (size_t i = 0; i < topic->partitions_count; i++) {
+        key.partition = (uint32_t)topic->partitions[i];
+        const struct cluster_replica *replica = cluster_replicas_find(logs->home->replicas, &key);
+        if (replica)
+            replica_add(logs, replica);
     }
 }
 
-void cluster_describe_log_dirs(struct cluster_describe *answer)
+static void home_add(struct cluster_survey *survey, const struct cluster_home *home)
 {
-    const struct cluster_options *options = &answer->call->cluster->options;
-    struct kafka_describe_log_dirs_response *out = answer->call->answer;
-    struct kafka_describe_log_dirs_response_result *log_dir =
-        cluster_describe_alloc(answer, 1, sizeof(*log_dir));
-    const struct kafka_describe_log_dirs_request *asked = answer->call->asked;
-    if (!log_dir)
+    struct logs *logs = CONTAINER_OF(survey, struct logs, survey);
+    const struct kafka_describe_log_dirs_request *asked = logs->answer.call->asked;
+    const struct cluster_replica *replica;
+    size_t position = 0;
+    if (!home->image)
         return;
-    kafka_describe_log_dirs_response_result_init(log_dir);
-    log_dir->log_dir = slice_text(options->data_dir);
-    log_dir->stray_bytes = (int64_t)cluster_strays_size(answer->call->cluster->strays);
-    log_dir->is_cordoned = options->is_cordoned;
-    if (asked->topics)
-        requested_add(answer, log_dir);
-    else
-        all_add(answer, log_dir);
-    out->results = log_dir;
+    logs->home = home;
+    logs->answer.image = home->image;
+    for (size_t i = 0; i < asked->topics_count; i++)
+        requested_add(logs, &asked->topics[i]);
+    while (!asked->topics && (replica = cluster_replicas_next(home->replicas, &position)))
+        replica_add(logs, replica);
+}
+
+static void homes_added(struct cluster_survey *survey)
+{
+    struct logs *logs = CONTAINER_OF(survey, struct logs, survey);
+    struct kafka_describe_log_dirs_response *out = logs->answer.call->answer;
+    out->results = &logs->log_dir;
     out->results_count = 1;
+    cluster_call_finish(logs->answer.call, logs->answer.has_failed ? ERR_NO_MEMORY : ERR_OK);
+}
+
+void cluster_describe_log_dirs(struct cluster_call *call)
+{
+    const struct cluster_options *options = &call->cluster->options;
+    struct logs *logs = arena_alloc(call->arena, sizeof(*logs));
+    if (!logs) {
+        cluster_call_finish(call, ERR_NO_MEMORY);
+        return;
+    }
+    *logs = (struct logs){.survey = {.visit = home_add, .done = homes_added}, .answer.call = call};
+    kafka_describe_log_dirs_response_result_init(&logs->log_dir);
+    logs->log_dir.log_dir = slice_text(options->data_dir);
+    logs->log_dir.stray_bytes = (int64_t)cluster_strays_size(call->cluster->strays);
+    logs->log_dir.is_cordoned = options->is_cordoned;
+    cluster_homes_survey(options->homes, &logs->survey);
 }

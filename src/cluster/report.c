@@ -1,5 +1,7 @@
 // Reports this node's lifecycle state and the cluster's metadata as JSON.
 // SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
 #include "cluster/replication/safe_stop.h"
 #include "cluster/state.h"
 #include "lib/json/json.h"
@@ -117,13 +119,22 @@ static void add_log(const struct cluster_replica *replica, struct json_writer *w
         add_followers(replica->isr, w);
 }
 
-/* Adds this node's replicas. */
-static void add_replicas(const struct cluster_replicas *replicas, struct json_writer *w)
+/* A report with topics, while the replicas of all cores are added to it. */
+struct report {
+    struct cluster_survey survey;
+    const struct cluster *cluster;
+    struct text replicas;
+    struct json_writer writer;
+    void (*done)(void *arg, struct slice body);
+    void *arg;
+};
+
+static void add_replicas(struct cluster_survey *survey, const struct cluster_home *home)
 {
+    struct json_writer *w = &CONTAINER_OF(survey, struct report, survey)->writer;
     const struct cluster_replica *replica;
     size_t position = 0;
-    json_array(w, "copies");
-    while ((replica = cluster_replicas_next(replicas, &position))) {
+    while ((replica = cluster_replicas_next(home->replicas, &position))) {
         if (!replica->log || cluster_replicas_is_side(replica))
             continue;
         json_object(w, NULL);
@@ -138,7 +149,6 @@ static void add_replicas(const struct cluster_replicas *replicas, struct json_wr
         }
         json_end(w);
     }
-    json_end(w);
 }
 
 static void add_stop(const struct cluster *cluster, const struct cluster_image *image,
@@ -181,16 +191,16 @@ void cluster_report_damage(const struct cluster *cluster, cluster_damage_fn fn, 
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
-    list_for_each (node, &cluster_replicas_marks(cluster->options.replicas)->damaged) {
-        const struct cluster_replica *replica =
-            LIST_ENTRY(node, struct cluster_replica, mark.damaged_node);
-        struct cluster_span damage = cluster_marks_damage(replica);
+    const struct cluster_damage *damage;
+    size_t position = 0;
+    while ((damage = map_next(cluster_homes_damage(cluster->options.homes), &position))) {
         char id[UUID_TEXT_SIZE + 1];
-        uuid_to_text(&replica->key.topic, id);
+        uuid_to_text(&damage->key.topic, id);
         struct slice name;
-        if (!image || !cluster_image_topic_name(image, &replica->key.topic, &name))
+        if (!image || !cluster_image_topic_name(image, &damage->key.topic, &name))
             name = slice_text(id);
-        fn(arg, name, (uint32_t)cluster_replicas_index(replica), damage.first, damage.next);
+        fn(arg, name, damage->key.partition & ~CLUSTER_SIDE_PARTITION, damage->span.first,
+           damage->span.next);
     }
 }
 
@@ -205,7 +215,8 @@ void cluster_report_quorum(const struct cluster *cluster, struct cluster_quorum_
         out->offset = cluster_observer_offset(observer);
 }
 
-void cluster_report(const struct cluster *cluster, bool with_topics, struct text *out)
+/* replicas is a JSON array, or null for a report without topics. */
+static void report_write(const struct cluster *cluster, struct slice replicas, struct text *out)
 {
     const struct cluster_image *image =
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
@@ -219,7 +230,8 @@ void cluster_report(const struct cluster *cluster, bool with_topics, struct text
     json_int(w, "broker_epoch",
              cluster->lifecycle ? cluster_lifecycle_epoch(cluster->lifecycle) : -1);
     json_int(w, "controller", cluster->quorum.leader_id);
-    json_bool(w, "disk_full", cluster->log_dirs && cluster_log_dirs_are_full(cluster->log_dirs));
+    json_bool(w, "disk_full",
+              cluster_replication_is_disk_full(cluster_homes_at(cluster->options.homes, 0)));
     add_stop(cluster, image, w);
     if (image) {
         json_int(w, "metadata_offset", cluster_observer_offset(cluster->observer));
@@ -228,13 +240,51 @@ void cluster_report(const struct cluster *cluster, bool with_topics, struct text
         json_uint(w, "replicas_here", cluster_image_here(image));
         add_all(image, CLUSTER_RECORD_REGISTER_BROKER, "brokers", add_broker, w);
     }
-    if (with_topics)
-        add_replicas(cluster->options.replicas, w);
-    if (image && with_topics) {
+    if (replicas.data)
+        json_raw(w, "copies", replicas);
+    if (image && replicas.data) {
         add_all(image, CLUSTER_RECORD_TOPIC, "topics", add_topic, w);
         add_all(image, CLUSTER_RECORD_PARTITION, "partitions", add_partition, w);
         add_all(image, CLUSTER_RECORD_CONFIG, "settings", add_config, w);
     }
     json_end(w);
     text_add_text(out, "\n");
+}
+
+static void report_end(struct report *report, struct slice replicas)
+{
+    struct text text = {.failed = report->replicas.failed};
+    report_write(report->cluster, replicas, &text);
+    report->done(report->arg, text.failed ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+    text_deinit(&report->replicas);
+    free(report);
+}
+
+static void replicas_added(struct cluster_survey *survey)
+{
+    struct report *report = CONTAINER_OF(survey, struct report, survey);
+    json_end(&report->writer);
+    report_end(report, text_slice(&report->replicas));
+}
+
+void cluster_report(const struct cluster *cluster, bool with_topics,
+                    void (*done)(void *arg, struct slice body), void *arg)
+{
+    struct report *report = malloc(sizeof(*report));
+    if (!report) {
+        done(arg, SLICE_NULL);
+        return;
+    }
+    *report = (struct report){.survey = {.visit = add_replicas, .done = replicas_added},
+                              .cluster = cluster,
+                              .writer = {.out = &report->replicas, .style = JSON_PLAIN},
+                              .done = done,
+                              .arg = arg};
+    if (!with_topics) {
+        report_end(report, SLICE_NULL);
+        return;
+    }
+    json_array(&report->writer, NULL);
+    cluster_homes_survey(cluster->options.homes, &report->survey);
 }

@@ -13,9 +13,8 @@
 #include "cluster/producer_ids.h"
 #include "cluster/reads.h"
 #include "cluster/remove.h"
-#include "cluster/replication/fetcher.h"
 #include "cluster/replication/leaders.h"
-#include "cluster/replication/log_dirs.h"
+#include "cluster/replication/replication.h"
 #include "cluster/replication/strays.h"
 #include "cluster/replication/throttle.h"
 #include "cluster/shares.h"
@@ -30,14 +29,11 @@ struct cluster {
     struct cluster_observer *observer; /* every component is NULL after leaving */
     struct cluster_lifecycle *lifecycle;
     struct cluster_client *client; /* sends requests to other brokers only if this node can lead */
-    struct cluster_channel *channel; /* for discovering the cluster id; then NULL */
-    struct cluster_fetcher *fetcher;
-    struct cluster_repairs *repairs;
+    struct cluster_channel *channel;         /* for discovering the cluster id; then NULL */
+    struct cluster_replication *replication; /* stopped, but not NULL, after leaving */
+    struct core_timer recheck;
     struct cluster_strays *strays;
-    struct cluster_leaders *leaders; /* this and log_dirs are NULL if this node cannot lead */
-    struct cluster_log_dirs *log_dirs;
     struct cluster_throttles throttles;
-    struct cluster_load_sampler sampler;
     struct list admins;     /* cluster/admin.c: requests in progress */
     uint64_t here_changes;  /* cluster_image_here_changes() at the last update of the replicas */
     uint64_t topic_changes; /* cluster_image_topic_changes() at that update */

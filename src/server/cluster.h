@@ -6,14 +6,14 @@
 
 struct broker;
 struct cluster;
-struct cluster_replicas;
+struct cluster_homes;
 struct kafka;
 
 /* The components that the cluster calls into. */
 struct server_cluster_parts {
     struct kafka *kafka;
     struct broker *broker;
-    struct cluster_replicas *replicas;
+    struct cluster_homes *homes;
 };
 /* Leaves *out unchanged if the node is not configured as a cluster member. */
 NODISCARD enum err server_cluster_open(const struct server_options *options,

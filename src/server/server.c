@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
-#include "cluster/replication/replicas.h"
+#include "cluster/replication/homes.h"
 #include "jetstream/jetstream.h"
 #include "kafka/kafka.h"
 #include "lib/base/text.h"
@@ -134,7 +134,7 @@ static enum err open_store(struct server *server, struct diag *diag)
     broker_settings_compaction(kafka, options->settings->memory_bytes, &store.compaction);
     enum err err = store_open(&store, &server->store, diag);
     if (!err)
-        err = cluster_replicas_open(server->reactor, server->store, &server->replicas);
+        err = cluster_homes_open(server->reactor, server->store, &server->homes);
     if (err && !diag->text[0])
         diag_set(diag, "cannot open %s: %s", options->data_dir, err_text(err));
     return err;
@@ -282,7 +282,7 @@ static enum err open_websocket(struct server *server, struct diag *diag)
 
 static enum err open_cluster(struct server *server, struct diag *diag)
 {
-    const struct server_cluster_parts parts = {server->kafka, server->broker, server->replicas};
+    const struct server_cluster_parts parts = {server->kafka, server->broker, server->homes};
     return server_cluster_open(&server->options, &parts, &server->cluster, diag);
 }
 
@@ -578,7 +578,7 @@ bool server_close(struct server *server)
         broker_close(server->broker);
     server_topics_close(&server->topics);
     server_backup_close(&server->backup);
-    cluster_replicas_close(server->replicas);
+    cluster_homes_close(server->homes);
     if (server->store)
         store_close(server->store);
     if (server->watching) {

@@ -29,9 +29,9 @@ struct server {
     struct server_keystores keystores;
     /* The owner of each TLS context in secure: a Kafka listener, a room, or &websocket_listener. */
     const void *secured[SERVER_TLS_RELOAD_MAX];
-    struct cluster *cluster;           /* NULL on a standalone server */
-    struct cluster_replicas *replicas; /* also set after the node has left its cluster */
-    struct repair *repair;             /* NULL unless the node holds cluster partitions */
+    struct cluster *cluster;     /* NULL on a standalone server */
+    struct cluster_homes *homes; /* also set after the node has left its cluster */
+    struct repair *repair;       /* NULL unless the node holds cluster partitions */
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */

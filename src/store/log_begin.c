@@ -13,51 +13,66 @@
 
 struct log_beginning {
     struct catalogue_change change;
+    struct core_message message;
+    struct store *store;
+    struct core *home;
+    enum err err;
     uint8_t key[CHECKPOINT_KEY_SIZE];
     struct text value;
     store_done_fn done;
     void *arg;
 };
 
-static void beginning_done(struct catalogue_change *change, enum err err)
+static void beginning_end(struct core *core, struct core_message *message)
 {
-    struct log_beginning *beginning = CONTAINER_OF(change, struct log_beginning, change);
-    store_done_fn done = beginning->done;
-    void *arg = beginning->arg;
+    struct log_beginning *beginning = CONTAINER_OF(message, struct log_beginning, message);
+    beginning->done(beginning->arg, beginning->err);
     text_deinit(&beginning->value);
     free(beginning);
-    done(arg, err);
+}
+
+static void beginning_stored(struct catalogue_change *change, enum err err)
+{
+    struct log_beginning *beginning = CONTAINER_OF(change, struct log_beginning, change);
+    beginning->err = err;
+    beginning->message.run = beginning_end;
+    core_send(beginning->store->cores[0].core, core_id(beginning->home), &beginning->message);
+}
+
+/* Runs on core 0, which has the catalogue. */
+static void beginning_store(struct core *core, struct core_message *message)
+{
+    struct log_beginning *beginning = CONTAINER_OF(message, struct log_beginning, message);
+    struct catalogue *catalogue = beginning->store->catalogue;
+    if (catalogue_get(catalogue, beginning->change.key).data)
+        beginning_stored(&beginning->change, ERR_BUSY);
+    else
+        catalogue_put(catalogue, &beginning->change);
 }
 
 void store_log_begin(struct store_log *log, uint32_t nth, store_done_fn done, void *arg)
 {
-    struct catalogue *catalogue = log->store->catalogue;
-    struct log_beginning *beginning = calloc(1, sizeof(*beginning));
+    struct log_beginning *beginning = malloc(sizeof(*beginning));
     CHECK(log->end == 0 && log->commit.inflight_count == 0 && list_empty(&log->commit.queue));
-    enum err err = beginning ? ERR_OK : ERR_NO_MEMORY;
-    if (beginning) {
-        text_init(&beginning->value);
-        beginning->change.key = checkpoint_key(&log->key, beginning->key);
-        if (catalogue_get(catalogue, beginning->change.key).data)
-            err = ERR_BUSY;
-    }
-    if (err == ERR_OK) {
-        log->commit.lsn = log->checkpoint.lsn = (uint64_t)nth << LSN_SHIFT;
-        log->commit.lsn_next = log->commit.lsn + 1;
-        err = log_checkpoint_encode(log, &beginning->value);
-    }
-    if (err != ERR_OK) {
-        if (beginning)
-            text_deinit(&beginning->value);
-        free(beginning);
-        done(arg, err);
+    if (!beginning) {
+        done(arg, ERR_NO_MEMORY);
         return;
     }
+    *beginning = (struct log_beginning){
+        .store = log->store, .home = log->home->core, .done = done, .arg = arg};
+    text_init(&beginning->value);
+    log->commit.lsn = log->checkpoint.lsn = (uint64_t)nth << LSN_SHIFT;
+    log->commit.lsn_next = log->commit.lsn + 1;
+    beginning->err = log_checkpoint_encode(log, &beginning->value);
+    if (beginning->err != ERR_OK) {
+        beginning_end(beginning->home, &beginning->message);
+        return;
+    }
+    beginning->change.key = checkpoint_key(&log->key, beginning->key);
     beginning->change.value = slice_make(beginning->value.data, beginning->value.size);
-    beginning->change.done = beginning_done;
-    beginning->done = done;
-    beginning->arg = arg;
-    catalogue_put(catalogue, &beginning->change);
+    beginning->change.done = beginning_stored;
+    beginning->message.run = beginning_store;
+    core_send(beginning->home, 0, &beginning->message);
 }
 
 bool store_log_is_leaving(const struct store *store, const struct store_log_key *key)

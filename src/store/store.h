@@ -129,7 +129,7 @@ struct store_log_events {
  * the log's home. ERR_NO_MEMORY. */
 NODISCARD enum err store_log_new(struct store *store, struct core *core, struct store_log_key key,
                                  const struct store_log_config *config, struct store_log **out);
-/* For a new log whose key another one had before, on core 0, before its first append: no start
+/* For a new log whose key another one had before, on its core, before its first append: no start
  * takes what journals have of the earlier one for its records. nth: greater than that of the one
  * before; logs without this call are the 0th. ERR_BUSY: the earlier one is not gone yet. After an
  * error the log can only be freed. */

@@ -76,6 +76,7 @@ class SessionLeader(leader.Leader):
 
 class Case(unittest.TestCase):
     """Broker 7 is leatd. Broker 1 is a mock: self.leader as a leader, fetch() as a follower."""
+    cores = None
 
     def setUp(self):
         self.controller = controller.Controller()
@@ -88,6 +89,7 @@ class Case(unittest.TestCase):
             "replica.lag.time.max.ms=3600000\nbroker.session.timeout.ms=3600000\n"
             "broker.heartbeat.interval.ms=100\n"
             "log.retention.check.interval.ms=100\nlog.cleaner.backoff.ms=50"))
+        self.member.cores = self.cores
         self.addCleanup(self.member.close)
         self.addCleanup(lambda: case.has_failed(self) and print(self.member.tail()))
         self.start()
@@ -473,6 +475,10 @@ class FollowerTest(Case):
         self.wait_logged("ERROR.*cannot replicate assigned-0 .*tiered storage")
         self.until(lambda: "are in tiered storage" in command.run(
             self.member.address, "cluster", "status", "--format", "json").out)
+
+
+class FollowerSessionTest(Case):
+    cores = 1  # each core has its own session, and the mock keeps only one
 
     def test_a_fetch_names_only_what_has_changed(self):
         busy = self.leader.only = (WIDE_ID, 3)

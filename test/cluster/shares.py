@@ -43,7 +43,7 @@ class ShareCoordinator(leader.Leader):
         self.errors = []        # error codes for the next requests
         super().__init__()
 
-    def answer(self, request, take):
+    def results(self, request, take):
         self.asked.append(request)
         return {"results": [{"topic_id": topic["topic_id"], "partitions": [
             {"partition": part["partition"], **(
@@ -51,17 +51,17 @@ class ShareCoordinator(leader.Leader):
             for part in topic["partitions"]]} for topic in request["topics"]]}
 
     def on_initializesharegroupstate(self, request):
-        return self.answer(request, lambda part: self.states.update({
+        return self.results(request, lambda part: self.states.update({
             part["partition"]: (part["state_epoch"], part["start_offset"], [])}))
 
     def on_readsharegroupstate(self, request):
         def state(part):
             epoch, start, batches = self.states[part["partition"]]
             return {"state_epoch": epoch, "start_offset": start, "state_batches": batches}
-        return self.answer(request, state)
+        return self.results(request, state)
 
     def on_writesharegroupstate(self, request):
-        return self.answer(request, lambda part: self.states.update({
+        return self.results(request, lambda part: self.states.update({
             part["partition"]: (part["state_epoch"], part["start_offset"],
                                 part["state_batches"])}))
 

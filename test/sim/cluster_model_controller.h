@@ -43,7 +43,7 @@
 #define CONTROL_HEADER        3 /* control record type in a snapshot */
 #define CONTROL_FOOTER        4
 
-static const struct uuid topic_id = {{7, 7, 7}};
+static const struct uuid topic_id = {{7, 7, 7, 7}}; /* its first partition is not on core 0 */
 static const struct uuid dir_lost = {{[15] = 2}};
 
 struct model_broker {

@@ -10,7 +10,11 @@ static inline const struct cluster_replica *replica_of(const struct node *node, 
 {
     const struct store_log_key key = {topic_id, (uint32_t)partition};
     const struct cluster_replica *replica =
-        node->host.reactor ? cluster_replicas_find(node->replicas, &key) : NULL;
+        node->host.reactor
+            ? cluster_replicas_find(
+                  cluster_homes_at(node->homes, cluster_homes_find(node->homes, &key))->replicas,
+                  &key)
+            : NULL;
     return replica && replica->log ? replica : NULL;
 }
 

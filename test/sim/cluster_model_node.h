@@ -33,7 +33,7 @@ struct node {
     struct cluster_endpoint endpoint;
     char address[16];
     struct store *store;
-    struct cluster_replicas *replicas;
+    struct cluster_homes *homes;
     struct broker *broker;
     struct kafka *kafka;
     struct listener *listener;
@@ -71,7 +71,7 @@ static inline bool node_store_open(struct node *node)
     if (node_fails(node, store_open(&options, &node->store, &diag), &diag))
         return false;
     ENSURE(node->host.world,
-           cluster_replicas_open(node->host.reactor, node->store, &node->replicas) == ERR_OK);
+           cluster_homes_open(node->host.reactor, node->store, &node->homes) == ERR_OK);
     return true;
 }
 
@@ -119,14 +119,12 @@ static inline bool node_cluster_open(struct node *node)
         .offsets_topic = {1, BROKERS, 0, false},
         .transactions_topic = {1, BROKERS, IN_SYNC_MIN, false},
         .shares_topic = {1, BROKERS, IN_SYNC_MIN, true},
-        .replicas = node->replicas,
+        .homes = node->homes,
         .between = ENDPOINT_NAME,
         .leaders = &broker_leader_ops,
-        .leaders_arg = node->broker,
         .adopt_acls = broker_authorizer_adopt,
         .adopt_arg = node->broker,
         .log_config = broker_cluster_log_config,
-        .log_config_arg = node->broker,
         .lag_ms = LAG_MS,
         .stall_ms = node->stall_ms,
         .session_ms = SESSION_MS,
@@ -140,12 +138,18 @@ static inline bool node_cluster_open(struct node *node)
     return true;
 }
 
+static inline void node_ignore(void *arg)
+{
+}
+
 /* Tears the node down in the order of server_close(). It first ends appends that wait for replicas,
  * whose memory a real process would simply abandon at exit. */
 static inline void node_close(struct node *node)
 {
-    if (node->cluster && node->cluster->leaders)
-        cluster_leaders_end(node->cluster->leaders);
+    if (node->cluster && node->cluster->observer) {
+        cluster_client_end(node->cluster->client);
+        cluster_replication_stop(node->cluster->replication, node_ignore, NULL);
+    }
     host_settle(&node->host);
     if (node->listener)
         listener_close(node->listener);
@@ -158,7 +162,7 @@ static inline void node_close(struct node *node)
         kafka_close(node->kafka);
     if (node->broker)
         broker_close(node->broker);
-    cluster_replicas_close(node->replicas);
+    cluster_homes_close(node->homes);
     if (node->store)
         store_close(node->store);
     host_halt(&node->host);
@@ -166,7 +170,7 @@ static inline void node_close(struct node *node)
     node->cluster = NULL;
     node->kafka = NULL;
     node->broker = NULL;
-    node->replicas = NULL;
+    node->homes = NULL;
     node->store = NULL;
 }
 
@@ -175,6 +179,7 @@ static inline bool node_start(struct node *node)
 {
     os_fake_net_power(node->host.fake, true);
     node->is_leaving = node->has_left = false;
+    node->host.more_cores = (unsigned)dice(node->host.world, CORES_MAX); /* for this run */
     host_boot(&node->host);
     bool is_there = node_store_open(node) && node_broker_open(node);
     if (is_there)

@@ -303,8 +303,7 @@ static void run_seed(uint64_t seed, struct totals *totals)
 static bool is_followed(const struct trial *t)
 {
     const struct node *node = &t->nodes[t->controller.partitions[0].leader];
-    const struct store_log_key key = {topic_id, 0};
-    const struct cluster_replica *replica = cluster_replicas_find(node->replicas, &key);
+    const struct cluster_replica *replica = replica_of(node, 0);
     const struct cluster_isr *isr = replica ? replica->isr : NULL;
     bool is_so = isr && isr->epoch == t->controller.partitions[0].leader_epoch;
     for (size_t i = 0; is_so && i < isr->follower_count; i++)

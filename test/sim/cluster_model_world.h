@@ -57,6 +57,7 @@ struct host {
     uint64_t next_turn_ns; /* earliest time of the next turn */
     uint64_t turn_ns;      /* duration of a turn */
     bool was_full;         /* its disk has been full */
+    unsigned more_cores;   /* beyond the first, for host_boot() */
     struct worker workers[CORES_MAX];
     uint64_t worker_ns_max;  /* duration of a job */
     uint64_t others_wake_ns; /* when a core other than core 0 has work */
@@ -123,7 +124,7 @@ static inline void host_boot(struct host *host)
 {
     struct reactor_options options = {.os = host->os,
                                       .budget = &host->budget,
-                                      .core_count = 1,
+                                      .core_count = 1 + host->more_cores,
                                       .buffers_keep_bytes = 1 << 20,
                                       .logger = host_logger(host)};
     ENSURE(host->world, reactor_open(&options, &host->reactor) == ERR_OK);

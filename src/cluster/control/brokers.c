@@ -27,10 +27,10 @@ static bool endpoint_find(const struct cluster_inter_broker *between,
     return false;
 }
 
-bool cluster_brokers_find(const struct cluster_inter_broker *between, int32_t id,
+bool cluster_brokers_find(const struct cluster_inter_broker *between,
+                          const struct cluster_image *image, int32_t id,
                           struct cluster_address *out)
 {
-    const struct cluster_image *image = cluster_observer_image(between->observer);
     struct kafka_register_broker_record broker;
     struct arena arena;
     arena_init(&arena, 0);
@@ -40,11 +40,13 @@ bool cluster_brokers_find(const struct cluster_inter_broker *between, int32_t id
     return is_found;
 }
 
-bool cluster_brokers_renew(const struct cluster_inter_broker *between, int32_t id,
+bool cluster_brokers_renew(const struct cluster_inter_broker *between,
+                           const struct cluster_image *image, int32_t id,
                            struct cluster_channel *channel)
 {
     struct cluster_address address;
-    bool is_new = cluster_channel_is_busy(channel) && cluster_brokers_find(between, id, &address) &&
+    bool is_new = cluster_channel_is_busy(channel) &&
+                  cluster_brokers_find(between, image, id, &address) &&
                   address.epoch != cluster_channel_epoch(channel);
     if (is_new)
         cluster_channel_abort(channel, "it has restarted");

@@ -5,15 +5,18 @@
 #include "cluster/control/observer.h"
 
 struct cluster_inter_broker {
-    const struct cluster_observer *observer;
-    const char *listener; /* name of the inter-broker listener */
+    const struct cluster_observer *observer; /* core 0 only */
+    const char *listener;                    /* name of the inter-broker listener */
     struct cluster_security secure;
 };
 
-/* Returns false if the metadata has no address for the broker with a matching security protocol. */
-NODISCARD bool cluster_brokers_find(const struct cluster_inter_broker *between, int32_t id,
+/* Returns false if the image, which may be NULL, has no address for the broker with a matching
+ * security protocol. */
+NODISCARD bool cluster_brokers_find(const struct cluster_inter_broker *between,
+                                    const struct cluster_image *image, int32_t id,
                                     struct cluster_address *out);
 /* Aborts the channel's pending request if the broker has restarted since it was sent. A broker that
  * lost power neither responds nor closes the connection. Returns true if it aborted. */
-bool cluster_brokers_renew(const struct cluster_inter_broker *between, int32_t id,
+bool cluster_brokers_renew(const struct cluster_inter_broker *between,
+                           const struct cluster_image *image, int32_t id,
                            struct cluster_channel *channel);

@@ -251,7 +251,9 @@ static void broker_run(struct core *core, struct core_task *task)
     if (cluster_channel_is_busy(queue->channel) || list_empty(&queue->waiting) ||
         core_timer_is_set(&queue->timer))
         return;
-    bool is_found = cluster_brokers_find(&queue->client->between, queue->broker, &address);
+    const struct cluster_inter_broker *between = &queue->client->between;
+    bool is_found = cluster_brokers_find(between, cluster_observer_image(between->observer),
+                                         queue->broker, &address);
     if (!queue->ops && is_found)
         request_send(queue, &address, BROKER_TIMEOUT_MS, single_done);
     else if (!queue->ops)
@@ -301,9 +303,10 @@ void cluster_client_add(struct cluster_client *client, int32_t broker,
 
 void cluster_client_renew(struct cluster_client *client)
 {
+    const struct cluster_image *image = cluster_observer_image(client->between.observer);
     for (size_t i = 0; i < BUCKET_COUNT; i++)
         for (struct queue *queue = client->buckets[i]; queue; queue = queue->next)
-            (void)cluster_brokers_renew(&client->between, queue->broker, queue->channel);
+            (void)cluster_brokers_renew(&client->between, image, queue->broker, queue->channel);
 }
 
 /* --- life cycle ------------------------------------------------------------------------------- */

@@ -11,7 +11,7 @@ void cluster_lease_renew(struct cluster_lease *lease, uint64_t sent_ns, uint64_t
     lease->renewed_ns = sent_ns;
 }
 
-bool cluster_lease_holds(const struct cluster_lease *lease, uint64_t fresh_ns, uint64_t now_ns)
+uint64_t cluster_lease_until_ns(const struct cluster_lease *lease, uint64_t fresh_ns)
 {
-    return now_ns - lease->renewed_ns < lease->session_ns && fresh_ns >= lease->resumed_ns;
+    return fresh_ns >= lease->resumed_ns ? lease->renewed_ns + lease->session_ns : 0;
 }

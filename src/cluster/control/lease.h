@@ -15,6 +15,6 @@ struct cluster_lease {
 
 /* Renews the lease: the response to the heartbeat sent at sent_ns showed this node as live. */
 void cluster_lease_renew(struct cluster_lease *lease, uint64_t sent_ns, uint64_t now_ns);
-/* Whether the lease is valid. fresh_ns is the time up to which the local metadata includes all
- * changes. */
-bool cluster_lease_holds(const struct cluster_lease *lease, uint64_t fresh_ns, uint64_t now_ns);
+/* Returns the time at which the lease expires, or 0 if it is not valid. fresh_ns is the time up to
+ * which the local metadata includes all changes. */
+uint64_t cluster_lease_until_ns(const struct cluster_lease *lease, uint64_t fresh_ns);

@@ -161,6 +161,12 @@ static void refused(struct cluster_lifecycle *lifecycle, int16_t code)
     send_in(lifecycle, RETRY_REFUSED_MS);
 }
 
+static void response_report(const struct cluster_lifecycle *lifecycle)
+{
+    if (lifecycle->options.on_response)
+        lifecycle->options.on_response(lifecycle->options.arg);
+}
+
 static void registered(void *arg, const void *message, const char *why)
 {
     struct cluster_lifecycle *lifecycle = arg;
@@ -180,6 +186,7 @@ static void registered(void *arg, const void *message, const char *why)
         state_set(lifecycle, CLUSTER_STATE_STARTING);
         send_in(lifecycle, 0);
     }
+    response_report(lifecycle);
 }
 
 static bool endpoints_fill(struct cluster_lifecycle *lifecycle,
@@ -324,6 +331,7 @@ static void heartbeat_done(void *arg, const void *message, const char *why)
     } else {
         send_in(lifecycle, RETRY_MS); /* with an error, the other fields are meaningless */
     }
+    response_report(lifecycle);
 }
 
 static const struct cluster_request heartbeat_request = {

@@ -51,6 +51,10 @@ struct cluster_lifecycle_options {
     unsigned heartbeat_ms;
     const struct cluster_lifecycle_epoch_ops *epoch_ops; /* NULL: the epoch is not stored */
     void *epoch_arg;
+    /* Called after each response, which may have changed the state, the epoch or the lease. May be
+     * NULL. */
+    void (*on_response)(void *arg);
+    void *arg;
     bool stays_fenced;
     bool runs_queries;
     bool is_cordoned; /* the controllers place no replicas here automatically */

@@ -239,6 +239,8 @@ static void partition_take(struct cluster_observer *observer,
     observer->has_image |= is_current;
     if (is_first || observer->loader.offset_next > offset)
         observer->options.on_change(observer->options.arg);
+    else if (is_current && observer->options.on_fresh)
+        observer->options.on_fresh(observer->options.arg);
     fetch_next(observer);
 }
 

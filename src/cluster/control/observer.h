@@ -15,6 +15,7 @@ struct cluster_observer_options {
     struct uuid directory_id; /* id of this node's data directory */
     /* The callbacks run from the event loop and must not free the observer. */
     void (*on_change)(void *arg); /* the image has changed; only at batch boundaries */
+    void (*on_fresh)(void *arg);  /* it has not, but is known to be current; may be NULL */
     /* The log contains something that this node cannot apply. The image keeps its previous state,
      * and reading stops for good. */
     void (*on_stop)(void *arg, const char *why);

@@ -18,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/control/observer.h"
 #include "cluster/replication/fetcher_state.h"
 #include "cluster/replication/throttle.h"
 
@@ -37,7 +36,7 @@ _Static_assert(sizeof(struct store_log_key) == 20, "keys of the map of parts hav
 
 void cluster_fetcher_schedule(struct cluster_fetch_session *session, uint64_t wait_ms)
 {
-    struct core *core = session->all->options.core;
+    struct core *core = session->all->options.home->core;
     core_timer_set(core, &session->timer, core_now_ns(core) + wait_ms * FETCHER_NS_PER_MS);
 }
 
@@ -118,8 +117,7 @@ static bool log_start_request(struct cluster_fetch_session *session,
         arena_alloc_array(&session->arena, 1, sizeof(*topic));
     struct kafka_list_offsets_request_partition *partition =
         arena_alloc_array(&session->arena, 1, sizeof(*partition));
-    const struct cluster_image *image =
-        cluster_observer_image(session->all->options.between.observer);
+    const struct cluster_image *image = session->all->options.home->image;
     struct slice name;
     if (!topic || !partition || !image ||
         !cluster_image_topic_name(image, &replica->key.topic, &name))
@@ -153,7 +151,7 @@ static bool is_throttled(const struct cluster_replica *replica)
 static bool is_ready(const struct cluster_fetch_session *session,
                      const struct cluster_replica *replica, uint64_t *out_retry_ns)
 {
-    uint64_t now_ns = core_now_ns(session->all->options.core);
+    uint64_t now_ns = core_now_ns(session->all->options.home->core);
     if (!cluster_fetcher_owns(session, replica) || replica->isr ||
         store_log_state(replica->log) != ERR_OK)
         return false;
@@ -260,7 +258,7 @@ static size_t due_count(struct cluster_fetch_session *session, struct cluster_re
     list_for_each_safe (node, following, &session->due) {
         struct fetch_partition *part = LIST_ENTRY(node, struct fetch_partition, due_node);
         struct cluster_replica *replica =
-            cluster_replicas_find(session->all->options.replicas, &part->key);
+            cluster_replicas_find(session->all->options.home->replicas, &part->key);
         if (!part->is_in_session && !cluster_fetcher_owns(session, replica)) {
             part_free(session, part);
             continue;
@@ -286,14 +284,14 @@ static bool fetch_fill(struct cluster_fetch_session *session, size_t count, uint
     list_for_each_safe (node, following, &session->due) {
         struct fetch_partition *part = LIST_ENTRY(node, struct fetch_partition, due_node);
         const struct cluster_replica *replica =
-            cluster_replicas_find(session->all->options.replicas, &part->key);
+            cluster_replicas_find(session->all->options.home->replicas, &part->key);
         bool is_wanted = replica && is_ready(session, replica, out_retry_ns);
         if (is_wanted && !(part->is_in_session && part->is_outdated)) {
             part_request(session, part, replica);
             continue;
         }
         if (is_wanted)
-            *out_retry_ns = core_now_ns(session->all->options.core);
+            *out_retry_ns = core_now_ns(session->all->options.home->core);
         if (part->is_in_session)
             part_forget(session, part);
     }
@@ -321,7 +319,8 @@ static bool fetch_request(struct cluster_fetch_session *session, size_t count,
 {
     const struct cluster_fetcher_options *options = &session->all->options;
     struct kafka_fetch_request *request = &session->fetch;
-    uint64_t retry_ns = UINT64_MAX, wait_ms = FETCH_WAIT_MS, now_ns = core_now_ns(options->core);
+    uint64_t retry_ns = UINT64_MAX, wait_ms = FETCH_WAIT_MS,
+             now_ns = core_now_ns(options->home->core);
     if (!fetch_fill(session, count, &retry_ns)) {
         cluster_fetcher_schedule(session, FETCHER_RETRY_MS);
         return false;
@@ -329,13 +328,13 @@ static bool fetch_request(struct cluster_fetch_session *session, size_t count,
     if (session->session_count == 0) {
         session->session_epoch = 0;
         if (retry_ns < UINT64_MAX)
-            core_timer_set(options->core, &session->timer, retry_ns);
+            core_timer_set(options->home->core, &session->timer, retry_ns);
         return false;
     }
     if (session->session_epoch == 0)
         fetch_rotate(session);
     request->replica_state.replica_id = options->node_id;
-    request->replica_state.replica_epoch = cluster_lifecycle_epoch(options->lifecycle);
+    request->replica_state.replica_epoch = options->home->standing.broker_epoch;
     request->replica_id = options->node_id;
     request->session_id = session->session_id; /* with epoch 0 it closes the old session */
     request->session_epoch = session->session_epoch;
@@ -363,9 +362,10 @@ static void timer_run(struct core *core, struct core_timer *timer)
     if (!cluster_fetcher_is_free(session))
         return;
     arena_reset(&session->arena);
-    bool lacks_space = cluster_replicas_lack_space(options->replicas);
-    bool can_ask = cluster_brokers_find(&options->between, session->leader, &address) &&
-                   cluster_lifecycle_epoch(options->lifecycle) >= 0;
+    bool lacks_space = cluster_replicas_lack_space(options->home->replicas);
+    bool can_ask =
+        cluster_brokers_find(&options->between, options->home->image, session->leader, &address) &&
+        options->home->standing.broker_epoch >= 0;
     if (!can_ask || lacks_space != session->lacks_space)
         cluster_fetcher_session_end(session);
     session->lacks_space = lacks_space;
@@ -388,12 +388,12 @@ static void session_free(struct cluster_fetch_session *session)
 {
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = cluster_replicas_next(session->all->options.replicas, &position)))
+    while ((replica = cluster_replicas_next(session->all->options.home->replicas, &position)))
         if (replica->fetch_session == session) {
             replica->fetch_session = NULL;
             replica->ahead_epoch = -1;
         }
-    core_timer_cancel(session->all->options.core, &session->timer);
+    core_timer_cancel(session->all->options.home->core, &session->timer);
     cluster_channel_free(session->channel);
     struct fetch_partition *part;
     position = 0;
@@ -416,14 +416,14 @@ static struct cluster_fetch_session *session_get(struct cluster_fetcher *fetcher
     session = calloc(1, sizeof(*session));
     if (!session)
         return NULL;
-    (void)snprintf(session->name, sizeof(session->name), "broker-%d-fetcher-0",
-                   fetcher->options.node_id);
+    (void)snprintf(session->name, sizeof(session->name), "broker-%d-fetcher-%u",
+                   fetcher->options.node_id, core_id(fetcher->options.home->core));
     session->all = fetcher;
     session->leader = leader;
-    session->channel =
-        cluster_channel_new(fetcher->options.core, session->name, fetcher->options.between.secure);
+    session->channel = cluster_channel_new(fetcher->options.home->core, session->name,
+                                           fetcher->options.between.secure);
     arena_init(&session->arena, 0);
-    map_init(&session->parts, core_random(fetcher->options.core));
+    map_init(&session->parts, core_random(fetcher->options.home->core));
     list_init(&session->due);
     core_timer_init(&session->timer, timer_run);
     if (!session->channel) {
@@ -440,7 +440,7 @@ void cluster_fetcher_touch(struct cluster_fetcher *fetcher, const struct cluster
     if (replica->leader >= 0 && replica->leader != fetcher->options.node_id) {
         struct cluster_fetch_session *session = session_get(fetcher, replica->leader);
         if (!session || !part_add(session, &replica->key))
-            cluster_replicas_recheck(fetcher->options.replicas);
+            cluster_replicas_recheck(fetcher->options.home->replicas);
     }
     for (struct cluster_fetch_session *each = fetcher->first; each; each = each->next)
         if (cluster_fetcher_part_due(each, &replica->key) && cluster_fetcher_is_free(each))
@@ -451,14 +451,15 @@ void cluster_fetcher_update(struct cluster_fetcher *fetcher, const struct cluste
 {
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = cluster_replicas_next_of(fetcher->options.replicas, dirty, &position)))
+    while ((replica = cluster_replicas_next_of(fetcher->options.home->replicas, dirty, &position)))
         cluster_fetcher_touch(fetcher, replica);
 }
 
 void cluster_fetcher_renew(struct cluster_fetcher *fetcher)
 {
     for (struct cluster_fetch_session *each = fetcher->first; each; each = each->next)
-        if (cluster_brokers_renew(&fetcher->options.between, each->leader, each->channel) &&
+        if (cluster_brokers_renew(&fetcher->options.between, fetcher->options.home->image,
+                                  each->leader, each->channel) &&
             cluster_fetcher_is_free(each))
             cluster_fetcher_schedule(each, 0);
 }

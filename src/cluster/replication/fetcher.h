@@ -1,18 +1,15 @@
-// Replica fetchers: one connection to each broker that leads a partition replicated here.
+// Replica fetchers: a connection to each broker that leads a partition replicated on this core.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "cluster/control/brokers.h"
-#include "cluster/control/lifecycle.h"
-#include "cluster/replication/replicas.h"
+#include "cluster/replication/homes.h"
 
-struct cluster_fetcher; /* on core 0 */
+struct cluster_fetcher; /* one for each core */
 
 struct cluster_fetcher_options {
-    struct core *core;
-    struct cluster_replicas *replicas;
+    struct cluster_home *home;
     struct cluster_inter_broker between;
-    const struct cluster_lifecycle *lifecycle;
     int32_t node_id;
 };
 

@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "cluster/control/observer.h"
 #include "cluster/replication/fetcher_state.h"
 #include "cluster/replication/throttle.h"
 
@@ -14,7 +13,7 @@ static void replica_wait(struct cluster_replica *replica, struct cluster_fetch_s
 {
     replica->err = err;
     replica->retry_ns =
-        core_now_ns(session->all->options.core) + FETCHER_RETRY_MS * FETCHER_NS_PER_MS;
+        core_now_ns(session->all->options.home->core) + FETCHER_RETRY_MS * FETCHER_NS_PER_MS;
 }
 
 /* A new leader may learn of its election slightly later than this node, so the first waits are
@@ -23,7 +22,7 @@ static void replica_refused(struct cluster_replica *replica, struct cluster_fetc
 {
     uint64_t wait_ms = MIN(FETCHER_RETRY_MS, REFUSED_MS << MIN(replica->refusals, 6u));
     replica->err = ERR_AGAIN;
-    replica->retry_ns = core_now_ns(session->all->options.core) + wait_ms * FETCHER_NS_PER_MS;
+    replica->retry_ns = core_now_ns(session->all->options.home->core) + wait_ms * FETCHER_NS_PER_MS;
     replica->refusals++;
 }
 
@@ -31,8 +30,7 @@ static void replica_refused(struct cluster_replica *replica, struct cluster_fetc
 static void name_fill(const struct cluster_fetch_session *session,
                       const struct cluster_replica *replica, struct diag *out)
 {
-    const struct cluster_image *image =
-        cluster_observer_image(session->all->options.between.observer);
+    const struct cluster_image *image = session->all->options.home->image;
     struct slice name = SLICE_LITERAL("a deleted topic");
     if (image)
         (void)!cluster_image_topic_name(image, &replica->key.topic, &name);
@@ -110,7 +108,7 @@ static bool leader_lacks(struct cluster_fetch_session *session, struct cluster_r
         return false;
     name_fill(session, replica, &name);
     if (replica->refusal != CLUSTER_CODE_OFFSET_OUT_OF_RANGE)
-        log_error(core_logger(session->all->options.core), "cluster",
+        log_error(core_logger(session->all->options.home->core), "cluster",
                   "broker %d leads %s but lacks its committed records from offset %lld on, so this "
                   "replica keeps them and does not follow: stop that broker and elect this one",
                   session->leader, name.text, (long long)offset);
@@ -124,7 +122,7 @@ static void truncate_to(struct cluster_fetch_session *session, struct cluster_re
 {
     struct diag name;
     name_fill(session, replica, &name);
-    log_info(core_logger(session->all->options.core), "cluster",
+    log_info(core_logger(session->all->options.home->core), "cluster",
              "truncating the replica of %s from offset %lld to %lld, where it diverges from the "
              "leader's log",
              name.text, (long long)store_log_end(replica->log), (long long)offset);
@@ -209,7 +207,7 @@ static enum err batch_append(struct cluster_fetch_session *session, struct clust
 static enum err records_append(struct cluster_fetch_session *session,
                                struct cluster_replica *replica, struct slice records)
 {
-    struct core *core = session->all->options.core;
+    struct core *core = session->all->options.home->core;
     struct buf *buf = buf_pool_get(core_buffers(core), records.size);
     enum err err = buf ? ERR_OK : ERR_NO_MEMORY;
     size_t at = 0;
@@ -262,7 +260,7 @@ static void start_found(struct cluster_fetch_session *session, struct cluster_re
     if (leader_lacks(session, replica, start))
         return;
     name_fill(session, replica, &name);
-    log_info(core_logger(session->all->options.core), "cluster",
+    log_info(core_logger(session->all->options.home->core), "cluster",
              "restarting the replica of %s at offset %lld, the start of the leader's log",
              name.text, (long long)start);
     restart(session, replica, start);
@@ -312,7 +310,7 @@ static const char *permanent_reason(int16_t code)
 static void refusal_take(struct cluster_fetch_session *session, struct cluster_replica *replica,
                          int16_t code)
 {
-    struct core *core = session->all->options.core;
+    struct core *core = session->all->options.home->core;
     const char *reason = permanent_reason(code);
     struct diag name;
     name_fill(session, replica, &name);
@@ -348,7 +346,7 @@ static void probe_take(struct cluster_fetch_session *session, struct cluster_rep
         return;
     }
     name_fill(session, replica, &name);
-    log_warn(core_logger(session->all->options.core), "cluster",
+    log_warn(core_logger(session->all->options.home->core), "cluster",
              "cannot repair the damaged replica of %s now: broker %d cannot supply offset %lld "
              "(error %d)",
              name.text, session->leader, (long long)replica->repair.offset, code);
@@ -363,7 +361,8 @@ static void records_take(struct cluster_fetch_session *session, struct cluster_r
     struct diag name;
     replica->err = ERR_OK;
     if (replica->follower_throttle && part->end < partition->high_watermark)
-        cluster_throttle_charge(replica->follower_throttle, core_now_ns(session->all->options.core),
+        cluster_throttle_charge(replica->follower_throttle,
+                                core_now_ns(session->all->options.home->core),
                                 partition->records.bytes.size);
     if (partition->records.bytes.size > 0)
         err = records_append(session, replica, partition->records.bytes);
@@ -377,7 +376,7 @@ static void records_take(struct cluster_fetch_session *session, struct cluster_r
     if (err == before)
         return;
     name_fill(session, replica, &name);
-    log_warn(core_logger(session->all->options.core), "cluster",
+    log_warn(core_logger(session->all->options.home->core), "cluster",
              "cannot append to the replica of %s at offset %lld: %s", name.text,
              (long long)part->end, err_text(err));
 }
@@ -399,7 +398,7 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
                            const struct kafka_fetch_response_partition *partition)
 {
     struct cluster_replica *replica =
-        cluster_replicas_find(session->all->options.replicas, &part->key);
+        cluster_replicas_find(session->all->options.home->replicas, &part->key);
     if (replica)
         replica->ahead_epoch = -1;
     part->is_outdated = !replica || !is_current(session, part, replica);
@@ -431,7 +430,7 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
     bool was_caught_up =
         session->session_epoch > 0 && replica->leader_end >= 0 && replica->leader_end <= part->end;
     if (was_caught_up || partition->high_watermark <= part->end)
-        replica->caught_up_ns = core_now_ns(session->all->options.core);
+        replica->caught_up_ns = core_now_ns(session->all->options.home->core);
     replica->refusals = 0;
     replica->refusal = CLUSTER_CODE_NONE;
     replica->leader_end = partition->high_watermark;
@@ -465,7 +464,7 @@ void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
 {
     struct cluster_fetch_session *session = arg;
     const struct kafka_fetch_response *response = message;
-    struct logger *logger = core_logger(session->all->options.core);
+    struct logger *logger = core_logger(session->all->options.home->core);
     session->is_ahead = false;
     if (is_session_lost(session, response)) {
         cluster_fetcher_session_end(session);
@@ -510,7 +509,7 @@ void cluster_fetcher_listed(void *arg, const void *message, const char *why)
     struct cluster_fetch_session *session = arg;
     const struct kafka_list_offsets_response *response = message;
     struct cluster_replica *replica =
-        cluster_replicas_find(session->all->options.replicas, &session->lost);
+        cluster_replicas_find(session->all->options.home->replicas, &session->lost);
     bool is_fine = response && response->topics_count == 1 &&
                    response->topics[0].partitions_count == 1 &&
                    response->topics[0].partitions[0].error_code == CLUSTER_CODE_NONE;
@@ -518,7 +517,7 @@ void cluster_fetcher_listed(void *arg, const void *message, const char *why)
         replica->repair.step == CLUSTER_REPAIR_NONE)
         start_found(session, replica, response->topics[0].partitions[0].offset);
     else if (!response)
-        log_info(core_logger(session->all->options.core), "cluster",
+        log_info(core_logger(session->all->options.home->core), "cluster",
                  "cannot get the log start offset from broker %d: %s", session->leader, why);
     round_end(session, is_fine ? 0 : FETCHER_RETRY_MS);
 }

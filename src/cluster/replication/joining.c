@@ -74,23 +74,32 @@ static void kept(void *arg, enum err err)
                  "cannot record that a topic is joining the cluster: %s", err_text(err));
 }
 
-bool cluster_joining_hold(struct cluster_joining *joining, const struct uuid *topic,
+void cluster_joining_link(struct cluster_joining *joining, const struct uuid *topic,
                           const struct cluster_image *image)
 {
     list_for_each (node, &joining->all) {
         struct cluster_joining_topic *joiner = LIST_ENTRY(node, struct cluster_joining_topic, node);
         struct slice name;
         if (uuid_equal(&joiner->topic, topic))
-            return !joiner->has_moved;
+            return;
         if (has_topic(joiner) || core_now_ns(joining->core) > joiner->until_ns ||
             !cluster_image_topic_name(image, topic, &name) || !slice_equal(name, joiner->name))
             continue;
         joiner->topic = *topic;
         joiner->is_empty = true;
         cluster_joining_store(joining, joiner, kept, joining);
-        return true;
+        return;
     }
-    return false;
+}
+
+void cluster_joining_held(const struct cluster_joining *joining, struct text *out)
+{
+    list_for_each (node, &joining->all) {
+        const struct cluster_joining_topic *joiner =
+            LIST_ENTRY(node, struct cluster_joining_topic, node);
+        if (has_topic(joiner) && !joiner->has_moved)
+            text_add(out, slice_make(joiner->topic.bytes, ID_SIZE));
+    }
 }
 
 struct cluster_joining_topic *cluster_joining_find(const struct cluster_joining *joining,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster/metadata/image.h"
+#include "lib/base/text.h"
 #include "store/store.h"
 
 struct cluster_replicas;
@@ -33,13 +34,15 @@ void cluster_joining_init(struct cluster_joining *joining, struct core *core, st
 void cluster_joining_deinit(struct cluster_joining *joining);
 /* Loads a catalogue entry at startup. */
 void cluster_joining_found(struct cluster_joining *joining, struct slice key, struct slice value);
-/* Whether the cluster topic is still waiting for its records. Also links a newly created topic to
- * the entry that expects its name. */
-bool cluster_joining_hold(struct cluster_joining *joining, const struct uuid *topic,
+/* Links a newly created topic, which this node is to lead, to the entry that expects its name. */
+void cluster_joining_link(struct cluster_joining *joining, const struct uuid *topic,
                           const struct cluster_image *image);
+/* Appends the ids of the cluster topics that are still waiting for their records. */
+void cluster_joining_held(const struct cluster_joining *joining, struct text *out);
 
 /* The remaining functions are for the join room, on core 0. */
 
+/* Only the replicas of core 0 have the entries. */
 struct cluster_joining *cluster_replicas_joining(struct cluster_replicas *replicas);
 /* Returns NULL if the local topic is not joining. */
 struct cluster_joining_topic *cluster_joining_find(const struct cluster_joining *joining,

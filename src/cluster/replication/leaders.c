@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "cluster/replication/joining.h"
+#include "cluster/replication/replication.h"
 #include "lib/base/text.h"
 #include "lib/wire/kafka_alter_partition.h"
 
@@ -28,13 +28,13 @@ struct cluster_leaders {
 static struct cluster_moment moment_of(const struct cluster_leaders *leaders,
                                        const struct cluster_replica *replica)
 {
-    return (struct cluster_moment){core_now_ns(leaders->options.core),
+    return (struct cluster_moment){core_now_ns(leaders->options.home->core),
                                    store_log_durable(replica->log)};
 }
 
 static void wake_in(struct cluster_leaders *leaders, struct core_timer *timer, uint64_t wait_ms)
 {
-    struct core *core = leaders->options.core;
+    struct core *core = leaders->options.home->core;
     core_timer_set(core, timer, core_now_ns(core) + wait_ms * NS_PER_MS);
 }
 
@@ -46,7 +46,7 @@ static bool is_led(const struct cluster_replica *replica)
 static void moved(struct cluster_leaders *leaders, struct cluster_replica *replica)
 {
     cluster_marks_high_raise(replica, replica->isr->high_watermark);
-    leaders->options.ops->moved(leaders->options.arg, replica->holder);
+    leaders->options.ops->moved(replica->holder);
 }
 
 /* Returns the replica whose state holds the membership of the ISR. */
@@ -90,14 +90,14 @@ static void response_take(struct cluster_leaders *leaders, const struct uuid *to
                           const struct kafka_alter_partition_response_partition *partition)
 {
     struct store_log_key key = {*topic, (uint32_t)partition->partition_index};
-    struct cluster_replica *replica = cluster_replicas_find(leaders->options.replicas, &key);
+    struct cluster_replica *replica = cluster_replicas_find(leaders->options.home->replicas, &key);
     if (!replica || !is_led(replica) || !replica->isr->is_pending)
         return;
     enum cluster_isr_outcome outcome = outcome_of(partition->error_code);
     if (outcome == CLUSTER_ISR_OUTCOME_DONE && partition->leader_epoch != replica->isr->epoch)
         outcome = CLUSTER_ISR_OUTCOME_WAIT;
     if (partition->error_code != CLUSTER_CODE_NONE)
-        log_debug(core_logger(leaders->options.core), "cluster",
+        log_debug(core_logger(leaders->options.home->core), "cluster",
                   "an ISR change failed with error %d", partition->error_code);
     cluster_isr_resolve(replica->isr, outcome, partition->isr, partition->isr_count,
                         partition->partition_epoch);
@@ -117,7 +117,7 @@ static void on_response(struct cluster_client_request *pending, const void *mess
                               &response->topics[i].partitions[j]);
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
+    while ((replica = cluster_replicas_next(leaders->options.home->replicas, &position)))
         if (replica->is_in_request && is_led(replica) && replica->isr->is_pending &&
             (!response || response->error_code != CLUSTER_CODE_NONE))
             cluster_isr_resolve(replica->isr, CLUSTER_ISR_OUTCOME_AGAIN, NULL, 0, 0);
@@ -154,7 +154,7 @@ static bool partition_add(struct cluster_leaders *leaders, struct cluster_replic
         .partition_epoch = isr->partition_epoch,
     };
     states[0] = (struct kafka_alter_partition_request_broker_state){
-        leaders->options.node_id, cluster_lifecycle_epoch(leaders->options.lifecycle)};
+        leaders->options.node_id, leaders->options.home->standing.broker_epoch};
     for (size_t i = 0; i < isr->follower_count; i++)
         if (isr->followers[i].is_proposed)
             states[partition->new_isr_with_epochs_count++] =
@@ -172,18 +172,18 @@ static void send_run(struct core *core, struct core_timer *timer)
     size_t position = 0, count = 0;
     if (leaders->is_pending)
         return;
-    while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
+    while ((replica = cluster_replicas_next(leaders->options.home->replicas, &position)))
         count += waits(replica);
     if (count == 0)
         return;
     arena_reset(&leaders->arena);
     kafka_alter_partition_request_init(request);
     request->broker_id = leaders->options.node_id;
-    request->broker_epoch = cluster_lifecycle_epoch(leaders->options.lifecycle);
+    request->broker_epoch = leaders->options.home->standing.broker_epoch;
     request->topics = arena_alloc_array(&leaders->arena, count, sizeof(*request->topics));
     position = 0;
     while (request->topics &&
-           (replica = cluster_replicas_next(leaders->options.replicas, &position))) {
+           (replica = cluster_replicas_next(leaders->options.home->replicas, &position))) {
         replica->is_in_request =
             waits(replica) &&
             partition_add(leaders, replica, &request->topics[request->topics_count]);
@@ -204,7 +204,8 @@ static void send_run(struct core *core, struct core_timer *timer)
         .code = code_of,
         .done = on_response,
     };
-    cluster_client_send_controller(leaders->options.client, &leaders->pending);
+    if (!cluster_replication_ask(leaders->options.home, &leaders->pending))
+        on_response(&leaders->pending, NULL, err_text(ERR_NO_MEMORY));
 }
 
 static void isr_check(struct cluster_leaders *leaders, struct cluster_replica *replica)
@@ -247,7 +248,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     struct cluster_leaders *leaders = CONTAINER_OF(timer, struct cluster_leaders, timer);
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = cluster_replicas_next(leaders->options.replicas, &position))) {
+    while ((replica = cluster_replicas_next(leaders->options.home->replicas, &position))) {
         if (!is_led(replica))
             continue;
         if (!leaders->is_pending)
@@ -292,7 +293,7 @@ enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, in
                                  struct cluster_span has)
 {
     struct cluster_leaders *leaders = replica->leaders;
-    const struct cluster_image *image = cluster_observer_image(leaders->options.observer);
+    const struct cluster_image *image = leaders->options.home->image;
     struct cluster_follower_state *follower = cluster_isr_follower(replica->isr, id);
     struct cluster_moment at = moment_of(leaders, replica);
     if (!follower || !image)
@@ -326,7 +327,7 @@ static bool is_alive(const struct cluster_image *image, int32_t id)
 
 int64_t cluster_leaders_low_watermark(const struct cluster_replica *replica)
 {
-    const struct cluster_image *image = cluster_observer_image(replica->leaders->options.observer);
+    const struct cluster_image *image = replica->leaders->options.home->image;
     int64_t low = store_log_start(replica->log);
     for (size_t i = 0; i < replica->isr->follower_count; i++) {
         const struct cluster_follower_state *follower = &replica->isr->followers[i];
@@ -348,18 +349,16 @@ bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_sp
 
 bool cluster_leaders_has_lease(const struct cluster_replica *replica)
 {
-    const struct cluster_leaders_options *options = &replica->leaders->options;
+    const struct cluster_home *home = replica->leaders->options.home;
     return replica->isr->follower_count == 0 ||
-           cluster_lease_holds(cluster_lifecycle_lease(options->lifecycle),
-                               cluster_observer_fresh_ns(options->observer),
-                               core_now_ns(options->core));
+           core_now_ns(home->core) < home->standing.lease_until_ns;
 }
 
 void cluster_leaders_grown(struct cluster_replica *replica)
 {
     struct cluster_leaders *leaders = replica->leaders;
     if (store_log_state(replica->log) != ERR_OK)
-        leaders->options.on_offline(leaders->options.offline_arg);
+        cluster_replication_offline(leaders->options.home);
     if (cluster_isr_advance(replica->isr, moment_of(leaders, replica)))
         moved(leaders, replica);
     stall_watch(leaders, replica);
@@ -367,7 +366,7 @@ void cluster_leaders_grown(struct cluster_replica *replica)
 
 void cluster_leaders_round_begin(struct cluster_replica *side)
 {
-    cluster_isr_round_begin(side->isr, core_now_ns(side->leaders->options.core));
+    cluster_isr_round_begin(side->isr, core_now_ns(side->leaders->options.home->core));
     stall_watch(side->leaders, side);
 }
 
@@ -434,7 +433,7 @@ static bool log_update(struct cluster_leaders *leaders, struct cluster_replica *
                    cluster_isr_update(replica->isr, leaders->options.node_id, partition,
                                       moment_of(leaders, replica)) == ERR_OK;
     if (is_fine && !replica->holder)
-        replica->holder = leaders->options.ops->begin(leaders->options.arg, replica);
+        replica->holder = leaders->options.ops->begin(leaders->options.home->core, replica);
     if (!replica->holder) {
         cluster_isr_free(replica->isr);
         replica->isr = NULL;
@@ -456,7 +455,7 @@ static void leader_stop(struct cluster_leaders *leaders, struct cluster_replica 
     }
     for (size_t i = 0; i < COUNT_OF(logs); i++)
         if (holders[i])
-            leaders->options.ops->end(leaders->options.arg, holders[i]);
+            leaders->options.ops->end(holders[i]);
 }
 
 /* Returns false if out of memory. */
@@ -494,27 +493,35 @@ static bool is_free(struct cluster_replica *replica)
     return is_so && !replica->must_go;
 }
 
+/* Whether the topic is still waiting for the records of a local topic. */
+static bool is_held(const struct cluster_home *home, const struct uuid *topic)
+{
+    for (size_t at = 0; at < home->held.size; at += sizeof(topic->bytes))
+        if (memcmp(home->held.data + at, topic->bytes, sizeof(topic->bytes)) == 0)
+            return true;
+    return false;
+}
+
 void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluster_image *image,
                             const struct cluster_dirty *dirty)
 {
     struct cluster_replica *replica;
     size_t position = 0;
     bool is_fine = true;
-    while ((replica = cluster_replicas_next_of(leaders->options.replicas, dirty, &position))) {
+    while (
+        (replica = cluster_replicas_next_of(leaders->options.home->replicas, dirty, &position))) {
         if (cluster_replicas_is_side(replica))
             continue;
         bool is_here = replica->log && replica->is_assigned && !replica->must_go &&
                        replica->leader == leaders->options.node_id &&
-                       !cluster_joining_hold(cluster_replicas_joining(leaders->options.replicas),
-                                             &replica->key.topic, image);
+                       !is_held(leaders->options.home, &replica->key.topic);
         if (!is_here)
             leader_stop(leaders, replica);
         else if (is_free(replica) && (!replica->partner || is_free(replica->partner)))
             is_fine &= leader_update(leaders, replica, image);
     }
-    is_fine &= leaders->options.ops->updated(leaders->options.arg, image);
     if (!is_fine)
-        cluster_replicas_recheck(leaders->options.replicas);
+        cluster_replicas_recheck(leaders->options.home->replicas);
 }
 
 /* --- creation and shutdown -------------------------------------------------------------------- */
@@ -538,19 +545,18 @@ void cluster_leaders_end(struct cluster_leaders *leaders)
 {
     struct cluster_replica *replica;
     size_t position = 0;
-    while ((replica = cluster_replicas_next(leaders->options.replicas, &position)))
+    while ((replica = cluster_replicas_next(leaders->options.home->replicas, &position)))
         if (!cluster_replicas_is_side(replica))
             leader_stop(leaders, replica);
-    (void)leaders->options.ops->updated(leaders->options.arg, NULL);
 }
 
 void cluster_leaders_free(struct cluster_leaders *leaders)
 {
     if (!leaders)
         return;
-    core_timer_cancel(leaders->options.core, &leaders->timer);
-    core_timer_cancel(leaders->options.core, &leaders->send_timer);
-    core_timer_cancel(leaders->options.core, &leaders->stall_timer);
+    core_timer_cancel(leaders->options.home->core, &leaders->timer);
+    core_timer_cancel(leaders->options.home->core, &leaders->send_timer);
+    core_timer_cancel(leaders->options.home->core, &leaders->stall_timer);
     while (list_pop_front(&leaders->waiting))
         ;
     arena_deinit(&leaders->arena);

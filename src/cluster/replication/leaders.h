@@ -2,44 +2,35 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cluster/control/client.h"
-#include "cluster/control/lifecycle.h"
+#include "cluster/replication/homes.h"
 #include "cluster/replication/isr.h"
-#include "cluster/replication/replicas.h"
 
-struct cluster_leaders; /* on core 0 */
+struct cluster_leaders; /* one for each core */
 
-/* Callbacks of the module that serves the partitions to clients and followers. All run on core
- * 0. */
+/* Callbacks of the module that serves the partitions to clients and followers. The first
+ * three run on the replica's home core. */
 struct cluster_leaders_ops {
     /* This node has become the leader; for a stream, there is a later call for the side log. The
      * callee owns the log until cluster_replicas_return(). Returns NULL if out of memory; the call
      * is then retried. */
-    void *(*begin)(void *arg, struct cluster_replica *replica);
+    void *(*begin)(struct core *core, struct cluster_replica *replica);
     /* This node is no longer the leader. */
-    void (*end)(void *arg, void *holder);
+    void (*end)(void *holder);
     /* The leader epoch, the high watermark or the ISR may have changed. */
-    void (*moved)(void *arg, void *holder);
-    /* Called after each metadata change, following all begin and end calls. image is NULL if this
-     * node has left the cluster. Returns false if out of memory; the call is then retried. */
-    bool (*updated)(void *arg, const struct cluster_image *image);
+    void (*moved)(void *holder);
+    /* Called on core 0 after each metadata change, following the begin and end calls there. image
+     * is NULL if this node has left the cluster. Returns false if out of memory; the call is then
+     * retried. */
+    bool (*updated)(struct core *core, const struct cluster_image *image);
 };
 
 struct cluster_leaders_options {
-    struct core *core;
-    struct cluster_replicas *replicas;
-    const struct cluster_observer *observer;
-    const struct cluster_lifecycle *lifecycle;
-    struct cluster_client *client;
+    struct cluster_home *home;
     int32_t node_id;
     uint64_t lag_ms;     /* replica.lag.time.max.ms */
     uint64_t stall_ms;   /* leat.replica.stall.time.max.ms; 0 if unset */
     int32_t in_sync_min; /* min.insync.replicas from the configuration file; 0 if unset */
     const struct cluster_leaders_ops *ops;
-    void *arg;
-    /* Called when the log of a partition that this node leads is no longer writable. */
-    void (*on_offline)(void *arg);
-    void *offline_arg;
 };
 
 /* Returns NULL if out of memory. */
@@ -48,8 +39,7 @@ struct cluster_leaders *cluster_leaders_new(const struct cluster_leaders_options
 void cluster_leaders_end(struct cluster_leaders *leaders);
 /* Accepts NULL. */
 void cluster_leaders_free(struct cluster_leaders *leaders);
-/* Call when the metadata has changed for these partitions, or for topics without a local
- * replica. */
+/* Call when the metadata has changed for these partitions. */
 void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluster_image *image,
                             const struct cluster_dirty *dirty);
 /* Resolves min.insync.replicas. Precedence: the topic's setting, this broker's, the cluster-wide
@@ -57,7 +47,7 @@ void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluste
 int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct slice topic,
                                     int32_t of_file);
 
-/* --- For the log's owner, on core 0, between begin and end --- */
+/* --- For the log's owner, on its home core, between begin and end --- */
 
 /* Records a Fetch from a follower whose log holds the offsets in `has`; has.first is -1 if the
  * follower sent no log start offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list

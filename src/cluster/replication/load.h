@@ -20,7 +20,7 @@ struct cluster_load_sampler {
     uint64_t sampled_ns;
 };
 
-/* Core 0 only. */
+/* Call on the replicas' core, or before the reactor runs. */
 void cluster_load_start(struct cluster_load_sampler *sampler, struct core *core,
                         struct cluster_replicas *replicas);
 void cluster_load_stop(struct cluster_load_sampler *sampler, struct core *core);

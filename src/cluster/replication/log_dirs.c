@@ -9,13 +9,12 @@
 
 #include <stdlib.h>
 
+#include "cluster/replication/replication.h"
 #include "lib/wire/kafka_assign_replicas_to_dirs.h"
 #include "lib/wire/kafka_elect_leaders.h"
 
-#define NS_PER_MS UINT64_C(1000000)
-#define CHECK_MS  500
-/* space must be available this long before the disk counts as healthy */
-#define SPACE_MS       5000
+#define NS_PER_MS      UINT64_C(1000000)
+#define CHECK_MS       500
 #define PARTITIONS_MAX 2000 /* per request; Kafka sends at most 2250 */
 #define RESERVED       100  /* directory ids below this value have special meanings */
 
@@ -29,7 +28,6 @@ struct cluster_log_dirs {
     struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* LOST, then ours */
     struct kafka_elect_leaders_request election;
     struct arena arena;   /* for the request in flight */
-    uint64_t full_ns;     /* when the disk was last seen full; 0 if never */
     uint64_t out_changes; /* cluster_marks.out_changes at the last check */
     bool is_full;
     bool is_pending;
@@ -39,8 +37,14 @@ struct cluster_log_dirs {
 
 static void wake_in(struct cluster_log_dirs *log_dirs, uint64_t wait_ms)
 {
-    struct core *core = log_dirs->options.core;
+    struct core *core = log_dirs->options.home->core;
     core_timer_set(core, &log_dirs->timer, core_now_ns(core) + wait_ms * NS_PER_MS);
+}
+
+static void request_send(struct cluster_log_dirs *log_dirs)
+{
+    log_dirs->is_pending = cluster_replication_ask(log_dirs->options.home, &log_dirs->pending);
+    log_dirs->must_check |= !log_dirs->is_pending;
 }
 
 /* --- choosing a replica's directory ----------------------------------------------------------- */
@@ -93,7 +97,7 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
     if (!now)
         return NULL;
     struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
-    struct cluster_replica *replica = cluster_replicas_find(log_dirs->options.replicas, &key);
+    struct cluster_replica *replica = cluster_replicas_find(log_dirs->options.home->replicas, &key);
     struct cluster_replica *side = replica ? replica->partner : NULL;
     bool is_in_repair = (replica && replica->repair.is_out) || (side && side->repair.is_out);
     if (uuid_equal(now, &lost)) {
@@ -168,7 +172,6 @@ static void elect(struct cluster_log_dirs *log_dirs, const struct cluster_image 
     kafka_elect_leaders_request_init(&log_dirs->election);
     log_dirs->election.topic_partitions = topic;
     log_dirs->election.topic_partitions_count = 1;
-    log_dirs->is_pending = true;
     log_dirs->pending = (struct cluster_client_request){
         .request = &kafka_elect_leaders_request_codec,
         .message = &log_dirs->election,
@@ -176,7 +179,7 @@ static void elect(struct cluster_log_dirs *log_dirs, const struct cluster_image 
         .code = election_code,
         .done = elected,
     };
-    cluster_client_send_controller(log_dirs->options.client, &log_dirs->pending);
+    request_send(log_dirs);
 }
 
 /* --- AssignReplicasToDirs --------------------------------------------------------------------- */
@@ -230,7 +233,7 @@ static void on_response(struct cluster_client_request *pending, const void *mess
     log_dirs->is_pending = false;
     if (message && code_of(message) == CLUSTER_CODE_NONE)
         return;
-    log_debug(core_logger(log_dirs->options.core), "cluster",
+    log_debug(core_logger(log_dirs->options.home->core), "cluster",
               "cannot assign replicas to log directories: %s error=%d", message ? "" : why,
               message ? code_of(message) : 0);
     log_dirs->must_check = true;
@@ -249,20 +252,19 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
         return;
     }
     if (leaving > 0)
-        log_warn(core_logger(log_dirs->options.core), "cluster",
+        log_warn(core_logger(log_dirs->options.home->core), "cluster",
                  "%s: handing %zu partition%s over to other brokers",
                  log_dirs->is_full ? "the disk is full" : "replicas are damaged", leaving,
                  leaving == 1 ? "" : "s");
     if (coming > 0)
-        log_info(core_logger(log_dirs->options.core), "cluster",
+        log_info(core_logger(log_dirs->options.home->core), "cluster",
                  "the replicas of %zu partition%s may rejoin the in-sync replicas", coming,
                  coming == 1 ? "" : "s");
     kafka_assign_replicas_to_dirs_request_init(request);
     request->broker_id = log_dirs->options.node_id;
-    request->broker_epoch = cluster_lifecycle_epoch(log_dirs->options.lifecycle);
+    request->broker_epoch = log_dirs->options.home->standing.broker_epoch;
     request->directories = leaving ? log_dirs->directories : &log_dirs->directories[1];
     request->directories_count = (size_t)(leaving > 0) + (coming > 0);
-    log_dirs->is_pending = true;
     log_dirs->pending = (struct cluster_client_request){
         .request = &kafka_assign_replicas_to_dirs_request_codec,
         .message = request,
@@ -270,20 +272,17 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
         .code = code_of,
         .done = on_response,
     };
-    cluster_client_send_controller(log_dirs->options.client, &log_dirs->pending);
+    request_send(log_dirs);
 }
 
 /* --- scheduling ------------------------------------------------------------------------------- */
 
 static void disk_check(struct cluster_log_dirs *log_dirs)
 {
-    uint64_t now_ns = core_now_ns(log_dirs->options.core);
-    if (cluster_replicas_lack_space(log_dirs->options.replicas))
-        log_dirs->full_ns = now_ns;
-    bool is_full = log_dirs->full_ns > 0 && now_ns - log_dirs->full_ns < SPACE_MS * NS_PER_MS;
+    bool is_full = cluster_replication_is_disk_full(log_dirs->options.home);
     log_dirs->must_check |= is_full != log_dirs->is_full;
     log_dirs->is_full = is_full;
-    uint64_t changes = cluster_replicas_marks(log_dirs->options.replicas)->out_changes;
+    uint64_t changes = cluster_replicas_marks(log_dirs->options.home->replicas)->out_changes;
     log_dirs->must_check |= changes != log_dirs->out_changes;
     log_dirs->out_changes = changes;
 }
@@ -291,9 +290,9 @@ static void disk_check(struct cluster_log_dirs *log_dirs)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_log_dirs *log_dirs = CONTAINER_OF(timer, struct cluster_log_dirs, timer);
-    const struct cluster_image *image = cluster_observer_image(log_dirs->options.observer);
+    const struct cluster_image *image = log_dirs->options.home->image;
     disk_check(log_dirs);
-    bool is_live = cluster_lifecycle_state(log_dirs->options.lifecycle) == CLUSTER_STATE_RUNNING;
+    bool is_live = log_dirs->options.home->standing.is_live;
     if (log_dirs->must_check && image && is_live && !log_dirs->is_pending) {
         log_dirs->must_check = false;
         assign(log_dirs, image);
@@ -324,11 +323,6 @@ void cluster_log_dirs_update(struct cluster_log_dirs *log_dirs, const struct clu
     log_dirs->must_check |= walk.all.has_failed;
 }
 
-bool cluster_log_dirs_are_full(const struct cluster_log_dirs *log_dirs)
-{
-    return log_dirs->is_full;
-}
-
 struct cluster_log_dirs *cluster_log_dirs_new(const struct cluster_log_dirs_options *options)
 {
     struct cluster_log_dirs *log_dirs = calloc(1, sizeof(*log_dirs));
@@ -345,7 +339,7 @@ void cluster_log_dirs_free(struct cluster_log_dirs *log_dirs)
 {
     if (!log_dirs)
         return;
-    core_timer_cancel(log_dirs->options.core, &log_dirs->timer);
+    core_timer_cancel(log_dirs->options.home->core, &log_dirs->timer);
     arena_deinit(&log_dirs->arena);
     free(log_dirs);
 }

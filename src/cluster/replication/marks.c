@@ -9,7 +9,7 @@
 // rewritten before the entry is replaced; the mark is therefore trusted only within that epoch.
 #include "cluster/replication/marks.h"
 
-#include "cluster/replication/replicas.h"
+#include "cluster/replication/homes.h"
 #include "store/replica.h"
 
 #define PREFIX      "replica/marks/"
@@ -24,6 +24,16 @@ static struct cluster_marks *marks_of(const struct cluster_replica *replica)
     return cluster_replicas_marks(replica->set);
 }
 
+/* Tells core 0 if the damage has changed, or the log's records have been replaced. */
+static void damage_copy(struct cluster_replica *replica, bool is_replaced)
+{
+    struct cluster_span span = cluster_marks_damage(replica), *copied = &replica->mark.copied;
+    if ((is_replaced || span.first != copied->first || span.next != copied->next) &&
+        cluster_homes_damage_set(marks_of(replica)->home,
+                                 (struct cluster_damage){replica->key, span}, is_replaced))
+        *copied = span;
+}
+
 /* --- storing ---------------------------------------------------------------------------------- */
 
 static void entry_put(struct cluster_replica *replica, struct slice value, store_done_fn done,
@@ -33,7 +43,7 @@ static void entry_put(struct cluster_replica *replica, struct slice value, store
     memcpy(key, PREFIX, PREFIX_SIZE);
     memcpy(key + PREFIX_SIZE, replica->bytes, sizeof(replica->bytes));
     list_remove(&replica->mark.unsaved_node);
-    store_fact_put(marks_of(replica)->store, slice_make(key, sizeof(key)), value, done, arg);
+    cluster_homes_put(marks_of(replica)->home, slice_make(key, sizeof(key)), value, done, arg);
 }
 
 void cluster_marks_save(struct cluster_replica *replica, store_done_fn done, void *arg)
@@ -49,6 +59,7 @@ void cluster_marks_save(struct cluster_replica *replica, store_done_fn done, voi
 
 void cluster_marks_forget(struct cluster_replica *replica)
 {
+    damage_copy(replica, false);
     entry_put(replica, SLICE_NULL, NULL, NULL);
 }
 
@@ -92,6 +103,7 @@ static void changed(struct cluster_replica *replica)
     if (list_empty(&replica->mark.unsaved_node))
         list_push_back(&marks->unsaved, &replica->mark.unsaved_node);
     save_later(marks);
+    damage_copy(replica, false);
     cluster_replicas_stream_changed(replica);
 }
 
@@ -121,7 +133,7 @@ void cluster_marks_truncated(struct cluster_replica *replica)
     int64_t end = store_log_end(replica->log);
     high_set(replica, MIN(mark->high_watermark, end));
     mark->damage.next = MIN(mark->damage.next, end);
-    store_replica_damage_forget(marks_of(replica)->store, &replica->key);
+    damage_copy(replica, true);
     changed(replica);
 }
 
@@ -140,7 +152,7 @@ struct cluster_span cluster_marks_damage(const struct cluster_replica *replica)
 void cluster_marks_damage_clear(struct cluster_replica *replica)
 {
     replica->mark.damage = (struct cluster_span){0, 0};
-    store_replica_damage_forget(marks_of(replica)->store, &replica->key);
+    damage_copy(replica, true);
     changed(replica);
 }
 
@@ -152,29 +164,25 @@ static void damaged_add(struct cluster_marks *marks, struct cluster_replica *rep
         marks->on_damage(marks->damage_arg);
 }
 
-static void damage_found(void *arg, struct store_log_key key, int64_t first, int64_t next)
+void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_span span)
 {
-    struct cluster_marks *marks = arg;
-    struct cluster_replica *replica = cluster_replicas_find(marks->replicas, &key);
-    if (!replica || !replica->log)
-        return;
-    struct cluster_span known = cluster_marks_damage(replica), span = {first, next};
+    struct cluster_span known = cluster_marks_damage(replica);
     if (known.next > known.first)
-        span = (struct cluster_span){MIN(first, known.first), MAX(next, known.next)};
+        span = (struct cluster_span){MIN(span.first, known.first), MAX(span.next, known.next)};
     replica->mark.damage = span;
     replica->mark.is_damage_found = true;
     if (span.first == known.first && span.next == known.next)
         return;
     replica->mark.is_damage_reported = false;
     changed(replica);
-    damaged_add(marks, replica);
+    damaged_add(marks_of(replica), replica);
 }
 
 void cluster_marks_distrust(struct cluster_replica *replica)
 {
     int64_t start = store_log_start(replica->log), end = store_log_end(replica->log);
     if (start < end)
-        damage_found(marks_of(replica), replica->key, start, end);
+        cluster_marks_damage_add(replica, (struct cluster_span){start, end});
 }
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -199,24 +207,24 @@ static void entry_found(void *arg, struct slice key, struct slice value)
     mark->damage.first = (int64_t)be64_get(value.data + 14);
     mark->damage.next = MIN((int64_t)be64_get(value.data + 22), store_log_end(replica->log));
     replica->repair.is_out = mark->is_truncated;
+    damage_copy(replica, false);
     if (mark->is_truncated || mark->damage.next > mark->damage.first)
         damaged_add(marks, replica);
 }
 
-void cluster_marks_open(struct cluster_marks *marks, struct core *core, struct store *store,
+void cluster_marks_open(struct cluster_marks *marks, struct cluster_home *home, struct store *store,
                         struct cluster_replicas *replicas)
 {
-    *marks = (struct cluster_marks){.core = core, .store = store, .replicas = replicas};
+    *marks = (struct cluster_marks){
+        .home = home, .core = home->core, .store = store, .replicas = replicas};
     list_init(&marks->unsaved);
     list_init(&marks->damaged);
     core_timer_init(&marks->timer, timer_run);
     store_fact_each(store, entry_found, marks);
-    store_replica_damage_watch(store, damage_found, marks);
 }
 
 void cluster_marks_close(struct cluster_marks *marks)
 {
-    store_replica_damage_watch(marks->store, NULL, NULL);
     core_timer_cancel(marks->core, &marks->timer);
 }
 

@@ -4,6 +4,7 @@
 
 #include "store/store.h"
 
+struct cluster_home;
 struct cluster_replica;
 struct cluster_replicas;
 
@@ -17,6 +18,7 @@ struct cluster_span {
 struct cluster_mark {
     int64_t high_watermark;     /* the records below it are known to be committed in the cluster */
     struct cluster_span damage; /* contains all known damage */
+    struct cluster_span copied; /* the damage of which core 0 has been told */
     bool is_truncated; /* a repair has truncated the log, and the replica has not caught up yet */
     bool is_damage_found;    /* found by this process, not only by an earlier run */
     bool is_damage_reported; /* the damage has been reported in the server's log */
@@ -24,8 +26,9 @@ struct cluster_mark {
     struct list damaged_node;
 };
 
-/* The marks of all replicas, on core 0. */
+/* The marks of all replicas of one core. */
 struct cluster_marks {
+    struct cluster_home *home;
     struct core *core;
     struct store *store;
     struct cluster_replicas *replicas;
@@ -40,10 +43,10 @@ struct cluster_marks {
 struct cluster_marks *cluster_replicas_marks(struct cluster_replicas *replicas);
 
 /* Call after the replicas of earlier runs have their logs, and before any catalogue write. */
-void cluster_marks_open(struct cluster_marks *marks, struct core *core, struct store *store,
+void cluster_marks_open(struct cluster_marks *marks, struct cluster_home *home, struct store *store,
                         struct cluster_replicas *replicas);
 void cluster_marks_close(struct cluster_marks *marks);
-/* Stores all changed marks. done is called on core 0, possibly inside the call. */
+/* Stores all changed marks. done is called on the same core, possibly inside the call. */
 void cluster_marks_flush(struct cluster_marks *marks, store_done_fn done, void *arg);
 
 void cluster_marks_init(struct cluster_mark *mark);
@@ -56,6 +59,7 @@ void cluster_marks_high_raise(struct cluster_replica *replica, int64_t high_wate
 void cluster_marks_truncated(struct cluster_replica *replica);
 /* Returns the part of the known damage that is within the log. */
 struct cluster_span cluster_marks_damage(const struct cluster_replica *replica);
+void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_span span);
 /* Treats all records of the log as damaged, so that a repair copies them again. */
 void cluster_marks_distrust(struct cluster_replica *replica);
 void cluster_marks_damage_clear(struct cluster_replica *replica);

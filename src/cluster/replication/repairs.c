@@ -12,7 +12,6 @@
 
 #include <stdlib.h>
 
-#include "cluster/control/observer.h"
 #include "cluster/replication/fetcher.h"
 #include "cluster/replication/log_dirs.h"
 
@@ -190,7 +189,7 @@ static void truncate_recorded(void *arg, enum err err)
 static void truncate_begin(struct cluster_repairs *repairs, struct cluster_replica *replica,
                            const struct status *status)
 {
-    log_warn(core_logger(repairs->options.core), "cluster",
+    log_warn(core_logger(repairs->options.home->core), "cluster",
              "truncating the damaged %s of %.*s-%d to offset %lld and fetching it again from "
              "broker %d",
              kind_of(replica), (int)status->topic.size, (const char *)status->topic.data,
@@ -246,7 +245,7 @@ static void check_begin(struct cluster_replica *replica)
 static void report(struct cluster_repairs *repairs, struct cluster_replica *replica,
                    const struct status *status)
 {
-    struct logger *logger = core_logger(repairs->options.core);
+    struct logger *logger = core_logger(repairs->options.home->core);
     struct cluster_mark *mark = &replica->mark;
     struct cluster_span span = cluster_marks_damage(replica);
     struct slice topic = status->topic;
@@ -344,7 +343,7 @@ static void check_later(struct core *core, struct core_task *task)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct cluster_repairs *repairs = CONTAINER_OF(timer, struct cluster_repairs, timer);
-    const struct cluster_image *image = cluster_observer_image(repairs->options.observer);
+    const struct cluster_image *image = repairs->options.home->image;
     list_for_each_safe (node, following, &repairs->marks->damaged) {
         struct cluster_replica *replica =
             LIST_ENTRY(node, struct cluster_replica, mark.damaged_node);
@@ -364,7 +363,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 static void on_damage(void *arg)
 {
     struct cluster_repairs *repairs = arg;
-    core_task_post(repairs->options.core, &repairs->task);
+    core_task_post(repairs->options.home->core, &repairs->task);
 }
 
 struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options *options)
@@ -373,7 +372,7 @@ struct cluster_repairs *cluster_repairs_new(const struct cluster_repairs_options
     if (!repairs)
         return NULL;
     repairs->options = *options;
-    repairs->marks = cluster_replicas_marks(options->replicas);
+    repairs->marks = cluster_replicas_marks(options->home->replicas);
     repairs->marks->on_damage = on_damage;
     repairs->marks->damage_arg = repairs;
     core_timer_init(&repairs->timer, timer_run);
@@ -387,7 +386,7 @@ void cluster_repairs_free(struct cluster_repairs *repairs)
     if (!repairs)
         return;
     repairs->marks->on_damage = NULL;
-    core_timer_cancel(repairs->options.core, &repairs->timer);
+    core_timer_cancel(repairs->options.home->core, &repairs->timer);
     core_task_cancel(&repairs->task);
     free(repairs);
 }

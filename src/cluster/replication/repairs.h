@@ -4,11 +4,10 @@
 
 #include "store/store.h"
 
-struct cluster_repairs; /* on core 0 */
+struct cluster_repairs; /* one for each core */
 struct cluster_fetcher;
-struct cluster_observer;
+struct cluster_home;
 struct cluster_replica;
-struct cluster_replicas;
 
 enum cluster_repair_step {
     CLUSTER_REPAIR_NONE,
@@ -32,10 +31,8 @@ struct cluster_repair {
 };
 
 struct cluster_repairs_options {
-    struct core *core;
-    struct cluster_replicas *replicas;
+    struct cluster_home *home;
     struct cluster_fetcher *fetcher;
-    const struct cluster_observer *observer;
     int32_t node_id;
     bool may_lead; /* this node can lead, and therefore reports its log directory (log_dirs.c) */
 };

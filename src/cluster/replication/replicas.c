@@ -2,12 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Each replica has a catalogue entry: key "replica/", topic id (16 bytes), partition u32; value: a
-// version byte, 1. The entry is durable before the log is created and is removed after the log, so
-// startup claims every log. "replica/epoch" holds the i64 that cluster_replicas_epoch() returns.
+// version byte, 1, and then a byte 1 if the replica may have a home other than core 0. The entry is
+// durable before the log is created and is removed after the log, so startup claims every log.
+// "replica/epoch" holds the i64 that cluster_replicas_epoch() returns.
 #include "cluster/replication/replicas.h"
 
 #include <stdlib.h>
 
+#include "cluster/replication/homes.h"
 #include "cluster/replication/isr.h"
 #include "cluster/replication/joining.h"
 #include "store/replica.h"
@@ -22,6 +24,7 @@
 #define SIDE_SEGMENT_SIZE (4 << 20)
 
 struct cluster_replicas {
+    struct cluster_home *home;
     struct core *core;
     struct store *store;
     struct map map;
@@ -36,12 +39,10 @@ struct cluster_replicas {
     int64_t epoch_next;         /* the epoch that is being stored */
     unsigned epoch_puts;        /* the number of epoch writes in progress */
     struct cluster_dirty dirty; /* replicas that have changed since the last update */
-    uint64_t strayed_bytes;
     bool has_left_over;
     struct cluster_joining joining;
     struct cluster_marks marks;
     cluster_log_config_fn log_config;
-    void *log_config_arg;
     enum err err; /* first error while opening */
 };
 
@@ -149,19 +150,32 @@ static enum err log_open(struct cluster_replica *replica, struct store_log **out
 
 /* --- the catalogue ---------------------------------------------------------------------------- */
 
+bool cluster_replicas_entry_read(struct slice key, struct slice value,
+                                 struct store_log_key *out_log, bool *out_may_spread)
+{
+    if (key.size != PREFIX_SIZE + KEY_SIZE || memcmp(key.data, PREFIX, PREFIX_SIZE) != 0)
+        return false;
+    memcpy(out_log->topic.bytes, key.data + PREFIX_SIZE, sizeof(out_log->topic.bytes));
+    out_log->partition = be32_get(key.data + PREFIX_SIZE + sizeof(out_log->topic.bytes));
+    *out_may_spread = value.size > 1 && value.data[1] == 1;
+    return true;
+}
+
 static void entry_found(void *arg, struct slice key, struct slice value)
 {
     struct cluster_replicas *replicas = arg;
     struct store_log_key log;
+    bool may_spread;
     if (slice_equal_text(key, EPOCH_KEY) && value.size == sizeof(uint64_t))
         replicas->epoch = (int64_t)be64_get(value.data);
-    cluster_joining_found(&replicas->joining, key, value);
-    if (replicas->err || key.size != PREFIX_SIZE + sizeof(log.topic.bytes) + 4 ||
-        memcmp(key.data, PREFIX, PREFIX_SIZE) != 0)
+    if (core_id(replicas->core) == 0)
+        cluster_joining_found(&replicas->joining, key, value);
+    if (replicas->err || !cluster_replicas_entry_read(key, value, &log, &may_spread) ||
+        cluster_homes_find(replicas->home->all, &log) != core_id(replicas->core))
         return;
-    memcpy(log.topic.bytes, key.data + PREFIX_SIZE, sizeof(log.topic.bytes));
-    log.partition = be32_get(key.data + PREFIX_SIZE + sizeof(log.topic.bytes));
     struct cluster_replica *replica = replica_new(replicas, &log);
+    if (replica)
+        replica->may_spread = may_spread;
     if (replica && store_log_is_leaving(replicas->store, &log))
         replica->must_go = replica->is_left_over = replicas->has_left_over = true;
     else
@@ -173,7 +187,7 @@ static void entry_put(struct cluster_replica *replica, struct slice value, store
     uint8_t key[PREFIX_SIZE + sizeof(replica->bytes)];
     memcpy(key, PREFIX, PREFIX_SIZE);
     memcpy(key + PREFIX_SIZE, replica->bytes, sizeof(replica->bytes));
-    store_fact_put(replica->set->store, slice_make(key, sizeof(key)), value, done, replica);
+    cluster_homes_put(replica->set->home, slice_make(key, sizeof(key)), value, done, replica);
 }
 
 int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas)
@@ -206,7 +220,7 @@ bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epo
 
 uint64_t cluster_replicas_strayed(const struct cluster_replicas *replicas)
 {
-    return replicas->strayed_bytes;
+    return cluster_homes_strayed(replicas->home->all, 0);
 }
 
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
@@ -264,7 +278,8 @@ void cluster_replicas_rest(struct cluster_replica *replica)
             : "is not assigned to this node: its files move to the directory " STORE_STRAY_FOLDER
               " for up to 24 hours");
     replica->log = NULL;
-    replica->set->strayed_bytes += replica->is_deleted ? 0 : store_log_size(log);
+    if (!replica->is_deleted)
+        (void)cluster_homes_strayed(replica->set->home->all, store_log_size(log));
     if (replica->is_deleted)
         store_log_delete(log, log_gone, replica);
     else
@@ -432,17 +447,23 @@ static void entry_stored(void *arg, enum err err)
     cluster_replicas_rest(replica);
 }
 
-static void entry_store(struct cluster_replica *replica)
+static void entry_store(struct cluster_replica *replica, store_done_fn done)
 {
-    static const uint8_t version = 1;
-    entry_put(replica, slice_make(&version, 1), entry_stored);
+    const uint8_t value[] = {1, replica->may_spread};
+    entry_put(replica, slice_make(value, sizeof(value)), done);
+}
+
+static bool may_spread(const struct cluster_image *image, const struct uuid *topic)
+{
+    struct slice name;
+    return cluster_image_topic_name(image, topic, &name) && !cluster_homes_is_pinned(name);
 }
 
 static void log_begun(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     if (!err) {
-        entry_store(replica);
+        entry_store(replica, entry_stored);
         return;
     }
     store_log_free(replica->coming);
@@ -455,7 +476,7 @@ static void log_begun(void *arg, enum err err)
 static void replica_begin(struct cluster_replica *replica, int32_t partition_epoch)
 {
     if (partition_epoch <= 0)
-        entry_store(replica);
+        entry_store(replica, entry_stored);
     else if (log_open(replica, &replica->coming) == ERR_OK)
         store_log_begin(replica->coming, (uint32_t)partition_epoch, log_begun, replica);
     else {
@@ -473,7 +494,7 @@ static void config_take(struct cluster_replica *replica, const struct cluster_im
     struct slice name;
     if (!replica->log || !cluster_image_topic_name(image, &replica->key.topic, &name))
         return;
-    if (!replicas->log_config(replicas->log_config_arg, image, name, &replica->config)) {
+    if (!replicas->log_config(replicas->core, image, name, &replica->config)) {
         cluster_replicas_recheck(replicas);
         return;
     }
@@ -500,6 +521,7 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
             return;
         }
         replica->is_assigned = replica->was_assigned = true;
+        replica->may_spread = may_spread(image, &key.topic);
         replica_begin(replica, partition->partition_epoch);
         return; /* the rest is applied once the log exists */
     }
@@ -514,6 +536,10 @@ static void partition_take(struct cluster_replicas *replicas, const struct clust
     }
     replica->leader = partition->leader;
     replica->leader_epoch = partition->leader_epoch;
+    if (replica->log && !replica->may_spread && may_spread(image, &key.topic)) {
+        replica->may_spread = true; /* from the next start on */
+        entry_store(replica, NULL);
+    }
     config_take(replica, image);
 }
 
@@ -587,20 +613,19 @@ void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)
     replicas->arg = arg;
 }
 
-void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
-                                void *arg)
+void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn)
 {
     replicas->log_config = fn;
-    replicas->log_config_arg = arg;
 }
 
-enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
+enum err cluster_replicas_open(struct cluster_home *home, struct store *store,
                                struct cluster_replicas **out)
 {
     struct cluster_replicas *replicas = calloc(1, sizeof(*replicas));
     if (!replicas)
         return ERR_NO_MEMORY;
-    replicas->core = reactor_core(reactor, 0);
+    replicas->home = home;
+    replicas->core = home->core;
     replicas->store = store;
     replicas->epoch = -1;
     core_task_init(&replicas->task, task_run);
@@ -609,7 +634,7 @@ enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
     map_init(&replicas->claims, core_random(replicas->core));
     cluster_joining_init(&replicas->joining, replicas->core, store);
     store_fact_each(store, entry_found, replicas);
-    cluster_marks_open(&replicas->marks, replicas->core, store, replicas);
+    cluster_marks_open(&replicas->marks, home, store, replicas);
     core_task_post(replicas->core, &replicas->task);
     enum err err = replicas->joining.has_failed ? ERR_NO_MEMORY : replicas->err;
     if (err)

@@ -1,4 +1,4 @@
-// This node's replicas of cluster partitions: their logs and their leaders.
+// One core's replicas of cluster partitions: their logs and their leaders.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -10,7 +10,8 @@
 #include "lib/base/map.h"
 #include "store/store.h"
 
-struct cluster_replicas; /* on core 0; outlives the cluster, since its logs are committed last */
+struct cluster_replicas; /* one for each core; see homes.h */
+struct cluster_home;
 struct cluster_fetch_session;
 struct cluster_isr;
 struct cluster_leaders;
@@ -35,6 +36,7 @@ struct cluster_replica {
     uint8_t bytes[20];               /* the encoded key, for the map */
     struct store_log *log;           /* NULL until the replica is in the catalogue */
     struct store_log *coming;        /* holds the log until the replica is in the catalogue */
+    bool may_spread;                 /* its catalogue entry allows it a home other than core 0 */
     bool is_left_over;               /* the log was deleted, but its catalogue entry remains */
     int32_t leader;                  /* -1 if there is none */
     int32_t leader_epoch;
@@ -84,33 +86,36 @@ static inline int32_t cluster_replicas_index(const struct cluster_replica *repli
     return cluster_replicas_is_side(replica) ? 0 : (int32_t)replica->key.partition;
 }
 
-/* Loads the replicas of earlier runs. Call after store_open() and before store_logs_claimed(). */
-NODISCARD enum err cluster_replicas_open(struct reactor *reactor, struct store *store,
+/* Returns false if the catalogue entry is not that of a replica. */
+bool cluster_replicas_entry_read(struct slice key, struct slice value,
+                                 struct store_log_key *out_log, bool *out_may_spread);
+/* Loads the home's replicas of earlier runs. */
+NODISCARD enum err cluster_replicas_open(struct cluster_home *home, struct store *store,
                                          struct cluster_replicas **out);
-/* Call after the store has drained, or if the reactor never ran. Accepts NULL. */
+/* Accepts NULL. */
 void cluster_replicas_close(struct cluster_replicas *replicas);
 /* Sets the callback for when a replica becomes ready or is removed. NULL unsets it. */
 void cluster_replicas_watch(struct cluster_replicas *replicas, void (*on_change)(void *arg),
                             void *arg);
 /* Sets the source of topic settings (cluster_options.log_config). Call before any update. */
-typedef bool (*cluster_log_config_fn)(void *arg, const struct cluster_image *image,
+typedef bool (*cluster_log_config_fn)(struct core *core, const struct cluster_image *image,
                                       struct slice topic, struct store_log_config *out);
-void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn,
-                                void *arg);
+void cluster_replicas_configure(struct cluster_replicas *replicas, cluster_log_config_fn fn);
 /* Creates and removes replicas to match the image, which must be complete. Replicas that the image
  * omits are removed only if may_end is set, which means that the image is newer than any image of
  * an earlier run. dirty holds the partitions whose metadata has changed; the call adds the
  * partitions whose replicas have changed. */
 void cluster_replicas_update(struct cluster_replicas *replicas, const struct cluster_image *image,
                              bool may_end, struct cluster_dirty *dirty);
-/* Returns the stored broker epoch, under which all acknowledged records are on disk, or -1. */
+/* Core 0: returns the stored broker epoch, under which all acknowledged records are on disk, or -1.
+ */
 int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
 /* Stores a broker epoch; call it until cluster_replicas_epoch() returns that epoch. Returns true if
  * the write is already pending, false if this call started it (first attempt or retry). */
 bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch);
 /* Whether the disk is too full to accept records. */
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas);
-/* Returns the bytes of all replicas that have become strays since startup. */
+/* Returns the bytes of all replicas that have become strays since startup, on any core. */
 uint64_t cluster_replicas_strayed(const struct cluster_replicas *replicas);
 /* Returns NULL if there is no such replica. */
 struct cluster_replica *cluster_replicas_find(const struct cluster_replicas *replicas,

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/replication/throttle.h"
 
-#include "cluster/replication/replicas.h"
+#include "cluster/replication/homes.h"
 #include "lib/base/text.h"
 
 #define NS_PER_S 1e9
@@ -108,18 +108,19 @@ static struct cluster_throttle **slot_of(struct cluster_replica *replica, bool i
 }
 
 /* A list is parsed once for all replicas of its topic. */
-static void role_update(struct cluster_throttles *throttles, const struct cluster_image *image,
+static void role_update(struct cluster_throttles *throttles, const struct cluster_home *home,
                         const struct cluster_dirty *dirty, bool is_leader)
 {
+    const struct cluster_image *image = home->image;
     struct cluster_throttle *throttle = is_leader ? &throttles->leader : &throttles->follower;
     struct cluster_replica *replica;
     struct map parsed;
     size_t position = 0;
-    while ((replica = cluster_replicas_next_of(throttles->replicas, dirty, &position)))
+    while ((replica = cluster_replicas_next_of(home->replicas, dirty, &position)))
         *slot_of(replica, is_leader) = NULL;
-    map_init(&parsed, core_random(throttles->core));
+    map_init(&parsed, core_random(home->core));
     position = 0;
-    while ((replica = cluster_replicas_next_of(throttles->replicas, dirty, &position))) {
+    while ((replica = cluster_replicas_next_of(home->replicas, dirty, &position))) {
         struct slice name, id = slice_make(&replica->key.topic, sizeof(replica->key.topic));
         if (map_get(&parsed, id) || !cluster_image_topic_name(image, &replica->key.topic, &name))
             continue;
@@ -130,11 +131,11 @@ static void role_update(struct cluster_throttles *throttles, const struct cluste
         if (slice_equal_text(field_take(&rest, ','), "*"))
             *slot_of(replica, is_leader) = throttle;
         else if (list.size > 0 && !map_put(&parsed, id, replica, NULL))
-            cluster_replicas_recheck(throttles->replicas);
+            cluster_replicas_recheck(home->replicas);
         int32_t partition, broker;
         while (cluster_throttle_list_next(&list, &partition, &broker)) {
             struct store_log_key key = {replica->key.topic, (uint32_t)partition};
-            struct cluster_replica *listed = cluster_replicas_find(throttles->replicas, &key);
+            struct cluster_replica *listed = cluster_replicas_find(home->replicas, &key);
             if (listed && broker == throttles->node_id)
                 *slot_of(listed, is_leader) = throttle;
         }
@@ -142,25 +143,23 @@ static void role_update(struct cluster_throttles *throttles, const struct cluste
     map_deinit(&parsed);
 }
 
-void cluster_throttle_all_init(struct cluster_throttles *throttles, struct core *core,
-                               struct cluster_replicas *replicas, int32_t node_id)
+void cluster_throttle_all_init(struct cluster_throttles *throttles, int32_t node_id)
 {
     *throttles = (struct cluster_throttles){.leader.credit_ns = LEADER_CREDIT_NS,
                                             .follower.credit_ns = FOLLOWER_CREDIT_NS,
-                                            .core = core,
-                                            .replicas = replicas,
                                             .node_id = node_id};
 }
 
 void cluster_throttle_all_update(struct cluster_throttles *throttles,
-                                 const struct cluster_image *image,
-                                 const struct cluster_dirty *dirty)
+                                 const struct cluster_home *home, const struct cluster_dirty *dirty)
 {
-    uint64_t now_ns = core_now_ns(throttles->core);
-    cluster_throttle_rate_set(&throttles->leader, now_ns,
-                              rate_of(throttles, image, CLUSTER_THROTTLE_LEADER_RATE));
-    cluster_throttle_rate_set(&throttles->follower, now_ns,
-                              rate_of(throttles, image, CLUSTER_THROTTLE_FOLLOWER_RATE));
-    role_update(throttles, image, dirty, true);
-    role_update(throttles, image, dirty, false);
+    uint64_t now_ns = core_now_ns(home->core);
+    if (core_id(home->core) == 0) {
+        cluster_throttle_rate_set(&throttles->leader, now_ns,
+                                  rate_of(throttles, home->image, CLUSTER_THROTTLE_LEADER_RATE));
+        cluster_throttle_rate_set(&throttles->follower, now_ns,
+                                  rate_of(throttles, home->image, CLUSTER_THROTTLE_FOLLOWER_RATE));
+    }
+    role_update(throttles, home, dirty, true);
+    role_update(throttles, home, dirty, false);
 }

@@ -15,7 +15,7 @@
 #define CLUSTER_THROTTLE_LEADER_REPLICAS   "leader.replication.throttled.replicas"
 #define CLUSTER_THROTTLE_FOLLOWER_REPLICAS "follower.replication.throttled.replicas"
 
-struct cluster_replicas;
+struct cluster_home;
 
 /* Any core may use it. */
 struct cluster_throttle {
@@ -40,16 +40,13 @@ struct slice cluster_throttle_setting(const struct cluster_entry *first, const c
 struct cluster_throttles {
     struct cluster_throttle leader;
     struct cluster_throttle follower;
-    struct core *core;
-    struct cluster_replicas *replicas;
     int32_t node_id;
     const char *(*node_setting)(void *arg, const char *name); /* see cluster_options */
     void *node_setting_arg;
 };
 
-void cluster_throttle_all_init(struct cluster_throttles *throttles, struct core *core,
-                               struct cluster_replicas *replicas, int32_t node_id);
-/* Applies the rates, and sets the throttles of the dirty replicas. Core 0 only. */
+void cluster_throttle_all_init(struct cluster_throttles *throttles, int32_t node_id);
+/* Sets the throttles of the home's dirty replicas. On core 0 it also applies the rates. */
 void cluster_throttle_all_update(struct cluster_throttles *throttles,
-                                 const struct cluster_image *image,
+                                 const struct cluster_home *home,
                                  const struct cluster_dirty *dirty);

@@ -15,13 +15,26 @@ struct append {
 static void read_next(struct join_copy *copy);
 static void append_all(struct join_copy *copy);
 
+static void copy_return(struct core *core, struct core_message *message)
+{
+    struct join_copy *copy = CONTAINER_OF(message, struct join_copy, message);
+    copy->done(copy, copy->err);
+}
+
+static void result_send(struct join_copy *copy, enum err err)
+{
+    copy->err = err;
+    copy->message.run = copy_return;
+    core_send(copy->core, 0, &copy->message);
+}
+
 static void end(struct join_copy *copy, enum err err)
 {
     buf_unref(copy->buf);
     copy->buf = NULL;
     copy->to->in_flight--;
     cluster_replicas_rest(copy->to);
-    copy->done(copy, err);
+    result_send(copy, err);
 }
 
 static void schedule(struct join_copy *copy, uint64_t wait_ns)
@@ -304,32 +317,46 @@ static void state_known(struct broker_call *call)
     read_next(copy);
 }
 
-static void state_request(struct join_copy *copy)
+static void copy_arrive(struct core *core, struct core_message *message)
 {
+    struct join_copy *copy = CONTAINER_OF(message, struct join_copy, message);
+    copy->to = cluster_replicas_find(copy->home->replicas, &copy->key);
+    if (!copy->to || !copy->to->log) {
+        result_send(copy, ERR_MOVED);
+        return;
+    }
     copy->to->in_flight++;
     copy->size = copy->at = 0;
     copy->state = (struct broker_partition_state){.call.done = state_known};
     broker_partition_state(copy->core, copy->from, &copy->state);
 }
 
+static void copy_send(struct join_copy *copy)
+{
+    copy->message.run = copy_arrive;
+    core_send(cluster_homes_at(copy->home->all, 0)->core, core_id(copy->core), &copy->message);
+}
+
 void join_copy_start(struct join_copy *copy)
 {
+    copy->core = copy->home->core;
     core_timer_init(&copy->timer, timer_run);
     copy->step = JOIN_COPY_RECORDS;
     copy->has_begun = false;
     copy->bytes = 0;
-    state_request(copy);
+    copy_send(copy);
 }
 
 void join_copy_finish(struct join_copy *copy)
 {
     copy->step = JOIN_COPY_END;
-    state_request(copy);
+    copy_send(copy);
 }
 
 void join_copy_drop(struct join_copy *copy)
 {
-    core_timer_cancel(copy->core, &copy->timer);
+    if (copy->core)
+        core_timer_cancel(copy->core, &copy->timer);
     buf_unref(copy->buf);
     copy->buf = NULL;
 }

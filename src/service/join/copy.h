@@ -3,22 +3,26 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "cluster/replication/replicas.h"
+#include "cluster/replication/homes.h"
 #include "service/join/ids.h"
 
-/* The state of one copy, which runs on core 0 and preserves offsets and timestamps. The caller sets
- * the members from core to done, and owns the memory until done is called. */
+/* The state of one copy, which runs on the replica's home core and preserves offsets and
+ * timestamps. The caller, on core 0, sets the members from home to done, and owns the memory until
+ * done is called. */
 struct join_copy {
-    struct core *core;
+    struct cluster_home *home;
     struct broker_partition *from;
-    struct cluster_replica *to; /* must have a log and must not be served yet */
+    struct store_log_key key; /* of the replica, which must have a log and must not be served yet */
     struct join_ids *ids;
-    const bool *is_stopping; /* once set, the copy soon fails with ERR_CLOSED */
+    const _Atomic bool *is_stopping; /* once set, the copy soon fails with ERR_CLOSED */
     /* Called once for each start or finish call, never synchronously. ERR_TXN_STATE: a transaction
      * is open. ERR_MOVED: the cluster has reassigned the partition. */
     void (*done)(struct join_copy *copy, enum err err);
-    uint64_t bytes; /* copied so far */
+    _Atomic uint64_t bytes; /* copied so far */
     /* private */
+    struct core *core;
+    struct cluster_replica *to;
+    struct core_message message;
     enum { JOIN_COPY_RECORDS, JOIN_COPY_END } step;
     bool has_begun; /* the replica has been reset to the first offset */
     int64_t start;  /* the source's log start offset */

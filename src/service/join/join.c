@@ -30,9 +30,9 @@ static bool is_alone(const struct join *join, const struct kafka_partition_recor
 {
     int32_t here = broker_node_id(join->options.broker);
     struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
-    const struct cluster_replica *replica = cluster_replicas_find(join->replicas, &key);
+    const struct join_replica *replica = join_survey_find(join, &key);
     return partition->isr_count == 1 && partition->isr[0] == here && partition->leader == here &&
-           (!replica || !replica->log || store_log_end(replica->log) == 0);
+           (!replica || !replica->has_records);
 }
 
 bool join_may_fill(const struct join *join, const struct broker_topic *from)
@@ -128,7 +128,7 @@ static void announce(void *arg, struct slice query, struct admin_call *call)
         admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
         return;
     }
-    cluster_replicas_recheck(join->replicas);
+    cluster_recheck(join->options.cluster);
     admin_answer(call, 200, SLICE_LITERAL("{}\n"));
 }
 
@@ -171,6 +171,23 @@ static void move(void *arg, struct slice query, struct admin_call *call)
     text_deinit(&text);
 }
 
+/* Every handler decides from the state of the replicas, which is on their home cores. */
+
+static void plan_survey(void *arg, struct slice query, struct admin_call *call)
+{
+    join_survey_start(arg, query, call, plan);
+}
+
+static void announce_survey(void *arg, struct slice query, struct admin_call *call)
+{
+    join_survey_start(arg, query, call, announce);
+}
+
+static void move_survey(void *arg, struct slice query, struct admin_call *call)
+{
+    join_survey_start(arg, query, call, move);
+}
+
 /* --- opening and closing ---------------------------------------------------------------------- */
 
 static void task_run(struct core *core, struct core_task *task)
@@ -184,9 +201,9 @@ static void pages_init(struct join *join)
         const char *path;
         admin_fn fn;
         unsigned method;
-    } all[] = {{"/api/v1/cluster/join", plan, ADMIN_GET | ADMIN_POST},
-               {"/api/v1/cluster/join/announce", announce, ADMIN_POST},
-               {"/api/v1/cluster/join/move", move, ADMIN_POST}};
+    } all[] = {{"/api/v1/cluster/join", plan_survey, ADMIN_GET | ADMIN_POST},
+               {"/api/v1/cluster/join/announce", announce_survey, ADMIN_POST},
+               {"/api/v1/cluster/join/move", move_survey, ADMIN_POST}};
     _Static_assert(COUNT_OF(all) == COUNT_OF(((struct join *)NULL)->page), "one page a path");
     for (size_t i = 0; i < COUNT_OF(all); i++)
         join->page[i] = (struct admin_page){
@@ -207,8 +224,8 @@ enum err join_open(const struct join_options *options, struct join **out)
         return ERR_NO_MEMORY;
     join->options = *options;
     join->core = reactor_core(options->reactor, 0);
-    join->replicas = cluster_replicas_of(options->cluster);
-    join->joining = cluster_replicas_joining(join->replicas);
+    join->homes = cluster_homes_of(options->cluster);
+    join->joining = cluster_replicas_joining(cluster_homes_at(join->homes, 0)->replicas);
     list_init(&join->plans);
     core_task_init(&join->task, task_run);
     pages_init(join);
@@ -246,6 +263,7 @@ void join_close(struct join *join)
         return;
     join_topic_close(join);
     join_plan_close(join);
+    join_survey_close(join);
     core_task_cancel(&join->task);
     free(join);
 }

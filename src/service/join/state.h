@@ -11,14 +11,15 @@ struct join_topic;
 struct join {
     struct join_options options;
     struct core *core;
-    struct cluster_replicas *replicas;
+    struct cluster_homes *homes;
+    struct join_replicas *replicas; /* as of the last request; NULL before the first */
     struct cluster_joining *joining;
     struct join_topic *topic; /* the topic being moved, or NULL */
     struct list plans;        /* service/join/plan.c: reports in progress */
     struct broker_topic_delete retire;
     struct cluster_joining_topic *retiring; /* the local topic being deleted, or NULL */
     struct core_task task;                  /* finds the next topic to delete */
-    bool is_stopping;
+    _Atomic bool is_stopping;
     struct admin_pages pages;
     struct admin_page page[3];
 };
@@ -29,6 +30,24 @@ const struct cluster_image *join_image(const struct join *join);
 bool join_may_fill(const struct join *join, const struct broker_topic *from);
 /* Returns the reason why a topic must stay local, or NULL if it can join. */
 const char *join_obstacle(const struct broker_topic *topic);
+
+/* --- survey.c --- */
+
+/* The state of a replica whose topic has the name of a local topic. */
+struct join_replica {
+    struct store_log_key key;
+    struct cluster_home *home; /* NULL if the replica has no log or no leader yet */
+    int32_t leader;
+    bool is_busy; /* it is served, or has I/O in flight */
+    bool has_records;
+};
+/* Renews join->replicas from all cores, and then calls the handler of the request. */
+void join_survey_start(struct join *join, struct slice query, struct admin_call *call,
+                       admin_fn then);
+/* Returns NULL if the last survey did not look for the replica. */
+const struct join_replica *join_survey_find(const struct join *join,
+                                            const struct store_log_key *key);
+void join_survey_close(struct join *join);
 
 /* --- topic.c: moving one topic's records --- */
 
@@ -61,7 +80,7 @@ void join_plan_close(struct join *join);
 /* Offsets that groups committed before the node was a member. */
 struct join_offsets {
     struct core *core;
-    const bool *is_stopping;
+    const _Atomic bool *is_stopping;
     void (*done)(struct join_offsets *offsets, enum err err); /* called with the result */
     struct map found;                                         /* of struct join_offset */
     /* private */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/retire.h"
+#include "cluster/cluster.h"
 #include "service/join/state.h"
 
 struct join_topic {
@@ -62,7 +63,7 @@ static void moved(void *arg, enum err err)
     struct join_topic *topic = arg;
     if (!err) {
         topic->joiner->has_moved = true;
-        cluster_replicas_recheck(topic->join->replicas);
+        cluster_recheck(topic->join->options.cluster);
     }
     topic_end(topic, err);
 }
@@ -107,24 +108,23 @@ static const char *replicas_take(struct join_topic *topic)
     struct join *join = topic->join;
     for (uint32_t i = 0; i < topic->from->partition_count; i++) {
         struct store_log_key key = {topic->joiner->topic, i};
-        struct cluster_replica *replica = cluster_replicas_find(join->replicas, &key);
-        if (!replica || !replica->log || !replica->is_assigned || replica->leader < 0)
+        const struct join_replica *replica = join_survey_find(join, &key);
+        if (!replica || !replica->home)
             return "the node's metadata does not have all partitions yet";
         if (replica->leader != broker_node_id(join->options.broker))
             return "another broker leads a partition of the cluster's topic";
-        if (replica->isr || replica->in_flight > 0)
+        if (replica->is_busy)
             return "the node still serves the empty topic";
-        if (!topic->joiner->is_empty && store_log_end(replica->log) > 0)
+        if (!topic->joiner->is_empty && replica->has_records)
             return "a client has already written to the cluster's topic";
         topic->copies[i] = (struct join_copy){
-            .core = join->core,
+            .home = replica->home,
             .from = topic->from->partitions[i],
-            .to = replica,
+            .key = key,
             .ids = &topic->ids,
             .is_stopping = &join->is_stopping,
             .done = copy_done,
         };
-        core_timer_init(&topic->copies[i].timer, NULL);
     }
     return NULL;
 }
@@ -151,10 +151,6 @@ static struct join_topic *topic_new(struct join *join, const struct broker_topic
     *topic = (struct join_topic){
         .join = join, .from = broker_topic_ref(from), .joiner = joiner, .copies = copies};
     join_ids_init(&topic->ids, core_random(join->core));
-    for (uint32_t i = 0; i < from->partition_count; i++) {
-        copies[i].core = join->core;
-        core_timer_init(&copies[i].timer, NULL);
-    }
     return topic;
 }
 

@@ -394,15 +394,11 @@ static void metrics_redpanda(void *arg, struct slice query, struct admin_call *c
 static void clusterz(void *arg, struct slice query, struct admin_call *call)
 {
     const struct monitor_pages *pages = arg;
-    struct text text;
     if (!pages->options.cluster) {
         admin_answer(call, 200, SLICE_LITERAL("{\"state\":\"none\"}\n"));
         return;
     }
-    text_init(&text);
-    cluster_report(pages->options.cluster, read_flag(query, "topics"), &text);
-    report_is_there(call, text.failed ? SLICE_NULL : text_slice(&text));
-    text_deinit(&text);
+    cluster_report(pages->options.cluster, read_flag(query, "topics"), report_is_there, call);
 }
 
 static void root(void *arg, struct slice query, struct admin_call *call)
