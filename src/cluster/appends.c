@@ -171,7 +171,7 @@ void cluster_appends_send(struct cluster *cluster, struct cluster_append *append
     append->base_offset = -1;
     append->error_text.text[0] = 0;
     list_init(&append->node);
-    if (!cluster->leaders || leader < 0)
+    if (!cluster->can_lead || leader < 0)
         append_finish(append, ERR_OFFLINE);
     else if (leader == cluster->options.node_id)
         append_finish(append, ERR_MOVED); /* this node is about to take over as leader */

@@ -188,7 +188,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 static void fence(struct cluster *cluster)
 {
-    bool is_idle = cluster->is_assigned && !cluster->options.leaders;
+    bool is_idle = cluster->is_assigned && !cluster->can_lead;
     cluster_lifecycle_fence(cluster->lifecycle, cluster->has_stopped || cluster->has_failed ||
                                                     cluster->lacks_acls || is_idle);
 }
@@ -304,7 +304,7 @@ static void on_change(void *arg)
     struct cluster *cluster = arg;
     const struct cluster_image *image = cluster_observer_image(cluster->observer);
     size_t count = image ? cluster_image_here(image) : 0;
-    if (count > 0 && !cluster->is_assigned && !cluster->options.leaders)
+    if (count > 0 && !cluster->is_assigned && !cluster->can_lead)
         log_warn(logger_of(cluster), "cluster",
                  "%zu %s a replica on broker %d, which copies them and fences itself: "
                  "with leat.cluster.member=live it does not lead, and is never in sync",
@@ -445,6 +445,7 @@ static bool parts_open(struct cluster *cluster)
                                          cluster_homes_at(options->homes, 0)->replicas);
     cluster->client = cluster_client_new(cluster->core, cluster->name, &cluster->quorum, &between);
     cluster->channel = cluster_channel_new(cluster->core, cluster->name, cluster->quorum.secure);
+    cluster->can_lead = options->leaders != NULL;
     cluster->replication = replication_new(cluster, &between);
     return cluster->observer && cluster->lifecycle && cluster->client && cluster->channel &&
            cluster->strays && cluster->replication;
@@ -468,6 +469,7 @@ static void parts_close(struct cluster *cluster)
     /* The callbacks of failed requests may send new ones, which must find no client. */
     struct cluster_client *client = cluster->client;
     cluster->client = NULL;
+    cluster->can_lead = false;
     cluster_client_free(client);
     cluster_create_close(cluster);
     cluster_admin_close(cluster);

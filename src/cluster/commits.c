@@ -78,7 +78,7 @@ void cluster_commits_send(struct cluster *cluster, struct cluster_commit *commit
         cluster_routing_coordinator(cluster, SLICE_LITERAL("__consumer_offsets"), commit->group);
     arena_init(&commit->arena, 0);
     const void *request = request_build(commit);
-    if (!request || broker < 0 || !cluster->leaders) {
+    if (!request || broker < 0 || !cluster->can_lead) {
         commit_end(commit, request ? ERR_MOVED : ERR_NO_MEMORY);
         return;
     }

@@ -121,7 +121,7 @@ static void verify_arrive(struct core *core, struct core_message *message)
 {
     struct cluster_txn_verify *verify = CONTAINER_OF(message, struct cluster_txn_verify, message);
     struct cluster *cluster = verify->cluster;
-    if (!cluster->leaders) {
+    if (!cluster->can_lead) {
         verify_fail(&verify->node);
         return;
     }

@@ -467,7 +467,7 @@ void cluster_groups_list(struct cluster *cluster, struct cluster_groups *groups)
     groups->count = groups->query_count = 0;
     groups->queries = NULL;
     text_init(&groups->fault);
-    if (image && cluster->leaders)
+    if (image && cluster->can_lead)
         coordinators_find(groups, image);
     groups->left = groups->query_count + 1;
     for (size_t i = 0; i < groups->query_count; i++)

@@ -126,7 +126,7 @@ void cluster_markers_write(struct cluster *cluster, struct cluster_marker *marke
     struct arena arena;
     marker->cluster = cluster;
     list_init(&marker->node);
-    if (!cluster->leaders || !image) {
+    if (!cluster->can_lead || !image) {
         marker_finish(marker, ERR_TIMEOUT);
         return;
     }

@@ -391,7 +391,7 @@ void cluster_reads_send(struct cluster *cluster, struct cluster_read *read)
     list_init(&read->node);
     int32_t leader = cluster_routing_leader(cluster, &read->topic, read->partition);
     bool is_here = leader == cluster->options.node_id; /* about to take over as leader */
-    if (!cluster->leaders || !image || is_here || !name_take(read, image)) {
+    if (!cluster->can_lead || !image || is_here || !name_take(read, image)) {
         read_finish(read, ERR_MOVED);
         return;
     }

@@ -280,7 +280,7 @@ void cluster_shares_send(struct cluster *cluster, struct cluster_share *share)
         cluster->observer ? cluster_observer_image(cluster->observer) : NULL;
     share->cluster = cluster;
     list_init(&share->node);
-    if (!cluster->leaders || !image) {
+    if (!cluster->can_lead || !image) {
         share_fail(&share->node);
         return;
     }

@@ -105,7 +105,7 @@ void cluster_sizes_get(struct cluster *cluster, struct cluster_size *size)
     int32_t leader = cluster_routing_leader(cluster, &size->topic, size->partition);
     size->cluster = cluster;
     list_init(&size->node);
-    if (!cluster->leaders || !image || leader == cluster->options.node_id ||
+    if (!cluster->can_lead || !image || leader == cluster->options.node_id ||
         !cluster_image_topic_name(image, &size->topic, &size->name) ||
         size->name.size > sizeof(size->name_bytes)) {
         size_finish(size, -1);

@@ -55,6 +55,7 @@ struct cluster {
     void *done_arg;
     struct diag why;
     unsigned errors_logged; /* bit set of the errors already logged */
+    bool can_lead;          /* the node is configured to lead partitions, and has not left */
     bool is_observing;
     bool is_unconfirmed;   /* no controller has accepted the configured cluster id yet */
     bool is_cordon_logged; /* the warning that the controllers ignore the cordon was logged */

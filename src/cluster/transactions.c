@@ -189,7 +189,7 @@ bool cluster_transactions_is_local(const struct cluster *cluster, struct slice i
 
 void cluster_transactions_send(struct cluster *cluster, struct cluster_txn_request *request)
 {
-    const struct cluster_image *image = cluster->leaders ? cluster_ops.metadata(cluster) : NULL;
+    const struct cluster_image *image = cluster->can_lead ? cluster_ops.metadata(cluster) : NULL;
     struct uuid topic_id;
     request->cluster = cluster;
     list_init(&request->node);

@@ -14,7 +14,7 @@ static void trim_done(struct cluster_client_request *pending, const void *respon
 void cluster_trims_send(struct cluster *cluster, struct cluster_trim *trim)
 {
     int32_t leader = cluster_routing_leader(cluster, &trim->topic_id, trim->partition);
-    if (!cluster->leaders || leader < 0 || leader == cluster->options.node_id) {
+    if (!cluster->can_lead || leader < 0 || leader == cluster->options.node_id) {
         trim->done(trim);
         return;
     }

@@ -288,7 +288,9 @@ static void reader_next(struct nats_core *home, struct nats_reader *reader)
     bool is_settled = reader->source.parcels_out == 0;
     if (reader->is_ending && is_settled) {
         reader_end(home, reader);
-    } else if (reader->is_ending) {
+    } else if (reader->is_ending ||
+               (!is_settled && !partition_of(reader) && core_id(home->core) != 0)) {
+        /* Only core 0 reads from other brokers, and the reader goes there once it is settled. */
         reader_pause(home, reader);
     } else if (is_to_follow(home, reader)) {
         reader_leave(home, reader);
