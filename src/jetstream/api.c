@@ -69,6 +69,16 @@ bool jetstream_api_receive(struct bus_service *service, struct bus_message *mess
     return true;
 }
 
+void jetstream_api_enqueue(struct jetstream_account *account, const struct bus_message *message,
+                           bool is_unavailable)
+{
+    struct jetstream_request *request = enqueue(account, message);
+    if (!request)
+        return;
+    request->is_cluster = true;
+    request->is_unavailable = is_unavailable;
+}
+
 void jetstream_api_restored(struct jetstream_account *account, const struct bus_message *message)
 {
     struct jetstream_request *request = enqueue(account, message);
@@ -245,6 +255,13 @@ static void serve(struct jetstream_request *request)
     request->type = api->type;
     request->account->request_count += !request->is_counted && is_counted(api);
     request->is_counted = true;
+    if (request->is_unavailable) {
+        if (api->type[0])
+            jetstream_api_refuse_with(request, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
+        else
+            jetstream_api_no_responders(request);
+        return;
+    }
     bool is_purge = api->serve == jetstream_api_account_purge;
     if (!request->account->limits.has_jetstream && api->type[0] && !is_purge) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_NOT_ENABLED_FOR_ACCOUNT);

@@ -1,10 +1,12 @@
-// Starts and stops JetStream on core 0, and tracks which topics are streams.
+// Starts and stops JetStream, and tracks which topics are streams.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/jetstream.h"
 
 #include <stdlib.h>
 
+#include "broker/registry/registry.h"
 #include "jetstream/api.h"
+#include "jetstream/node/ask.h"
 #include "jetstream/restore.h"
 #include "jetstream/snapshot.h"
 #include "jetstream/stream/account.h"
@@ -15,6 +17,7 @@
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/stream/zones.h"
+#include "lib/bus/peers.h"
 
 #define LOAD_RETRY_NS UINT64_C(1000000000)
 
@@ -168,6 +171,7 @@ static void state_loaded(struct jetstream *js, enum err err)
 
 static const struct jetstream_upcall_ops upcalls = {
     .api_receive = jetstream_api_receive,
+    .api_enqueue = jetstream_api_enqueue,
     .api_refuse = jetstream_api_refuse,
     .restore_attach = jetstream_restore_attach,
     .restore_first_offset = jetstream_restore_first_offset,
@@ -175,17 +179,19 @@ static const struct jetstream_upcall_ops upcalls = {
     .state_loaded = state_loaded,
 };
 
-enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
+/* Returns a struct without accounts, or NULL if out of memory. */
+static struct jetstream *state_new(const struct jetstream_options *options, struct core *core)
 {
-    struct core *core = reactor_core(options->reactor, 0);
     struct jetstream *js = calloc(1, sizeof(*js));
     if (!js)
-        return ERR_NO_MEMORY;
+        return NULL;
     js->options = *options;
     js->upcalls = &upcalls;
     js->core = core;
     js->bus = options->bus;
     js->budget = reactor_budget(options->reactor);
+    list_init(&js->accounts);
+    list_init(&js->topics.node);
     list_init(&js->requests);
     list_init(&js->restores);
     list_init(&js->snapshots);
@@ -199,10 +205,42 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     core_task_init(&js->request_task, jetstream_api_run);
     core_task_init(&js->begin_task, begin);
     core_timer_init(&js->load_timer, load_again);
+    core_task_init(&js->account_task, NULL);
     jetstream_state_store_open(js);
+    return js;
+}
+
+static enum err open_homes(struct jetstream *js)
+{
+    struct jetstream_options options = js->options;
+    enum err err = jetstream_node_open(js);
+    for (unsigned i = 0; !err && i < reactor_core_count(options.reactor); i++) {
+        options.bus = js->bus->ops->of_core(js->bus, i);
+        struct jetstream *home = state_new(&options, reactor_core(options.reactor, i));
+        if (!home)
+            return ERR_NO_MEMORY;
+        home->node = js->node;
+        home->is_home = true;
+        home->is_ready = true;
+        jetstream_node_add_home(js, home);
+        err = jetstream_account_open(home);
+    }
+    js->shares_bus = err ? NULL : jetstream_node_home_at(js, 0);
+    return err;
+}
+
+enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
+{
+    struct core *core = reactor_core(options->reactor, 0);
+    struct jetstream *js = state_new(options, core);
+    if (!js)
+        return ERR_NO_MEMORY;
     js->topics.changed = topic_changed;
     broker_topic_listen(core, &js->topics);
-    enum err err = jetstream_account_open(js);
+    bool is_clustered = js->bus->peers && broker_registry_of(core);
+    enum err err = is_clustered ? open_homes(js) : ERR_OK;
+    if (!err)
+        err = jetstream_account_open(js);
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->stream_config)
@@ -234,6 +272,8 @@ static void consumers_are_stored(struct jetstream *js)
 
 void jetstream_notify_shutdown(struct jetstream *js)
 {
+    if (js->node && !js->is_home)
+        jetstream_node_notify(js, jetstream_notify_shutdown);
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -243,16 +283,27 @@ void jetstream_notify_shutdown(struct jetstream *js)
     js->bus->ops->flush(js->bus);
 }
 
+static void homes_are_drained(struct jetstream *js)
+{
+    jetstream_state_store_drain(js, consumers_are_stored);
+}
+
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
     js->drained = done;
     js->drained_arg = arg;
-    jetstream_state_store_drain(js, consumers_are_stored);
+    if (js->node && !js->is_home)
+        jetstream_node_drain(js, jetstream_drain, homes_are_drained);
+    else
+        homes_are_drained(js);
 }
 
 void jetstream_close(struct jetstream *js)
 {
     struct list *node;
+    bool has_homes = js->node && !js->is_home;
+    for (unsigned i = 0; has_homes && i < jetstream_node_home_count(js); i++)
+        jetstream_close(jetstream_node_home_at(js, i));
     list_remove(&js->topics.node);
     jetstream_snapshot_close(js);
     jetstream_account_close(js);
@@ -261,6 +312,8 @@ void jetstream_close(struct jetstream *js)
     jetstream_read_close(js);
     jetstream_state_store_close(js);
     jetstream_zones_close(js);
+    if (has_homes)
+        jetstream_node_close(js);
     core_task_cancel(&js->begin_task);
     core_timer_cancel(js->core, &js->load_timer);
     core_task_cancel(&js->request_task);

@@ -341,6 +341,11 @@ bool nats_account_import_requester(struct nats_core *home, uint32_t *account, st
     return is_found;
 }
 
+bool nats_account_import_is_tracked_elsewhere(const struct nats_core *home, struct slice subject)
+{
+    return is_reply(home, subject) && core_of(subject) != core_id(home->core);
+}
+
 /* Whether the reply subject is an ack subject. Clients may not use such reply subjects, so the
  * message comes from a consumer. */
 static bool is_ack(struct slice reply)

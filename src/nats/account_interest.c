@@ -92,7 +92,8 @@ static bool has_subscriber(const void *arg, struct interest *interest, struct sl
 
 bool nats_account_interest_exists(struct nats_core *home, uint32_t account, struct slice subject)
 {
-    return nats_account_interest_any(home, account, subject, has_subscriber, NULL);
+    return nats_account_interest_any(home, account, subject, has_subscriber, NULL) ||
+           (account != 0 && nats_account_import_is_tracked_elsewhere(home, subject));
 }
 
 bool nats_account_interest_may_lead(const struct nats_import_route *route, uint32_t account,

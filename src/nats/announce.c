@@ -56,8 +56,7 @@ static void announcement_apply(struct nats_core *home, const struct nats_announc
         if (err)
             log_error(home->nats->options.logger, "nats",
                       "cannot store the subscriptions of core %u: %s", got->from, err_text(err));
-        if (core_id(home->core) == 0)
-            nats_bus_interest_changed(home, entry.account, subject);
+        nats_bus_interest_changed(home, entry.account, subject);
     }
 }
 
@@ -248,7 +247,7 @@ static void tell_one(struct nats_core *home, unsigned to, const struct nats_sub 
 
 static void tell_services(struct nats_core *home, unsigned to)
 {
-    list_for_each (node, &home->nats->bus->services) {
+    list_for_each (node, &home->bus->services) {
         const struct bus_service *service = LIST_ENTRY(node, struct bus_service, node);
         const struct nats_sub *sub = service->sub;
         struct slice subject = interest_subject(&sub->interest);
@@ -266,8 +265,7 @@ static void tell_all(struct nats_core *home, unsigned to, struct map *groups)
         while ((sub = nats_sids_next(&conn->subs, &at_sub)) != NULL)
             tell_one(home, to, sub, groups);
     }
-    if (core_id(home->core) == 0)
-        tell_services(home, to);
+    tell_services(home, to);
     list_for_each (node, &home->arrivals) {
         const struct nats_move *move = LIST_ENTRY(node, struct nats_move, node);
         for (uint32_t i = 0; i < move->sub_count; i++)

@@ -13,6 +13,7 @@
 #include "nats/creator.h"
 #include "nats/direct_writer.h"
 #include "nats/reply.h"
+#include "nats/streams.h"
 #include "nats/trace.h"
 #include "nats/view.h"
 
@@ -26,6 +27,28 @@ static struct interest *interest_of(const struct nats_bus *bus, uint32_t account
 {
     const struct nats_account_state *acc = nats_account_state_get(bus->home, account);
     return acc ? nats_view_interest(acc, subject) : NULL;
+}
+
+static struct bus *of_core(struct bus *any, unsigned core)
+{
+    struct nats_core *home = &bus_of(any)->home->nats->cores[core];
+    home->bus->is_used = true;
+    (void)nats_announce_is_complete(home); /* asks the other cores for their interest */
+    return &home->bus->bus;
+}
+
+static void claim(struct bus *on, const struct bus_claim *claimed)
+{
+    struct nats_streams *streams = bus_of(on)->home->streams;
+    if (streams)
+        nats_streams_claim(streams, claimed);
+}
+
+static void set_claims_missing(struct bus *on, bool are_missing)
+{
+    struct nats_streams *streams = bus_of(on)->home->streams;
+    if (streams)
+        nats_streams_set_claims_missing(streams, are_missing);
 }
 
 static enum err subscribe(struct bus *to, struct slice filter, struct bus_service *service)
@@ -70,6 +93,8 @@ static bool publish(struct bus *on, const struct bus_outbound_message *outbound)
 static void flush(struct bus *on)
 {
     struct nats_reply_sender *sender = bus_of(on)->sender;
+    if (on->peers) /* a message to another core must not overtake a new subscription */
+        nats_announce_flush(sender->home);
     nats_reply_end(sender);
     sender->buf = NULL;
     sender->used = 0;
@@ -121,7 +146,7 @@ static bool has_literal(const void *arg, struct interest *interest, struct slice
     for (uint32_t i = 0; i < match->plain_count; i++)
         if (match->plain[i] && slice_equal(interest_subject(match->plain[i]), subject))
             return true;
-    for (uint32_t core = 1; core < home->nats->core_count; core++)
+    for (uint32_t core = 0; core < home->nats->core_count; core++)
         if (interest_remote_get(interest, core, subject, SLICE_NULL) > 0)
             return true;
     return false;
@@ -181,6 +206,9 @@ static bool account_next(struct bus *on, size_t *position, struct bus_account *o
 }
 
 static const struct bus_ops ops = {
+    .of_core = of_core,
+    .claim = claim,
+    .set_claims_missing = set_claims_missing,
     .subscribe = subscribe,
     .unsubscribe = unsubscribe,
     .publish = publish,
@@ -211,7 +239,9 @@ static void notify(const struct nats_bus *bus, uint32_t account, struct slice fi
 
 void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct slice filter)
 {
-    const struct nats_bus *bus = home->nats->bus;
+    const struct nats_bus *bus = home->bus;
+    if (!bus || !bus->is_used)
+        return;
     notify(bus, account, filter);
     /* The scopes begin after $G, which has no routes. */
     for (uint32_t from = 0; subject_set_next_scope(&bus->watches, &from);) {
@@ -224,12 +254,30 @@ void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct 
 
 void nats_bus_accounts_changed(struct nats_core *home)
 {
-    struct nats_bus *bus = home->nats->bus;
+    struct nats_bus *bus = home->bus;
     if (bus->bus.accounts_changed)
         bus->bus.accounts_changed(bus->bus.arg);
     /* The exports and imports of any account but $G may have changed. */
     for (uint32_t account = 0; subject_set_next_scope(&bus->watches, &account);)
         notify(bus, account, SLICE_LITERAL(">"));
+}
+
+static void change_arrives(struct core *core, struct core_message *message)
+{
+    nats_bus_accounts_changed(nats_state_of(core));
+    free(message);
+}
+
+void nats_bus_accounts_changed_elsewhere(struct nats_core *home)
+{
+    for (unsigned to = 1; to < home->nats->core_count; to++) {
+        bool is_used = home->nats->cores[to].bus->is_used;
+        struct core_message *message = is_used ? malloc(sizeof(*message)) : NULL;
+        if (!message)
+            continue;
+        message->run = change_arrives;
+        core_send(home->core, to, message);
+    }
 }
 
 static void announce(void *arg, struct slice subject, struct slice queue, uint32_t count)
@@ -242,7 +290,7 @@ static void announce(void *arg, struct slice subject, struct slice queue, uint32
 
 nats_bus_announce_fn nats_bus_announcer(const struct nats *nats, const struct core *core)
 {
-    if (core_id(core) == 0)
+    if (core_id(core) == 0 || nats->options.config->cluster.is_on)
         return announce;
     return nats->core_count > 1 ? nats_announce_interest : NULL;
 }
@@ -323,29 +371,34 @@ bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn
 
 enum err nats_bus_open(struct nats *nats)
 {
-    struct nats_bus *bus = calloc(1, sizeof(*bus));
-    struct nats_reply_sender *sender = calloc(1, sizeof(*sender));
-    if (!bus || !sender) {
-        free(bus);
-        free(sender);
-        return ERR_NO_MEMORY;
+    for (unsigned i = 0; i < nats->core_count; i++) {
+        struct nats_core *home = &nats->cores[i];
+        struct nats_bus *bus = calloc(1, sizeof(*bus));
+        struct nats_reply_sender *sender = calloc(1, sizeof(*sender));
+        if (!bus || !sender) {
+            free(bus);
+            free(sender);
+            return ERR_NO_MEMORY;
+        }
+        sender->home = home;
+        *bus =
+            (struct nats_bus){.bus.ops = &ops, .home = home, .is_used = i == 0, .sender = sender};
+        list_init(&bus->services);
+        subject_set_init(&bus->watches);
+        home->bus = bus;
     }
-    sender->home = &nats->cores[0];
-    *bus = (struct nats_bus){.bus.ops = &ops, .home = &nats->cores[0], .sender = sender};
-    list_init(&bus->services);
-    subject_set_init(&bus->watches);
-    nats->bus = bus;
     return ERR_OK;
 }
 
 void nats_bus_close(struct nats *nats)
 {
-    struct nats_bus *bus = nats->bus;
-    if (!bus)
-        return;
-    list_for_each_safe (node, following, &bus->services)
-        unsubscribe(&bus->bus, LIST_ENTRY(node, struct bus_service, node));
-    buf_unref(bus->sender->buf);
-    free(bus->sender);
-    free(bus);
+    for (unsigned i = 0; i < nats->core_count && nats->cores[i].bus; i++) {
+        struct nats_bus *bus = nats->cores[i].bus;
+        list_for_each_safe (node, following, &bus->services)
+            unsubscribe(&bus->bus, LIST_ENTRY(node, struct bus_service, node));
+        buf_unref(bus->sender->buf);
+        free(bus->sender);
+        free(bus);
+        nats->cores[i].bus = NULL;
+    }
 }

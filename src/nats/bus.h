@@ -7,12 +7,14 @@
 
 struct nats_bus {
     struct bus bus;
-    struct nats_core *home;           /* core 0 */
+    struct nats_core *home;
+    bool is_used;                     /* a service has it; always true on core 0 */
     struct list services;             /* struct bus_service */
     struct subject_set watches;       /* struct bus_watch; the scope is the account */
     struct nats_reply_sender *sender; /* outbound messages not yet flushed */
 };
 
+/* Creates the bus of every core. */
 NODISCARD enum err nats_bus_open(struct nats *nats);
 /* Also removes the subscriptions that services left behind. */
 void nats_bus_close(struct nats *nats);
@@ -21,10 +23,12 @@ bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message);
 /* Fast path for a client's message with no trace, run-as identity or other subscriber. */
 bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
                              const struct wire_nats_request *request, struct buf_range payload);
-/* Core 0. Notifies watches that the filter gained or lost subscribers on any core. */
+/* Notifies this core's watches that the filter gained or lost subscribers on any core. */
 void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct slice filter);
-/* Core 0. Notifies services that the accounts may have changed. */
+/* Notifies this core's services that the accounts may have changed. */
 void nats_bus_accounts_changed(struct nats_core *home);
+/* Core 0. Does the same on the other cores that have services. */
+void nats_bus_accounts_changed_elsewhere(struct nats_core *home);
 /* The interest_options.announce callback for the accounts of a core. */
 typedef void (*nats_bus_announce_fn)(void *arg, struct slice subject, struct slice queue,
                                      uint32_t count);

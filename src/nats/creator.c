@@ -148,6 +148,8 @@ static void save_done(struct broker_call *call)
         log_error(pending->nats->options.logger, "nats",
                   "cannot store the creator's token; their background work stops: %s",
                   err_text(call->err));
+    if (pending->nats)
+        nats_bus_accounts_changed_elsewhere(&pending->nats->cores[0]);
     list_remove(&pending->node);
     free(pending);
 }
@@ -236,7 +238,8 @@ void nats_creator_write(struct nats_conn *conn, struct slice subject, struct tex
 
 static struct slice find_token(const struct nats_core *home, struct slice key)
 {
-    const struct nats_creators *creators = home->nats->creators;
+    /* The other cores learn of a token once it is stored. */
+    const struct nats_creators *creators = core_id(home->core) == 0 ? home->nats->creators : NULL;
     for (struct list *node = creators ? creators->pending.next : NULL;
          node && node != &creators->pending; node = node->next) {
         const struct pending *pending = LIST_ENTRY(node, struct pending, node);

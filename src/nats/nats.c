@@ -178,7 +178,7 @@ enum err nats_listen(struct nats *nats, const struct sockaddr_storage *address,
 
 struct bus *nats_bus(struct nats *nats)
 {
-    return &nats->bus->bus;
+    return &nats->cores[0].bus->bus;
 }
 
 struct nats_config *nats_config_now(const struct nats *nats)

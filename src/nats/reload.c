@@ -114,8 +114,7 @@ static void change_arrives(struct core *core, struct core_message *message)
     excess_close(home, change->excess);
     if (home->config->accounts.count > 0)
         surplus_close(home);
-    if (core_id(core) == 0)
-        nats_bus_accounts_changed(home);
+    nats_bus_accounts_changed(home);
     free(change);
 }
 

@@ -94,7 +94,6 @@ struct nats {
     struct nats_closed_ring closed; /* core 0 */
     struct map shared_accounts; /* core 0: struct nats_account_shared, by the name of the account */
     uint32_t shared_count;
-    struct nats_bus *bus;            /* core 0 */
     struct nats_callouts *callouts;  /* core 0 */
     struct nats_events *events;      /* core 0 */
     struct nats_creators *creators;  /* core 0; NULL: none yet */
@@ -122,6 +121,7 @@ struct nats_account_state {
 struct nats_core {
     struct nats *nats;
     struct core *core;
+    struct nats_bus *bus;
     struct nats_config *config;
     bool is_guarded;                            /* there is an authorizer: nats/authorizer.h */
     struct nats_account_state global;           /* $G */

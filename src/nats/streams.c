@@ -20,7 +20,10 @@ struct nats_streams {
     struct broker_topic_listener listener;
     struct map accounts; /* struct account, by its escaped name and a dot */
     struct map by_name;  /* struct stream, by the stored name of its topic */
-    bool is_incomplete;  /* memory ran out, so any subject may belong to a stream */
+    struct map claimed;  /* the same for the streams of the cluster */
+    bool are_claims_missing;
+    bool is_claim_lost; /* memory ran out for a claim, which cannot be requested again */
+    bool is_incomplete; /* memory ran out, so any subject may belong to a stream */
 };
 
 struct account {
@@ -128,19 +131,27 @@ static void stream_free(struct stream *stream)
     free(stream);
 }
 
+/* Adds a stream without filters to the table. Returns NULL if out of memory. */
+static struct stream *stream_new(struct nats_streams *streams, struct map *table, struct slice name)
+{
+    struct account *account = account_open(streams, key_of(name));
+    struct stream *stream = account ? calloc(1, sizeof(*stream) + name.size) : NULL;
+    if (!stream)
+        return NULL;
+    memcpy(stream->bytes, name.data, name.size);
+    stream->account = account;
+    stream->name = slice_make(stream->bytes, name.size);
+    if (map_put(table, stream->name, stream, NULL))
+        return stream;
+    free(stream);
+    return NULL;
+}
+
 static enum err stream_add(struct nats_streams *streams, const struct broker_topic *topic)
 {
-    struct account *account = account_open(streams, key_of(topic->name));
-    struct stream *stream = account ? calloc(1, sizeof(*stream) + topic->name.size) : NULL;
+    struct stream *stream = stream_new(streams, &streams->by_name, topic->name);
     if (!stream)
         return ERR_NO_MEMORY;
-    memcpy(stream->bytes, topic->name.data, topic->name.size);
-    stream->account = account;
-    stream->name = slice_make(stream->bytes, topic->name.size);
-    if (!map_put(&streams->by_name, stream->name, stream, NULL)) {
-        free(stream);
-        return ERR_NO_MEMORY;
-    }
     if (broker_topic_name_is_hidden(topic->name))
         return filters_add_noted(stream, topic->stream_config);
     enum err err = ERR_OK;
@@ -149,19 +160,19 @@ static enum err stream_add(struct nats_streams *streams, const struct broker_top
     return err;
 }
 
-static void streams_clear(struct nats_streams *streams)
+static void streams_clear(struct map *table)
 {
     struct stream *stream;
     size_t position = 0;
-    while ((stream = map_next(&streams->by_name, &position)))
-        stream_free(map_remove(&streams->by_name, stream->name));
+    while ((stream = map_next(table, &position)))
+        stream_free(map_remove(table, stream->name));
 }
 
 static void streams_load(struct nats_streams *streams)
 {
     struct core *core = streams->home->core;
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
-    streams_clear(streams);
+    streams_clear(&streams->by_name);
     streams->is_incomplete = false;
     for (; topic && !streams->is_incomplete;
          topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
@@ -187,6 +198,7 @@ struct nats_streams *nats_streams_new(struct nats_core *home)
     streams->listener.changed = changed;
     map_init(&streams->accounts, core_random(home->core));
     map_init(&streams->by_name, core_random(home->core));
+    map_init(&streams->claimed, core_random(home->core));
     streams_load(streams);
     broker_topic_listen(home->core, &streams->listener);
     return streams;
@@ -199,14 +211,38 @@ void nats_streams_free(struct nats_streams *streams)
     if (!streams)
         return;
     list_remove(&streams->listener.node);
-    streams_clear(streams);
+    streams_clear(&streams->by_name);
+    streams_clear(&streams->claimed);
     while ((account = map_next(&streams->accounts, &position))) {
         interest_free(account->interest);
         free(account);
     }
     map_deinit(&streams->accounts);
     map_deinit(&streams->by_name);
+    map_deinit(&streams->claimed);
     free(streams);
+}
+
+void nats_streams_claim(struct nats_streams *streams, const struct bus_claim *claim)
+{
+    stream_free(map_remove(&streams->claimed, claim->topic));
+    if (claim->subject_count == 0)
+        return;
+    struct stream *stream = stream_new(streams, &streams->claimed, claim->topic);
+    enum err err = stream ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t i = 0; i < claim->subject_count && !err; i++)
+        err = filter_add(stream, claim->subjects[i]);
+    if (!err)
+        return;
+    streams->is_claim_lost = true;
+    log_error(streams->home->nats->options.logger, "nats",
+              "cannot store the subjects of a stream; ACLs deny all subjects until a restart: %s",
+              err_text(err));
+}
+
+void nats_streams_set_claims_missing(struct nats_streams *streams, bool are_missing)
+{
+    streams->are_claims_missing = are_missing;
 }
 
 struct slice nats_streams_find(struct nats_streams *streams, struct slice account,
@@ -220,7 +256,8 @@ struct slice nats_streams_find(struct nats_streams *streams, struct slice accoun
     struct slice key =
         account.data ? slice_make(account.data + 1, account.size - 1) : SLICE_LITERAL(GLOBAL_KEY);
     const struct account *found = map_get(&streams->accounts, key);
-    if (streams->is_incomplete || (found && interest_match(found->interest, subject, &match)))
+    if (streams->is_incomplete || streams->are_claims_missing || streams->is_claim_lost ||
+        (found && interest_match(found->interest, subject, &match)))
         return SLICE_LITERAL(UNKNOWN_TOPIC);
     if (!found || match->plain_count == 0)
         return SLICE_NULL;

@@ -8,7 +8,7 @@
 
 /* --- Answering --- */
 
-/* A question that has arrived. It is valid until jetstream_question_answer(). */
+/* A question that has arrived. It is valid until jetstream_ask_answer(). */
 struct jetstream_question {
     struct jetstream *js; /* the main struct or a home; the handler runs on its core */
     struct uuid topic_id; /* of JETSTREAM_ASK_HOME */
@@ -19,7 +19,7 @@ struct jetstream_question {
 
 struct jetstream_responder {
     const char *name; /* part of the protocol between nodes; at most 255 bytes */
-    /* Must call jetstream_question_answer() once, immediately or later. */
+    /* Must call jetstream_ask_answer() once, immediately or later. */
     void (*serve)(struct jetstream_question *question);
     void *arg;
     struct list node;
@@ -28,7 +28,7 @@ struct jetstream_responder {
 /* Registers a responder for all cores. Call it before the reactor runs. */
 void jetstream_ask_serve(struct jetstream *js, struct jetstream_responder *responder);
 /* Sends question->out or an error, and frees the question. Call it on the question's core. */
-void jetstream_question_answer(struct jetstream_question *question, enum err err);
+void jetstream_ask_answer(struct jetstream_question *question, enum err err);
 
 /* --- Asking --- */
 

@@ -9,6 +9,20 @@
 
 #include "jetstream/stream/state.h"
 
+/* Creates js->node for the main struct. The caller then adds one home for each core, in order. */
+NODISCARD enum err jetstream_node_open(struct jetstream *js);
+void jetstream_node_add_home(struct jetstream *js, struct jetstream *home);
+/* Core 0. Calls notify for each home on its core. Call it once. */
+void jetstream_node_notify(struct jetstream *js, void (*notify)(struct jetstream *home));
+/* Drains a home, and then calls done on the home's core. */
+typedef void (*jetstream_node_drain_fn)(struct jetstream *home, void (*done)(void *arg), void *arg);
+/* Core 0. Completes the questions that wait for answers and refuses later ones, drains all homes,
+ * and then calls done with the main struct. */
+void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
+                          void (*done)(struct jetstream *js));
+/* Call after the homes are closed. */
+void jetstream_node_close(struct jetstream *js);
+
 /* The following functions need a clustered JetStream, where js->node is not NULL. They accept the
  * main struct or any home, and may be called on any core, because their results never change. Only
  * the core of a struct jetstream may use its contents; reach it with core_send() or ask.h. */

@@ -71,9 +71,10 @@ static enum err subscribe_api(struct jetstream_account *account)
             (struct bus_service *)(void *)((uint8_t *)account + services[i].offset);
         service->account = account->number;
         service->receive = services[i].receive;
-        err = bus->ops->subscribe(bus, slice_text(services[i].filter), service);
+        if (!account->js->is_home && !account->js->address)
+            err = bus->ops->subscribe(bus, slice_text(services[i].filter), service);
     }
-    return err;
+    return account->js->address ? account->js->upcalls->account_enable(account) : err;
 }
 
 static void unsubscribe_api(struct jetstream_account *account)
@@ -121,6 +122,18 @@ static void accounts_changed(void *arg)
     struct jetstream *js = arg;
     js->users_generation++;
     core_task_post(js->core, &js->account_task);
+    if (js->shares_bus)
+        accounts_changed(js->shares_bus);
+}
+
+struct jetstream_account *jetstream_account_numbered(struct jetstream *js, uint32_t number)
+{
+    if (!list_empty(&js->account_task.node) && apply_accounts(js) == ERR_OK)
+        core_task_cancel(&js->account_task);
+    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    while (account && account->number != number)
+        account = jetstream_account_after(js, account);
+    return account;
 }
 
 static void account_run(struct core *core, struct core_task *task)
@@ -133,7 +146,6 @@ static void account_run(struct core *core, struct core_task *task)
 
 enum err jetstream_account_open(struct jetstream *js)
 {
-    list_init(&js->accounts);
     core_task_init(&js->account_task, account_run);
     js->users_generation = 1;
     js->bus->arg = js;

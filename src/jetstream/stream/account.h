@@ -16,6 +16,8 @@ struct jetstream_account *jetstream_account_of_topic(struct jetstream *js, struc
  * Returns false if the name would be too long. */
 NODISCARD bool jetstream_account_topic(const struct jetstream_account *account, struct slice stream,
                                        struct text *out);
+/* Returns the configured account with this number, or NULL. It may subscribe to the bus. */
+struct jetstream_account *jetstream_account_numbered(struct jetstream *js, uint32_t number);
 /* Returns the next account, or the first one if account is NULL. */
 struct jetstream_account *jetstream_account_after(const struct jetstream *js,
                                                   const struct jetstream_account *account);

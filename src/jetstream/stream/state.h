@@ -1,4 +1,4 @@
-// JetStream's state on core 0: accounts, streams, publishes, consumers and requests.
+// JetStream's state on one core: accounts, streams, publishes, consumers and requests.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -22,6 +22,8 @@
 struct interest;
 struct jetstream_dispatcher;
 struct jetstream_checkpoint;
+struct jetstream_node;
+struct jetstream_address;
 
 /* A NATS account, which has its own streams. */
 struct jetstream_account {
@@ -55,6 +57,11 @@ struct jetstream_stream;
 /* The calls from streams up to the API and to restores. jetstream_open() sets them. */
 struct jetstream_upcall_ops {
     bool (*api_receive)(struct bus_service *service, struct bus_message *message);
+    /* Queues a request for the cluster. With is_unavailable, it only gets error 10008. */
+    void (*api_enqueue)(struct jetstream_account *account, const struct bus_message *message,
+                        bool is_unavailable);
+    /* In a cluster, the main struct calls this instead of subscribing to the account's API. */
+    enum err (*account_enable)(struct jetstream_account *account);
     /* Sends an error response and frees the request. */
     void (*api_refuse)(struct jetstream_request *request,
                        const struct jetstream_api_error *api_error);
@@ -72,6 +79,10 @@ struct jetstream {
     struct core *core;
     struct bus *bus;
     struct budget *budget;
+    struct jetstream_node *node;       /* NULL unless JetStream is clustered: node/node.h */
+    struct jetstream_address *address; /* of the main struct in a cluster */
+    bool is_home;                      /* it has the cluster streams of its core */
+    struct jetstream *shares_bus;      /* of the main struct in a cluster: the home on core 0 */
     /* These two are set on core 0 if JetStream is clustered; see jetstream/meta. */
     struct jetstream_directory *directory;
     struct jetstream_meta *meta;
@@ -130,6 +141,8 @@ struct jetstream_request {
     const char *type;         /* response type; empty if the response is not JSON */
     uint64_t omitted_seq; /* a get of the next message has skipped the messages up to this one */
     bool is_counted;
+    bool is_cluster;                   /* it is not for the local streams of a cluster member */
+    bool is_unavailable;               /* there is no leader for it */
     bool needs_newer_api;              /* the client requires a newer server */
     struct jetstream_direct *direct;   /* state of a DIRECT.GET with several responses */
     struct jetstream_restore *restore; /* a restore that waits for its topic */

@@ -9,7 +9,7 @@
 #include "lib/base/subject_set.h"
 #include "lib/base/uuid.h"
 
-/* All calls, and all callbacks to services, run on core 0. */
+/* Each core has a bus. All calls, and all callbacks to services, run on the core of the bus. */
 struct bus;
 struct bus_peers;
 struct bus_service;
@@ -120,6 +120,14 @@ struct bus_watch {
     bool is_watching;                         /* owned by the bus; initially false */
 };
 
+/* Sees every message that a peer sends to the subscribers of this node. */
+struct bus_observer {
+    /* to is the subject used for routing, and header is empty if there is none. The callback must
+     * not call into the bus. */
+    void (*arrived)(struct bus_observer *observer, uint32_t account, struct slice to,
+                    struct slice header);
+};
+
 /* A configured account other than $G. */
 struct bus_account {
     uint32_t number;
@@ -149,7 +157,21 @@ static inline struct bus_account bus_account_unlimited(void)
                                 .storage_stream_max = -1};
 }
 
+/* The subjects of a cluster stream, for the ACL checks of the clients of one core. */
+struct bus_claim {
+    struct slice topic; /* the stored name of the stream's topic */
+    const struct slice *subjects;
+    size_t subject_count; /* 0 ends the claim */
+};
+
 struct bus_ops {
+    /* Returns the bus of a core, which from now on knows the subscribers of all cores. Call it
+     * before the reactor runs. */
+    struct bus *(*of_core)(struct bus *bus, unsigned core);
+    /* Copies a claim, which replaces the topic's previous one. */
+    void (*claim)(struct bus *bus, const struct bus_claim *claim);
+    /* While claims are missing, ACLs deny every subject that a stream could capture. */
+    void (*set_claims_missing)(struct bus *bus, bool are_missing);
     /* Returns ERR_INVALID if the filter is invalid, or ERR_NO_MEMORY. */
     enum err (*subscribe)(struct bus *bus, struct slice filter, struct bus_service *service);
     /* No effect on a service that is not subscribed. */
@@ -201,4 +223,5 @@ struct bus {
     /* Optional callback, set by a service, for changes of accounts or their users. */
     void (*accounts_changed)(void *arg);
     void *arg;
+    struct bus_observer *observer; /* optional; set by a service, on core 0 */
 };
