@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 
+#include "jetstream/api_call.h"
 #include "jetstream/listing.h"
 #include "jetstream/restore.h"
 
@@ -197,6 +198,11 @@ void jetstream_api_cluster_required(struct jetstream_request *request, struct sl
     jetstream_api_refuse_with(request, JETSTREAM_ERROR_CLUSTER_REQUIRED);
 }
 
+void jetstream_api_meta_required(struct jetstream_request *request, struct slice rest)
+{
+    jetstream_api_drop(request);
+}
+
 /* --- dispatch --------------------------------------------------------------------------------- */
 
 struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request, struct slice *rest)
@@ -242,12 +248,24 @@ static bool is_counted(const struct api *api)
            api->serve != jetstream_api_consumer_reset;
 }
 
+/* Whether only the users of the system account may send the request. */
+static bool is_for_system(const struct api *api)
+{
+    return api->serve == jetstream_api_account_purge || api->serve == jetstream_api_meta_required;
+}
+
+static bool is_from_system(const struct jetstream_request *request)
+{
+    struct slice system = request->js->options.system_account;
+    return system.size > 0 && slice_equal(request->account->name, system);
+}
+
 static void serve(struct jetstream_request *request)
 {
     size_t size = sizeof(PREFIX) - 1;
     struct slice name = slice_make(request->subject.data + size, request->subject.size - size);
     const struct api *api = api_of(name);
-    if (!api) { /* nats-server does not respond either */
+    if (!api || (is_for_system(api) && !is_from_system(request))) { /* as in nats-server */
         jetstream_api_drop(request);
         return;
     }
@@ -262,8 +280,7 @@ static void serve(struct jetstream_request *request)
             jetstream_api_no_responders(request);
         return;
     }
-    bool is_purge = api->serve == jetstream_api_account_purge;
-    if (!request->account->limits.has_jetstream && api->type[0] && !is_purge) {
+    if (!request->account->limits.has_jetstream && api->type[0] && !is_for_system(api)) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_NOT_ENABLED_FOR_ACCOUNT);
         return;
     }
@@ -272,7 +289,9 @@ static void serve(struct jetstream_request *request)
         return;
     }
     request->needs_newer_api = needs_newer_api(request);
-    api->serve(request, slice_make(name.data + size, name.size - size));
+    jetstream_api_fn of_meta =
+        request->is_cluster && request->js->meta ? jetstream_api_call_handler(api->name) : NULL;
+    (of_meta ? of_meta : api->serve)(request, slice_make(name.data + size, name.size - size));
 }
 
 void jetstream_api_run(struct core *core, struct core_task *task)

@@ -4,6 +4,9 @@
 
 #include "jetstream/stream/state.h"
 
+#define JETSTREAM_API_NAMES_MAX 1024 /* streams in one response */
+#define JETSTREAM_API_LIST_MAX  256
+
 /* A request handler. rest is the part of the subject after the API name. The handler must finish
  * the request, immediately or later, with jetstream_api_send(), jetstream_api_refuse() or
  * jetstream_api_drop(). */
@@ -44,9 +47,26 @@ struct jetstream_stream *jetstream_api_stream(struct jetstream_request *request,
 void jetstream_api_stream_create_topic(struct jetstream_request *request, struct slice name,
                                        struct slice config);
 
+/* Whether a list with this subject filter, which may be empty, includes the stream. */
+bool jetstream_api_is_selected(const struct jetstream_stream_config *config, struct slice filter);
+
+/* The arrays are indexed by enum jetstream_storage. */
+struct jetstream_api_usage {
+    uint64_t sizes[2];
+    uint64_t reserved[2];
+    uint64_t streams;
+    uint64_t consumers;
+};
+/* Responds to INFO. tiers has the usage of the streams with one replica, with two, and so on. */
+void jetstream_api_account_send(struct jetstream_request *request,
+                                const struct jetstream_api_usage *total,
+                                const struct jetstream_api_usage *tiers, size_t tier_count);
+
 /* --- request handlers ------------------------------------------------------------------------- */
 /* Rejects a request that needs a JetStream cluster. */
 void jetstream_api_cluster_required(struct jetstream_request *request, struct slice rest);
+/* Drops a request that only a meta leader answers. */
+void jetstream_api_meta_required(struct jetstream_request *request, struct slice rest);
 void jetstream_api_account_info(struct jetstream_request *request, struct slice rest);
 /* Only users of the system account may send this request. */
 void jetstream_api_account_purge(struct jetstream_request *request, struct slice name);

@@ -12,15 +12,7 @@
 
 /* --- INFO ------------------------------------------------------------------------------------- */
 
-/* The arrays are indexed by enum jetstream_storage. */
-struct usage {
-    uint64_t sizes[2];
-    uint64_t reserved[2];
-    uint64_t streams;
-    uint64_t consumers;
-};
-
-static void add_tier(struct json_writer *w, const struct usage *usage,
+static void add_tier(struct json_writer *w, const struct jetstream_api_usage *usage,
                      const struct bus_account *limits)
 {
     json_uint(w, "memory", usage->sizes[JETSTREAM_STORAGE_MEMORY]);
@@ -41,13 +33,42 @@ static void add_tier(struct json_writer *w, const struct usage *usage,
     json_end(w);
 }
 
-void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
+void jetstream_api_account_send(struct jetstream_request *request,
+                                const struct jetstream_api_usage *total,
+                                const struct jetstream_api_usage *tiers, size_t tier_count)
 {
     static const struct bus_account unset;
     const struct jetstream_account *account = request->account;
-    const struct bus_account *limits = &account->limits;
+    bool has_tiers = account->limits.has_tiers;
+    struct json_writer *w = jetstream_api_begin(request);
+    add_tier(w, total, has_tiers ? &unset : &account->limits);
+    json_string_nonnull(w, "domain", request->js->options.domain);
+    json_object(w, "api");
+    json_int(w, "level", JETSTREAM_API_LEVEL);
+    json_uint(w, "total", account->request_count - 1);
+    json_uint(w, "errors", account->error_count);
+    json_end(w);
+    if (has_tiers)
+        json_object(w, "tiers");
+    for (size_t i = 0; has_tiers && i < tier_count; i++) {
+        const struct bus_account *limits = jetstream_account_limits(account, (int64_t)i + 1);
+        const char name[] = {'R', (char)('1' + i), 0};
+        if (!limits->has_jetstream && tiers[i].streams == 0)
+            continue;
+        json_object(w, name);
+        add_tier(w, &tiers[i], limits);
+        json_end(w);
+    }
+    if (has_tiers)
+        json_end(w);
+    jetstream_api_send(request);
+}
+
+void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
+{
+    const struct jetstream_account *account = request->account;
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    struct usage usage = {.streams = 0};
+    struct jetstream_api_usage usage = {.streams = 0};
     for (; stream; stream = jetstream_stream_after(account, stream->name)) {
         if (!jetstream_creator_may_describe(request, stream))
             continue;
@@ -60,22 +81,7 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
         usage.reserved[stream->config->storage] +=
             (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
     }
-    struct json_writer *w = jetstream_api_begin(request);
-    add_tier(w, &usage, limits->has_tiers ? &unset : limits);
-    json_string_nonnull(w, "domain", request->js->options.domain);
-    json_object(w, "api");
-    json_int(w, "level", JETSTREAM_API_LEVEL);
-    json_uint(w, "total", account->request_count - 1);
-    json_uint(w, "errors", account->error_count);
-    json_end(w);
-    if (limits->has_tiers) {
-        json_object(w, "tiers");
-        json_object(w, "R1");
-        add_tier(w, &usage, limits);
-        json_end(w);
-        json_end(w);
-    }
-    jetstream_api_send(request);
+    jetstream_api_account_send(request, &usage, &usage, 1);
 }
 
 /* --- ACCOUNT.PURGE ---------------------------------------------------------------------------- */
@@ -135,14 +141,7 @@ static void purge_next(struct purge *purge)
 void jetstream_api_account_purge(struct jetstream_request *request, struct slice name)
 {
     struct jetstream *js = request->js;
-    struct jetstream_account *account = jetstream_account_after(js, NULL);
-    struct slice system = js->options.system_account;
-    if (system.size == 0 || !slice_equal(request->account->name, system)) {
-        jetstream_api_drop(request); /* nats-server also ignores other accounts */
-        return;
-    }
-    while (account && !slice_equal(account->name, name))
-        account = jetstream_account_after(js, account);
+    struct jetstream_account *account = jetstream_account_find(js, name);
     struct purge *purge = calloc(1, sizeof(*purge));
     if (!purge) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);

@@ -6,6 +6,8 @@
 #include "jetstream/config/overlap.h"
 #include "jetstream/config/request.h"
 #include "jetstream/gocompat/json.h"
+#include "jetstream/meta/home.h"
+#include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/consumer_match.h"
 #include "jetstream/stream/info.h"
@@ -107,7 +109,8 @@ static bool fits(const struct jetstream_stream *stream,
     size_t count = jetstream_dispatcher_count(stream);
     bool is_queue = stream->config->retention == JETSTREAM_RETENTION_WORKQUEUE;
     enum jetstream_error error = JETSTREAM_ERROR_NONE;
-    int64_t max = stream->account->limits.consumers_max;
+    int64_t max =
+        jetstream_account_limits(stream->account, stream->config->replicas)->consumers_max;
     if (stream->config->max_consumers > 0 && (max < 0 || stream->config->max_consumers < max))
         max = stream->config->max_consumers;
     if (max < 0 && stream->js->options.limits.consumers_max > 0)
@@ -205,6 +208,8 @@ static void create_consumer(struct jetstream_request *request, struct jetstream_
         return;
     }
     jetstream_advisory_consumer(dispatcher, JETSTREAM_ADVISORY_CREATED);
+    if (js->is_home)
+        jetstream_home_advise_consumer(dispatcher);
     send_created(request, dispatcher);
 }
 
@@ -234,7 +239,10 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
     }
     subject->random = core_random(request->js->core);
     const struct jetstream_server_limits *limits = &request->js->options.limits;
-    subject->ack_pending_max = request->account->limits.ack_pending_max;
+    subject->allows_replicas = request->is_cluster || request->js->is_home;
+    subject->ack_pending_max =
+        jetstream_account_limits(request->account, stream ? stream->config->replicas : 1)
+            ->ack_pending_max;
     if (limits->ack_pending_max > 0 &&
         (subject->ack_pending_max <= 0 || limits->ack_pending_max < subject->ack_pending_max))
         subject->ack_pending_max = limits->ack_pending_max;

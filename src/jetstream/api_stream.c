@@ -8,29 +8,23 @@
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "jetstream/api.h"
-#include "jetstream/config/overlap.h"
 #include "jetstream/config/request.h"
 #include "jetstream/index/filter.h"
 #include "jetstream/listing.h"
 #include "jetstream/stream/account.h"
+#include "jetstream/stream/admission.h"
 #include "jetstream/stream/adopt.h"
 #include "jetstream/stream/advisory.h"
-#include "jetstream/stream/claims.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/info.h"
 #include "jetstream/stream/limits.h"
-#include "jetstream/stream/mask.h"
 #include "jetstream/stream/purge.h"
 #include "jetstream/stream/reserved.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
 
-#define NAMES_MAX     1024
-#define LIST_MAX      256
-#define SEGMENT_BYTES "67108864"
-#define BATCH_MORE    (1 << 20) /* max.message.bytes is the maximum payload plus this */
-#define SETTINGS_MAX  8
+#define SETTINGS_MAX 8
 
 /* --- the stream's topic ----------------------------------------------------------------------- */
 
@@ -91,9 +85,10 @@ static bool add_settings(struct change *change)
     set(change, "retention.bytes",
         number(change->numbers[1], config->max_bytes > 0 ? config->max_bytes : -1));
     set(change, "max.message.bytes",
-        number(change->numbers[2], change->request->js->options.payload_size_max + BATCH_MORE));
+        number(change->numbers[2],
+               change->request->js->options.payload_size_max + JETSTREAM_TOPIC_BATCH_MORE));
     set(change, "message.timestamp.type", SLICE_LITERAL("LogAppendTime"));
-    set(change, "segment.bytes", SLICE_LITERAL(SEGMENT_BYTES));
+    set(change, "segment.bytes", SLICE_LITERAL(JETSTREAM_TOPIC_SEGMENT_BYTES));
     set(change, "leat.durability",
         config->storage == JETSTREAM_STORAGE_MEMORY || config->persist == JETSTREAM_PERSIST_ASYNC
             ? SLICE_LITERAL("async")
@@ -116,11 +111,10 @@ static struct change *change_new(struct jetstream_request *request,
     text_init(&change->topic);
     text_init(&change->subjects);
     text_init(&change->note);
-    if (!jetstream_account_topic(request->account, take_config->name, &change->topic)) {
+    struct jetstream_api_error api_error;
+    if (!jetstream_admission_topic(request->account, take_config->name, &change->topic,
+                                   &api_error)) {
         change_free(change);
-        struct jetstream_api_error api_error;
-        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                                   "stream name is too long for this account");
         jetstream_api_refuse(request, &api_error);
         return NULL;
     }
@@ -228,65 +222,6 @@ static void topic_adopt(struct change *change, const struct broker_topic *topic)
 
 /* --- STREAM.CREATE, STREAM.UPDATE ------------------------------------------------------------- */
 
-/* Whether the existing consumers satisfy the stream's changed consumer limits. */
-static bool suits_consumers(const struct jetstream_stream *stream,
-                            const struct jetstream_stream_config *config,
-                            struct jetstream_api_error *api_error)
-{
-    const struct jetstream_stream_config *before = stream->config;
-    int64_t inactive_ns = config->consumer_inactive_ns;
-    int64_t ack_pending = config->consumer_max_ack_pending;
-    const struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
-    struct text names;
-    if ((inactive_ns <= 0 || inactive_ns == before->consumer_inactive_ns) &&
-        (ack_pending <= 0 || ack_pending == before->consumer_max_ack_pending))
-        return true;
-    text_init(&names);
-    for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
-        const struct jetstream_consumer_config *consumer =
-            jetstream_consumer_config_of(dispatcher->consumer);
-        if ((inactive_ns <= 0 || consumer->inactive_ns <= inactive_ns) &&
-            (ack_pending <= 0 || consumer->max_ack_pending <= ack_pending))
-            continue;
-        text_add_text(&names, names.size > 0 ? ", " : "");
-        text_add(&names, dispatcher->name);
-    }
-    bool is_ok = names.size == 0 && !names.failed;
-    if (!is_ok)
-        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_UPDATE,
-                                   "change to limits violates consumers: %.*s",
-                                   (int)MIN(names.size, (size_t)200), (const char *)names.data);
-    text_deinit(&names);
-    return is_ok;
-}
-
-/* Whether the subjects overlap those of another stream of the account or, in $G, of a topic. */
-static bool subjects_overlap(const struct jetstream_account *account,
-                             const struct jetstream_stream_config *config)
-{
-    struct core *core = account->js->core;
-    const struct jetstream_stream *stream = jetstream_claims_may_overlap(account, config)
-                                                ? jetstream_stream_after(account, SLICE_NULL)
-                                                : NULL;
-    for (; stream; stream = jetstream_stream_after(account, stream->name))
-        if (!slice_equal(stream->name, config->name) &&
-            jetstream_overlap_between(config->subjects, config->subject_count,
-                                      stream->config->subjects, stream->config->subject_count))
-            return true;
-    const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_LOCAL, config->name);
-    if (account != account->js->global ||
-        !broker_binding_may_overlap(core, topic ? &topic->id : NULL, config->subjects,
-                                    config->subject_count))
-        return false;
-    topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
-    for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
-        if (topic->binding && !slice_equal(topic->name, config->name) &&
-            jetstream_overlap_between(config->subjects, config->subject_count,
-                                      topic->binding->filters, topic->binding->count))
-            return true;
-    return false;
-}
-
 /* Returns the topic with the stream's name, even if it is not a stream, or NULL. */
 static const struct broker_topic *topic_of(const struct jetstream_account *account,
                                            struct slice stream)
@@ -310,20 +245,8 @@ static bool fits(const struct jetstream_request *request,
     const struct broker_topic *topic = topic_of(account, config->name);
     bool is_new = !jetstream_stream_find(account, config->name);
     int64_t max = account->limits.streams_max;
-    if (!jetstream_reserved_check(request, config, api_error) ||
-        !jetstream_reserved_fits(account, config, api_error) ||
-        (is_new && !jetstream_mask_admits(account, config->name, api_error)))
+    if (!jetstream_admission_check(request, config, api_error))
         return false;
-    if (!jetstream_creator_may_copy(request, config)) {
-        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                                   "a mirror or a source requires the ACL operation WRITE on the "
-                                   "stream that receives the messages");
-        return false;
-    }
-    if (subjects_overlap(account, config)) {
-        jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_SUBJECT_OVERLAP);
-        return false;
-    }
     if (is_new && max >= 0 && account->streams.count >= (size_t)max) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_MAXIMUM_STREAMS_LIMIT);
         return false;
@@ -347,31 +270,6 @@ static void send_created(struct jetstream_request *request, const struct jetstre
     jetstream_api_send(request);
 }
 
-static struct jetstream_stream_limits limits_of(const struct jetstream_account *account)
-{
-    return (struct jetstream_stream_limits){
-        .duplicate_window_ns =
-            account->js->options.limits.duplicate_window_ms_max * JETSTREAM_NS_PER_MS,
-        .bytes_max = {[JETSTREAM_STORAGE_FILE] = account->limits.storage_stream_max,
-                      [JETSTREAM_STORAGE_MEMORY] = account->limits.memory_stream_max},
-        .needs_bytes_max = account->limits.needs_stream_max,
-    };
-}
-
-static struct jetstream_stream_config *read_config(struct jetstream_request *request,
-                                                   struct slice name,
-                                                   enum jetstream_stream_action action,
-                                                   struct jetstream_api_error *api_error)
-{
-    struct jetstream_stream_limits limits = limits_of(request->account);
-    struct jetstream_stream_config *config =
-        jetstream_stream_config_read(request->body, name, action, &limits, api_error);
-    if (!config || jetstream_source_config_resolve(request->account, config, api_error))
-        return config;
-    jetstream_stream_config_free(config);
-    return NULL;
-}
-
 void jetstream_api_stream_create(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream *js = request->js;
@@ -390,7 +288,7 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
         return;
     }
     struct jetstream_stream_config *config =
-        read_config(request, rest, JETSTREAM_STREAM_CREATE, &api_error);
+        jetstream_admission_read(request, rest, JETSTREAM_STREAM_CREATE, &api_error);
     if (!config) {
         jetstream_api_refuse(request, &api_error);
         return;
@@ -421,7 +319,7 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
 void jetstream_api_stream_create_topic(struct jetstream_request *request, struct slice name,
                                        struct slice json)
 {
-    struct jetstream_stream_limits limits = limits_of(request->account);
+    struct jetstream_stream_limits limits = jetstream_admission_limits(request, json);
     struct jetstream_api_error api_error;
     struct jetstream_stream_config *config =
         jetstream_stream_config_read(json, name, JETSTREAM_STREAM_RESTORE, &limits, &api_error);
@@ -450,7 +348,7 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
         return;
     }
     struct jetstream_stream_config *config =
-        read_config(request, rest, JETSTREAM_STREAM_UPDATE, &api_error);
+        jetstream_admission_read(request, rest, JETSTREAM_STREAM_UPDATE, &api_error);
     if (!config) {
         jetstream_api_refuse(request, &api_error);
         return;
@@ -459,7 +357,8 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
     if (!stream)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     if (!is_ok || !jetstream_stream_config_may_change(stream->config, config, &api_error) ||
-        !suits_consumers(stream, config, &api_error) || !fits(request, config, &api_error)) {
+        !jetstream_admission_suits_consumers(stream, config, &api_error) ||
+        !fits(request, config, &api_error)) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &api_error);
         return;
@@ -477,18 +376,19 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
 
 /* --- STREAM.NAMES, STREAM.LIST, STREAM.INFO --------------------------------------------------- */
 
+bool jetstream_api_is_selected(const struct jetstream_stream_config *config, struct slice filter)
+{
+    for (size_t i = 0; filter.size > 0 && i < config->subject_count; i++)
+        if (subject_collide(config->subjects[i], filter))
+            return true;
+    return filter.size == 0;
+}
+
 static bool is_listed(const struct jetstream_request *request,
                       const struct jetstream_stream *stream, struct slice filter)
 {
-    const struct jetstream_stream_config *config = stream->config;
-    if (!jetstream_creator_may_describe(request, stream))
-        return false;
-    if (filter.size == 0)
-        return true;
-    for (size_t i = 0; i < config->subject_count; i++)
-        if (subject_collide(config->subjects[i], filter))
-            return true;
-    return false;
+    return jetstream_creator_may_describe(request, stream) &&
+           jetstream_api_is_selected(stream->config, filter);
 }
 
 static uint64_t count_listed(const struct jetstream_request *request, struct slice filter)
@@ -513,7 +413,7 @@ static void add_page(struct jetstream_request *request, const struct jetstream_r
     uint64_t at = 0;
     struct json_writer *w = jetstream_api_begin(request);
     jetstream_api_page(w, total, offset, max);
-    if (offset == total && max == NAMES_MAX) {
+    if (offset == total && max == JETSTREAM_API_NAMES_MAX) {
         json_null(w, "streams");
         jetstream_api_send(request);
         return;
@@ -546,7 +446,7 @@ void jetstream_api_stream_names(struct jetstream_request *request, struct slice 
     struct jetstream_request_page page;
     struct jetstream_api_error api_error;
     if (jetstream_request_streams(request->body, &request->arena, &page, &api_error))
-        add_page(request, &page, NAMES_MAX, add_name);
+        add_page(request, &page, JETSTREAM_API_NAMES_MAX, add_name);
     else
         jetstream_api_refuse(request, &api_error);
 }
@@ -564,7 +464,7 @@ void jetstream_api_stream_list(struct jetstream_request *request, struct slice r
     for (; stream; stream = jetstream_stream_after(request->account, stream->name))
         if (is_listed(request, stream, page.subject) && !jetstream_stream_enter(stream, request))
             return;
-    add_page(request, &page, LIST_MAX, add_info);
+    add_page(request, &page, JETSTREAM_API_LIST_MAX, add_info);
 }
 
 void jetstream_api_stream_info(struct jetstream_request *request, struct slice rest)

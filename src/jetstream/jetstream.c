@@ -6,6 +6,8 @@
 
 #include "broker/registry/registry.h"
 #include "jetstream/api.h"
+#include "jetstream/meta/home.h"
+#include "jetstream/meta/meta.h"
 #include "jetstream/node/ask.h"
 #include "jetstream/restore.h"
 #include "jetstream/snapshot.h"
@@ -169,6 +171,20 @@ static void state_loaded(struct jetstream *js, enum err err)
     begin_end(js);
 }
 
+static const struct jetstream_stream_config *cluster_config(const struct jetstream_account *account,
+                                                            struct slice name)
+{
+    const struct jetstream_directory_stream *stream =
+        jetstream_directory_find(account->js->directory, account->name, name);
+    return stream ? stream->entry->config : NULL;
+}
+
+static bool cluster_overlaps(const struct jetstream_account *account,
+                             const struct jetstream_stream_config *config)
+{
+    return jetstream_directory_overlaps(account->js->directory, account->name, config);
+}
+
 static const struct jetstream_upcall_ops upcalls = {
     .api_receive = jetstream_api_receive,
     .api_enqueue = jetstream_api_enqueue,
@@ -176,6 +192,9 @@ static const struct jetstream_upcall_ops upcalls = {
     .restore_attach = jetstream_restore_attach,
     .restore_first_offset = jetstream_restore_first_offset,
     .restore_detach = jetstream_restore_detach,
+    .cluster_config = cluster_config,
+    .cluster_overlaps = cluster_overlaps,
+    .cluster_write = jetstream_home_write_cluster,
     .state_loaded = state_loaded,
 };
 
@@ -239,6 +258,8 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     broker_topic_listen(core, &js->topics);
     bool is_clustered = js->bus->peers && broker_registry_of(core);
     enum err err = is_clustered ? open_homes(js) : ERR_OK;
+    if (!err && is_clustered)
+        err = jetstream_meta_open(js);
     if (!err)
         err = jetstream_account_open(js);
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
@@ -292,6 +313,8 @@ void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
     js->drained = done;
     js->drained_arg = arg;
+    if (js->meta)
+        jetstream_meta_stop(js->meta);
     if (js->node && !js->is_home)
         jetstream_node_drain(js, jetstream_drain, homes_are_drained);
     else
@@ -302,6 +325,7 @@ void jetstream_close(struct jetstream *js)
 {
     struct list *node;
     bool has_homes = js->node && !js->is_home;
+    jetstream_meta_close(js->meta);
     for (unsigned i = 0; has_homes && i < jetstream_node_home_count(js); i++)
         jetstream_close(jetstream_node_home_at(js, i));
     list_remove(&js->topics.node);

@@ -1,5 +1,6 @@
 // AlterConfigs and IncrementalAlterConfigs: settings of topics, of this broker, of groups.
 // SPDX-License-Identifier: Apache-2.0
+#include "kafka/routing.h"
 #include "lib/wire/kafka_alter_configs.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
 
@@ -252,7 +253,9 @@ static void alter_start(struct kafka_request *request)
             refused =
                 kafka_configs_refusal(request, one->type, one->name, SECURITY_ACL_ALTER_CONFIGS);
         if (refused)
-            one_refuse(one, refused, "Authorization failed.");
+            one_refuse(one, refused,
+                       refused == KAFKA_POLICY_VIOLATION ? KAFKA_ROUTING_STREAM_REFUSAL
+                                                         : "Authorization failed.");
         if (!one->code && one->type == KAFKA_RESOURCE_LOGGER) {
             logger_alter(request, one);
             continue;

@@ -4,6 +4,7 @@
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/quota.h"
+#include "kafka/routing.h"
 #include "kafka/topic.h"
 #include "lib/wire/kafka_create_partitions.h"
 
@@ -81,6 +82,8 @@ static void growth_start(struct kafka_request *request,
     const struct broker_topic *topic = kafka_topic_find(request, asked->name);
     struct diag diag = {""};
     grow->out->error_code = request->refusal; /* routing.c may have refused the whole request */
+    if (request->refusal == KAFKA_POLICY_VIOLATION)
+        diag_set(&diag, KAFKA_ROUTING_STREAM_REFUSAL);
     if (!grow->out->error_code)
         grow->out->error_code = kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->name);
     if (!grow->out->error_code)

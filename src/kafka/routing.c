@@ -381,6 +381,7 @@ static void forward_unless_refused(struct route *route)
     struct kafka_request *request = route->request;
     if (!request->refusal)
         request->refusal = kafka_routing_topics_refusal(request, route->asked);
+    kafka_routing_streams_check(request, route->asked);
     if (request->refusal) {
         kafka_handlers_find(request->frame.api->key)->handle(request);
     } else if (request->account) {

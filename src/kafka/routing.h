@@ -15,3 +15,10 @@ bool kafka_routing_advertises(const struct kafka_request *request, int16_t key);
  * cluster. */
 const struct kafka_api_versions_response *
 kafka_routing_features(const struct kafka_request *request);
+
+#define KAFKA_ROUTING_STREAM_REFUSAL                                                               \
+    "The request names the topic of a replicated JetStream stream, which has one partition and "   \
+    "is configured through the JetStream API."
+/* Sets request->refusal if the decoded request would add partitions to the topic of a stream, or
+ * change its settings. The code is POLICY_VIOLATION for an authorized client. */
+void kafka_routing_streams_check(struct kafka_request *request, const void *asked);

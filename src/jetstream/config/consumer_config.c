@@ -176,7 +176,7 @@ static enum jetstream_error check_names(struct jetstream_consumer_draft *draft,
         return JETSTREAM_ERROR_CONSUMER_MULTIPLE_FILTERS_NOT_ALLOWED;
     if (subject->filter.size > 0 && !slice_equal(subject->filter, draft->filter))
         return JETSTREAM_ERROR_CONSUMER_CREATE_FILTER_SUBJECT_MISMATCH;
-    if (draft->config.replicas > 1)
+    if (draft->config.replicas > 1 && !subject->allows_replicas)
         return JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED;
     return JETSTREAM_ERROR_NONE;
 }

@@ -86,6 +86,7 @@ struct jetstream_consumer_subject {
     struct slice name;         /* null for CONSUMER.CREATE.<stream> */
     struct slice filter;       /* null if absent */
     bool is_durable;           /* CONSUMER.DURABLE.CREATE */
+    bool allows_replicas;      /* the stream belongs to a cluster */
     uint64_t random;           /* used to name an unnamed consumer */
     int64_t ack_pending_max;   /* account or server limit; 0 and -1: no limit */
     int64_t request_batch_max; /* server limit; 0: no limit */

@@ -125,8 +125,21 @@ static bool check_names(const struct jetstream_consumer_draft *draft,
     if (config->name.size > 0 && !jetstream_stream_config_is_name(config->name))
         return refuse_with(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
                            "consumer name can not contain '.', '*', '>', '\\', '/'");
+    return true;
+}
+
+static bool check_replicas(const struct jetstream_consumer_config *config,
+                           const struct jetstream_stream_config *stream,
+                           struct jetstream_api_error *api_error)
+{
+    int64_t replicas = MAX(stream->replicas, INT64_C(1));
+    if (config->replicas > replicas)
+        return refuse(api_error, JETSTREAM_ERROR_CONSUMER_REPLICAS_EXCEEDS_STREAM);
     if (config->replicas < 0)
         return refuse(api_error, JETSTREAM_ERROR_REPLICAS_COUNT_CANNOT_BE_NEGATIVE);
+    if (config->replicas > 0 && config->replicas != replicas &&
+        stream->retention != JETSTREAM_RETENTION_LIMITS)
+        return refuse(api_error, JETSTREAM_ERROR_CONSUMER_REPLICAS_SHOULD_MATCH_STREAM);
     return true;
 }
 
@@ -379,9 +392,9 @@ bool jetstream_consumer_config_check(struct jetstream_consumer_draft *draft,
 {
     struct jetstream_consumer_config *config = &draft->config;
     if (!complete_numbers(draft, api_error) || !complete_acks(draft, stream, api_error) ||
-        !check_names(draft, api_error) || !check_acks(config, api_error) ||
-        !check_limits(draft, stream, api_error) || !check_filters(draft, api_error) ||
-        !check_start(draft, api_error) ||
+        !check_names(draft, api_error) || !check_replicas(config, stream, api_error) ||
+        !check_acks(config, api_error) || !check_limits(draft, stream, api_error) ||
+        !check_filters(draft, api_error) || !check_start(draft, api_error) ||
         !jetstream_consumer_config_read_sample(config, api_error) ||
         !check_metadata(draft, api_error))
         return false;

@@ -504,3 +504,66 @@ bool jetstream_request_nak_delay(struct slice rest, int64_t *out_ns)
         *out_ns = nak.delay_ns;
     return err == ERR_OK;
 }
+
+/* --- Clusters --- */
+
+static const struct jetstream_json_field placement_fields[] = {
+    FIELD("cluster", TEXT, "string", AT(jetstream_request_step_down, cluster)),
+    FIELD("tags", TEXTS, "[]string", AT(jetstream_request_step_down, tags),
+          .more = offsetof(struct jetstream_request_step_down, tag_count)),
+    FIELD("preferred", TEXT, "string", AT(jetstream_request_step_down, preferred)),
+};
+static const struct jetstream_json_object placement_object = {
+    .go_name = "Placement",
+    FIELDS(placement_fields),
+};
+static const struct jetstream_json_field step_down_fields[] = {
+    FIELD("placement", OBJECT, "server.Placement", AT(jetstream_request_step_down, has_placement),
+          .object = &placement_object),
+};
+static const struct jetstream_json_object step_down_object = {
+    .go_name = "JSApiLeaderStepdownRequest",
+    FIELDS(step_down_fields),
+};
+
+bool jetstream_request_step_down(struct slice body, struct arena *arena,
+                                 struct jetstream_request_step_down *out,
+                                 struct jetstream_api_error *api_error)
+{
+    *out = (struct jetstream_request_step_down){.has_placement = false};
+    return read_body(object_or_empty(body), &step_down_object, arena, out, api_error);
+}
+
+struct peer {
+    struct slice name;
+    struct slice id;
+};
+
+static const struct jetstream_json_field peer_fields[] = {
+    FIELD("peer", TEXT, "string", AT(peer, name)),
+    FIELD("peer_id", TEXT, "string", AT(peer, id)),
+};
+static const struct jetstream_json_object peer_object = {
+    .go_name = "JSApiStreamRemovePeerRequest",
+    .fields = peer_fields,
+    .count = 1,
+};
+static const struct jetstream_json_object server_object = {
+    .go_name = "JSApiMetaServerRemoveRequest",
+    FIELDS(peer_fields),
+};
+
+bool jetstream_request_peer(struct slice body, struct arena *arena, bool is_server,
+                            struct slice *out_peer, struct jetstream_api_error *api_error)
+{
+    struct peer peer = {0};
+    if (refuse_empty(body, api_error) ||
+        !read_body(body, is_server ? &server_object : &peer_object, arena, &peer, api_error))
+        return false;
+    if (!is_server && peer.name.size == 0) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_BAD_REQUEST);
+        return false;
+    }
+    *out_peer = peer.id.size > 0 ? peer.id : slice_or_empty(peer.name);
+    return true;
+}

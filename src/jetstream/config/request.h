@@ -92,6 +92,22 @@ NODISCARD bool jetstream_request_unpin(struct slice body, struct arena *arena,
                                        struct slice *out_group,
                                        struct jetstream_api_error *api_error);
 
+/* The placement of the next leader in a LEADER.STEPDOWN request. */
+struct jetstream_request_step_down {
+    bool has_placement;
+    struct slice cluster;
+    struct slice *tags;
+    size_t tag_count;
+    struct slice preferred;
+};
+NODISCARD bool jetstream_request_step_down(struct slice body, struct arena *arena,
+                                           struct jetstream_request_step_down *out,
+                                           struct jetstream_api_error *api_error);
+/* STREAM.PEER.REMOVE or, with is_server, SERVER.REMOVE. The result is a name or a peer id. */
+NODISCARD bool jetstream_request_peer(struct slice body, struct arena *arena, bool is_server,
+                                      struct slice *out_peer,
+                                      struct jetstream_api_error *api_error);
+
 /* Returns true if `name` is a valid priority group name. */
 bool jetstream_request_is_group(struct slice name);
 

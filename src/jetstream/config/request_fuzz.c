@@ -71,6 +71,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct jetstream_api_error api_error = {0};
     struct jetstream_request_page page;
     struct jetstream_request_info info;
+    struct jetstream_request_step_down step_down;
+    struct slice peer;
     struct arena arena;
     if (size == 0)
         return 0;
@@ -80,6 +82,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_error(jetstream_request_streams(body, &arena, &page, &api_error), &api_error);
     else if (data[0] == 'i')
         check_error(jetstream_request_info(body, &arena, &info, &api_error), &api_error);
+    else if (data[0] == 'l')
+        check_error(jetstream_request_step_down(body, &arena, &step_down, &api_error), &api_error);
+    else if (data[0] == 'p')
+        check_error(jetstream_request_peer(body, &arena, size % 2, &peer, &api_error), &api_error);
     else if (data[0] < '5')
         read_messages(data[0], body, &arena);
     else

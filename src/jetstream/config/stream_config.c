@@ -283,7 +283,7 @@ struct jetstream_stream_config *jetstream_stream_config_read(
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_MISMATCH);
         is_good = false;
     }
-    if (is_good && draft->config.replicas > 1) {
+    if (is_good && draft->config.replicas > 1 && !limits->allows_replicas) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_STREAM_REPLICAS_NOT_SUPPORTED);
         is_good = false;
     }

@@ -63,7 +63,7 @@ struct jetstream_stream_config {
     bool republish_headers_only;
     struct slice republish_source;
     struct slice republish_target; /* empty: nothing is republished */
-    bool has_placement;            /* reported but ignored */
+    bool has_placement;            /* a single node ignores it */
     struct slice placement_cluster;
     struct slice *placement_tags;
     size_t placement_tag_count;
@@ -84,6 +84,7 @@ struct jetstream_stream_limits {
     int64_t duplicate_window_ns;
     int64_t bytes_max[2]; /* indexed by enum jetstream_storage */
     bool needs_bytes_max; /* max_bytes is required */
+    bool allows_replicas; /* the stream belongs to a cluster */
 };
 
 /* Returns true if `name` is a valid stream or consumer name. Does not check its length. */

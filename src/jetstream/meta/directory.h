@@ -34,6 +34,12 @@ struct jetstream_directory_listener {
     struct list node; /* list_remove() unsubscribes */
 };
 
+/* Returns NULL if out of memory. */
+struct jetstream_directory *jetstream_directory_new(struct jetstream *js);
+void jetstream_directory_free(struct jetstream_directory *directory); /* accepts NULL */
+/* Reads all entries again if memory ran out earlier. */
+void jetstream_directory_retry(struct jetstream_directory *directory);
+
 /* Call before the reactor runs, while the directory is still empty. */
 void jetstream_directory_listen(struct jetstream_directory *directory,
                                 struct jetstream_directory_listener *listener);
@@ -53,6 +59,10 @@ jetstream_directory_first(const struct jetstream_directory *directory, struct sl
 /* Returns the next stream, which with is_same_account must belong to the same account, or NULL. */
 const struct jetstream_directory_stream *
 jetstream_directory_next(const struct jetstream_directory_stream *stream, bool is_same_account);
+
+/* Whether the subjects overlap those of the account's streams with other names, in any state. */
+bool jetstream_directory_overlaps(const struct jetstream_directory *directory, struct slice account,
+                                  const struct jetstream_stream_config *config);
 
 /* Returns the node id of the meta leader, or -1 if there is none. */
 int32_t jetstream_directory_meta_leader(const struct jetstream_directory *directory);

@@ -6,11 +6,17 @@
 #include "lib/base/uuid.h"
 
 #define JETSTREAM_ENTRY_PREFIX "stream/"
+#define JETSTREAM_REPLICAS_MAX 5
 
 enum jetstream_entry_state {
     JETSTREAM_ENTRY_CREATING, /* the name and the subjects are reserved; the topic may not exist */
     JETSTREAM_ENTRY_READY,    /* a leader has committed the first cut */
     JETSTREAM_ENTRY_DELETING,
+};
+
+struct jetstream_entry_nodes {
+    int32_t ids[JETSTREAM_REPLICAS_MAX];
+    size_t count;
 };
 
 /* A parsed entry is immutable, and any core may hold a reference to it. */
@@ -29,12 +35,14 @@ struct jetstream_entry {
     struct jetstream_stream_config *config;
     /* The nodes that should hold the replicas, with the preferred leader first. Empty once the
      * cluster's metadata agrees; the metadata then decides. */
-    const int32_t *desired;
-    size_t desired_count;
-    bool is_adopted;   /* the topic existed before the stream */
+    struct jetstream_entry_nodes desired;
+    /* The nodes and the configuration from before a move that a client can cancel; else empty. */
+    struct jetstream_entry_nodes origin;
+    struct slice origin_json;
     struct slice json; /* the whole value, whose unknown members a rewrite keeps */
 };
 
+bool jetstream_entry_nodes_has(const struct jetstream_entry_nodes *nodes, int32_t id);
 /* Appends the registry key of a stream. */
 void jetstream_entry_key(struct slice account, struct slice name, struct text *out);
 /* Parses a value. Errors: ERR_CORRUPT, ERR_UNSUPPORTED (a newer format) and ERR_NO_MEMORY. */

@@ -28,7 +28,7 @@ struct jetstream_account *jetstream_account_after(const struct jetstream *js,
                : LIST_ENTRY((struct list *)(uintptr_t)node, struct jetstream_account, node);
 }
 
-static struct jetstream_account *account_find(const struct jetstream *js, struct slice name)
+struct jetstream_account *jetstream_account_find(const struct jetstream *js, struct slice name)
 {
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     while (account && !slice_equal(account->name, name))
@@ -49,6 +49,15 @@ static struct jetstream_account *account_new(struct jetstream *js, struct slice 
     subject_set_init(&account->claims);
     list_push_back(&js->accounts, &account->node);
     return account;
+}
+
+const struct jetstream_stream_config *
+jetstream_account_config(const struct jetstream_account *account, struct slice name)
+{
+    const struct jetstream_stream *stream = jetstream_stream_find(account, name);
+    if (stream)
+        return stream->config;
+    return account->js->directory ? account->js->upcalls->cluster_config(account, name) : NULL;
 }
 
 /* --- the API ---------------------------------------------------------------------------------- */
@@ -87,7 +96,7 @@ static void unsubscribe_api(struct jetstream_account *account)
 
 static enum err apply_account(struct jetstream *js, const struct bus_account *now)
 {
-    struct jetstream_account *account = account_find(js, now->name);
+    struct jetstream_account *account = jetstream_account_find(js, now->name);
     if (!account)
         account = account_new(js, now->name);
     if (!account)
@@ -95,6 +104,12 @@ static enum err apply_account(struct jetstream *js, const struct bus_account *no
     bool is_new = account->number == NO_NUMBER;
     account->limits = *now;
     account->limits.name = account->name;
+    account->limits.tiers = NULL;
+    account->has_tiers = js->node && now->tiers;
+    for (size_t i = 0; account->has_tiers && i < BUS_TIER_COUNT; i++) {
+        account->tiers[i] = now->tiers[i];
+        account->limits.has_jetstream |= now->tiers[i].has_jetstream;
+    }
     if (!is_new)
         return ERR_OK;
     account->number = now->number;
@@ -212,11 +227,35 @@ struct jetstream_account *jetstream_account_of_topic(struct jetstream *js, struc
         text_add(out_stream, broker_account_topic_plain(topic, memory));
     struct slice name =
         slice_make(memory, broker_account_unescape(slice_make(rest.data, size), memory));
-    struct jetstream_account *account = account_find(js, name);
+    struct jetstream_account *account = jetstream_account_find(js, name);
     return account ? account : account_new(js, name);
 }
 
 /* --- storage usage ---------------------------------------------------------------------------- */
+
+static size_t tier_of(const struct jetstream_account *account, int64_t replicas)
+{
+    return account->has_tiers && replicas > 1 && replicas <= BUS_TIER_COUNT ? (size_t)replicas - 1
+                                                                            : 0;
+}
+
+const struct bus_account *jetstream_account_limits(const struct jetstream_account *account,
+                                                   int64_t replicas)
+{
+    return account->has_tiers ? &account->tiers[tier_of(account, replicas)] : &account->limits;
+}
+
+size_t jetstream_account_slot(const struct jetstream_account *account,
+                              const struct jetstream_stream_config *config)
+{
+    return 2 * tier_of(account, config->replicas) + config->storage;
+}
+
+uint64_t jetstream_account_factor(const struct jetstream_account *account,
+                                  const struct jetstream_stream_config *config)
+{
+    return account->has_tiers ? 1 : (uint64_t)config->replicas;
+}
 
 void jetstream_account_count(struct jetstream_stream *stream)
 {
@@ -228,6 +267,13 @@ void jetstream_account_count(struct jetstream_stream *stream)
     stream->account->sizes[storage] += more;
     stream->js->sizes[storage] += more;
     stream->size = state.bytes;
+    /* A stream that opens or closes here has only changed its leader. */
+    stream->is_counted &= stream->stage == JETSTREAM_STAGE_OPEN;
+    if (!stream->is_counted)
+        return;
+    stream->js->used[storage] += (int64_t)more;
+    stream->account->used[jetstream_account_slot(stream->account, stream->config)] +=
+        (int64_t)(more * jetstream_account_factor(stream->account, stream->config));
 }
 
 static bool is_within(uint64_t used, uint64_t more, int64_t max)
@@ -241,9 +287,16 @@ bool jetstream_account_has_room(const struct jetstream_stream *stream, uint64_t 
     const struct jetstream *js = stream->js;
     enum jetstream_storage storage = stream->config->storage;
     bool is_memory = storage == JETSTREAM_STORAGE_MEMORY;
-    return is_within(account->sizes[storage], size,
-                     is_memory ? account->limits.memory_size_max
-                               : account->limits.storage_size_max) &&
-           is_within(js->sizes[storage], size,
+    const struct bus_account *limits = jetstream_account_limits(account, stream->config->replicas);
+    uint64_t of_account = account->sizes[storage], of_node = js->sizes[storage], factor = 1;
+    if (js->is_home) {
+        int64_t used = account->used[jetstream_account_slot(account, stream->config)];
+        of_account = (uint64_t)MAX(used, INT64_C(0));
+        of_node = MAX(of_node, (uint64_t)MAX(js->used[storage], INT64_C(0)));
+        factor = jetstream_account_factor(account, stream->config);
+    }
+    return is_within(of_account, size * factor,
+                     is_memory ? limits->memory_size_max : limits->storage_size_max) &&
+           is_within(of_node, size,
                      is_memory ? js->options.memory_size_max : js->options.storage_size_max);
 }

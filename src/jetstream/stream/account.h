@@ -21,6 +21,23 @@ struct jetstream_account *jetstream_account_numbered(struct jetstream *js, uint3
 /* Returns the next account, or the first one if account is NULL. */
 struct jetstream_account *jetstream_account_after(const struct jetstream *js,
                                                   const struct jetstream_account *account);
+/* Returns NULL if there is no account with this name. */
+struct jetstream_account *jetstream_account_find(const struct jetstream *js, struct slice name);
+/* Returns the configuration of the account's stream, which for the main struct may also be a stream
+ * of the cluster, or NULL. */
+const struct jetstream_stream_config *
+jetstream_account_config(const struct jetstream_account *account, struct slice name);
+
+/* Returns the limits for streams with this many replicas. has_jetstream is false for a tier that
+ * the account lacks. */
+const struct bus_account *jetstream_account_limits(const struct jetstream_account *account,
+                                                   int64_t replicas);
+/* Returns the element of account->used in which a stream counts. */
+size_t jetstream_account_slot(const struct jetstream_account *account,
+                              const struct jetstream_stream_config *config);
+/* Returns how many times a stream's bytes count. A tier's limits are for one replica. */
+uint64_t jetstream_account_factor(const struct jetstream_account *account,
+                                  const struct jetstream_stream_config *config);
 /* Updates account->sizes with the stream's current size. */
 void jetstream_account_count(struct jetstream_stream *stream);
 /* Whether both the account and the server have room for size more bytes. */

@@ -241,7 +241,7 @@ static void scan_read(struct scan *scan, int64_t offset)
         .want_memory = true,
         .read_committed = true,
     };
-    broker_read(scan->js->core, broker_partition_at(scan->options.topic, 0), &scan->read);
+    broker_topic_read(scan->js->core, scan->options.topic, 0, &scan->read);
 }
 
 void jetstream_adopt_check(const struct jetstream_adopt_options *options)

@@ -53,22 +53,29 @@ static const char *const subjects[] = {
     [JETSTREAM_ADVISORY_DELETED] = "DELETED",
 };
 
-void jetstream_advisory_stream(const struct jetstream_stream *stream, enum jetstream_advisory event)
+void jetstream_advisory_stream_named(const struct jetstream_account *account, struct slice name,
+                                     enum jetstream_advisory event)
 {
     struct text to, text;
     text_init(&to);
     text_init(&text);
     text_add_format(&to, "ADVISORY.STREAM.%s.", subjects[event]);
-    text_add(&to, stream->config->name);
+    text_add(&to, name);
     struct json_writer *w = JSON_WRITER(&text, JSON_GO);
-    json_string(w, "stream", stream->config->name);
+    json_string(w, "stream", name);
     json_text(w, "action", actions[event]);
-    if (!to.failed && !text.failed)
-        jetstream_advisory_send(stream->js, stream->account->number, text_slice(&to),
+    if (account->number != UINT32_MAX && !to.failed && !text.failed)
+        jetstream_advisory_send(account->js, account->number, text_slice(&to),
                                 SLICE_LITERAL("io.nats.jetstream.advisory.v1.stream_action"),
                                 text_slice(&text));
+    account->js->bus->ops->flush(account->js->bus);
     text_deinit(&to);
     text_deinit(&text);
+}
+
+void jetstream_advisory_stream(const struct jetstream_stream *stream, enum jetstream_advisory event)
+{
+    jetstream_advisory_stream_named(stream->account, stream->config->name, event);
 }
 
 void jetstream_advisory_consumer(const struct jetstream_dispatcher *dispatcher,

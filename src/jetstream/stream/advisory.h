@@ -17,5 +17,7 @@ void jetstream_advisory_send(struct jetstream *js, uint32_t account, struct slic
                              struct slice type, struct slice text);
 void jetstream_advisory_stream(const struct jetstream_stream *stream,
                                enum jetstream_advisory event);
+void jetstream_advisory_stream_named(const struct jetstream_account *account, struct slice name,
+                                     enum jetstream_advisory event);
 void jetstream_advisory_consumer(const struct jetstream_dispatcher *dispatcher,
                                  enum jetstream_advisory event);

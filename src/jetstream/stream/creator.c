@@ -95,14 +95,19 @@ bool jetstream_creator_may_deliver(const struct jetstream_stream *stream, struct
            bus->ops->may_publish(bus, stream->account->name, run_as, subject);
 }
 
+bool jetstream_creator_may_describe_topic(const struct jetstream_request *request,
+                                          struct slice topic)
+{
+    const struct core *core = request->js->core;
+    struct slice account = request->account->name;
+    return broker_run_as_allows(core, request->run_as, account, SECURITY_ACL_DESCRIBE, topic) ||
+           broker_run_as_allows(core, request->run_as, account, SECURITY_ACL_DESCRIBE, SLICE_NULL);
+}
+
 bool jetstream_creator_may_describe(const struct jetstream_request *request,
                                     const struct jetstream_stream *stream)
 {
-    const struct core *core = stream->js->core;
-    struct slice account = stream->account->name;
-    return broker_run_as_allows(core, request->run_as, account, SECURITY_ACL_DESCRIBE,
-                                stream->topic->name) ||
-           broker_run_as_allows(core, request->run_as, account, SECURITY_ACL_DESCRIBE, SLICE_NULL);
+    return jetstream_creator_may_describe_topic(request, stream->topic->name);
 }
 
 struct slice jetstream_creator_name(struct slice run_as)

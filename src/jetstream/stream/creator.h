@@ -25,6 +25,8 @@ bool jetstream_creator_may_deliver(const struct jetstream_stream *stream, struct
 /* Whether the caller of a request that lists streams may see this one. */
 bool jetstream_creator_may_describe(const struct jetstream_request *request,
                                     const struct jetstream_stream *stream);
+bool jetstream_creator_may_describe_topic(const struct jetstream_request *request,
+                                          struct slice topic);
 /* Returns the user's name, for log messages. */
 struct slice jetstream_creator_name(struct slice run_as);
 /* Whether the cached permissions may be out of date. */

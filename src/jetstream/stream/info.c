@@ -57,10 +57,12 @@ void jetstream_info_stream(struct json_writer *w, const struct jetstream_stream 
     jetstream_stream_config_write(stream->config, metadata_of(kind), w->out);
     jetstream_json_time(w, "created", stream->created_ns);
     jetstream_info_state(w, "state", stream, params);
-    if (kind == JETSTREAM_INFO_REQUESTED) {
+    if (kind == JETSTREAM_INFO_REQUESTED)
         json_string_nonnull(w, "domain", stream->js->options.domain);
+    if (stream->js->is_home)
+        stream->js->upcalls->cluster_write(w, stream, false);
+    else if (kind == JETSTREAM_INFO_REQUESTED)
         jetstream_info_cluster(w, stream->js);
-    }
     jetstream_source_info_write(w, stream);
     jetstream_json_time(w, "ts", jetstream_state_now_ns(stream->js));
 }
@@ -94,6 +96,8 @@ void jetstream_info_consumer(struct json_writer *w, const struct jetstream_dispa
     json_uint(w, "num_redelivered", state.redelivered);
     json_uint(w, "num_waiting", state.waiting);
     json_uint(w, "num_pending", state.pending);
+    if (dispatcher->stream->js->is_home)
+        dispatcher->stream->js->upcalls->cluster_write(w, dispatcher->stream, true);
     json_flag(w, "push_bound", state.push_bound);
     json_flag(w, "paused", state.paused);
     if (state.paused)

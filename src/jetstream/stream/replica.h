@@ -14,6 +14,8 @@
 
 #include "jetstream/stream/state.h"
 
+struct broker_stream;
+
 /* A stream as the registry describes it. The callee copies what it keeps. */
 struct jetstream_definition {
     struct slice account; /* the name; "$G" for the default account */
@@ -63,6 +65,9 @@ void jetstream_replica_remove(struct jetstream *js, const struct uuid *topic_id,
 /* Returns the stream if this node leads it, even if it has not opened yet, and otherwise NULL. */
 struct jetstream_stream *jetstream_replica_stream(const struct jetstream *js,
                                                   const struct uuid *topic_id);
+/* Returns the term in which this node leads the stream, or NULL. */
+struct broker_stream *jetstream_replica_term(const struct jetstream *js,
+                                             const struct uuid *topic_id);
 /* Queues a message that was published on a subject of the stream, under the rules of
  * bus_service.receive with handles_trace. Returns false if the stream declines it; the caller then
  * responds with status 503. */

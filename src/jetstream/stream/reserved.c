@@ -4,7 +4,7 @@
 
 #include "broker/run_as.h"
 #include "broker/topic_name.h"
-#include "jetstream/stream/stream.h"
+#include "jetstream/stream/account.h"
 #include "lib/base/subject.h"
 
 bool jetstream_reserved_bind(const struct jetstream_stream_config *config, struct text *out)
@@ -24,7 +24,7 @@ bool jetstream_reserved_fits(const struct jetstream_account *account,
                              struct jetstream_api_error *api_error)
 {
     if (slice_equal_text(config->name, "_schemas") &&
-        !jetstream_stream_find(account, config->name)) {
+        !jetstream_account_config(account, config->name)) {
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
                                    "stream name _schemas is reserved for the schema registry");
         return false;
@@ -74,10 +74,10 @@ static bool overlaps_reserved(struct slice subject)
            subject_collide(subject, SLICE_LITERAL("_INBOX.>"));
 }
 
-static bool has_subject(const struct jetstream_stream *stream, struct slice subject)
+static bool has_subject(const struct jetstream_stream_config *config, struct slice subject)
 {
-    for (size_t i = 0; stream && i < stream->config->subject_count; i++)
-        if (slice_equal(stream->config->subjects[i], subject))
+    for (size_t i = 0; config && i < config->subject_count; i++)
+        if (slice_equal(config->subjects[i], subject))
             return true;
     return false;
 }
@@ -86,10 +86,11 @@ bool jetstream_reserved_check(const struct jetstream_request *request,
                               const struct jetstream_stream_config *config,
                               struct jetstream_api_error *api_error)
 {
-    const struct jetstream_stream *stream = jetstream_stream_find(request->account, config->name);
+    const struct jetstream_stream_config *before =
+        jetstream_account_config(request->account, config->name);
     for (size_t i = 0; i < config->subject_count; i++) {
         struct slice subject = config->subjects[i];
-        if (!overlaps_reserved(subject) || has_subject(stream, subject))
+        if (!overlaps_reserved(subject) || has_subject(before, subject))
             continue;
         if (broker_run_as_allows(request->js->core, request->run_as, request->account->name,
                                  SECURITY_ACL_ALTER, SLICE_NULL))

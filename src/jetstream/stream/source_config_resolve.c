@@ -4,15 +4,8 @@
 
 #include "jetstream/config/source_config.h"
 #include "jetstream/config/stream_config_draft.h"
-#include "jetstream/stream/stream.h"
+#include "jetstream/stream/account.h"
 #include "lib/base/subject.h"
-
-static const struct jetstream_stream_config *config_of(const struct jetstream_account *account,
-                                                       struct slice name)
-{
-    const struct jetstream_stream *stream = jetstream_stream_find(account, name);
-    return stream ? stream->config : NULL;
-}
 
 /* --- cycles ----------------------------------------------------------------------------------- */
 
@@ -35,7 +28,7 @@ static bool is_visited(const struct visit *visit, size_t count, struct slice nam
 /* Returns false if out of memory. */
 static bool visit_add(struct visit *visit, struct slice name)
 {
-    const struct jetstream_stream_config *config = config_of(visit->account, name);
+    const struct jetstream_stream_config *config = jetstream_account_config(visit->account, name);
     if (!config || is_visited(visit, visit->count, name))
         return true;
     if (visit->count == visit->capacity) {
@@ -127,7 +120,7 @@ bool jetstream_source_config_resolve(const struct jetstream_account *account,
                                      struct jetstream_api_error *api_error)
 {
     const struct jetstream_stream_config *origin =
-        config->mirror_count > 0 ? config_of(account, config->mirror->name) : NULL;
+        config->mirror_count > 0 ? jetstream_account_config(account, config->mirror->name) : NULL;
     if (!takes_all_sizes(config, origin)) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG);
         return false;
@@ -135,7 +128,7 @@ bool jetstream_source_config_resolve(const struct jetstream_account *account,
     if (origin && !inherit_direct(config, origin, api_error))
         return false;
     for (size_t i = 0; i < config->source_count; i++)
-        if (!takes_all_sizes(config, config_of(account, config->sources[i].name))) {
+        if (!takes_all_sizes(config, jetstream_account_config(account, config->sources[i].name))) {
             jetstream_api_error_set(api_error, JETSTREAM_ERROR_SOURCE_MAX_MESSAGE_SIZE_TOO_BIG);
             return false;
         }

@@ -39,6 +39,11 @@ struct jetstream_account {
     struct bus_service acks;
     struct bus_service flow;
     uint64_t sizes[2]; /* total bytes of its streams, by enum jetstream_storage */
+    bool has_tiers;    /* in a cluster: the limits depend on the number of replicas */
+    struct bus_account tiers[BUS_TIER_COUNT];
+    /* In a home: the bytes that count towards the limits in the whole cluster, as the meta leader
+     * last reported them and with the changes here since. See jetstream_account_slot(). */
+    int64_t used[BUS_TIER_COUNT * 2];
     uint64_t request_count;
     uint64_t error_count;
     uint8_t text[]; /* storage for name */
@@ -69,6 +74,14 @@ struct jetstream_upcall_ops {
     bool (*restore_attach)(struct jetstream_stream *stream);
     int64_t (*restore_first_offset)(const struct jetstream_stream *stream);
     void (*restore_detach)(struct jetstream_stream *stream);
+    /* For the main struct in a cluster: these two consult the directory. */
+    const struct jetstream_stream_config *(*cluster_config)(const struct jetstream_account *account,
+                                                            struct slice name);
+    bool (*cluster_overlaps)(const struct jetstream_account *account,
+                             const struct jetstream_stream_config *config);
+    /* For a home: writes the member "cluster" of a stream's or a consumer's info. */
+    void (*cluster_write)(struct json_writer *w, const struct jetstream_stream *stream,
+                          bool is_consumer);
     /* Reading the stored state of consumers has finished with this result. */
     void (*state_loaded)(struct jetstream *js, enum err err);
 };
@@ -120,7 +133,8 @@ struct jetstream {
     struct build build;                          /* memory for the next batch */
     bool is_ready;                               /* consumers are loaded and requests are served */
     uint64_t sizes[2];                           /* total stream bytes, by enum jetstream_storage */
-    size_t atomic_count;                         /* open atomic batches of all streams */
+    int64_t used[2];     /* in a home: likewise for all replicas of the node */
+    size_t atomic_count; /* open atomic batches of all streams */
     size_t fast_count;
     struct metric_counter dropped; /* publishes dropped for lack of room */
 };
@@ -242,7 +256,8 @@ struct jetstream_stream {
     struct slice name;
     struct jetstream *js;
     struct jetstream_account *account;
-    uint64_t size; /* its share of the account's sizes */
+    uint64_t size;   /* its share of the account's sizes */
+    bool is_counted; /* in a home: changes of its size are added to `used` */
     unsigned refs;
     int64_t created_ns;
     const struct broker_topic *topic;  /* a reference */

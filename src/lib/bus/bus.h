@@ -128,12 +128,15 @@ struct bus_observer {
                     struct slice header);
 };
 
+#define BUS_TIER_COUNT 5
+
 /* A configured account other than $G. */
 struct bus_account {
     uint32_t number;
     struct slice name; /* valid during the turn */
     bool has_jetstream;
-    bool has_tiers; /* the limits come from tier R1 of the account's JWT */
+    bool has_tiers;                  /* the limits come from tier R1 of the account's JWT */
+    const struct bus_account *tiers; /* the limits of R1 to R5, or NULL; valid during the turn */
     /* In the following limits, -1 means unlimited. */
     int64_t memory_size_max;
     int64_t storage_size_max;

@@ -120,16 +120,10 @@ static int64_t positive_limit(const struct json_node *limits, const char *key)
     return limit > 0 ? limit : -1;
 }
 
-/* With tiered limits, tier R1 applies to a single server. */
 static struct bus_account read_jetstream(const struct json_node *limits)
 {
-    const struct json_node *tier = json_get(json_get(limits, "tiered_limits"), "R1");
-    bool has_tiers = tier && !has_storage(limits);
-    if (has_tiers)
-        limits = tier;
     return (struct bus_account){
         .has_jetstream = has_storage(limits),
-        .has_tiers = has_tiers,
         .memory_size_max = json_get_int(limits, "mem_storage"),
         .storage_size_max = json_get_int(limits, "disk_storage"),
         .streams_max = nats_claims_limit(limits, "streams"),
@@ -139,6 +133,26 @@ static struct bus_account read_jetstream(const struct json_node *limits)
         .storage_stream_max = positive_limit(limits, "disk_max_stream_bytes"),
         .needs_stream_max = json_is(json_get(limits, "max_bytes_required"), JSON_TRUE),
     };
+}
+
+/* With tiered limits, tier R1 applies to a single server. */
+static enum err add_jetstream(struct nats_config *config, struct nats_account *account,
+                              const struct json_node *limits)
+{
+    static const char *const names[BUS_TIER_COUNT] = {"R1", "R2", "R3", "R4", "R5"};
+    const struct json_node *tiered = json_get(limits, "tiered_limits");
+    account->jetstream = read_jetstream(limits);
+    if (!tiered || !tiered->first || has_storage(limits))
+        return ERR_OK;
+    struct bus_account *tiers = arena_alloc_array(&config->arena, BUS_TIER_COUNT, sizeof(*tiers));
+    if (!tiers)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < BUS_TIER_COUNT; i++)
+        tiers[i] = read_jetstream(json_get(tiered, names[i]));
+    account->jetstream = tiers[0];
+    account->jetstream.has_tiers = true;
+    account->jetstream.tiers = tiers;
+    return ERR_OK;
 }
 
 enum err nats_operator_add(struct nats_config *config, struct nats_claims *claims,
@@ -159,8 +173,9 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
     account->limits =
         (struct security_limits){.subscriptions_max = nats_claims_limit(limits, "subs"),
                                  .payload_size_max = nats_claims_limit(limits, "payload")};
-    account->jetstream = read_jetstream(limits);
-    enum err err = add_mappings(config, account, diag);
+    enum err err = add_jetstream(config, account, limits);
+    if (!err)
+        err = add_mappings(config, account, diag);
     if (!err)
         err = nats_config_add_account(config, account);
     if (!err)
@@ -250,7 +265,7 @@ void nats_operator_list_ignored(const struct nats_config *config, struct text *o
             bool is_there;
             const char *reason;
         } ignored[] = {
-            {tiers && tiers->first && !account->jetstream.has_jetstream,
+            {tiers && tiers->first && !account->jetstream.has_jetstream && !config->cluster.is_on,
              "JetStream is off because tiered_limits has no storage for the tier R1"},
             {any_has(exports, "service_latency"), "service_latency is not supported"},
             {any_has(exports, "allow_trace") || any_has(json_get(claims, "imports"), "allow_trace"),

@@ -1,0 +1,245 @@
+// Filters the nodes by state, tags and storage, and prefers those with the fewest replicas.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/meta/placement.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "lib/bus/peers.h"
+
+#define EXCLUDE_TAG "!jetstream" /* a node with this tag gets no streams, as in nats-server */
+
+struct candidate {
+    const struct jetstream_nodes_item *item;
+    size_t replica_count;
+    size_t leader_count;
+    uint64_t reserved; /* bytes of the stream's kind of storage */
+    uint64_t used;
+};
+
+/* Why nodes were passed over. */
+struct reasons {
+    bool is_offline;
+    bool has_exclude_tag;
+    bool lacks_storage;
+    bool lacks_unique_tag;
+    struct slice missing_tag;
+    struct slice excluded_tag;
+};
+
+/* Returns the first tag of the placement that the node violates, or a null slice. */
+static struct slice violated_tag(const struct broker_registry_node *node,
+                                 const struct jetstream_stream_config *config)
+{
+    for (size_t i = 0; i < config->placement_tag_count; i++) {
+        struct slice tag = slice_or_empty(config->placement_tags[i]);
+        bool is_negated = tag.size > 0 && tag.data[0] == '!';
+        if (is_negated == broker_registry_node_has_tag(
+                              node, slice_make(tag.data + is_negated, tag.size - is_negated)))
+            return tag;
+    }
+    return SLICE_NULL;
+}
+
+bool jetstream_placement_matches(const struct broker_registry_node *node,
+                                 const struct jetstream_stream_config *config)
+{
+    return !violated_tag(node, config).data;
+}
+
+struct jetstream_entry_nodes jetstream_placement_of(const struct jetstream_row *row)
+{
+    const struct jetstream_entry *entry = row->stream.entry;
+    return entry->desired.count > 0 ? entry->desired
+                                    : jetstream_nodes_of_members(row->members, true);
+}
+
+/* --- load ------------------------------------------------------------------------------------- */
+
+static void add_load(const struct jetstream_nodes *nodes, struct candidate *candidates,
+                     const struct jetstream_row *row, enum jetstream_storage storage)
+{
+    const struct jetstream_stream_config *config = row->stream.entry->config;
+    struct jetstream_entry_nodes placed = jetstream_placement_of(row);
+    for (size_t i = 0; i < placed.count; i++) {
+        const struct jetstream_nodes_item *item = jetstream_nodes_find(nodes, placed.ids[i]);
+        if (!item)
+            continue;
+        struct candidate *candidate = &candidates[item - nodes->items];
+        candidate->replica_count++;
+        candidate->leader_count += i == 0;
+        if (config->storage != storage)
+            continue;
+        candidate->used += row->size;
+        if (__builtin_add_overflow(candidate->reserved, MAX(config->max_bytes, INT64_C(0)),
+                                   &candidate->reserved))
+            candidate->reserved = UINT64_MAX;
+    }
+}
+
+static int compare_candidates(const void *a, const void *b)
+{
+    const struct candidate *left = a, *right = b;
+    if (left->item->is_online != right->item->is_online)
+        return left->item->is_online ? -1 : 1;
+    if (left->replica_count != right->replica_count)
+        return left->replica_count < right->replica_count ? -1 : 1;
+    if (left->leader_count != right->leader_count)
+        return left->leader_count < right->leader_count ? -1 : 1;
+    return left->item->node.id < right->item->node.id ? -1 : 1;
+}
+
+/* Returns all nodes, the best first, or NULL if out of memory. */
+static struct candidate *candidates_new(const struct jetstream_directory *directory,
+                                        const struct jetstream_placement *placement)
+{
+    const struct jetstream_nodes *nodes = directory->nodes;
+    struct candidate *candidates = calloc(nodes->count + 1, sizeof(*candidates));
+    if (!candidates)
+        return NULL;
+    for (size_t i = 0; i < nodes->count; i++)
+        candidates[i].item = &nodes->items[i];
+    const struct jetstream_directory_stream *at = jetstream_directory_first(directory, SLICE_NULL);
+    for (; at; at = jetstream_directory_next(at, false))
+        if (jetstream_state_row(at) != placement->row)
+            add_load(nodes, candidates, jetstream_state_row(at), placement->config->storage);
+    qsort(candidates, nodes->count, sizeof(*candidates), compare_candidates);
+    return candidates;
+}
+
+/* --- filters ---------------------------------------------------------------------------------- */
+
+static struct slice find_prefixed(const struct slice *tags, size_t count, struct slice prefix)
+{
+    for (size_t i = 0; i < count; i++)
+        if (tags[i].size >= prefix.size &&
+            strncasecmp((const char *)tags[i].data, (const char *)prefix.data, prefix.size) == 0)
+            return tags[i];
+    return SLICE_NULL;
+}
+
+/* A placement that itself names a tag with the unique prefix turns the check off. */
+static bool is_unique(const struct jetstream_directory *directory,
+                      const struct jetstream_placement *placement,
+                      const struct broker_registry_node *node)
+{
+    const struct jetstream_stream_config *config = placement->config;
+    struct slice prefix = directory->js->options.unique_tag;
+    if (prefix.size == 0 ||
+        find_prefixed(config->placement_tags, config->placement_tag_count, prefix).data)
+        return true;
+    struct slice tag = find_prefixed(node->tags, node->tag_count, prefix);
+    for (size_t i = 0; tag.data && i < placement->nodes.count; i++) {
+        const struct broker_registry_node *other =
+            jetstream_directory_node(directory, placement->nodes.ids[i]);
+        if (other && broker_registry_node_has_tag(other, tag))
+            return false;
+    }
+    return tag.data != NULL;
+}
+
+static bool has_room(const struct candidate *candidate,
+                     const struct jetstream_stream_config *config)
+{
+    const struct broker_registry_node *node = &candidate->item->node;
+    int64_t max = config->storage == JETSTREAM_STORAGE_MEMORY ? node->memory_size_max
+                                                              : node->storage_size_max;
+    uint64_t taken = MAX(candidate->reserved, candidate->used);
+    return max < 0 || config->max_bytes <= 0 ||
+           (taken <= (uint64_t)max && (uint64_t)config->max_bytes <= (uint64_t)max - taken);
+}
+
+static bool qualifies(const struct jetstream_directory *directory,
+                      const struct jetstream_placement *placement,
+                      const struct candidate *candidate, struct reasons *reasons)
+{
+    const struct broker_registry_node *node = &candidate->item->node;
+    struct slice tag = violated_tag(node, placement->config);
+    bool has_majority = (int64_t)placement->nodes.count > placement->config->replicas / 2;
+    if (node->wanted != BROKER_REGISTRY_IN_SERVICE || node == placement->excluded ||
+        jetstream_entry_nodes_has(&placement->nodes, node->id))
+        return false;
+    if (broker_registry_node_has_tag(node, SLICE_LITERAL(EXCLUDE_TAG)))
+        reasons->has_exclude_tag = true;
+    else if (tag.size > 0 && tag.data[0] == '!')
+        reasons->excluded_tag = slice_make(tag.data + 1, tag.size - 1);
+    else if (tag.data)
+        reasons->missing_tag = tag;
+    else if (!has_room(candidate, placement->config))
+        reasons->lacks_storage = true;
+    else if (!is_unique(directory, placement, node))
+        reasons->lacks_unique_tag = true;
+    else if (!candidate->item->is_online && (placement->row || !has_majority))
+        reasons->is_offline = true;
+    else
+        return true;
+    return false;
+}
+
+static void refuse(const struct reasons *reasons, struct jetstream_api_error *api_error)
+{
+    struct slice missing = slice_or_empty(reasons->missing_tag);
+    struct slice excluded = slice_or_empty(reasons->excluded_tag);
+    jetstream_api_error_format(
+        api_error, JETSTREAM_ERROR_CLUSTER_NO_PEERS,
+        "no suitable peers for placement%s%s%s%s%s%.*s%s%s%.*s%s",
+        reasons->is_offline ? ", peer offline" : "",
+        reasons->has_exclude_tag ? ", exclude tag set" : "",
+        reasons->lacks_storage ? ", insufficient storage" : "",
+        reasons->lacks_unique_tag ? ", server tag not unique" : "",
+        reasons->missing_tag.data ? ", tags not matched ['" : "", (int)missing.size,
+        (const char *)missing.data, reasons->missing_tag.data ? "']" : "",
+        reasons->excluded_tag.data ? ", tags excluded ['" : "", (int)excluded.size,
+        (const char *)excluded.data, reasons->excluded_tag.data ? "']" : "");
+}
+
+/* --- choosing --------------------------------------------------------------------------------- */
+
+static void choose(const struct jetstream_directory *directory,
+                   struct jetstream_placement *placement, const struct candidate *candidates,
+                   struct reasons *reasons)
+{
+    struct jetstream_entry_nodes *nodes = &placement->nodes;
+    const struct candidate *leader = NULL;
+    for (size_t i = 0;
+         i < directory->nodes->count && (int64_t)nodes->count < placement->config->replicas; i++) {
+        const struct candidate *candidate = &candidates[i];
+        if (!qualifies(directory, placement, candidate, reasons))
+            continue;
+        size_t at = nodes->count++;
+        nodes->ids[at] = candidate->item->node.id;
+        if (placement->row || !candidate->item->is_online ||
+            (leader && leader->leader_count <= candidate->leader_count))
+            continue;
+        leader = candidate;
+        nodes->ids[at] = nodes->ids[0];
+        nodes->ids[0] = candidate->item->node.id;
+    }
+}
+
+bool jetstream_placement_fill(const struct jetstream_directory *directory,
+                              struct jetstream_placement *placement,
+                              struct jetstream_api_error *api_error)
+{
+    const struct jetstream_stream_config *config = placement->config;
+    struct reasons reasons = {.is_offline = false};
+    if (config->placement_cluster.size > 0 &&
+        !slice_equal(config->placement_cluster, directory->js->bus->peers->cluster_name)) {
+        refuse(&reasons, api_error);
+        return false;
+    }
+    if (placement->nodes.count >= (size_t)config->replicas) {
+        placement->nodes.count = (size_t)config->replicas;
+        return true;
+    }
+    struct candidate *candidates = candidates_new(directory, placement);
+    if (!candidates) {
+        jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        return false;
+    }
+    choose(directory, placement, candidates, &reasons);
+    free(candidates);
+    if (placement->nodes.count < (size_t)config->replicas)
+        refuse(&reasons, api_error);
+    return placement->nodes.count == (size_t)config->replicas;
+}
