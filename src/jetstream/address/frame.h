@@ -1,0 +1,38 @@
+// Reads where a JetStream message has to go, from its subject or from the envelope of another node.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/uuid.h"
+
+#define JETSTREAM_FRAME_SIZE     24
+#define JETSTREAM_FRAME_API_ROOT "$JS.API."
+
+/* The values are part of the protocol between nodes. */
+enum jetstream_frame_kind {
+    JETSTREAM_FRAME_PUBLISH,
+    JETSTREAM_FRAME_API,
+    JETSTREAM_FRAME_ACK,
+    JETSTREAM_FRAME_FLOW,
+};
+
+/* The envelope of a message for a leader. */
+struct jetstream_frame {
+    enum jetstream_frame_kind kind;
+    uint8_t hops;         /* routes that the message has crossed */
+    uint16_t wait_ms;     /* how long it may still be held */
+    int32_t leader_epoch; /* as the sender knows it */
+    struct uuid topic_id; /* zero for the meta leader */
+};
+
+struct slice jetstream_frame_write(const struct jetstream_frame *frame,
+                                   uint8_t memory[JETSTREAM_FRAME_SIZE]);
+NODISCARD bool jetstream_frame_read(struct slice envelope, struct jetstream_frame *out);
+
+/* What the subject of a request, an acknowledgement or a flow control response names. */
+struct jetstream_frame_names {
+    struct slice stream; /* null if there is none */
+    bool is_for_meta;    /* the meta leader serves it, even if the stream exists */
+};
+
+struct jetstream_frame_names jetstream_frame_names(enum jetstream_frame_kind kind,
+                                                   struct slice subject);

@@ -1,0 +1,150 @@
+// The state of the address room, and the functions that its files share.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/address/address.h"
+#include "jetstream/address/frame.h"
+#include "jetstream/meta/directory.h"
+#include "jetstream/node/ask.h"
+#include "lib/bus/peers.h"
+
+#define JETSTREAM_ADDRESS_ENDPOINT  "jetstream.leader"
+#define JETSTREAM_ADDRESS_PING      "ping" /* a responder that answers immediately */
+#define JETSTREAM_ADDRESS_WAIT_MS   4000
+#define JETSTREAM_ADDRESS_NS_PER_MS UINT64_C(1000000)
+
+/* A message on its way to a leader. */
+struct jetstream_address_item {
+    struct jetstream_frame frame;
+    int32_t from;               /* the node that sent it here, or BUS_NODE_NONE */
+    struct bus_message message; /* without a trace */
+};
+
+/* The destination of messages: a stream's leader, or the meta leader. */
+struct jetstream_target {
+    struct jetstream_address *address;
+    struct uuid topic_id; /* zero for the meta leader */
+    /* A reference. It is NULL unless the stream is ready; the target then exists only for the
+     * messages that it holds. */
+    const struct jetstream_entry *entry;
+    int32_t leader; /* -1 if there is none */
+    int32_t leader_epoch;
+    bool is_deleted;
+    bool is_here;     /* the home has confirmed that its replica leads */
+    bool is_probed;   /* that confirmation has been requested */
+    struct list held; /* oldest first */
+    struct list busy; /* in the list of targets that hold messages */
+    uint64_t lost_ns; /* since when messages find no leader; 0 if the last one did */
+    struct jetstream_target_service *services; /* one for each subject */
+    size_t service_count;
+};
+
+/* The batches for the home on one core. */
+struct jetstream_handoff {
+    struct jetstream_handoff_batch *open; /* being filled, or NULL */
+    struct jetstream_handoff_batch *spare;
+    unsigned out_count; /* batches that have not returned */
+    bool is_full;       /* the last batch met a congested stream */
+};
+
+/* The requests that went to other nodes. */
+struct jetstream_unanswered {
+    struct map by_reply;
+    struct list all; /* oldest first */
+    struct core_timer timer;
+    struct bus_observer observer;
+    struct jetstream_ask ping; /* asks whether a silent node still runs */
+    bool is_pinging;
+};
+
+struct jetstream_address {
+    struct jetstream *js; /* the main struct */
+    struct core *core;
+    struct bus_peers *peers;
+    int32_t node_id;
+    bool is_loaded; /* the directory has been read once */
+    bool is_draining;
+    bool has_foreign_jetstream; /* a nats-server of the cluster has JetStream */
+    struct jetstream_directory_listener directory_listener;
+    struct bus_peer_listener peer_listener;
+    struct bus_endpoint endpoint;
+    struct jetstream_responder sync;
+    struct jetstream_responder ping;
+    struct map accounts;         /* struct jetstream_address_account, by number */
+    struct map accounts_by_name; /* the same */
+
+    struct jetstream_target meta;
+    struct map targets; /* of streams, by topic id */
+    struct list busy;   /* struct jetstream_target that hold messages */
+    size_t held_size;   /* bytes */
+    struct core_timer retry_timer;
+
+    struct jetstream_unanswered unanswered;
+    struct list batches; /* for the homes, and not sent yet */
+    struct core_task handoff_task;
+    struct jetstream_handoff handoffs[]; /* one for each core */
+};
+
+/* --- subscribe.c --- */
+
+/* Returns the main struct's account with this number, or NULL. */
+struct jetstream_account *jetstream_subscribe_account(const struct jetstream_address *address,
+                                                      uint32_t number);
+/* Makes the target's subscriptions match its entry. */
+void jetstream_subscribe_target(struct jetstream_target *target);
+/* Announces the API to nats-server members, or stops that, after the peers have changed. */
+void jetstream_subscribe_peers_changed(struct jetstream_address *address);
+void jetstream_subscribe_close(struct jetstream_address *address);
+
+/* --- target.c --- */
+
+void jetstream_target_open(struct jetstream_address *address);
+void jetstream_target_close(struct jetstream_address *address);
+/* Returns the stream's target, the meta leader's for a zero id, or NULL. */
+struct jetstream_target *jetstream_target_find(struct jetstream_address *address,
+                                               const struct uuid *topic_id);
+/* Like jetstream_target_find(), but creates a missing target. Returns NULL if out of memory. */
+struct jetstream_target *jetstream_target_get(struct jetstream_address *address,
+                                              const struct uuid *topic_id);
+/* Returns the target of the account's stream if that is ready, and otherwise NULL. */
+struct jetstream_target *jetstream_target_named(struct jetstream_address *address,
+                                                struct slice account, struct slice stream);
+/* Whether the target's leader is this node or a peer. */
+bool jetstream_target_is_reachable(const struct jetstream_target *target);
+/* Sends, holds or rejects the message, and may set its is_full. It follows the rules of
+ * bus_service.receive. A NULL target rejects the message. */
+void jetstream_target_send(struct jetstream_address *address, struct jetstream_target *target,
+                           struct jetstream_address_item *item);
+/* Examines the held messages soon. If a target is given, it is freed then unless it is in use. */
+void jetstream_target_retry(struct jetstream_address *address, struct jetstream_target *target);
+/* Copies a message into one new buffer, which the caller unrefs. Returns false if out of memory. */
+NODISCARD bool jetstream_target_copy(struct bus_message *message);
+
+/* --- handoff.c --- */
+
+enum jetstream_handoff_action {
+    JETSTREAM_HANDOFF_DELIVER,
+    JETSTREAM_HANDOFF_REFUSE, /* responds with status 503 */
+    JETSTREAM_HANDOFF_PROBE,  /* sets the target's is_here if the replica leads */
+};
+
+void jetstream_handoff_open(struct jetstream_address *address);
+void jetstream_handoff_close(struct jetstream_address *address);
+/* Queues the item for the home of its stream, and may set its is_full. Returns false if out of
+ * memory. */
+bool jetstream_handoff_add(struct jetstream_address *address, enum jetstream_handoff_action action,
+                           struct jetstream_address_item *item);
+/* Sends the queued items now. */
+void jetstream_handoff_flush(struct jetstream_address *address);
+/* Publishes status 503 in response to a message. The caller flushes the bus. */
+void jetstream_handoff_no_responders(struct bus *bus, const struct bus_message *message);
+
+/* --- unanswered.c --- */
+
+void jetstream_unanswered_open(struct jetstream_address *address);
+void jetstream_unanswered_close(struct jetstream_address *address);
+/* Remembers a message that was sent to the target's leader, if it expects a response. */
+void jetstream_unanswered_add(const struct jetstream_target *target,
+                              const struct jetstream_address_item *item);
+/* The route to the node has closed, or with BUS_NODE_NONE, a leader has changed. */
+void jetstream_unanswered_changed(struct jetstream_address *address, int32_t lost_node);

@@ -1,0 +1,273 @@
+// Subscribes to the subjects of the cluster's streams and to the API of each account.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "jetstream/address/state.h"
+#include "jetstream/stream/stream.h"
+#include "lib/base/subject.h"
+
+#define QUEUE "_leat_" /* in which nats-server members see the subscriptions */
+
+struct jetstream_target_service {
+    struct bus_service service;
+    struct jetstream_target *target;
+    const struct jetstream_account *account;
+};
+
+enum service { SERVICE_API, SERVICE_ACK, SERVICE_FLOW, SERVICE_DOMAIN, SERVICE_COUNT };
+
+struct account_service {
+    struct bus_service service;
+    struct jetstream_account *account;
+    enum jetstream_frame_kind kind;
+};
+
+struct jetstream_address_account {
+    struct jetstream_account *account;
+    struct account_service services[SERVICE_COUNT];
+};
+
+struct jetstream_account *jetstream_subscribe_account(const struct jetstream_address *address,
+                                                      uint32_t number)
+{
+    const struct jetstream_address_account *found = map_get_u64(&address->accounts, number);
+    return found ? found->account : NULL;
+}
+
+static void submit(struct jetstream_address *address, struct jetstream_target *target,
+                 enum jetstream_frame_kind kind, struct bus_message *message)
+{
+    struct jetstream_address_item item = {
+        .frame = {.kind = kind, .wait_ms = JETSTREAM_ADDRESS_WAIT_MS, .leader_epoch = -1},
+        .from = BUS_NODE_NONE,
+        .message = *message,
+    };
+    jetstream_target_send(address, target, &item);
+    message->is_full = item.message.is_full;
+}
+
+static enum err subscribe(struct jetstream_address *address, struct slice filter,
+                          struct bus_service *service, bool is_announced)
+{
+    struct bus *bus = address->js->bus;
+    service->reach = is_announced ? BUS_REACH_FOREIGN : BUS_REACH_NODE;
+    service->queue = is_announced ? SLICE_LITERAL(QUEUE) : SLICE_NULL;
+    return bus->ops->subscribe(bus, filter, service);
+}
+
+/* --- the subjects of streams ------------------------------------------------------------------ */
+
+static bool has_local_stream(const struct jetstream_account *account, struct slice subject)
+{
+    struct subject_set_search search = {&account->claims, 0, subject, SIZE_MAX};
+    return account->streams.count > 0 && subject_set_next(&search, NULL);
+}
+
+static bool receive_publish(struct bus_service *service, struct bus_message *message)
+{
+    const struct jetstream_target_service *own =
+        CONTAINER_OF(service, struct jetstream_target_service, service);
+    struct bus_trace *trace = message->trace;
+    bool is_traced_only = trace && trace->is_only;
+    if (has_local_stream(own->account, message->subject))
+        return false;
+    message->trace = NULL;
+    if (trace)
+        trace->done(trace, &(struct bus_store_result){.stream = own->target->entry->name,
+                                                      .subject = message->subject});
+    if (!is_traced_only)
+        submit(own->target->address, own->target, JETSTREAM_FRAME_PUBLISH, message);
+    return true;
+}
+
+static enum err subscribe_subjects(struct jetstream_target *target,
+                                   const struct jetstream_account *account)
+{
+    const struct jetstream_stream_config *config = target->entry->config;
+    enum err err = ERR_OK;
+    target->services = calloc(config->subject_count + 1, sizeof(*target->services));
+    if (!target->services)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < config->subject_count && !err; i++) {
+        struct jetstream_target_service *own = &target->services[target->service_count++];
+        *own = (struct jetstream_target_service){
+            {.account = account->number, .receive = receive_publish, .handles_trace = true},
+            target,
+            account};
+        err = subscribe(target->address, config->subjects[i], &own->service, true);
+    }
+    return err;
+}
+
+void jetstream_subscribe_target(struct jetstream_target *target)
+{
+    struct jetstream_address *address = target->address;
+    struct bus *bus = address->js->bus;
+    struct jetstream_target_service *old = target->services;
+    size_t old_count = target->service_count;
+    const struct jetstream_entry *entry = target->entry;
+    const struct jetstream_address_account *own =
+        entry ? map_get(&address->accounts_by_name, entry->account) : NULL;
+    target->services = NULL;
+    target->service_count = 0;
+    /* The new subscriptions come first, so that no other core or server sees a gap. */
+    enum err err = own ? subscribe_subjects(target, own->account) : ERR_OK;
+    if (err)
+        log_error(core_logger(address->core), "jetstream",
+                  "cannot subscribe to the stream's subjects stream=%.*s error=%s",
+                  (int)entry->name.size, (const char *)entry->name.data, err_text(err));
+    for (size_t i = 0; i < old_count; i++)
+        bus->ops->unsubscribe(bus, &old[i].service);
+    free(old);
+}
+
+/* --- the API ---------------------------------------------------------------------------------- */
+
+static bool receive_request(struct bus_service *service, struct bus_message *message)
+{
+    const struct account_service *own = CONTAINER_OF(service, struct account_service, service);
+    struct jetstream_account *account = own->account;
+    struct jetstream *js = account->js;
+    struct jetstream_frame_names names = jetstream_frame_names(own->kind, message->subject);
+    bool is_api = own->kind == JETSTREAM_FRAME_API;
+    bool is_served = account->limits.has_jetstream ||
+                     (!message->is_forwarded && slice_equal(account->name, js->options.system_account));
+    if (!is_served || (names.stream.data && jetstream_stream_find(account, names.stream))) {
+        struct bus_service *local = own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
+        local = is_api ? &account->api : local;
+        return local->receive(local, message);
+    }
+    struct jetstream_target *target =
+        names.is_for_meta ? NULL : jetstream_target_named(js->address, account->name, names.stream);
+    if (!target && !is_api && js->address->is_loaded)
+        return false; /* it may be for a nats-server's stream */
+    submit(js->address, target ? target : &js->address->meta, own->kind, message);
+    return true;
+}
+
+/* Receives a write to a bucket, which a client with a domain sends as $JS.API.$KV.<bucket>.<key>. */
+static bool receive_key(const struct jetstream_account *account, struct bus_message *message)
+{
+    const size_t start = strlen(JETSTREAM_FRAME_API_ROOT);
+    struct jetstream_address *address = account->js->address;
+    struct slice rest = slice_make(message->subject.data + start, message->subject.size - start);
+    struct slice kind, bucket;
+    struct text name = {0};
+    message->subject = rest;
+    if (!subject_token_next(&rest, &kind) || !subject_token_next(&rest, &bucket) ||
+        !slice_equal_text(kind, "$KV"))
+        return false;
+    text_add_format(&name, "KV_%.*s", (int)bucket.size, (const char *)bucket.data);
+    struct jetstream_target *target = jetstream_target_named(address, account->name, text_slice(&name));
+    text_deinit(&name);
+    bool is_captured = false;
+    for (size_t i = 0; target && i < target->entry->config->subject_count; i++)
+        is_captured |= subject_matches(message->subject, target->entry->config->subjects[i]);
+    submit(address, is_captured ? target : NULL, JETSTREAM_FRAME_PUBLISH, message);
+    return true;
+}
+
+/* Receives $JS.<domain>.API.> from nats-server members. This node's clients have it mapped. */
+static bool receive_in_domain(struct bus_service *service, struct bus_message *message)
+{
+    const struct account_service *own = CONTAINER_OF(service, struct account_service, service);
+    size_t domain_size = own->account->js->options.domain.size + 1;
+    struct bus_message mapped = *message;
+    if (!jetstream_target_copy(&mapped))
+        return false;
+    uint8_t *start = (uint8_t *)(uintptr_t)mapped.subject.data + domain_size;
+    mapped.subject = slice_make(start, mapped.subject.size - domain_size);
+    (void)slice_put(start, SLICE_LITERAL("$JS."));
+    bool is_taken = mapped.subject.data[strlen(JETSTREAM_FRAME_API_ROOT)] == '$'
+                        ? receive_key(own->account, &mapped)
+                        : receive_request(service, &mapped);
+    message->is_full = mapped.is_full;
+    buf_unref(mapped.payload.buf);
+    return is_taken;
+}
+
+static enum err subscribe_service(struct jetstream_address_account *own, enum service which)
+{
+    static const char *const filters[] = {"$JS.API.>", "$JS.ACK.>", "$JS.FC.>"};
+    static const enum jetstream_frame_kind kinds[] = {JETSTREAM_FRAME_API, JETSTREAM_FRAME_ACK,
+                                                      JETSTREAM_FRAME_FLOW, JETSTREAM_FRAME_API};
+    struct jetstream_account *account = own->account;
+    struct jetstream_address *address = account->js->address;
+    struct slice domain = account->js->options.domain;
+    struct account_service *service = &own->services[which];
+    bool is_announced =
+        account->limits.has_jetstream && !(which == SERVICE_API && address->has_foreign_jetstream);
+    *service = (struct account_service){
+        {.account = account->number, .receive = receive_request}, account, kinds[which]};
+    if (which != SERVICE_DOMAIN)
+        return subscribe(address, slice_text(filters[which]), &service->service, is_announced);
+    if (!domain.data)
+        return ERR_OK;
+    struct text filter = {0};
+    text_add_format(&filter, "$JS.%.*s.API.>", (int)domain.size, (const char *)domain.data);
+    service->service.receive = receive_in_domain;
+    enum err err = filter.failed ? ERR_NO_MEMORY
+                                 : subscribe(address, text_slice(&filter), &service->service, is_announced);
+    text_deinit(&filter);
+    return err;
+}
+
+enum err jetstream_address_enable(struct jetstream_account *account)
+{
+    struct jetstream_address *address = account->js->address;
+    struct jetstream_address_account *own = calloc(1, sizeof(*own));
+    if (!own || !map_put_u64(&address->accounts, account->number, own, NULL)) {
+        free(own);
+        return ERR_NO_MEMORY;
+    }
+    own->account = account;
+    enum err err =
+        map_put(&address->accounts_by_name, account->name, own, NULL) ? ERR_OK : ERR_NO_MEMORY;
+    for (enum service which = 0; which < SERVICE_COUNT && !err; which++)
+        err = subscribe_service(own, which);
+    const struct jetstream_directory_stream *stream =
+        jetstream_directory_first(account->js->directory, account->name);
+    for (; stream; stream = jetstream_directory_next(stream, true)) {
+        struct jetstream_target *target =
+            jetstream_target_named(address, account->name, stream->entry->name);
+        if (target)
+            jetstream_subscribe_target(target);
+    }
+    return err;
+}
+
+void jetstream_subscribe_peers_changed(struct jetstream_address *address)
+{
+    struct bus *bus = address->js->bus;
+    struct jetstream_address_account *own;
+    const struct bus_peer *peer;
+    bool has_foreign = false;
+    for (size_t at = 0; (peer = address->peers->ops->next(address->peers, &at));)
+        has_foreign |= !peer->is_leat && peer->has_jetstream;
+    if (has_foreign == address->has_foreign_jetstream)
+        return;
+    address->has_foreign_jetstream = has_foreign;
+    if (has_foreign && !address->js->options.domain.data)
+        log_warn(core_logger(address->core), "jetstream",
+                 "a nats-server of the cluster has JetStream, so its clients cannot use the API of "
+                 "this cluster's streams; set jetstream.domain");
+    for (size_t at = 0; (own = map_next(&address->accounts, &at));) {
+        bus->ops->unsubscribe(bus, &own->services[SERVICE_API].service);
+        if (subscribe_service(own, SERVICE_API) != ERR_OK)
+            log_error(core_logger(address->core), "jetstream",
+                      "cannot subscribe to the API of an account error=%s", err_text(ERR_NO_MEMORY));
+    }
+}
+
+void jetstream_subscribe_close(struct jetstream_address *address)
+{
+    struct bus *bus = address->js->bus;
+    struct jetstream_address_account *own;
+    for (size_t at = 0; (own = map_next(&address->accounts, &at));) {
+        for (enum service which = 0; which < SERVICE_COUNT; which++)
+            bus->ops->unsubscribe(bus, &own->services[which].service);
+        free(own);
+    }
+    map_deinit(&address->accounts);
+    map_deinit(&address->accounts_by_name);
+}

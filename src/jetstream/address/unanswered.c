@@ -1,0 +1,305 @@
+// Remembers the requests that went to another node, and responds to those that it cannot answer.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A request is forgotten when its response passes through this node. It is lost if the route
+// closes, or if its node is silent and does not answer a ping. A node that stops leading gets a
+// moment to respond by itself.
+#include <stdlib.h>
+
+#include "jetstream/address/state.h"
+#include "jetstream/config/request.h"
+
+#define MS              JETSTREAM_ADDRESS_NS_PER_MS
+#define COUNT_MAX       131072
+#define SWEEP_NS        (250 * MS)
+#define GRACE_NS        (1000 * MS)  /* for a former leader to respond */
+#define SILENCE_NS      (1000 * MS)  /* before a ping */
+#define FORGET_NS       (10000 * MS) /* some requests have no response, or their client has left */
+#define PING_TIMEOUT_MS 3000
+#define PULL_PREFIX     JETSTREAM_FRAME_API_ROOT "CONSUMER.MSG.NEXT."
+#define STATUS_AT       (sizeof("NATS/1.0 ") - 1)
+
+/* The requests with one reply subject. Clients use one subject for several pull requests. */
+struct request {
+    struct list node;
+    struct uuid topic_id;
+    int32_t leader; /* the node that got it */
+    uint32_t account;
+    enum jetstream_frame_kind kind;
+    bool is_pull;
+    bool is_lost;
+    uint32_t count;         /* requests */
+    uint64_t messages_left; /* that the pull requests ask for */
+    uint64_t forget_ns;
+    uint64_t ping_ns;  /* when its node is pinged */
+    uint64_t moved_ns; /* when its node was first seen not to lead; 0 if it leads */
+    struct slice subject;
+    struct slice reply;
+    uint8_t text[];
+};
+
+static struct jetstream_address *address_of(struct jetstream_unanswered *unanswered)
+{
+    return CONTAINER_OF(unanswered, struct jetstream_address, unanswered);
+}
+
+static size_t size_of(struct slice subject, struct slice reply)
+{
+    return sizeof(struct request) + subject.size + reply.size;
+}
+
+static void request_free(struct jetstream_address *address, struct request *request)
+{
+    (void)map_remove(&address->unanswered.by_reply, request->reply);
+    list_remove(&request->node);
+    budget_release(address->js->budget, size_of(request->subject, request->reply));
+    free(request);
+}
+
+static struct request *request_new(struct jetstream_address *address,
+                                   const struct bus_message *message)
+{
+    struct jetstream_unanswered *unanswered = &address->unanswered;
+    size_t size = size_of(message->subject, message->reply);
+    if (unanswered->by_reply.count >= COUNT_MAX || !budget_charge_passing(address->js->budget, size))
+        return NULL;
+    struct request *request = malloc(size);
+    if (request) {
+        *request = (struct request){
+            .account = message->account,
+            .subject = slice_make(request->text, message->subject.size),
+            .reply = slice_make(request->text + message->subject.size, message->reply.size)};
+        (void)slice_put(slice_put(request->text, message->subject), message->reply);
+    }
+    if (!request || !map_put(&unanswered->by_reply, request->reply, request, NULL)) {
+        budget_release(address->js->budget, size);
+        free(request);
+        return NULL;
+    }
+    list_push_back(&unanswered->all, &request->node);
+    return request;
+}
+
+static bool has_prefix(struct slice text, struct slice prefix)
+{
+    return text.size >= prefix.size && memcmp(text.data, prefix.data, prefix.size) == 0;
+}
+
+static bool expects_response(const struct jetstream_target *target,
+                             const struct jetstream_address_item *item)
+{
+    struct slice reply = item->message.reply, fast = SLICE_LITERAL(".$FI");
+    if (!reply.data || has_prefix(reply, SLICE_LITERAL("$JS.")))
+        return false;
+    if (item->frame.kind != JETSTREAM_FRAME_PUBLISH)
+        return item->frame.kind != JETSTREAM_FRAME_FLOW;
+    /* Most messages of a fast batch get no response, and its client detects a loss by itself. */
+    return !target->entry->config->no_ack &&
+           !(reply.size > fast.size &&
+             memcmp(reply.data + reply.size - fast.size, fast.data, fast.size) == 0);
+}
+
+static void add_pull(struct request *request, const struct bus_message *message, uint64_t now_ns)
+{
+    struct slice payload = buf_range_slice(message->payload);
+    struct slice body =
+        slice_make(payload.data + message->header_size, payload.size - message->header_size);
+    struct jetstream_request_pull pull;
+    struct arena arena;
+    struct diag diag;
+    arena_init(&arena, 0);
+    if (!jetstream_request_pull(body, &arena, &pull, &diag))
+        pull = (struct jetstream_request_pull){.no_wait = true};
+    arena_deinit(&arena);
+    uint64_t end_ns = pull.no_wait ? now_ns + JETSTREAM_ADDRESS_WAIT_MS * MS : UINT64_MAX;
+    if (pull.expires_ns > 0)
+        end_ns = now_ns + (uint64_t)pull.expires_ns + GRACE_NS;
+    request->messages_left += (uint64_t)MIN(MAX(pull.batch, INT64_C(1)), (int64_t)UINT32_MAX);
+    request->forget_ns = MAX(request->forget_ns, end_ns);
+}
+
+void jetstream_unanswered_add(const struct jetstream_target *target,
+                              const struct jetstream_address_item *item)
+{
+    struct jetstream_address *address = target->address;
+    struct jetstream_unanswered *unanswered = &address->unanswered;
+    const struct bus_message *message = &item->message;
+    uint64_t now_ns = core_now_ns(address->core);
+    if (!expects_response(target, item))
+        return;
+    struct request *request = map_get(&unanswered->by_reply, message->reply);
+    if (request && request->leader != target->leader) {
+        request_free(address, request); /* the client has moved on to the new leader */
+        request = NULL;
+    }
+    request = request ? request : request_new(address, message);
+    if (!request || request->account != message->account)
+        return;
+    request->topic_id = target->topic_id;
+    request->leader = target->leader;
+    request->kind = item->frame.kind;
+    request->is_pull = item->frame.kind == JETSTREAM_FRAME_API &&
+                       has_prefix(message->subject, SLICE_LITERAL(PULL_PREFIX));
+    request->count++;
+    request->ping_ns = request->ping_ns ? request->ping_ns : now_ns + SILENCE_NS;
+    if (request->is_pull)
+        add_pull(request, message, now_ns);
+    else
+        request->forget_ns = now_ns + FORGET_NS;
+    if (!core_timer_is_set(&unanswered->timer))
+        core_timer_set(address->core, &unanswered->timer, now_ns + SWEEP_NS);
+}
+
+static void arrived(struct bus_observer *observer, uint32_t account, struct slice to,
+                    struct slice header)
+{
+    struct jetstream_unanswered *unanswered =
+        CONTAINER_OF(observer, struct jetstream_unanswered, observer);
+    struct request *request =
+        unanswered->by_reply.count > 0 ? map_get(&unanswered->by_reply, to) : NULL;
+    if (!request || request->account != account)
+        return;
+    bool has_status = header.size > STATUS_AT && header.data[STATUS_AT - 1] == ' ';
+    if (request->is_pull && has_status && header.data[STATUS_AT] == '1')
+        return; /* a heartbeat */
+    if (request->is_pull && !has_status ? --request->messages_left == 0 : --request->count == 0)
+        request_free(address_of(unanswered), request);
+}
+
+/* --- responding in place of the leader -------------------------------------------------------- */
+
+static void respond(struct jetstream_address *address, const struct request *request)
+{
+    struct jetstream *js = address->js;
+    struct bus_message message = {
+        .account = request->account, .subject = request->subject, .reply = request->reply};
+    struct bus_outbound_message outbound = {
+        .account = request->account, .to = request->reply, .is_last = true};
+    if (request->is_pull) {
+        outbound.header = SLICE_LITERAL("NATS/1.0 409 Leadership Change\r\n\r\n");
+        (void)js->bus->ops->publish(js->bus, &outbound);
+    } else if (request->kind == JETSTREAM_FRAME_PUBLISH) {
+        /* The message may have been stored, and clients repeat a publish after status 503. */
+        struct jetstream_api_error api_error;
+        struct text text = {0};
+        struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+        const struct jetstream_target *target = jetstream_target_find(address, &request->topic_id);
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
+        json_object(w, NULL);
+        jetstream_api_error_write(w, "error", &api_error);
+        json_string(w, "stream", target && target->entry ? target->entry->name : SLICE_LITERAL(""));
+        json_uint(w, "seq", 0);
+        json_end(w);
+        outbound.payload = text_slice(&text);
+        if (!text.failed)
+            (void)js->bus->ops->publish(js->bus, &outbound);
+        text_deinit(&text);
+    } else if (request->kind == JETSTREAM_FRAME_ACK) {
+        jetstream_handoff_no_responders(js->bus, &message);
+    } else if (jetstream_target_copy(&message)) {
+        js->upcalls->api_enqueue(jetstream_subscribe_account(address, request->account), &message,
+                                 true);
+        buf_unref(message.payload.buf);
+    }
+}
+
+static void mark_lost(struct jetstream_unanswered *unanswered, int32_t leader, uint64_t before_ns)
+{
+    list_for_each (node, &unanswered->all) {
+        struct request *request = LIST_ENTRY(node, struct request, node);
+        request->is_lost |= request->leader == leader && request->ping_ns <= before_ns;
+    }
+}
+
+static void pinged(struct jetstream_ask *ask, const struct jetstream_answer *answers, size_t count)
+{
+    struct jetstream_unanswered *unanswered = CONTAINER_OF(ask, struct jetstream_unanswered, ping);
+    uint64_t now_ns = core_now_ns(address_of(unanswered)->core);
+    unanswered->is_pinging = false;
+    if (answers[0].err == ERR_TIMEOUT) {
+        mark_lost(unanswered, ask->node, now_ns);
+        jetstream_unanswered_changed(address_of(unanswered), BUS_NODE_NONE);
+        return;
+    }
+    list_for_each (node, &unanswered->all) {
+        struct request *request = LIST_ENTRY(node, struct request, node);
+        if (request->leader == ask->node)
+            request->ping_ns = now_ns + SILENCE_NS;
+    }
+}
+
+/* Whether the client has to be told now that its request has failed. */
+static bool has_failed(struct jetstream_address *address, struct request *request, uint64_t now_ns)
+{
+    const struct jetstream_target *target = jetstream_target_find(address, &request->topic_id);
+    if (target && target->leader == request->leader)
+        request->moved_ns = 0;
+    else if (request->moved_ns == 0)
+        request->moved_ns = now_ns;
+    if (!request->is_lost && (request->moved_ns == 0 || now_ns - request->moved_ns < GRACE_NS))
+        return false;
+    /* A client repeats a pull request immediately, so it is told once there is a leader again. */
+    return !request->is_pull || !target || now_ns >= request->forget_ns ||
+           jetstream_target_is_reachable(target);
+}
+
+static void sweep(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_unanswered *unanswered = CONTAINER_OF(timer, struct jetstream_unanswered, timer);
+    struct jetstream_address *address = address_of(unanswered);
+    struct bus *bus = address->js->bus;
+    uint64_t now_ns = core_now_ns(core);
+    /* A response may be captured by a stream, which adds no request because it has no reply. */
+    list_for_each_safe (node, following, &unanswered->all) {
+        struct request *request = LIST_ENTRY(node, struct request, node);
+        bool is_failed = has_failed(address, request, now_ns);
+        bool is_due = now_ns >= request->ping_ns;
+        for (uint32_t i = 0; is_failed && i < (request->is_pull ? 1 : request->count); i++)
+            respond(address, request);
+        if (is_failed || now_ns >= request->forget_ns ||
+            (is_due && !bus->ops->has_interest(bus, request->account, request->reply))) {
+            request_free(address, request);
+        } else if (is_due && request->is_pull) {
+            request->ping_ns = now_ns + FORGET_NS; /* only its subscription is checked */
+        } else if (is_due && !unanswered->is_pinging) {
+            unanswered->ping.node = request->leader;
+            unanswered->is_pinging = jetstream_ask_send(address->js, &unanswered->ping) == ERR_OK;
+        }
+    }
+    bus->ops->flush(bus);
+    if (list_empty(&unanswered->all))
+        map_shrink(&unanswered->by_reply);
+    else
+        core_timer_set(core, timer, now_ns + SWEEP_NS);
+}
+
+void jetstream_unanswered_changed(struct jetstream_address *address, int32_t lost_node)
+{
+    if (lost_node != BUS_NODE_NONE)
+        mark_lost(&address->unanswered, lost_node, UINT64_MAX);
+    if (!list_empty(&address->unanswered.all))
+        core_timer_set(address->core, &address->unanswered.timer, 0);
+}
+
+void jetstream_unanswered_open(struct jetstream_address *address)
+{
+    struct jetstream_unanswered *unanswered = &address->unanswered;
+    map_init(&unanswered->by_reply, core_random(address->core));
+    list_init(&unanswered->all);
+    core_timer_init(&unanswered->timer, sweep);
+    unanswered->ping = (struct jetstream_ask){
+        .name = JETSTREAM_ADDRESS_PING, .timeout_ms = PING_TIMEOUT_MS, .done = pinged};
+    unanswered->observer.arrived = arrived;
+    address->js->bus->observer = &unanswered->observer;
+}
+
+void jetstream_unanswered_close(struct jetstream_address *address)
+{
+    struct jetstream_unanswered *unanswered = &address->unanswered;
+    struct list *node;
+    address->js->bus->observer = NULL;
+    while ((node = list_first(&unanswered->all)))
+        request_free(address, LIST_ENTRY(node, struct request, node));
+    map_deinit(&unanswered->by_reply);
+    core_timer_cancel(address->core, &unanswered->timer);
+}
