@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/registry/registry.h"
+#include "jetstream/address/address.h"
 #include "jetstream/api.h"
 #include "jetstream/meta/home.h"
 #include "jetstream/meta/meta.h"
@@ -19,6 +20,7 @@
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/stream/zones.h"
+#include "jetstream/survey.h"
 #include "lib/bus/peers.h"
 
 #define LOAD_RETRY_NS UINT64_C(1000000000)
@@ -188,6 +190,7 @@ static bool cluster_overlaps(const struct jetstream_account *account,
 static const struct jetstream_upcall_ops upcalls = {
     .api_receive = jetstream_api_receive,
     .api_enqueue = jetstream_api_enqueue,
+    .account_enable = jetstream_subscribe_enable,
     .api_refuse = jetstream_api_refuse,
     .restore_attach = jetstream_restore_attach,
     .restore_first_offset = jetstream_restore_first_offset,
@@ -262,6 +265,10 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
         err = jetstream_meta_open(js);
     if (!err)
         err = jetstream_account_open(js);
+    if (!err && is_clustered) {
+        jetstream_survey_open(js);
+        err = jetstream_address_open(js);
+    }
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->stream_config)
@@ -313,6 +320,8 @@ void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
     js->drained = done;
     js->drained_arg = arg;
+    if (js->address)
+        jetstream_address_drain(js);
     if (js->meta)
         jetstream_meta_stop(js->meta);
     if (js->node && !js->is_home)
@@ -325,6 +334,7 @@ void jetstream_close(struct jetstream *js)
 {
     struct list *node;
     bool has_homes = js->node && !js->is_home;
+    jetstream_address_close(js);
     jetstream_meta_close(js->meta);
     for (unsigned i = 0; has_homes && i < jetstream_node_home_count(js); i++)
         jetstream_close(jetstream_node_home_at(js, i));

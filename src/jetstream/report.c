@@ -5,22 +5,18 @@
 #include <inttypes.h>
 
 #include "jetstream/gocompat/json.h"
+#include "jetstream/meta/group.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/info.h"
 #include "jetstream/stream/source.h"
 #include "jetstream/stream/stream.h"
+#include "jetstream/survey.h"
 #include "lib/base/exposition.h"
 
 /* --- /jsz ------------------------------------------------------------------------------------- */
 
 struct sums {
-    uint64_t streams;
-    uint64_t consumers;
-    uint64_t messages;
-    uint64_t sizes[2];    /* by enum jetstream_storage */
-    uint64_t reserved[2]; /* sum of max_bytes, by enum jetstream_storage */
-    uint64_t requests;
-    uint64_t errors;
+    uint64_t of[JETSTREAM_SUM_COUNT];
 };
 
 static bool is_open(const struct jetstream_stream *stream)
@@ -28,23 +24,44 @@ static bool is_open(const struct jetstream_stream *stream)
     return stream->stage == JETSTREAM_STAGE_OPEN;
 }
 
+static void count_stream(const struct jetstream_stream *stream, uint64_t *sums)
+{
+    bool is_memory = stream->config->storage == JETSTREAM_STORAGE_MEMORY;
+    struct jetstream_index_state state;
+    sums[JETSTREAM_SUM_STREAMS]++;
+    sums[JETSTREAM_SUM_LED]++;
+    sums[JETSTREAM_SUM_REPLICATED] += stream->config->replicas > 1;
+    if (!is_open(stream))
+        return;
+    jetstream_index_state(stream->index, &state);
+    sums[JETSTREAM_SUM_CONSUMERS] += jetstream_dispatcher_count(stream);
+    sums[JETSTREAM_SUM_MESSAGES] += state.messages;
+    sums[is_memory ? JETSTREAM_SUM_MEMORY : JETSTREAM_SUM_STORAGE] += state.bytes;
+    sums[is_memory ? JETSTREAM_SUM_RESERVED_MEMORY : JETSTREAM_SUM_RESERVED_STORAGE] +=
+        (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
+}
+
 static void add_account(const struct jetstream_account *account, struct sums *sums)
 {
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-    sums->requests += account->request_count;
-    sums->errors += account->error_count;
-    for (; stream; stream = jetstream_stream_after(account, stream->name)) {
-        struct jetstream_index_state state;
-        sums->streams++;
-        if (!is_open(stream))
-            continue;
-        jetstream_index_state(stream->index, &state);
-        sums->consumers += jetstream_dispatcher_count(stream);
-        sums->messages += state.messages;
-        sums->sizes[stream->config->storage] += state.bytes;
-        sums->reserved[stream->config->storage] +=
-            (uint64_t)MAX(stream->config->max_bytes, INT64_C(0));
-    }
+    sums->of[JETSTREAM_SUM_REQUESTS] += account->request_count;
+    sums->of[JETSTREAM_SUM_ERRORS] += account->error_count;
+    for (; stream; stream = jetstream_stream_after(account, stream->name))
+        count_stream(stream, sums->of);
+}
+
+/* Adds the rows of one account, or with a null name those of all. */
+static void add_rows(const struct jetstream_survey *survey, struct slice account, struct sums *sums)
+{
+    for (size_t i = 0; i < survey->count; i++)
+        if (!account.data || slice_equal(survey->rows[i].account, account))
+            for (size_t sum = 0; sum < JETSTREAM_SUM_COUNT; sum++)
+                sums->of[sum] += survey->rows[i].sums[sum];
+}
+
+static uint64_t size_of(const struct sums *sums)
+{
+    return sums->of[JETSTREAM_SUM_STORAGE] + sums->of[JETSTREAM_SUM_MEMORY];
 }
 
 static void add_consumers(struct json_writer *w, const struct jetstream_stream *stream)
@@ -65,7 +82,10 @@ static void add_stream(struct json_writer *w, const struct jetstream_stream *str
     json_object(w, NULL);
     json_string(w, "name", stream->name);
     jetstream_json_time(w, "created", stream->created_ns);
-    jetstream_info_cluster(w, stream->js);
+    if (stream->js->is_home)
+        stream->js->upcalls->cluster_write(w, stream, false);
+    else
+        jetstream_info_cluster(w, stream->js);
     if (options->config) {
         json_key(w, "config");
         jetstream_stream_config_write(stream->config, JETSTREAM_METADATA_REQUIRED, w->out);
@@ -81,28 +101,30 @@ static void add_stream(struct json_writer *w, const struct jetstream_stream *str
 
 static void add_stats(struct json_writer *w, const struct sums *sums, uint64_t accounts)
 {
-    json_uint(w, "memory", sums->sizes[JETSTREAM_STORAGE_MEMORY]);
-    json_uint(w, "storage", sums->sizes[JETSTREAM_STORAGE_FILE]);
-    json_uint(w, "reserved_memory", sums->reserved[JETSTREAM_STORAGE_MEMORY]);
-    json_uint(w, "reserved_storage", sums->reserved[JETSTREAM_STORAGE_FILE]);
+    json_uint(w, "memory", sums->of[JETSTREAM_SUM_MEMORY]);
+    json_uint(w, "storage", sums->of[JETSTREAM_SUM_STORAGE]);
+    json_uint(w, "reserved_memory", sums->of[JETSTREAM_SUM_RESERVED_MEMORY]);
+    json_uint(w, "reserved_storage", sums->of[JETSTREAM_SUM_RESERVED_STORAGE]);
     json_uint(w, "accounts", accounts);
-    json_uint(w, "ha_assets", 0);
+    json_uint(w, "ha_assets", sums->of[JETSTREAM_SUM_REPLICATED]);
     json_object(w, "api");
     json_int(w, "level", JETSTREAM_API_LEVEL);
-    json_uint(w, "total", sums->requests);
-    json_uint(w, "errors", sums->errors);
+    json_uint(w, "total", sums->of[JETSTREAM_SUM_REQUESTS]);
+    json_uint(w, "errors", sums->of[JETSTREAM_SUM_ERRORS]);
     json_end(w);
 }
 
 static void add_details(struct json_writer *w, const struct jetstream_account *account,
+                        const struct jetstream_survey *survey,
                         const struct jetstream_report_options *options)
 {
     struct sums sums = {0};
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
     add_account(account, &sums);
+    add_rows(survey, account->name, &sums);
     /* nats-server reports an account's limits in these fields, with -1 (no limit) as 2^64 - 1. */
-    sums.reserved[JETSTREAM_STORAGE_MEMORY] = (uint64_t)account->limits.memory_size_max;
-    sums.reserved[JETSTREAM_STORAGE_FILE] = (uint64_t)account->limits.storage_size_max;
+    sums.of[JETSTREAM_SUM_RESERVED_MEMORY] = (uint64_t)account->limits.memory_size_max;
+    sums.of[JETSTREAM_SUM_RESERVED_STORAGE] = (uint64_t)account->limits.storage_size_max;
     json_object(w, NULL);
     json_string(w, "name", account->name);
     json_string(w, "id", account->name);
@@ -111,13 +133,17 @@ static void add_details(struct json_writer *w, const struct jetstream_account *a
         json_array(w, "stream_detail");
         for (; stream; stream = jetstream_stream_after(account, stream->name))
             add_stream(w, stream, options);
+        for (size_t i = 0; i < survey->count; i++)
+            if (survey->rows[i].text.data && slice_equal(survey->rows[i].account, account->name))
+                json_raw(w, NULL, survey->rows[i].text);
         json_end(w);
     }
     json_end(w);
 }
 
 /* Returns the number of accounts that have JetStream enabled. */
-static uint64_t add_accounts(const struct jetstream *js, struct sums *sums)
+static uint64_t add_accounts(const struct jetstream *js, const struct jetstream_survey *survey,
+                             struct sums *sums)
 {
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
     uint64_t count = 0;
@@ -125,6 +151,7 @@ static uint64_t add_accounts(const struct jetstream *js, struct sums *sums)
         add_account(account, sums);
         count += account->limits.has_jetstream;
     }
+    add_rows(survey, SLICE_NULL, sums);
     return count;
 }
 
@@ -178,35 +205,40 @@ static void add_limits(struct json_writer *w, const struct jetstream *js)
     json_end(w);
 }
 
-void jetstream_report_summary(const struct jetstream *js, struct text *out)
+static void write_summary(struct jetstream *js, const struct jetstream_survey *survey,
+                          struct text *out)
 {
     struct sums sums = {0};
-    uint64_t count = add_accounts(js, &sums);
+    uint64_t count = add_accounts(js, survey, &sums);
     struct json_writer *w = JSON_WRITER(out, JSON_GO);
     json_object(w, NULL);
     add_config(w, js);
     json_object(w, "stats");
     add_stats(w, &sums, count);
     json_end(w);
+    if (js->directory)
+        jetstream_group_write_meta(w, "meta", js);
     add_limits(w, js);
     json_end(w);
 }
 
-void jetstream_report(const struct jetstream *js, const struct jetstream_report_options *options,
-                      struct text *out)
+static void write_jsz(struct jetstream *js, const struct jetstream_survey *survey,
+                      const struct jetstream_report_options *options, struct text *out)
 {
     struct sums sums = {0};
     const struct jetstream_account *account;
-    uint64_t count = add_accounts(js, &sums);
+    uint64_t count = add_accounts(js, survey, &sums);
     struct json_writer *w = JSON_WRITER(out, JSON_GO);
     add_config(w, js);
     add_limits(w, js);
     add_stats(w, &sums, count);
-    json_uint(w, "streams", sums.streams);
-    json_uint(w, "streams_leader", sums.streams);
-    json_uint(w, "consumers", sums.consumers);
-    json_uint(w, "messages", sums.messages);
-    json_uint(w, "bytes", sums.sizes[0] + sums.sizes[1]);
+    json_uint(w, "streams", sums.of[JETSTREAM_SUM_STREAMS]);
+    json_uint(w, "streams_leader", sums.of[JETSTREAM_SUM_LED]);
+    json_uint(w, "consumers", sums.of[JETSTREAM_SUM_CONSUMERS]);
+    json_uint(w, "messages", sums.of[JETSTREAM_SUM_MESSAGES]);
+    json_uint(w, "bytes", size_of(&sums));
+    if (js->directory)
+        jetstream_group_write_meta(w, "meta_cluster", js);
     if (options->accounts || options->streams || options->consumers || options->account.data) {
         uint64_t at = 0;
         uint64_t shown = 0;
@@ -217,7 +249,7 @@ void jetstream_report(const struct jetstream *js, const struct jetstream_report_
                                                      : account->limits.has_jetstream;
             if (!is_selected || at++ < options->offset)
                 continue;
-            add_details(w, account, options);
+            add_details(w, account, survey, options);
             shown++;
         }
         json_end(w);
@@ -277,9 +309,11 @@ static int health_of_all(const struct jetstream *js, struct text *out)
     return status;
 }
 
-int jetstream_report_health(const struct jetstream *js, struct slice name, struct slice stream_name,
-                            struct slice consumer, struct text *out)
+static int write_health(const struct jetstream *js, const struct jetstream_report_options *options,
+                        struct text *out)
 {
+    struct slice name = options->account, stream_name = options->stream,
+                 consumer = options->consumer;
     if (!name.size && stream_name.size) {
         text_add_text(out, "\"account\" must not be empty when checking stream health");
         return 400;
@@ -302,6 +336,9 @@ int jetstream_report_health(const struct jetstream *js, struct slice name, struc
     if (!stream_name.size)
         return health_of_account(account, out);
     const struct jetstream_stream *stream = jetstream_stream_find(account, stream_name);
+    if (!stream && (js->is_home ||
+                    (js->directory && jetstream_directory_find(js->directory, name, stream_name))))
+        return 0; /* the home at its leader checks it */
     if (!stream)
         return health_not_found(out, name, stream_name, SLICE_NULL);
     if (stream->failures > 0)
@@ -428,13 +465,20 @@ static void add_stream_lines(const struct jetstream_stream *stream, size_t which
     }
 }
 
-static void add_family(const struct jetstream *js, size_t which, bool of_consumers,
-                       struct text *out)
+#define FAMILY_COUNT (COUNT_OF(stream_families) + COUNT_OF(consumer_families))
+
+/* The families of streams come first, and then those of consumers. */
+static const struct family *family_at(size_t index)
 {
-    const struct family *family =
-        of_consumers ? &consumer_families[which] : &stream_families[which];
+    size_t count = COUNT_OF(stream_families);
+    return index < count ? &stream_families[index] : &consumer_families[index - count];
+}
+
+static void add_lines(const struct jetstream *js, size_t index, struct text *out)
+{
+    bool of_consumers = index >= COUNT_OF(stream_families);
+    size_t which = of_consumers ? index - COUNT_OF(stream_families) : index;
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
-    exposition_family(out, family->name, "gauge", family->help);
     for (; account; account = jetstream_account_after(js, account)) {
         const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name))
@@ -442,28 +486,109 @@ static void add_family(const struct jetstream *js, size_t which, bool of_consume
     }
 }
 
-void jetstream_report_metrics(const struct jetstream *js, struct text *out)
+static void write_metrics(const struct jetstream *js, const struct jetstream_survey *survey,
+                          struct text *out)
 {
     struct sums sums = {0};
-    const struct jetstream_account *account = jetstream_account_after(js, NULL);
-    for (; account; account = jetstream_account_after(js, account))
-        add_account(account, &sums);
+    (void)add_accounts(js, survey, &sums);
     exposition_gauge(out, "nats_varz_jetstream_config_max_memory",
                      "Limit on streams in memory, in bytes.", memory_max(js));
     exposition_gauge(out, "nats_varz_jetstream_config_max_storage",
                      "Limit on streams on disk, in bytes.", storage_max(js));
     exposition_gauge(out, "nats_varz_jetstream_stats_memory",
-                     "Size of streams in memory, in bytes.", sums.sizes[JETSTREAM_STORAGE_MEMORY]);
+                     "Size of streams in memory, in bytes.", sums.of[JETSTREAM_SUM_MEMORY]);
     exposition_gauge(out, "nats_varz_jetstream_stats_storage", "Size of streams on disk, in bytes.",
-                     sums.sizes[JETSTREAM_STORAGE_FILE]);
-    exposition_gauge(out, "nats_server_total_streams", "Streams of all accounts.", sums.streams);
+                     sums.of[JETSTREAM_SUM_STORAGE]);
+    exposition_gauge(out, "nats_server_total_streams", "Streams of all accounts.",
+                     sums.of[JETSTREAM_SUM_STREAMS]);
     exposition_gauge(out, "nats_server_total_consumers", "Consumers of all streams.",
-                     sums.consumers);
-    exposition_gauge(out, "nats_server_total_messages", "Messages in all streams.", sums.messages);
+                     sums.of[JETSTREAM_SUM_CONSUMERS]);
+    exposition_gauge(out, "nats_server_total_messages", "Messages in all streams.",
+                     sums.of[JETSTREAM_SUM_MESSAGES]);
     exposition_gauge(out, "nats_server_total_message_bytes", "Bytes of all messages in streams.",
-                     sums.sizes[0] + sums.sizes[1]);
-    for (size_t i = 0; i < COUNT_OF(stream_families); i++)
-        add_family(js, i, false, out);
-    for (size_t i = 0; i < COUNT_OF(consumer_families); i++)
-        add_family(js, i, true, out);
+                     size_of(&sums));
+    for (size_t index = 0; index < FAMILY_COUNT; index++) {
+        const struct family *family = family_at(index);
+        exposition_family(out, family->name, "gauge", family->help);
+        add_lines(js, index, out);
+        for (size_t i = 0; i < survey->count && !survey->rows[i].account.data; i++)
+            if (slice_equal_text(survey->rows[i].name, family->name))
+                text_add(out, survey->rows[i].text);
+    }
+}
+
+/* --- the parts of a report -------------------------------------------------------------------- */
+
+static void add_row(struct jetstream_survey_row *row, struct text *text, struct text *out)
+{
+    row->text = text_slice(text);
+    out->failed |= text->failed;
+    jetstream_survey_add(out, row);
+    text_clear(text);
+}
+
+static void add_account_rows(const struct jetstream_account *account,
+                             const struct jetstream_report_options *options, struct text *out)
+{
+    bool has_details = (options->streams || options->consumers) &&
+                       (!options->account.data || slice_equal(options->account, account->name));
+    struct jetstream_survey_row row = {.account = account->name};
+    struct text text = {0};
+    row.sums[JETSTREAM_SUM_REQUESTS] = account->request_count;
+    row.sums[JETSTREAM_SUM_ERRORS] = account->error_count;
+    if (account->request_count > 0)
+        add_row(&row, &text, out);
+    const struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+    for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+        row = (struct jetstream_survey_row){.account = account->name, .name = stream->name};
+        count_stream(stream, row.sums);
+        if (has_details)
+            add_stream(JSON_WRITER(&text, JSON_GO), stream, options);
+        add_row(&row, &text, out);
+    }
+    text_deinit(&text);
+}
+
+void jetstream_report_home(const struct jetstream *home,
+                           const struct jetstream_report_options *options, struct text *out)
+{
+    struct jetstream_survey_row row = {0};
+    struct text text = {0};
+    bool is_health = options->kind == JETSTREAM_REPORT_HEALTH;
+    row.sums[JETSTREAM_SUM_ERRORS] = is_health ? (uint64_t)write_health(home, options, &text) : 0;
+    if (row.sums[JETSTREAM_SUM_ERRORS] != 0)
+        add_row(&row, &text, out);
+    const struct jetstream_account *account =
+        is_health ? NULL : jetstream_account_after(home, NULL);
+    for (; account; account = jetstream_account_after(home, account))
+        add_account_rows(account, options, out);
+    for (size_t i = 0; options->kind == JETSTREAM_REPORT_METRICS && i < FAMILY_COUNT; i++) {
+        row.name = slice_text(family_at(i)->name);
+        add_lines(home, i, &text);
+        add_row(&row, &text, out);
+    }
+    text_deinit(&text);
+}
+
+int jetstream_report_write(struct jetstream *js, const struct jetstream_survey *survey,
+                           const struct jetstream_report_options *options, struct text *out)
+{
+    if (options->kind == JETSTREAM_REPORT_JSZ)
+        write_jsz(js, survey, options, out);
+    else if (options->kind == JETSTREAM_REPORT_SUMMARY)
+        write_summary(js, survey, out);
+    else if (options->kind == JETSTREAM_REPORT_METRICS)
+        write_metrics(js, survey, out);
+    if (options->kind != JETSTREAM_REPORT_HEALTH)
+        return 0;
+    int status = write_health(js, options, out);
+    return status || !js->directory || options->is_server_only
+               ? status
+               : jetstream_survey_health(js, survey, options, out);
+}
+
+void jetstream_report(struct jetstream *js, const struct jetstream_report_options *options,
+                      jetstream_report_fn done, void *arg)
+{
+    jetstream_survey_run(js, options, done, arg);
 }

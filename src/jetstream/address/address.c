@@ -127,7 +127,8 @@ static void nodes_changed(struct jetstream_directory_listener *listener)
 static void peer_changed(struct bus_peer_listener *listener, const struct bus_peer *peer,
                          enum bus_peer_event event)
 {
-    struct jetstream_address *address = CONTAINER_OF(listener, struct jetstream_address, peer_listener);
+    struct jetstream_address *address =
+        CONTAINER_OF(listener, struct jetstream_address, peer_listener);
     jetstream_unanswered_changed(address, event == BUS_PEER_DOWN ? peer->node_id : BUS_NODE_NONE);
     jetstream_target_retry(address, NULL);
     jetstream_subscribe_peers_changed(address);
@@ -240,7 +241,7 @@ enum err jetstream_address_open(struct jetstream *js)
     enum err err = ERR_OK;
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account && !err; account = jetstream_account_after(js, account))
-        err = account->number == UINT32_MAX ? ERR_OK : jetstream_address_enable(account);
+        err = account->number == UINT32_MAX ? ERR_OK : jetstream_subscribe_enable(account);
     return err;
 }
 

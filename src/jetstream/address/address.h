@@ -7,7 +7,7 @@
 /* Sets js->address. Call it for the main struct, once it has its homes, accounts and directory. */
 NODISCARD enum err jetstream_address_open(struct jetstream *js);
 /* Subscribes to the API and the streams of an account that has been configured. */
-NODISCARD enum err jetstream_address_enable(struct jetstream_account *account);
+NODISCARD enum err jetstream_subscribe_enable(struct jetstream_account *account);
 /* Passes nothing more to the homes. Call it before they are drained. */
 void jetstream_address_drain(struct jetstream *js);
 /* Call before the directory and the homes are closed. It has no effect if js->address is NULL. */

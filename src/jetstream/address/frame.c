@@ -41,13 +41,13 @@ static const struct row {
     unsigned stream_at; /* index of the token with the name of the stream */
     bool is_for_meta;
 } rows[] = {
-    {"CONSUMER.MSG.", 5, false},    {"DIRECT.GET.", 4, false},
+    {"CONSUMER.MSG.", 5, false},     {"DIRECT.GET.", 4, false},
     {"CONSUMER.DURABLE.", 5, false}, {"CONSUMER.LEADER.", 5, true},
-    {"CONSUMER.PEER.", 5, true},    {"CONSUMER.", 4, false},
-    {"STREAM.MSG.", 5, false},      {"STREAM.LEADER.", 5, true},
-    {"STREAM.PEER.", 5, true},      {"STREAM.CREATE.", 4, true},
-    {"STREAM.UPDATE.", 4, true},    {"STREAM.DELETE.", 4, true},
-    {"STREAM.RESTORE.", 4, true},   {"STREAM.CANCEL_MOVE.", 4, true},
+    {"CONSUMER.PEER.", 5, true},     {"CONSUMER.", 4, false},
+    {"STREAM.MSG.", 5, false},       {"STREAM.LEADER.", 5, true},
+    {"STREAM.PEER.", 5, true},       {"STREAM.CREATE.", 4, true},
+    {"STREAM.UPDATE.", 4, true},     {"STREAM.DELETE.", 4, true},
+    {"STREAM.RESTORE.", 4, true},    {"STREAM.CANCEL_MOVE.", 4, true},
     {"STREAM.", 4, false},
 };
 

@@ -28,7 +28,7 @@ struct slice jetstream_frame_write(const struct jetstream_frame *frame,
                                    uint8_t memory[JETSTREAM_FRAME_SIZE]);
 NODISCARD bool jetstream_frame_read(struct slice envelope, struct jetstream_frame *out);
 
-/* What the subject of a request, an acknowledgement or a flow control response names. */
+/* The destination of a request, an acknowledgement or a flow control response. */
 struct jetstream_frame_names {
     struct slice stream; /* null if there is none */
     bool is_for_meta;    /* the meta leader serves it, even if the stream exists */

@@ -10,9 +10,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct jetstream_frame frame;
     if (jetstream_frame_read(slice_make(data, size), &frame))
         CHECK(slice_equal(jetstream_frame_write(&frame, memory), slice_make(data, sizeof(memory))));
-    for (enum jetstream_frame_kind kind = JETSTREAM_FRAME_API; kind <= JETSTREAM_FRAME_FLOW; kind++) {
+    for (enum jetstream_frame_kind kind = JETSTREAM_FRAME_API; kind <= JETSTREAM_FRAME_FLOW;
+         kind++) {
         struct slice name = jetstream_frame_names(kind, slice_make(data, size)).stream;
-        CHECK(!name.data || (name.data + name.size <= data + size && !memchr(name.data, '.', name.size)));
+        CHECK(!name.data ||
+              (name.data + name.size <= data + size && !memchr(name.data, '.', name.size)));
     }
     return 0;
 }

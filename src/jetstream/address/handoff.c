@@ -61,7 +61,8 @@ static bool deliver(struct jetstream *home, struct jetstream_stream *stream, str
         home->upcalls->api_enqueue(account, &entry->message, !stream);
         return true;
     }
-    struct bus_service *service = entry->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
+    struct bus_service *service =
+        entry->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
     return service->receive(service, &entry->message);
 }
 
@@ -89,9 +90,10 @@ static void batch_clear(struct jetstream_handoff_batch *batch)
 {
     for (unsigned i = 0; i < batch->count; i++) {
         const struct entry *entry = &batch->entries[i];
-        struct jetstream_target *target = entry->action == JETSTREAM_HANDOFF_PROBE
-                                              ? jetstream_target_find(batch->address, &entry->topic_id)
-                                              : NULL;
+        struct jetstream_target *target =
+            entry->action == JETSTREAM_HANDOFF_PROBE
+                ? jetstream_target_find(batch->address, &entry->topic_id)
+                : NULL;
         if (entry->has_ref)
             buf_unref(entry->message.payload.buf);
         if (!target || !target->is_probed)
@@ -204,7 +206,8 @@ void jetstream_handoff_close(struct jetstream_address *address)
 {
     core_task_cancel(&address->handoff_task);
     for (struct list *node; (node = list_pop_front(&address->batches));)
-        batch_returns(address->core, &LIST_ENTRY(node, struct jetstream_handoff_batch, node)->message);
+        batch_returns(address->core,
+                      &LIST_ENTRY(node, struct jetstream_handoff_batch, node)->message);
     for (unsigned core = 0; core < jetstream_node_home_count(address->js); core++)
         free(address->handoffs[core].spare);
 }

@@ -35,7 +35,7 @@ struct jetstream_account *jetstream_subscribe_account(const struct jetstream_add
 }
 
 static void submit(struct jetstream_address *address, struct jetstream_target *target,
-                 enum jetstream_frame_kind kind, struct bus_message *message)
+                   enum jetstream_frame_kind kind, struct bus_message *message)
 {
     struct jetstream_address_item item = {
         .frame = {.kind = kind, .wait_ms = JETSTREAM_ADDRESS_WAIT_MS, .leader_epoch = -1},
@@ -130,10 +130,12 @@ static bool receive_request(struct bus_service *service, struct bus_message *mes
     struct jetstream *js = account->js;
     struct jetstream_frame_names names = jetstream_frame_names(own->kind, message->subject);
     bool is_api = own->kind == JETSTREAM_FRAME_API;
-    bool is_served = account->limits.has_jetstream ||
-                     (!message->is_forwarded && slice_equal(account->name, js->options.system_account));
+    bool is_served =
+        account->limits.has_jetstream ||
+        (!message->is_forwarded && slice_equal(account->name, js->options.system_account));
     if (!is_served || (names.stream.data && jetstream_stream_find(account, names.stream))) {
-        struct bus_service *local = own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
+        struct bus_service *local =
+            own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
         local = is_api ? &account->api : local;
         return local->receive(local, message);
     }
@@ -145,7 +147,8 @@ static bool receive_request(struct bus_service *service, struct bus_message *mes
     return true;
 }
 
-/* Receives a write to a bucket, which a client with a domain sends as $JS.API.$KV.<bucket>.<key>. */
+/* Receives a write to a bucket, which a client with a domain sends as $JS.API.$KV.<bucket>.<key>.
+ */
 static bool receive_key(const struct jetstream_account *account, struct bus_message *message)
 {
     const size_t start = strlen(JETSTREAM_FRAME_API_ROOT);
@@ -158,7 +161,8 @@ static bool receive_key(const struct jetstream_account *account, struct bus_mess
         !slice_equal_text(kind, "$KV"))
         return false;
     text_add_format(&name, "KV_%.*s", (int)bucket.size, (const char *)bucket.data);
-    struct jetstream_target *target = jetstream_target_named(address, account->name, text_slice(&name));
+    struct jetstream_target *target =
+        jetstream_target_named(address, account->name, text_slice(&name));
     text_deinit(&name);
     bool is_captured = false;
     for (size_t i = 0; target && i < target->entry->config->subject_count; i++)
@@ -206,13 +210,14 @@ static enum err subscribe_service(struct jetstream_address_account *own, enum se
     struct text filter = {0};
     text_add_format(&filter, "$JS.%.*s.API.>", (int)domain.size, (const char *)domain.data);
     service->service.receive = receive_in_domain;
-    enum err err = filter.failed ? ERR_NO_MEMORY
-                                 : subscribe(address, text_slice(&filter), &service->service, is_announced);
+    enum err err = filter.failed
+                       ? ERR_NO_MEMORY
+                       : subscribe(address, text_slice(&filter), &service->service, is_announced);
     text_deinit(&filter);
     return err;
 }
 
-enum err jetstream_address_enable(struct jetstream_account *account)
+enum err jetstream_subscribe_enable(struct jetstream_account *account)
 {
     struct jetstream_address *address = account->js->address;
     struct jetstream_address_account *own = calloc(1, sizeof(*own));
@@ -255,7 +260,8 @@ void jetstream_subscribe_peers_changed(struct jetstream_address *address)
         bus->ops->unsubscribe(bus, &own->services[SERVICE_API].service);
         if (subscribe_service(own, SERVICE_API) != ERR_OK)
             log_error(core_logger(address->core), "jetstream",
-                      "cannot subscribe to the API of an account error=%s", err_text(ERR_NO_MEMORY));
+                      "cannot subscribe to the API of an account error=%s",
+                      err_text(ERR_NO_MEMORY));
     }
 }
 

@@ -95,7 +95,8 @@ static void refuse(struct jetstream_address *address, struct jetstream_address_i
 static bool send_to_peer(struct jetstream_target *target, struct jetstream_address_item *item)
 {
     struct bus_peers *peers = target->address->peers;
-    const struct bus_peer *peer = target->leader < 0 ? NULL : peers->ops->find(peers, target->leader);
+    const struct bus_peer *peer =
+        target->leader < 0 ? NULL : peers->ops->find(peers, target->leader);
     uint8_t memory[JETSTREAM_FRAME_SIZE];
     if (!peer)
         return false;
@@ -179,7 +180,8 @@ static size_t size_of(const struct bus_message *message)
 
 bool jetstream_target_copy(struct bus_message *message)
 {
-    struct slice *parts[] = {&message->subject, &message->reply, &message->client, &message->run_as};
+    struct slice *parts[] = {&message->subject, &message->reply, &message->client,
+                             &message->run_as};
     struct buf *buf = buf_new(size_of(message));
     if (!buf)
         return false;

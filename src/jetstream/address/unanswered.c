@@ -1,4 +1,4 @@
-// Remembers the requests that went to another node, and responds to those that it cannot answer.
+// Remembers the requests that went to another node, and responds if that node cannot.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A request is forgotten when its response passes through this node. It is lost if the route
@@ -61,7 +61,8 @@ static struct request *request_new(struct jetstream_address *address,
 {
     struct jetstream_unanswered *unanswered = &address->unanswered;
     size_t size = size_of(message->subject, message->reply);
-    if (unanswered->by_reply.count >= COUNT_MAX || !budget_charge_passing(address->js->budget, size))
+    if (unanswered->by_reply.count >= COUNT_MAX ||
+        !budget_charge_passing(address->js->budget, size))
         return NULL;
     struct request *request = malloc(size);
     if (request) {
@@ -228,7 +229,7 @@ static void pinged(struct jetstream_ask *ask, const struct jetstream_answer *ans
     }
 }
 
-/* Whether the client has to be told now that its request has failed. */
+/* Whether the failure of the request has to be reported now. */
 static bool has_failed(struct jetstream_address *address, struct request *request, uint64_t now_ns)
 {
     const struct jetstream_target *target = jetstream_target_find(address, &request->topic_id);
@@ -238,14 +239,15 @@ static bool has_failed(struct jetstream_address *address, struct request *reques
         request->moved_ns = now_ns;
     if (!request->is_lost && (request->moved_ns == 0 || now_ns - request->moved_ns < GRACE_NS))
         return false;
-    /* A client repeats a pull request immediately, so it is told once there is a leader again. */
+    /* A client repeats a pull request immediately, so the report waits for a new leader. */
     return !request->is_pull || !target || now_ns >= request->forget_ns ||
            jetstream_target_is_reachable(target);
 }
 
 static void sweep(struct core *core, struct core_timer *timer)
 {
-    struct jetstream_unanswered *unanswered = CONTAINER_OF(timer, struct jetstream_unanswered, timer);
+    struct jetstream_unanswered *unanswered =
+        CONTAINER_OF(timer, struct jetstream_unanswered, timer);
     struct jetstream_address *address = address_of(unanswered);
     struct bus *bus = address->js->bus;
     uint64_t now_ns = core_now_ns(core);

@@ -80,7 +80,7 @@ static enum err subscribe_api(struct jetstream_account *account)
             (struct bus_service *)(void *)((uint8_t *)account + services[i].offset);
         service->account = account->number;
         service->receive = services[i].receive;
-        if (!account->js->is_home && !account->js->address)
+        if (!account->js->node)
             err = bus->ops->subscribe(bus, slice_text(services[i].filter), service);
     }
     return account->js->address ? account->js->upcalls->account_enable(account) : err;

@@ -20,6 +20,7 @@ struct metrics {
     struct server_process process;
     struct text pushed; /* client telemetry as received; the worker thread sorts it into `sorted` */
     struct text sorted;
+    struct text jetstream;
     struct os *os;
     struct monitor_pages *pages;
     struct admin_call *call;
@@ -182,8 +183,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
     add_commit_times(pages, out);
     kafka_report_metrics(pages->options.kafka, out);
     nats_report_metrics(pages->options.nats, &process, out);
-    if (pages->options.jetstream)
-        jetstream_report_metrics(pages->options.jetstream, out);
+    text_add(out, text_slice(&metrics->jetstream));
     if (pages->options.continuous)
         continuous_report_metrics(pages->options.continuous, out);
     repair_report_metrics(pages->options.repair, out);
@@ -412,6 +412,7 @@ static void on_topics(void *arg, struct text *topics)
     text_deinit(topics);
     text_deinit(&metrics->pushed);
     text_deinit(&metrics->sorted);
+    text_deinit(&metrics->jetstream);
     free(metrics);
 }
 
@@ -426,10 +427,22 @@ static void worker_run(struct core_work *work)
                          &metrics->sorted);
 }
 
+static void on_jetstream(void *arg, int status, struct slice report)
+{
+    struct metrics *metrics = arg;
+    text_add(&metrics->jetstream, report);
+    admin_topics_report(reactor_core(metrics->pages->options.reactor, 0), metrics->names, on_topics,
+                        metrics);
+}
+
 static void worker_done(struct core *core, struct core_work *work)
 {
     struct metrics *metrics = CONTAINER_OF(work, struct metrics, work);
-    admin_topics_report(core, metrics->names, on_topics, metrics);
+    const struct jetstream_report_options options = {.kind = JETSTREAM_REPORT_METRICS};
+    if (metrics->pages->options.jetstream && metrics->names == ADMIN_TOPICS_LEAT)
+        jetstream_report(metrics->pages->options.jetstream, &options, on_jetstream, metrics);
+    else
+        on_jetstream(metrics, 0, SLICE_NULL);
 }
 
 void monitor_metrics_respond(struct monitor_pages *pages, enum admin_topics_names names,

@@ -3,6 +3,7 @@
 #include "service/monitor/pages.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "broker/tenant.h"
@@ -23,18 +24,43 @@ static void report_is_there(void *arg, struct slice body)
         admin_answer(call, 503, SLICE_LITERAL("out of memory\n"));
 }
 
+/* A request for a page that waits for JetStream's report. */
+struct wait {
+    struct monitor_pages *pages;
+    struct admin_call *call;
+};
+
+/* Calls done with a struct wait, which done frees. Without JetStream the report is empty. */
+static void ask_jetstream(struct monitor_pages *pages,
+                          const struct jetstream_report_options *options, jetstream_report_fn done,
+                          struct admin_call *call)
+{
+    struct wait *wait = malloc(sizeof(*wait));
+    if (!wait) {
+        report_is_there(call, SLICE_NULL);
+        return;
+    }
+    *wait = (struct wait){pages, call};
+    if (pages->options.jetstream)
+        jetstream_report(pages->options.jetstream, options, done, wait);
+    else
+        done(wait, 0, SLICE_NULL);
+}
+
+static void varz_continue(void *arg, int status, struct slice jetstream)
+{
+    struct wait *wait = arg;
+    struct nats_report_process process;
+    monitor_metrics_usage(wait->pages, &process);
+    process.jetstream = jetstream;
+    nats_report_varz(wait->pages->options.nats, &process, report_is_there, wait->call);
+    free(wait);
+}
+
 static void varz(void *arg, struct slice query, struct admin_call *call)
 {
-    struct monitor_pages *pages = arg;
-    struct nats_report_process process;
-    struct text jetstream;
-    text_init(&jetstream);
-    monitor_metrics_usage(pages, &process);
-    if (pages->options.jetstream)
-        jetstream_report_summary(pages->options.jetstream, &jetstream);
-    process.jetstream = jetstream.failed ? SLICE_NULL : text_slice(&jetstream);
-    nats_report_varz(pages->options.nats, &process, report_is_there, call);
-    text_deinit(&jetstream);
+    const struct jetstream_report_options options = {.kind = JETSTREAM_REPORT_SUMMARY};
+    ask_jetstream(arg, &options, varz_continue, call);
 }
 
 static void absence(void *arg, struct admin_call *call, enum nats_report_absent absent)
@@ -81,6 +107,18 @@ static bool read_window(struct slice query, struct nats_report_options *options)
     return is_right;
 }
 
+static void jsz_continue(void *arg, int status, struct slice report)
+{
+    struct wait *wait = arg;
+    struct text text = {0};
+    nats_report_head(wait->pages->options.nats, JSON_WRITER(&text, JSON_PLAIN));
+    text_add_text(&text, ",");
+    text_add(&text, report);
+    report_is_there(wait->call, text.failed || !report.data ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+    free(wait);
+}
+
 static void jsz(void *arg, struct slice query, struct admin_call *call)
 {
     struct monitor_pages *pages = arg;
@@ -92,7 +130,6 @@ static void jsz(void *arg, struct slice query, struct admin_call *call)
         .limit = CONNZ_LIMIT_DEFAULT,
     };
     uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
-    struct text text;
     if (!pages->options.jetstream) {
         absence(arg, call, NATS_REPORT_JETSTREAM);
         return;
@@ -106,11 +143,7 @@ static void jsz(void *arg, struct slice query, struct admin_call *call)
                      SLICE_LITERAL("limit and offset must be numbers, and acc an account name\n"));
         return;
     }
-    text_init(&text);
-    nats_report_head(pages->options.nats, JSON_WRITER(&text, JSON_PLAIN));
-    jetstream_report(pages->options.jetstream, &options, &text);
-    report_is_there(call, text.failed ? SLICE_NULL : text_slice(&text));
-    text_deinit(&text);
+    ask_jetstream(pages, &options, jsz_continue, call);
 }
 
 static void subsz(void *arg, struct slice query, struct admin_call *call)
@@ -341,39 +374,38 @@ static void answer_health(const struct monitor_pages *pages, int status, const c
     text_deinit(&text);
 }
 
-/* What the query asks about JetStream, as nats-server's users do. */
-static const char *jetstream_complaint(const struct monitor_pages *pages, struct slice query,
-                                       int *status, struct text *out)
+static void healthz_continue(void *arg, int status, struct slice why)
 {
-    static const char *const names[] = {"account", "stream", "consumer"};
-    struct slice values[COUNT_OF(names)] = {SLICE_NULL, SLICE_NULL, SLICE_NULL};
-    uint8_t memory[COUNT_OF(names)][ADMIN_HTTP_HEAD_SIZE_MAX];
-    for (size_t i = 0; i < COUNT_OF(names); i++)
-        if (admin_http_query(query, names[i], &values[i]) &&
-            !admin_http_decode(values[i], memory[i], &values[i])) {
-            *status = 400;
-            return "the query is not valid";
-        }
-    if (!pages->options.jetstream)
-        return NULL; /* whatever is asked, as with nats-server */
-    int fault =
-        jetstream_report_health(pages->options.jetstream, values[0], values[1], values[2], out);
-    if (!fault)
-        return NULL;
-    *status = fault;
-    return out->failed ? "out of memory" : out->data;
+    struct wait *wait = arg;
+    if (!why.data && wait->pages->options.jetstream)
+        answer_health(wait->pages, 503, "out of memory", wait->call);
+    else
+        answer_health(wait->pages, status, status ? (const char *)why.data : NULL, wait->call);
+    free(wait);
 }
 
+/* The query may ask about parts of JetStream, as with nats-server. */
 static void healthz(void *arg, struct slice query, struct admin_call *call)
 {
-    struct text why;
-    text_init(&why);
-    int status = 503;
+    static const char *const names[] = {"account", "stream", "consumer"};
+    struct jetstream_report_options options = {
+        .kind = JETSTREAM_REPORT_HEALTH,
+        .is_server_only = read_flag(query, "js-server-only") || read_flag(query, "js-enabled-only"),
+    };
+    struct slice *values[] = {&options.account, &options.stream, &options.consumer};
+    uint8_t memory[COUNT_OF(names)][ADMIN_HTTP_HEAD_SIZE_MAX];
     const char *words = complaint(arg);
-    if (!words)
-        words = jetstream_complaint(arg, query, &status, &why);
-    answer_health(arg, status, words, call);
-    text_deinit(&why);
+    if (words) {
+        answer_health(arg, 503, words, call);
+        return;
+    }
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (admin_http_query(query, names[i], values[i]) &&
+            !admin_http_decode(*values[i], memory[i], values[i])) {
+            answer_health(arg, 400, "the query is not valid", call);
+            return;
+        }
+    ask_jetstream(arg, &options, healthz_continue, call);
 }
 
 static void metrics(void *arg, struct slice query, struct admin_call *call)

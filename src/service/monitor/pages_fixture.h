@@ -25,25 +25,8 @@ void store_commit_times(const struct store *store, struct histogram *out)
 }
 
 /* The server of the test is without JetStream, whose pages have tests with clients. */
-void jetstream_report(const struct jetstream *js, const struct jetstream_report_options *options,
-                      struct text *out)
-{
-    fail();
-}
-
-void jetstream_report_summary(const struct jetstream *js, struct text *out)
-{
-    fail();
-}
-
-int jetstream_report_health(const struct jetstream *js, struct slice account, struct slice stream,
-                            struct slice consumer, struct text *out)
-{
-    fail();
-    return 0;
-}
-
-void jetstream_report_metrics(const struct jetstream *js, struct text *out)
+void jetstream_report(struct jetstream *js, const struct jetstream_report_options *options,
+                      jetstream_report_fn done, void *arg)
 {
     fail();
 }

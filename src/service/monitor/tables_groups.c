@@ -40,7 +40,7 @@ enum view {
 struct walk {
     struct core *core;
     struct query_rows *rows;
-    const struct jetstream *jetstream;
+    struct jetstream *jetstream;
     enum view view;
     struct group_list list;
     size_t group;
@@ -199,35 +199,52 @@ static void add_stream(struct walk *walk, struct slice stream)
     text_deinit(&scratch);
 }
 
-/* Adds the consumers of the caller's account only; other accounts are hidden, as from clients. */
-static void add_jetstream(struct walk *walk)
+static void walk_free(struct walk *walk)
 {
-    walk->place_count = 1; /* one partition per consumer */
-    struct jetstream_report_options options = {
-        .account = query_rows_caller(walk->rows)->principal->account,
-        .accounts = true,
-        .streams = true,
-        .consumers = true,
-        .limit = 1,
-    };
-    struct slice accounts, account, streams, stream;
-    struct text text;
-    if (!walk->jetstream)
-        return;
-    text_init(&text);
+    arena_deinit(&walk->list.arena);
+    arena_deinit(&walk->remote.arena);
+    query_rows_end(walk->rows);
+    free(walk->looks.list);
+    free(walk);
+}
+
+static void on_jetstream(void *arg, int status, struct slice report)
+{
+    struct walk *walk = arg;
+    struct slice account, stream;
+    struct text text = {0};
     text_add_text(&text, "{");
-    jetstream_report(walk->jetstream, &options, &text);
-    accounts = query_json_member(text_slice(&text), "account_details");
+    text_add(&text, report);
+    struct slice accounts = query_json_member(text_slice(&text), "account_details");
     if (accounts.data && query_json_begin_array(&accounts))
         while (query_json_next_element(&accounts, &account)) {
-            streams = query_json_member(account, "stream_detail");
+            struct slice streams = query_json_member(account, "stream_detail");
             if (streams.data && query_json_begin_array(&streams))
                 while (query_json_next_element(&streams, &stream))
                     add_stream(walk, stream);
         }
-    if (text.failed)
+    if (text.failed || !report.data)
         query_rows_fail(walk->rows);
     text_deinit(&text);
+    walk_free(walk);
+}
+
+/* Adds the consumers of the caller's account only; other accounts are hidden, as from clients. */
+static void walk_end(struct walk *walk)
+{
+    const struct jetstream_report_options options = {
+        .account = query_rows_caller(walk->rows)->principal->account,
+        .accounts = true,
+        .streams = true,
+        .consumers = true,
+        .is_everywhere = true,
+        .limit = 1,
+    };
+    walk->place_count = 1; /* one partition per consumer */
+    if (walk->jetstream)
+        jetstream_report(walk->jetstream, &options, on_jetstream, walk);
+    else
+        walk_free(walk);
 }
 
 /* --- committed offsets ------------------------------------------------------------------------ */
@@ -466,16 +483,6 @@ static void remote_begin(struct walk *walk, const struct cluster_group *group)
     if (group->has_places)
         places_add_uncommitted(walk);
     place_next(walk);
-}
-
-static void walk_end(struct walk *walk)
-{
-    add_jetstream(walk);
-    arena_deinit(&walk->list.arena);
-    arena_deinit(&walk->remote.arena);
-    query_rows_end(walk->rows);
-    free(walk->looks.list);
-    free(walk);
 }
 
 static void on_remote_groups(struct cluster_groups *groups)

@@ -1,0 +1,299 @@
+// Asks the homes of this node, or of all nodes, for their part of a monitoring report.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Questions and answers are lists of fields, each encoded as an answer in node/ask_frame.c. A
+// question has the kind and the flags, the account, the stream and the consumer. An answer has for
+// each row the account, the name, the text, and the sums as big-endian 64-bit integers.
+#include "jetstream/survey.h"
+
+#include <stdlib.h>
+
+#include "broker/registry/registry.h"
+#include "jetstream/gocompat/json.h"
+#include "jetstream/meta/group.h"
+#include "jetstream/meta/meta.h"
+#include "jetstream/node/ask_frame.h"
+#include "lib/bus/peers.h"
+
+#define RESPONDER        "survey"
+#define OWN_TIMEOUT_MS   10000
+#define PEERS_TIMEOUT_MS 1500 /* the nats tool waits 2 s for a report */
+#define HEAD_SIZE        4
+
+struct call {
+    struct jetstream_ask ask;
+    struct jetstream *js;
+    struct jetstream_report_options options; /* its slices point into question */
+    struct text question;
+    jetstream_report_fn done;
+    void *arg;
+};
+
+static void add_field(struct text *out, struct slice field)
+{
+    jetstream_ask_frame_add_answer(out, ERR_OK, field);
+}
+
+/* Reads count fields, of which the empty ones are null. */
+static bool read_fields(struct slice *rest, struct slice *out, size_t count)
+{
+    struct jetstream_answer field;
+    for (size_t i = 0; i < count; i++) {
+        if (!jetstream_ask_frame_next_answer(rest, &field))
+            return false;
+        out[i] = field.text.size > 0 ? field.text : SLICE_NULL;
+    }
+    return true;
+}
+
+static bool read_question(struct slice question, struct jetstream_report_options *options)
+{
+    struct slice fields[4];
+    if (!read_fields(&question, fields, COUNT_OF(fields)) || fields[0].size < HEAD_SIZE)
+        return false;
+    options->kind = (enum jetstream_report_kind)fields[0].data[0];
+    options->streams = fields[0].data[1];
+    options->consumers = fields[0].data[2];
+    options->config = fields[0].data[3];
+    options->account = fields[1];
+    options->stream = fields[2];
+    options->consumer = fields[3];
+    return true;
+}
+
+void jetstream_survey_add(struct text *out, const struct jetstream_survey_row *row)
+{
+    uint8_t sums[sizeof(row->sums)];
+    for (size_t i = 0; i < JETSTREAM_SUM_COUNT; i++)
+        be64_put(sums + i * sizeof(uint64_t), row->sums[i]);
+    add_field(out, row->account);
+    add_field(out, row->name);
+    add_field(out, row->text);
+    add_field(out, slice_make(sums, sizeof(sums)));
+}
+
+static bool read_row(struct slice *rest, struct jetstream_survey_row *out)
+{
+    struct slice fields[4];
+    if (!read_fields(rest, fields, COUNT_OF(fields)) || fields[3].size < sizeof(out->sums))
+        return false;
+    *out = (struct jetstream_survey_row){fields[0], fields[1], fields[2], {0}};
+    for (size_t i = 0; i < JETSTREAM_SUM_COUNT; i++)
+        out->sums[i] = be64_get(fields[3].data + i * sizeof(uint64_t));
+    return true;
+}
+
+static void serve(struct jetstream_question *question)
+{
+    struct jetstream_report_options options = {0};
+    bool is_valid = read_question(question->body, &options);
+    if (is_valid)
+        jetstream_report_home(question->js, &options, &question->out);
+    jetstream_ask_answer(question, is_valid ? ERR_OK : ERR_INVALID);
+}
+
+void jetstream_survey_open(struct jetstream *js)
+{
+    jetstream_meta_serve(js->meta, RESPONDER, serve);
+}
+
+/* --- health ----------------------------------------------------------------------------------- */
+
+static const struct jetstream_member *own_replica(const struct jetstream *js,
+                                                  const struct jetstream_directory_stream *stream)
+{
+    return jetstream_nodes_member(jetstream_state_row(stream)->members, jetstream_node_id(js));
+}
+
+static bool is_connected(const struct jetstream *js, int32_t node)
+{
+    return node == jetstream_node_id(js) ||
+           (node >= 0 && js->bus->peers->ops->find(js->bus->peers, node));
+}
+
+/* Without controllers the metadata still names a leader, so the routes are checked as well. */
+static bool has_meta_leader(const struct jetstream *js)
+{
+    struct jetstream_members *members = jetstream_group_meta_members(js);
+    size_t connected = 0, count = members ? members->count : 0;
+    for (size_t i = 0; i < count; i++)
+        connected += is_connected(js, members->items[i].id);
+    free(members);
+    return connected > count / 2 &&
+           is_connected(js, jetstream_directory_meta_leader(js->directory));
+}
+
+int jetstream_survey_health(const struct jetstream *js, const struct jetstream_survey *survey,
+                            const struct jetstream_report_options *options, struct text *out)
+{
+    bool is_loaded = jetstream_directory_is_loaded(js->directory);
+    if (!is_loaded || !has_meta_leader(js)) {
+        text_add_text(out, is_loaded ? "JetStream has not established contact with a meta leader"
+                                     : "JetStream is still recovering meta layer");
+        return 503;
+    }
+    const struct jetstream_directory_stream *stream =
+        jetstream_directory_first(js->directory, options->account);
+    for (; stream; stream = jetstream_directory_next(stream, options->account.data != NULL)) {
+        const struct jetstream_entry *entry = stream->entry;
+        const struct jetstream_member *own = own_replica(js, stream);
+        bool is_named = slice_equal(entry->name, options->stream);
+        bool is_current = stream->leader >= 0 && (!own || own->is_in_sync);
+        if (is_current || entry->state != JETSTREAM_ENTRY_READY ||
+            (options->stream.data ? !is_named : !own))
+            continue;
+        text_add_format(out, "JetStream stream '%.*s > %.*s' is not current",
+                        (int)entry->account.size, (const char *)entry->account.data,
+                        (int)entry->name.size, (const char *)entry->name.data);
+        return 503;
+    }
+    if (survey->count > 0)
+        text_add(out, survey->rows[0].text);
+    return survey->count > 0 ? (int)survey->rows[0].sums[JETSTREAM_SUM_ERRORS] : 0;
+}
+
+/* --- collecting the rows ---------------------------------------------------------------------- */
+
+static int compare_rows(const void *a, const void *b)
+{
+    const struct jetstream_survey_row *one = a, *other = b;
+    int order = slice_compare(one->account, other->account);
+    return order != 0 ? order : slice_compare(one->name, other->name);
+}
+
+/* Whether the report has the row that this node sent. */
+static bool is_wanted(const struct call *call, int32_t node, const struct jetstream_survey_row *row)
+{
+    if (node == jetstream_node_id(call->js) || call->options.kind == JETSTREAM_REPORT_HEALTH)
+        return true;
+    const struct jetstream_directory_stream *stream =
+        row->name.data ? jetstream_directory_find(call->js->directory, row->account, row->name)
+                       : NULL;
+    return stream && stream->leader == node &&
+           (call->options.is_everywhere || own_replica(call->js, stream));
+}
+
+/* Returns the number of rows. If out is not NULL, it also stores them. */
+static size_t list_rows(const struct call *call, const struct jetstream_answer *answers,
+                        size_t answer_count, struct jetstream_survey_row *out)
+{
+    struct jetstream_survey_row row;
+    size_t count = 0;
+    for (size_t i = 0; i < answer_count; i++)
+        for (struct slice rest = answers[i].text; read_row(&rest, &row);) {
+            if (!is_wanted(call, answers[i].node, &row))
+                continue;
+            if (answers[i].node != jetstream_node_id(call->js))
+                row.sums[JETSTREAM_SUM_LED] = 0;
+            if (out)
+                out[count] = row;
+            count++;
+        }
+    return count;
+}
+
+/* Adds this node's replicas whose leader has not answered. They have no state. */
+static void add_silent(struct jetstream *js, struct jetstream_survey *survey, struct arena *arena)
+{
+    size_t sorted_count = survey->count;
+    const struct jetstream_directory_stream *stream =
+        jetstream_directory_first(js->directory, SLICE_NULL);
+    for (; stream; stream = jetstream_directory_next(stream, false)) {
+        const struct jetstream_entry *entry = stream->entry;
+        struct jetstream_survey_row row = {entry->account, entry->name, SLICE_NULL, {1}};
+        if (!own_replica(js, stream) ||
+            bsearch(&row, survey->rows, sorted_count, sizeof(row), compare_rows))
+            continue;
+        struct text text = {0};
+        struct json_writer *w = JSON_WRITER(&text, JSON_GO);
+        json_object(w, NULL);
+        json_string(w, "name", entry->name);
+        jetstream_json_time(w, "created", entry->created_ns);
+        jetstream_group_write_stream(w, js, &entry->topic_id, false);
+        json_end(w);
+        row.text = text.failed ? SLICE_NULL : arena_copy(arena, text_slice(&text));
+        text_deinit(&text);
+        survey->rows[survey->count++] = row;
+    }
+}
+
+static void finish(struct jetstream *js, const struct jetstream_survey *survey,
+                   const struct jetstream_report_options *options, jetstream_report_fn done,
+                   void *arg)
+{
+    struct text text = {0};
+    text_add_text(&text, "");
+    int status = survey ? jetstream_report_write(js, survey, options, &text) : 0;
+    done(arg, status, text.failed || !survey ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+}
+
+static void answered(struct jetstream_ask *ask, const struct jetstream_answer *answers,
+                     size_t count)
+{
+    struct call *call = CONTAINER_OF(ask, struct call, ask);
+    struct jetstream *js = call->js;
+    struct arena arena;
+    size_t room = list_rows(call, answers, count, NULL) + 1;
+    const struct jetstream_directory_stream *stream =
+        jetstream_directory_first(js->directory, SLICE_NULL);
+    for (; stream; stream = jetstream_directory_next(stream, false))
+        room++;
+    struct jetstream_survey survey = {.rows = calloc(room, sizeof(*survey.rows))};
+    arena_init(&arena, 0);
+    if (survey.rows) {
+        survey.count = list_rows(call, answers, count, survey.rows);
+        qsort(survey.rows, survey.count, sizeof(*survey.rows), compare_rows);
+        if (call->options.kind == JETSTREAM_REPORT_JSZ)
+            add_silent(js, &survey, &arena);
+    }
+    finish(js, survey.rows ? &survey : NULL, &call->options, call->done, call->arg);
+    arena_deinit(&arena);
+    free(survey.rows);
+    text_deinit(&call->question);
+    free(call);
+}
+
+/* Returns the node that has what the report needs. */
+static int32_t node_for(const struct jetstream *js, const struct jetstream_report_options *options)
+{
+    const struct jetstream_directory_stream *stream =
+        options->account.data && options->stream.data
+            ? jetstream_directory_find(js->directory, options->account, options->stream)
+            : NULL;
+    if (options->kind == JETSTREAM_REPORT_JSZ)
+        return JETSTREAM_ASK_ALL_NODES;
+    return stream && stream->leader >= 0 ? stream->leader : jetstream_node_id(js);
+}
+
+void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_options *options,
+                          jetstream_report_fn done, void *arg)
+{
+    struct call *call = js->node ? calloc(1, sizeof(*call)) : NULL;
+    if (!call) {
+        finish(js, js->node ? NULL : &(struct jetstream_survey){0}, options, done, arg);
+        return;
+    }
+    const uint8_t head[HEAD_SIZE] = {(uint8_t)options->kind, options->streams, options->consumers,
+                                     options->config};
+    int32_t node = node_for(js, options);
+    *call = (struct call){.js = js, .options = *options, .done = done, .arg = arg};
+    add_field(&call->question, slice_make(head, sizeof(head)));
+    add_field(&call->question, options->account);
+    add_field(&call->question, options->stream);
+    add_field(&call->question, options->consumer);
+    call->ask = (struct jetstream_ask){
+        .name = RESPONDER,
+        .node = node,
+        .target = JETSTREAM_ASK_HOMES,
+        .body = text_slice(&call->question),
+        .timeout_ms = node == jetstream_node_id(js) ? OWN_TIMEOUT_MS : PEERS_TIMEOUT_MS,
+        .done = answered,
+    };
+    if (!call->question.failed && read_question(call->ask.body, &call->options) &&
+        jetstream_ask_send(js, &call->ask) == ERR_OK)
+        return;
+    text_deinit(&call->question);
+    free(call);
+    finish(js, NULL, options, done, arg);
+}

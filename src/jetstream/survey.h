@@ -1,0 +1,54 @@
+// Collects what the monitoring pages need from the homes of a cluster's streams.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/report.h"
+
+/* The order is part of the protocol between nodes. */
+enum jetstream_survey_sum {
+    JETSTREAM_SUM_STREAMS,
+    JETSTREAM_SUM_LED,        /* streams that this node leads */
+    JETSTREAM_SUM_REPLICATED, /* streams with several replicas */
+    JETSTREAM_SUM_CONSUMERS,
+    JETSTREAM_SUM_MESSAGES,
+    JETSTREAM_SUM_STORAGE,
+    JETSTREAM_SUM_MEMORY,
+    JETSTREAM_SUM_RESERVED_STORAGE,
+    JETSTREAM_SUM_RESERVED_MEMORY,
+    JETSTREAM_SUM_REQUESTS,
+    JETSTREAM_SUM_ERRORS, /* in the row of a health check: the HTTP status */
+    JETSTREAM_SUM_COUNT,
+};
+
+/* A row describes a stream. Without a name it has an account's request counts, or a failed health
+ * check. Without an account it has the lines of the named metric. */
+struct jetstream_survey_row {
+    struct slice account;
+    struct slice name;
+    struct slice text;
+    uint64_t sums[JETSTREAM_SUM_COUNT];
+};
+
+/* It has no rows unless JetStream is clustered. */
+struct jetstream_survey {
+    struct jetstream_survey_row *rows;
+    size_t count;
+};
+
+/* Lets the homes answer surveys. Call it after jetstream_meta_open(). */
+void jetstream_survey_open(struct jetstream *js);
+/* Collects the rows, and passes the output of jetstream_report_write() to done. */
+void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_options *options,
+                          jetstream_report_fn done, void *arg);
+/* Appends a row to a home's answer. */
+void jetstream_survey_add(struct text *out, const struct jetstream_survey_row *row);
+
+/* report.c: appends the rows of a home. */
+void jetstream_report_home(const struct jetstream *home,
+                           const struct jetstream_report_options *options, struct text *out);
+/* report.c: appends the text of the report, and returns its status. */
+int jetstream_report_write(struct jetstream *js, const struct jetstream_survey *survey,
+                           const struct jetstream_report_options *options, struct text *out);
+/* Checks the meta leader and this node's replicas, with the results of JETSTREAM_REPORT_HEALTH. */
+int jetstream_survey_health(const struct jetstream *js, const struct jetstream_survey *survey,
+                            const struct jetstream_report_options *options, struct text *out);
