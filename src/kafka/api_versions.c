@@ -5,6 +5,7 @@
 #include "kafka/error.h"
 #include "kafka/handlers.h"
 #include "kafka/routing.h"
+#include "kafka/state.h"
 #include "state/telemetry/telemetry.h"
 
 /* Letters, digits, '-' and '.', beginning and ending with a letter or digit, as Kafka demands. */
@@ -108,6 +109,22 @@ static bool api_versions_fill(struct kafka_request *request,
     return true;
 }
 
+/* A follower's fetcher n, "broker-<id>-fetcher-<n>", copies the partitions of its core n. They have
+ * the same core here if both nodes have as many cores. Returns 0 for any other client. */
+static unsigned fetcher_core(const struct kafka_request *request)
+{
+    const struct slice infix = SLICE_LITERAL("-fetcher-"), id = request->frame.header.client_id;
+    size_t digits = id.size;
+    uint64_t number;
+    while (digits > 0 && id.data[digits - 1] != '-')
+        digits--;
+    if (!kafka_core(request->core)->kafka->cluster || digits < infix.size ||
+        !slice_equal(slice_make(id.data + digits - infix.size, infix.size), infix) ||
+        !text_parse_u64(slice_make(id.data + digits, id.size - digits), &number))
+        return 0;
+    return (unsigned)(number % reactor_core_count(core_reactor(request->core)));
+}
+
 void kafka_api_versions_handle(struct kafka_request *request)
 {
     struct kafka_api_versions_response response;
@@ -132,6 +149,7 @@ void kafka_api_versions_handle(struct kafka_request *request)
         struct kafka_software *software = kafka_conn_software(request->conn);
         software_keep(software->name, asked.client_software_name);
         software_keep(software->version, asked.client_software_version);
+        kafka_conn_place(request->conn, fetcher_core(request));
     }
     kafka_request_answer(request, &kafka_api_versions_response_codec, &response);
 }

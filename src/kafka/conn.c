@@ -31,7 +31,8 @@ struct kafka_conn {
     uint64_t id;
     size_t request_count;
     size_t request_bytes;
-    bool blocked; /* input is paused until a request is answered or output has drained */
+    unsigned place; /* the core on which it stays; 0: placement decides */
+    bool blocked;   /* input is paused until a request is answered or output has drained */
     bool closing;
     bool leaving; /* the server stops: no more requests */
     bool muted;   /* input is paused until the timer fires: a quota was exceeded */
@@ -51,6 +52,11 @@ struct kafka_conn {
 const struct kafka_listener *kafka_conn_listener(const struct kafka_conn *conn)
 {
     return conn->listener;
+}
+
+void kafka_conn_place(struct kafka_conn *conn, unsigned core_id)
+{
+    conn->place = core_id;
 }
 
 struct conn *kafka_conn_conn(const struct kafka_conn *conn)
@@ -204,6 +210,8 @@ static void kafka_conn_unblock(struct kafka_conn *conn)
 
 void kafka_conn_advance(struct kafka_conn *conn)
 {
+    if (conn->place && conn->place != core_id(conn_core(conn->conn)))
+        conn_wish(conn->conn, conn->place);
     struct list *node;
     while ((node = list_first(&conn->requests)) != NULL) {
         struct kafka_request *request = LIST_ENTRY(node, struct kafka_request, node);
@@ -501,7 +509,8 @@ static bool kafka_conn_can_move(struct conn *conn)
 {
     const struct kafka_conn *state = conn_state(conn);
     return state && list_empty(&state->requests) && !state->closing &&
-           !kafka_sasl_is_open(state->sasl);
+           !kafka_sasl_is_open(state->sasl) &&
+           (!state->place || state->place != core_id(conn_core(conn)));
 }
 
 /* Nothing is muted: a paused connection does not move. */

@@ -19,6 +19,9 @@ extern const struct conn_ops kafka_conn_ops; /* listener arg: struct kafka_liste
 
 /* Sends what is answered at the head of the line, then lets input go on. */
 void kafka_conn_advance(struct kafka_conn *conn);
+/* Moves the connection to this core between two requests, and keeps it there unless that is core 0.
+ */
+void kafka_conn_place(struct kafka_conn *conn, unsigned core_id);
 /* The listener that it came through: kafka/state.h. */
 const struct kafka_listener *kafka_conn_listener(const struct kafka_conn *conn);
 struct conn *kafka_conn_conn(const struct kafka_conn *conn);

@@ -157,6 +157,9 @@ void conn_resume(struct conn *conn);
 void conn_hold(struct conn *conn);
 void conn_release(struct conn *conn);
 
+/* Moves the connection to core `to` after its next output is flushed, if can_move allows it then.
+ */
+void conn_wish(struct conn *conn, unsigned to);
 /* Prepares the connection for a move to core `to`: pauses its input and keeps placement away until
  * conn_unbind() or the arrival, where input resumes after on_move. */
 void conn_bind(struct conn *conn, unsigned to);

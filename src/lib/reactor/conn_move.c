@@ -32,6 +32,12 @@ bool conn_can_move(const struct conn *conn)
            conn->ops->can_move && conn->ops->can_move((struct conn *)(uintptr_t)conn);
 }
 
+void conn_wish(struct conn *conn, unsigned to)
+{
+    if (!conn->bound)
+        conn->wish = to + 1;
+}
+
 void conn_bind(struct conn *conn, unsigned to)
 {
     CHECK(!conn->bound);
