@@ -8,8 +8,9 @@
 
 #include "broker/broker.h"
 
-/* A partition with a hook is pinned to core 0, where all callbacks run. They must not call the
- * broker for this partition, except to append. */
+/* A partition with a hook stays on one core, where all callbacks and the functions below run: core
+ * 0, or the home of a cluster's replica. They must not call the broker for this partition, except
+ * to append. */
 struct broker_hook {
     const struct broker_hook_ops *ops;
 };
@@ -31,8 +32,8 @@ struct broker_hook_ops {
     void (*closed)(struct broker_hook *hook);
 };
 
-/* Attaches a hook to the partition, after moving it to core 0 if necessary. done runs on core 0.
- * Errors: ERR_EXISTS (it already has one), ERR_BUSY (it cannot move now; retry). */
+/* Attaches a hook to the partition, after moving it to core 0 if necessary. A cluster's partition
+ * does not move. Errors: ERR_EXISTS (it already has one), ERR_BUSY (it cannot move now; retry). */
 struct broker_hook_set {
     struct broker_call call;
     struct broker_hook *hook;
@@ -42,11 +43,11 @@ struct broker_hook_set {
 };
 void broker_hook_set(struct core *core, struct broker_partition *partition,
                      struct broker_hook_set *call);
-/* Detaches the hook; a partition without replication may move between cores again. Core 0 only. */
+/* Detaches the hook; a partition without replication may move between cores again. */
 void broker_hook_unset(struct core *core, struct broker_partition *partition);
-/* Whether a batch would be appended immediately because none is queued. Core 0 only. */
+/* Whether a batch would be appended immediately because none is queued. */
 bool broker_hook_is_ready(const struct broker_partition *partition);
-/* Retries the queued batches later in this turn, because admit may now accept them. Core 0 only. */
+/* Retries the queued batches later in this turn, because admit may now accept them. */
 void broker_hook_retry(struct core *core);
-/* Returns the offset of the next batch. Core 0 only. */
+/* Returns the offset of the next batch. */
 int64_t broker_hook_end(const struct broker_partition *partition);

@@ -1,8 +1,9 @@
 // The replication interface of a partition that this node leads; private to this room.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A partition has one slot for replication and one for a hook (hook.h), and may use both. Either
-// pins it to core 0, where all callbacks run. For each event, replication is called first:
+// A partition has one slot for replication and one for a hook (hook.h), and may use both. It
+// stays on its replica's home core, where all callbacks run. For each event, replication is called
+// first:
 //
 //   append           replication admit, hook admit, the log accepts the batch, hook appended
 //   local commit     replication hold (acks_all only), replication durable, hook visible

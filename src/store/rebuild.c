@@ -17,6 +17,7 @@
 #include "store/catalogue.h"
 #include "store/compact.h"
 #include "store/read_file.h"
+#include "store/replica.h"
 
 #define WINDOW_SIZE (1u << 20)
 
@@ -328,7 +329,8 @@ static int log_compare(const void *a, const void *b)
                                                       : left->key.partition > right->key.partition;
 }
 
-/* Topic records come before checkpoints, as in normal operation. */
+/* Topic records come before checkpoints, as in normal operation. A side log belongs to no topic, so
+ * its folder stays unknown to the catalogue and is kept. */
 static enum err changes_build(struct rebuild *rebuild, size_t *out_topic_count)
 {
     size_t position = 0, count = 0;
@@ -337,7 +339,8 @@ static enum err changes_build(struct rebuild *rebuild, size_t *out_topic_count)
     if (!rebuild->sorted)
         return ERR_NO_MEMORY;
     while ((log = map_next(&rebuild->logs, &position)))
-        rebuild->sorted[count++] = log;
+        if (log->key.partition != STORE_REPLICA_SIDE_PARTITION)
+            rebuild->sorted[count++] = log;
     qsort(rebuild->sorted, count, sizeof(struct store_log *), log_compare);
     enum err err = fact_add(rebuild, NULL, 0);
     for (size_t i = 0; i < count && err == ERR_OK; i++) {

@@ -4,6 +4,9 @@
 
 #include "store/store.h"
 
+/* The partition number in the key of a stream's side log, which is no partition of its topic. */
+#define STORE_REPLICA_SIDE_PARTITION (UINT32_C(1) << 30)
+
 /* Sets the high watermark. Records at or above it may still be truncated, so compaction and
  * retention neither remove them nor remove older records because of them. The value is not stored.
  * Without this call, a log has no such bound. */

@@ -16,6 +16,11 @@ target_compile_options(sim_side_log_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_D
 target_link_libraries(sim_side_log_test PRIVATE leat_server cmocka)
 add_test(NAME sim_side_log_test COMMAND sim_side_log_test)
 set_tests_properties(sim_side_log_test PROPERTIES TIMEOUT 300 LABELS unit)
+if(NOT LEAT_SANITIZE STREQUAL "thread")
+  add_test(NAME sim_side_log_test_encrypted COMMAND sim_side_log_test)
+  set_tests_properties(sim_side_log_test_encrypted PROPERTIES
+    TIMEOUT 300 LABELS "unit;encrypted" ENVIRONMENT LEAT_TEST_ENCRYPTED=1)
+endif()
 
 add_executable(sim_jetstream_model_test jetstream_model_test.c)
 target_compile_options(sim_jetstream_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")

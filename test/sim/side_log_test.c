@@ -335,6 +335,23 @@ static void a_side_log_goes_with_its_replica(void **state)
     trial_free(s);
 }
 
+/* The model's nodes start with one or two cores. */
+static void partitions_take_the_cores_in_turn(void **state)
+{
+    struct stream_trial *s = trial_new(1, ALL, 0);
+    struct node *node = &s->trial.nodes[1];
+    while (reactor_core_count(node->host.reactor) < 2) {
+        node_down(s, node->id);
+        node_try(&s->trial, node);
+    }
+    heal(s);
+    const struct cluster_replicas *second = cluster_homes_at(node->homes, 1)->replicas;
+    assert_ptr_equal(replica_of(node, 0)->set, second);
+    assert_ptr_equal(replica_of(node, SIDE)->set, second);
+    assert_ptr_not_equal(replica_of(node, 1)->set, second);
+    trial_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -345,6 +362,7 @@ int main(void)
         cmocka_unit_test(an_emptied_leader_destroys_nothing),
         cmocka_unit_test(a_wrong_replica_is_copied_again),
         cmocka_unit_test(a_side_log_goes_with_its_replica),
+        cmocka_unit_test(partitions_take_the_cores_in_turn),
         cmocka_unit_test(every_leader_has_all_commits_of_both_logs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

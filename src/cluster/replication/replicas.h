@@ -8,7 +8,7 @@
 #include "cluster/replication/marks.h"
 #include "cluster/replication/repairs.h"
 #include "lib/base/map.h"
-#include "store/store.h"
+#include "store/replica.h"
 
 struct cluster_replicas; /* one for each core; see homes.h */
 struct cluster_home;
@@ -19,7 +19,7 @@ struct cluster_throttle;
 
 /* A stream's side log is a replica of its own, under the key of this partition. The metadata of
  * partition 0 applies to it. */
-#define CLUSTER_SIDE_PARTITION (UINT32_C(1) << 30)
+#define CLUSTER_SIDE_PARTITION STORE_REPLICA_SIDE_PARTITION
 
 /* A truncation or restart of a follower's log. */
 struct cluster_truncation {
