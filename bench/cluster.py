@@ -45,18 +45,18 @@ class Cluster:
     """A controller and three brokers of one kind. Every process may use every CPU, with an equal
     share."""
 
-    def __init__(self, bench, side):
+    def __init__(self, bench, side, nodes=NODES, settings=""):
         self.bench, self.side = bench, side
         self.folder = bench.fresh_data()
         self.folder.mkdir()
         self.jars = f"{kafka.jars_path(bench.arguments.build)}/*"
         self.ports, last = {}, bench.link_port
-        for name in ("controller", *NODES):
+        for name in ("controller", *nodes):
             last = self.ports[name] = bench.free_port(last)
         self.servers = {}
         self.start("controller", CONTROLLER)
-        for node in NODES:
-            self.start(node, BROKER)
+        for node in nodes:
+            self.start(node, BROKER + settings)
         self.admin = self.client("admin").AdminClient(self.contacts())
 
     @staticmethod
@@ -88,12 +88,11 @@ class Cluster:
             "--cores", str(len(self.bench.all_cpus)), "--kafka-config", file]
         self.servers[name] = self.bench.launch([str(part) for part in command], pinned=False)
 
-    def make_topic(self, name, leader, **config):
-        """Creates a one-partition topic with a replica on each broker, and waits until all are in
-        sync."""
-        at = NODES.index(leader)
+    def make_topic(self, name, leader, nodes=NODES, **config):
+        """Creates a one-partition topic with three replicas, and waits until all are in sync."""
+        at = nodes.index(leader)
         topic = self.client("admin").NewTopic(
-            name, 1, replica_assignment=[[*NODES[at:], *NODES[:at]]], config=config)
+            name, 1, replica_assignment=[[*nodes[at:], *nodes[:at]]], config=config)
         until_s = time.monotonic() + 120
         while time.monotonic() < until_s:
             try:
@@ -288,6 +287,58 @@ class CatchUp:
         return time.monotonic()
 
 
+class Repair:
+    """The latency of a producer while the replica of a dead fourth broker is rebuilt at the default
+    rate, and just before. The producer's leader sends the replica, and one of its followers
+    receives it."""
+
+    metrics = (("p50_us", "p50 us", 0), ("p99_us", "p99 us", 0), ("mb_s", "MB/s rebuilt", 0))
+    SETTINGS = ("leat.repair=off\nleat.repair.dead.ms=1\nleat.repair.interval.ms=200\n"
+                "leat.repair.disk.max.percent=100\n")
+    RATE_MIB_S = 50
+
+    @staticmethod
+    def load(bench, cluster):
+        def copied():
+            return sum(path.stat().st_blocks * 512 for path in (cluster.folder / "3").rglob("*.log"))
+        before, begun_s = copied(), time.monotonic()
+        found = bench.outcome(bench.generator(
+            None, port=cluster.ports[1], topic="t", setup="none", pinned=False, record_bytes=100,
+            batch_records=1, in_flight=1, seconds=bench.arguments.seconds), cluster.servers[1])[0]
+        return {"p50_us": found["p50_us"], "p99_us": found["p99_us"],
+                "mb_s": (copied() - before - found["bytes"]) / 1e6 / (time.monotonic() - begun_s)}
+
+    @staticmethod
+    def wait(bench, check, what):
+        until_s = time.monotonic() + GONE_S
+        while not check():
+            if time.monotonic() > until_s:
+                raise bench.failed(what)
+            time.sleep(0.05)
+
+    def measure(self, bench):
+        cluster = Cluster(bench, "leatd", (*NODES, 4), self.SETTINGS)
+        cluster.make_topic("t", 1, **{"min.insync.replicas": "2"})
+        cluster.make_topic("large", 1, (1, 2, 4))
+        bench.outcome(bench.generator(
+            None, port=cluster.ports[1], topic="large", setup="none", pinned=False, seconds=0,
+            record_bytes=1 << 10, batch_bytes=1 << 19, in_flight=5,
+            count=int(2 * self.RATE_MIB_S * (bench.arguments.seconds + 5))), cluster.servers[1])
+        cluster.servers[4].stop()
+        CatchUp.forget(cluster.folder)
+        out = {"before": {**self.load(bench, cluster), "mb_s": 0}}
+        admin = cluster.client("admin")
+        for result in cluster.admin.alter_configs(
+                [admin.ConfigResource("broker", "", {"leat.repair": "repair"})]).values():
+            result.result()
+        self.wait(bench, lambda: 3 in cluster.partition("large").replicas, "no repair begins")
+        out = {"leatd": self.load(bench, cluster), **out}
+        if 4 not in cluster.partition("large").replicas:
+            raise bench.failed("the repair has ended before the measurement")
+        cluster.stop()
+        return out
+
+
 def rows(load):
     """Returns the benchmark rows. `load` lists the runner's metrics."""
     metrics = [each for each in load if each[0] in ("records_s", "cpu_s_m", "p50_us", "p99_us")]
@@ -301,4 +352,6 @@ def rows(load):
                         End()),
         "cluster-catch-up": ("a newly started broker with an empty disk copies 2 GiB from the "
                              "leader's disk; dd: copies a file", CatchUp()),
+        "cluster-repair": ("one record at a time while a replica is rebuilt; before: the same "
+                           "without the repair", Repair()),
     }

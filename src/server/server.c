@@ -40,7 +40,7 @@
 #define SERVER_BUFFERS_SHARE       16
 #define SERVER_SPARE_SHARE         8 /* never for topics, groups and the like */
 #define SERVER_CALM_NS             60000000000ull
-#define SERVER_JOURNAL_PIECES      16
+#define SERVER_JOURNAL_SIZE_MAX    ((size_t)128 << 20)
 #define SERVER_JOURNAL_PIECE_BYTES ((size_t)8 << 20)
 #define SERVER_FREE_SPACE_MIN      ((uint64_t)64 << 20)
 
@@ -119,7 +119,8 @@ static enum err open_store(struct server *server, struct diag *diag)
         .os = options->os,
         .logger = options->logger,
         .data_dir = options->data_dir,
-        .journal_size_max_bytes = SERVER_JOURNAL_PIECES * piece_bytes,
+        .journal_size_max_bytes =
+            SERVER_JOURNAL_SIZE_MAX / SERVER_JOURNAL_PIECE_BYTES * piece_bytes,
         .journal_piece_bytes = piece_bytes,
         .cache_size_max_bytes = options->settings->memory_bytes / SERVER_CACHE_SHARE,
         .free_space_min_bytes = SERVER_FREE_SPACE_MIN,

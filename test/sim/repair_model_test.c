@@ -1,13 +1,14 @@
 // Five nodes repair and balance their cluster while machines and links fail.
 // SPDX-License-Identifier: Apache-2.0
 //
-// In each history one node is destroyed and another joins late. Nodes flap, and faults are aimed at
-// the meta leader and the target of a move in progress, so that a deposed meta leader and its
-// successor act at the same time. LEAT_SEED, LEAT_SEEDS and LEAT_TEST_LOG are those of
-// cluster_model_test.c.
+// In each history one node is destroyed or evacuated, and another joins late. Nodes flap, and
+// faults are aimed at the meta leader and the target of a move in progress, so that a deposed meta
+// leader and its successor act at the same time. LEAT_SEED, LEAT_SEEDS and LEAT_TEST_LOG are those
+// of cluster_model_test.c.
 #define BROKERS 5
 
 #include "broker/query_names.h"
+#include "broker/registry/node.h"
 #include "service/repair/state.h"
 #include "sim/cluster_model_faults.h"
 
@@ -28,6 +29,8 @@ struct history {
     struct model_partition known[PARTITIONS_MAX]; /* before the controller's last change */
     unsigned committed[PARTITIONS_MAX];           /* the targets that the registry has named */
     int32_t destroyed;
+    int32_t evacuated;
+    struct broker_registry_call leaving;
     uint64_t changed_ns; /* when a partition last changed */
     uint64_t calm_ns;    /* no fault is aimed before this time */
     bool has_rivals;
@@ -204,6 +207,24 @@ static void destroy_try(struct history *h)
     h->destroyed = node->id;
 }
 
+static void leaving_stored(struct broker_registry_call *call)
+{
+}
+
+static void evacuate(struct history *h)
+{
+    char key[BROKER_REGISTRY_NODE_KEY_SIZE];
+    h->evacuated = 1 + (int32_t)dice(&h->trial.world, NEW_NODE - 1);
+    const struct broker_registry_change change = {
+        broker_registry_node_key(BROKER_REGISTRY_LEAVING, h->evacuated, key),
+        broker_registry_node_wanted_value(BROKER_REGISTRY_EVACUATING)};
+    h->leaving = (struct broker_registry_call){.done = leaving_stored, .err = ERR_AGAIN};
+    broker_registry_write(h->repairs[1]->registry, 0, &change, 1, &h->leaving);
+    while (h->leaving.err == ERR_AGAIN)
+        run(&h->trial, h->trial.world.now_ns + MS);
+    ENSURE(&h->trial.world, h->leaving.err == ERR_OK);
+}
+
 static void trouble(struct history *h, struct totals *totals)
 {
     struct trial *t = &h->trial;
@@ -211,7 +232,7 @@ static void trouble(struct history *h, struct totals *totals)
     while (t->world.now_ns < TROUBLE_MS * MS) {
         history_run(h, later_ns(t, 3000), totals);
         faults_end(t, false);
-        if (!h->destroyed && t->world.now_ns >= destroy_ns)
+        if (!h->destroyed && !h->evacuated && t->world.now_ns >= destroy_ns)
             destroy_try(h);
         if (dice(&t->world, 15) == 0)
             interrupt(t, &t->nodes[1 + dice(&t->world, BROKERS)]);
@@ -238,7 +259,9 @@ static bool has_converged(const struct history *h)
             counts[id] += (p->members >> id) & 1;
     }
     for (int32_t id = 1; id <= BROKERS; id++) {
-        if (id == h->destroyed)
+        if (id == h->evacuated && counts[id] > 0)
+            return false;
+        if (id == h->destroyed || id == h->evacuated)
             continue;
         if (!h->repairs[id] || !list_empty(&h->repairs[id]->moves) ||
             broker_registry_after(h->repairs[id]->registry, SLICE_LITERAL(REPAIR_ENTRY_MOVE),
@@ -376,6 +399,8 @@ static void seed_run(uint64_t seed, struct totals *totals)
     h->calm_ns = t->world.now_ns + BEGIN_MS * MS;
     history_run(h, h->calm_ns, totals);
     idle_topics_create(&t->controller);
+    if (seed % 3 == 0)
+        evacuate(h);
     trouble(h, totals);
     converge(h, totals);
     for (int32_t at = 0; at < t->controller.partition_count; at++)

@@ -10,6 +10,7 @@
 #include "state/audit/audit.h"
 
 #define RETRY_MS     500
+#define REFUSED_MS   5000  /* until a cancellation that was refused is repeated */
 #define SHOWN_MS     5000  /* within this time current metadata shows an accepted request */
 #define STALL_MS_MIN 60000 /* a move without progress lasts at least this long */
 /* A partition that the rate copies within this part of a second is not throttled. */
@@ -141,7 +142,8 @@ static void request_done(struct cluster_admin *admin)
     bool is_started = move->entry.state == REPAIR_STARTED;
     bool is_unknown = err == ERR_TIMEOUT || err == ERR_CANCELLED || err == ERR_NO_MEMORY;
     if (is_unknown || admin->kind == CLUSTER_ADMIN_CANCEL)
-        move->wait_ns = now_of(move) + RETRY_MS * REPAIR_NS_PER_MS;
+        move->wait_ns =
+            now_of(move) + (err && !is_unknown ? REFUSED_MS : RETRY_MS) * REPAIR_NS_PER_MS;
     else if (!is_started)
         move->is_clean = true;
     else if (err)
