@@ -64,7 +64,8 @@ static void sample_run(struct core *core, struct core_timer *timer)
     broker_space(core, &total_bytes, &free_bytes);
     if (total_bytes == 0 || total_bytes == OS_SPACE_UNKNOWN)
         return;
-    int64_t time_ms = forecast->full_in_ms = broker_forecast_add(&forecast->samples, free_bytes);
+    int64_t time_ms = broker_forecast_add(&forecast->samples, free_bytes);
+    forecast->full_in_ms = time_ms;
     if (time_ms <= 0 || time_ms > WARN_MS ||
         (now_ns < forecast->quiet_ns && time_ms > forecast->warned_ms / 2))
         return;

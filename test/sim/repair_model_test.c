@@ -211,17 +211,18 @@ static void leaving_stored(struct broker_registry_call *call)
 {
 }
 
-static void evacuate(struct history *h)
+static void evacuate(struct history *h, struct totals *totals)
 {
+    const struct repair *leader = h->repairs[broker_registry_leader(h->repairs[1]->registry)];
     char key[BROKER_REGISTRY_NODE_KEY_SIZE];
     h->evacuated = 1 + (int32_t)dice(&h->trial.world, NEW_NODE - 1);
     const struct broker_registry_change change = {
         broker_registry_node_key(BROKER_REGISTRY_LEAVING, h->evacuated, key),
         broker_registry_node_wanted_value(BROKER_REGISTRY_EVACUATING)};
     h->leaving = (struct broker_registry_call){.done = leaving_stored, .err = ERR_AGAIN};
-    broker_registry_write(h->repairs[1]->registry, 0, &change, 1, &h->leaving);
+    broker_registry_write(leader->registry, leader->term, &change, 1, &h->leaving);
     while (h->leaving.err == ERR_AGAIN)
-        run(&h->trial, h->trial.world.now_ns + MS);
+        history_run(h, h->trial.world.now_ns + MS, totals);
     ENSURE(&h->trial.world, h->leaving.err == ERR_OK);
 }
 
@@ -229,6 +230,7 @@ static void trouble(struct history *h, struct totals *totals)
 {
     struct trial *t = &h->trial;
     uint64_t destroy_ns = later_ns(t, TROUBLE_MS / 3);
+    h->calm_ns = 0;
     while (t->world.now_ns < TROUBLE_MS * MS) {
         history_run(h, later_ns(t, 3000), totals);
         faults_end(t, false);
@@ -396,11 +398,11 @@ static void seed_run(uint64_t seed, struct totals *totals)
 {
     struct history *h = history_new(seed);
     struct trial *t = &h->trial;
-    h->calm_ns = t->world.now_ns + BEGIN_MS * MS;
-    history_run(h, h->calm_ns, totals);
+    h->calm_ns = NEVER;
+    history_run(h, t->world.now_ns + BEGIN_MS * MS, totals);
     idle_topics_create(&t->controller);
     if (seed % 3 == 0)
-        evacuate(h);
+        evacuate(h, totals);
     trouble(h, totals);
     converge(h, totals);
     for (int32_t at = 0; at < t->controller.partition_count; at++)
