@@ -300,7 +300,7 @@ class Repair:
     @staticmethod
     def load(bench, cluster):
         def copied():
-            return sum(path.stat().st_blocks * 512 for path in (cluster.folder / "3").rglob("*.log"))
+            return sum(path.stat().st_size for path in cluster.folder.glob("3/logs/*/*.log"))
         before, begun_s = copied(), time.monotonic()
         found = bench.outcome(bench.generator(
             None, port=cluster.ports[1], topic="t", setup="none", pinned=False, record_bytes=100,

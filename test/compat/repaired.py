@@ -77,7 +77,7 @@ class RepairedTest(unittest.TestCase):
             found, ids = status(), {each.id for each in self.cluster.running()}
             return ("nodes" in found and not found["planned"] and not found["hold"]
                     and all(each["state"] != "started" for each in found["actions"])
-                    and all(set(each.replicas) == set(each.isr) and 3 <= len(each.isr)
+                    and all(set(each.replicas) == set(each.isr) and len(each.isr) >= 3
                             for each in self.cluster.partitions().values())
                     and set(self.counts()) == ids)
         trio.until(is_at_rest, status, 3 * trio.WAIT_S)
