@@ -293,7 +293,7 @@ class Repair:
     receives it."""
 
     metrics = (("p50_us", "p50 us", 0), ("p99_us", "p99 us", 0), ("mb_s", "MB/s rebuilt", 0))
-    SETTINGS = ("leat.repair=off\nleat.repair.dead.ms=1\nleat.repair.interval.ms=200\n"
+    SETTINGS = ("leat.repair=repair\nleat.repair.dead.ms={}\nleat.repair.interval.ms=200\n"
                 "leat.repair.disk.max.percent=100\n")
     RATE_MIB_S = 50
 
@@ -310,27 +310,26 @@ class Repair:
 
     @staticmethod
     def wait(bench, check, what):
-        until_s = time.monotonic() + GONE_S
+        until_s = time.monotonic() + GONE_S + bench.arguments.seconds
         while not check():
             if time.monotonic() > until_s:
                 raise bench.failed(what)
             time.sleep(0.05)
 
     def measure(self, bench):
-        cluster = Cluster(bench, "leatd", (*NODES, 4), self.SETTINGS)
+        cluster = Cluster(bench, "leatd", (*NODES, 4),
+                          self.SETTINGS.format((bench.arguments.seconds + 3) * 1000))
         cluster.make_topic("t", 1, **{"min.insync.replicas": "2"})
         cluster.make_topic("large", 1, (1, 2, 4))
         bench.outcome(bench.generator(
             None, port=cluster.ports[1], topic="large", setup="none", pinned=False, seconds=0,
             record_bytes=1 << 10, batch_bytes=1 << 19, in_flight=5,
             count=int(2 * self.RATE_MIB_S * (bench.arguments.seconds + 5))), cluster.servers[1])
-        cluster.servers[4].stop()
         CatchUp.forget(cluster.folder)
+        cluster.servers[4].stop()
         out = {"before": {**self.load(bench, cluster), "mb_s": 0}}
-        admin = cluster.client("admin")
-        for result in cluster.admin.alter_configs(
-                [admin.ConfigResource("broker", "", {"leat.repair": "repair"})]).values():
-            result.result()
+        if 3 in cluster.partition("large").replicas:
+            raise bench.failed("the repair has begun too early")
         self.wait(bench, lambda: 3 in cluster.partition("large").replicas, "no repair begins")
         out = {"leatd": self.load(bench, cluster), **out}
         if 4 not in cluster.partition("large").replicas:

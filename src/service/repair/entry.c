@@ -39,7 +39,6 @@ void repair_entry_write(const struct repair_entry *entry, struct json_writer *w)
         json_int(w, NULL, entry->replicas[i]);
     json_end(w);
     json_int(w, "size", entry->size);
-    json_int(w, "rate", entry->rate);
     json_flag(w, "throttled", entry->is_throttled);
     json_string_nonempty(w, "user", entry->user);
     json_text(w, "state", repair_entry_state_name(entry->state));
@@ -90,7 +89,6 @@ bool repair_entry_parse(struct slice value, struct arena *arena, struct repair_e
         out->state++;
     out->topic = json_get_string(root, "topic");
     out->size = json_get_int(root, "size");
-    out->rate = json_get_int(root, "rate");
     out->is_throttled = json_is(json_get(root, "throttled"), JSON_TRUE);
     out->user = json_get_string(root, "user");
     out->why = json_get_string(root, "why");

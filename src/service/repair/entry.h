@@ -30,7 +30,6 @@ struct repair_entry {
     int32_t *replicas; /* before the action */
     size_t replica_count;
     int64_t size;
-    int64_t rate;
     bool is_throttled;
     struct slice user; /* the user who requested the action; may be null */
     enum repair_state state;

@@ -11,6 +11,7 @@
 
 #define RETRY_MS     500
 #define REFUSED_MS   5000  /* until a cancellation that was refused is repeated */
+#define GROWTH_MS 5000 /* over which the growth of a moving partition is measured */
 #define SHOWN_MS     5000  /* within this time current metadata shows an accepted request */
 #define STALL_MS_MIN 60000 /* a move without progress lasts at least this long */
 /* A partition that the rate copies within this part of a second is not throttled. */
@@ -306,6 +307,12 @@ void repair_move_measure(struct repair_move *move, const struct repair_round *ro
     if (replica->size != move->copied)
         move->progress_ns = now_of(move);
     move->copied = replica->size;
+    if (p->size == 0 || !has_passed(move, move->measured_ns, GROWTH_MS))
+        return;
+    if (move->measured_ns && p->size >= move->size)
+        move->growth = (int64_t)((double)(p->size - move->size) * 1e9 / (double)(now_of(move) - move->measured_ns));
+    move->size = p->size;
+    move->measured_ns = now_of(move);
 }
 
 /* --- new moves -------------------------------------------------------------------------------- */
@@ -349,8 +356,7 @@ void repair_move_start(const struct repair_round *round, const struct repair_act
         .from = nodes[action->from].id,
         .to = action->to == REPAIR_NONE ? REPAIR_NONE : nodes[action->to].id,
         .replicas = arena_alloc_array(&move->arena, p->replica_count, sizeof(*entry->replicas)),
-        .size = p->size,
-        .rate = p->rate};
+        .size = p->size};
     if (action->reason > REPAIR_EVACUATE)
         entry->user = arena_copy(&move->arena, round->user);
     entry->is_throttled = is_copy(entry) && p->size > round->plan.settings.rate / SMALL_SHARE;

@@ -44,9 +44,9 @@ static int64_t rate_wanted(const struct repair *repair)
 {
     int64_t rate = 0;
     list_for_each (node, &repair->moves) {
-        const struct repair_entry *entry = &LIST_ENTRY(node, struct repair_move, node)->entry;
-        if (entry->is_throttled)
-            rate = MAX(rate, repair->settings.rate) + MIN(MAX(entry->rate, 0), INT32_MAX);
+        const struct repair_move *move = LIST_ENTRY(node, struct repair_move, node);
+        if (move->entry.is_throttled)
+            rate = MAX(rate, repair->settings.rate) + move->growth;
     }
     return rate;
 }
