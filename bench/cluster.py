@@ -323,8 +323,8 @@ class Repair:
         cluster.make_topic("large", 1, (1, 2, 4))
         bench.outcome(bench.generator(
             None, port=cluster.ports[1], topic="large", setup="none", pinned=False, seconds=0,
-            record_bytes=1 << 10, batch_bytes=1 << 19, in_flight=5,
-            count=int(2 * self.RATE_MIB_S * (bench.arguments.seconds + 5))), cluster.servers[1])
+            record_bytes=1 << 10, batch_bytes=1 << 16, in_flight=32,
+            count=int(16 * self.RATE_MIB_S * (bench.arguments.seconds + 5))), cluster.servers[1])
         CatchUp.forget(cluster.folder)
         cluster.servers[4].stop()
         out = {"before": {**self.load(bench, cluster), "mb_s": 0}}

@@ -24,7 +24,6 @@
 #define FETCH_WAIT_MS      500
 #define FETCH_SIZE_MAX     (10 << 20)
 #define PARTITION_SIZE_MAX (4 << 20)  /* a lagging replica syncs once per this many bytes */
-#define THROTTLED_SIZE_MAX (17 << 16) /* holds a batch of the default max.message.bytes */
 #define FULL_SIZE_MAX      (64 << 10) /* of a stream while the disk is full */
 #define AHEAD_SIZE_MAX     (8 << 20)  /* fetching pauses above this many unsynced bytes */
 #define REQUEST_TIMEOUT_MS 30000
@@ -201,7 +200,10 @@ static void part_aim(const struct cluster_fetch_session *session, struct fetch_p
     bool is_inside = part->inside.epoch == replica->leader_epoch && part->inside.base == part->end;
     sent->fetch_offset = is_inside ? part->inside.start : part->end;
     sent->last_fetched_epoch = store_log_epoch_last(replica->log);
-    sent->partition_max_bytes = is_throttled(replica) ? THROTTLED_SIZE_MAX : PARTITION_SIZE_MAX;
+    sent->partition_max_bytes = PARTITION_SIZE_MAX;
+    if (is_throttled(replica))
+        sent->partition_max_bytes = cluster_throttle_portion(
+            replica->follower_throttle, core_now_ns(session->all->options.home->core));
     if (session->lacks_space)
         sent->partition_max_bytes = FULL_SIZE_MAX;
 }

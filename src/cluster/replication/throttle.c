@@ -5,8 +5,10 @@
 #include "cluster/replication/homes.h"
 #include "lib/base/text.h"
 
-#define NS_PER_S 1e9
-#define OWED_MAX 1e18 /* nanoseconds; keeps the sums within 64 bits */
+#define NS_PER_S    1e9
+#define PORTION_MIN (128 << 10)
+#define PORTION_MAX (2 << 20)
+#define OWED_MAX    1e18 /* nanoseconds; keeps the sums within 64 bits */
 /* A follower fetches again at the moment at which it may. A leader can only withhold records until
  * the follower's next Fetch, so it must be able to make up for that interval. */
 #define FOLLOWER_CREDIT_NS UINT64_C(100000000)
@@ -15,6 +17,14 @@
 uint64_t cluster_throttle_free_ns(const struct cluster_throttle *throttle)
 {
     return throttle->rate ? throttle->paid_ns : 0;
+}
+
+int32_t cluster_throttle_portion(const struct cluster_throttle *throttle, uint64_t now_ns)
+{
+    uint64_t rate = throttle->rate, paid_ns = throttle->paid_ns;
+    uint64_t saved_ns = MIN(now_ns - MIN(now_ns, paid_ns), throttle->credit_ns);
+    double saved = rate ? (double)saved_ns * (double)rate / NS_PER_S : PORTION_MAX;
+    return (int32_t)MIN(MAX(saved, PORTION_MIN), PORTION_MAX);
 }
 
 void cluster_throttle_charge(struct cluster_throttle *throttle, uint64_t now_ns, size_t size)

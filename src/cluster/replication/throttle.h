@@ -27,6 +27,9 @@ struct cluster_throttle {
 
 /* Returns the time before which nothing may be copied. */
 uint64_t cluster_throttle_free_ns(const struct cluster_throttle *throttle);
+/* Returns how many bytes of a partition to fetch at once. Other partitions wait for the same
+ * response, so the portion is small unless the fetches fall behind the rate. */
+int32_t cluster_throttle_portion(const struct cluster_throttle *throttle, uint64_t now_ns);
 void cluster_throttle_charge(struct cluster_throttle *throttle, uint64_t now_ns, size_t size);
 /* Changes the rate, and converts the time that is still owed. */
 void cluster_throttle_rate_set(struct cluster_throttle *throttle, uint64_t now_ns, uint64_t rate);

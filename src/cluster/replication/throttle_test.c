@@ -31,6 +31,14 @@ static void test_a_new_rate_applies_to_what_is_owed(void **state)
     assert_int_equal(cluster_throttle_free_ns(&throttle), 0);
 }
 
+static void test_portions_grow_only_while_the_fetches_fall_behind(void **state)
+{
+    struct cluster_throttle throttle = {.rate = 50000000, .paid_ns = SECOND, .credit_ns = SECOND};
+    assert_int_equal(cluster_throttle_portion(&throttle, SECOND), 128 << 10);
+    assert_int_equal(cluster_throttle_portion(&throttle, SECOND + SECOND / 50), 1000000);
+    assert_int_equal(cluster_throttle_portion(&throttle, 9 * SECOND), 2 << 20);
+}
+
 static void test_a_list_skips_malformed_items(void **state)
 {
     struct slice rest = SLICE_LITERAL("0:1, 12:3 ,,x,4:,-1:2,2147483648:1,5:6");
@@ -49,6 +57,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_rate_holds_after_the_credit_is_used),
         cmocka_unit_test(test_a_new_rate_applies_to_what_is_owed),
+        cmocka_unit_test(test_portions_grow_only_while_the_fetches_fall_behind),
         cmocka_unit_test(test_a_list_skips_malformed_items),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

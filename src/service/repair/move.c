@@ -11,7 +11,7 @@
 
 #define RETRY_MS     500
 #define REFUSED_MS   5000  /* until a cancellation that was refused is repeated */
-#define GROWTH_MS 5000 /* over which the growth of a moving partition is measured */
+#define GROWTH_MS    5000  /* over which the growth of a moving partition is measured */
 #define SHOWN_MS     5000  /* within this time current metadata shows an accepted request */
 #define STALL_MS_MIN 60000 /* a move without progress lasts at least this long */
 /* A partition that the rate copies within this part of a second is not throttled. */
@@ -310,7 +310,8 @@ void repair_move_measure(struct repair_move *move, const struct repair_round *ro
     if (p->size == 0 || !has_passed(move, move->measured_ns, GROWTH_MS))
         return;
     if (move->measured_ns && p->size >= move->size)
-        move->growth = (int64_t)((double)(p->size - move->size) * 1e9 / (double)(now_of(move) - move->measured_ns));
+        move->growth = (int64_t)((double)(p->size - move->size) * 1e9 /
+                                 (double)(now_of(move) - move->measured_ns));
     move->size = p->size;
     move->measured_ns = now_of(move);
 }
