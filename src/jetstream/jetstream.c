@@ -7,6 +7,7 @@
 #include "broker/registry/registry.h"
 #include "jetstream/address/address.h"
 #include "jetstream/api.h"
+#include "jetstream/feed/feed.h"
 #include "jetstream/meta/home.h"
 #include "jetstream/meta/meta.h"
 #include "jetstream/node/ask.h"
@@ -219,6 +220,7 @@ static struct jetstream *state_new(const struct jetstream_options *options, stru
     list_init(&js->snapshots);
     list_init(&js->windows);
     list_init(&js->orphans);
+    list_init(&js->externals);
     list_init(&js->unread);
     text_init(&js->scratch);
     map_init(&js->zones, core_random(core));
@@ -263,6 +265,8 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     enum err err = is_clustered ? open_homes(js) : ERR_OK;
     if (!err && is_clustered)
         err = jetstream_meta_open(js);
+    if (!err && is_clustered)
+        err = jetstream_feed_open(js);
     if (!err)
         err = jetstream_account_open(js);
     if (!err && is_clustered) {
@@ -335,6 +339,8 @@ void jetstream_close(struct jetstream *js)
     struct list *node;
     bool has_homes = js->node && !js->is_home;
     jetstream_address_close(js);
+    if (has_homes)
+        jetstream_feed_close(js);
     jetstream_meta_close(js->meta);
     for (unsigned i = 0; has_homes && i < jetstream_node_home_count(js); i++)
         jetstream_close(jetstream_node_home_at(js, i));

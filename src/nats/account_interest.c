@@ -96,6 +96,35 @@ bool nats_account_interest_exists(struct nats_core *home, uint32_t account, stru
            (account != 0 && nats_account_import_is_tracked_elsewhere(home, subject));
 }
 
+/* Whether the route carries the subject `from` to the subject `to`. */
+static bool carries(struct nats_core *home, const struct nats_import_route *route,
+                    struct slice from, struct slice to)
+{
+    struct text renamed;
+    if (!subject_matches(from, route->from_filter))
+        return false;
+    text_init(&renamed);
+    nats_account_interest_map(home, route, from, &renamed);
+    bool is_same = !renamed.failed && slice_equal(text_slice(&renamed), to);
+    text_deinit(&renamed);
+    return is_same;
+}
+
+uint32_t nats_account_interest_exporter(struct nats_core *home, uint32_t account,
+                                        const struct bus_import *import)
+{
+    const struct nats_import_route *at = account ? nats_account_state_routes(home, account) : NULL;
+    for (; at; at = at->next) {
+        bool is_found = at->is_service && carries(home, at, import->request, import->exported);
+        for (const struct nats_import_route *back = at->to->import_routes; is_found && back;
+             back = back->next)
+            if (!back->is_service && back->to->shared->number == account &&
+                carries(home, back, import->deliver, import->deliver))
+                return at->to->shared->number;
+    }
+    return 0;
+}
+
 bool nats_account_interest_may_lead(const struct nats_import_route *route, uint32_t account,
                                     struct slice filter)
 {

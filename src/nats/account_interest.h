@@ -22,3 +22,6 @@ bool nats_account_interest_exists(struct nats_core *home, uint32_t account, stru
  * account. False positives are possible. */
 bool nats_account_interest_may_lead(const struct nats_import_route *route, uint32_t account,
                                     struct slice filter);
+/* Implements bus_ops.exporter_of. */
+uint32_t nats_account_interest_exporter(struct nats_core *home, uint32_t account,
+                                        const struct bus_import *import);

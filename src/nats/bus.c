@@ -132,6 +132,11 @@ static int64_t authorized_until(struct bus *on, struct slice account, struct sli
     return nats_creator_authorized_until(bus_of(on)->home, account, run_as);
 }
 
+static uint32_t exporter_of(struct bus *on, uint32_t account, const struct bus_import *import)
+{
+    return nats_account_interest_exporter(bus_of(on)->home, account, import);
+}
+
 static bool has_interest(struct bus *on, uint32_t account, struct slice subject)
 {
     return nats_account_interest_exists(bus_of(on)->home, account, subject);
@@ -219,6 +224,7 @@ static const struct bus_ops ops = {
     .may_publish = may_publish,
     .may_adopt = may_adopt,
     .authorized_until = authorized_until,
+    .exporter_of = exporter_of,
     .has_interest = has_interest,
     .has_literal_interest = has_literal_interest,
     .has_queue_interest = has_queue_interest,

@@ -53,6 +53,7 @@ if(TARGET leat)
             ENV LEAT=$<TARGET_FILE:leat>)
 endif()
 leat_talk(NAME talk_nats_jetstream_mirror SCRIPT jetstream_mirror.py LABEL talk TIMEOUT 240)
+leat_talk(NAME talk_nats_jetstream_external SCRIPT jetstream_external.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_restart SCRIPT jetstream_restart.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_jetstream_schedules SCRIPT jetstream_schedules.py LABEL talk TIMEOUT 240)
 

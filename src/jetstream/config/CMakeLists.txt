@@ -1,1 +1,1 @@
-leat_room(jetstream)
+leat_room(jetstream LIBS crypto)

@@ -5,7 +5,10 @@
 #include <stdlib.h>
 
 #include "jetstream/config/overlap.h"
+#include <openssl/sha.h>
+
 #include "jetstream/config/stream_config_draft.h"
+#include "lib/base/base62.h"
 #include "lib/base/map.h"
 #include "lib/base/subject.h"
 
@@ -16,9 +19,27 @@ static void add_or_all(struct slice subject, struct text *out)
     text_add(out, subject.size > 0 ? subject : SLICE_LITERAL(">"));
 }
 
+#define NAME_HASH_SIZE 8
+
+/* The hash with which nats-server abbreviates a name. Returns false if out of memory. */
+static bool name_hash(struct slice name, char out[NAME_HASH_SIZE])
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH] = {0};
+    bool is_made = SHA256(slice_or_empty(name).data, name.size, digest) != NULL;
+    for (size_t i = 0; i < NAME_HASH_SIZE; i++)
+        out[i] = base62_digit(digest[i]);
+    return is_made;
+}
+
 void jetstream_source_config_key(const struct jetstream_source_config *origin, struct text *out)
 {
     text_add(out, origin->name);
+    if (origin->has_external) {
+        char hash[NAME_HASH_SIZE];
+        out->failed |= !name_hash(origin->external_api, hash);
+        text_add_text(out, ":");
+        text_add(out, slice_make(hash, sizeof(hash)));
+    }
     text_add_text(out, " ");
     if (origin->mapping_count == 0) {
         add_or_all(origin->filter, out);
@@ -125,15 +146,33 @@ static bool check_mappings(const struct jetstream_source_config *origin,
     return true;
 }
 
-/* Rejects the options that this server does not support yet. */
+static bool is_prefix(struct slice subject)
+{
+    return subject_is_valid(subject) && subject_is_literal(subject);
+}
+
+/* Checks the prefixes of `external`, and rejects the options that this server does not support. */
 static bool check_supported(const struct jetstream_source_config *origin, const char *of,
                             struct jetstream_api_error *api_error)
 {
-    const char *what = origin->has_external ? "external" : origin->has_consumer ? "consumer" : NULL;
-    if (what)
+    struct slice api = origin->external_api, deliver = origin->external_deliver;
+    if (deliver.size > 0 && !is_prefix(deliver))
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_EXTERNAL_DELIVERY_SUBJ,
+                                   "%.*s", (int)deliver.size, (const char *)deliver.data);
+    else if (api.size > 0 && !is_prefix(api))
+        jetstream_api_error_format(
+            api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+            "stream external api prefix \"%.*s\" must be a valid subject without wildcards",
+            (int)api.size, (const char *)api.data);
+    else if (slice_equal_text(api, "$JS.API"))
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_EXTERNAL_API_OVERLAP,
+                                   "$JS.API");
+    else if (origin->has_consumer)
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                                   "this server does not support %s of a %s yet", what, of);
-    return !what;
+                                   "this server does not support consumer of a %s yet", of);
+    else
+        return true;
+    return false;
 }
 
 static bool check_mirror(const struct jetstream_stream_config *config,
@@ -165,7 +204,7 @@ static bool check_mirror(const struct jetstream_stream_config *config,
     }
     if (!check_mappings(mirror, &mirror_errors, api_error))
         return false;
-    if (!mirror->has_external && !jetstream_stream_config_is_name(mirror->name))
+    if (!jetstream_stream_config_is_name(mirror->name))
         return refuse(api_error, mirror_errors.name);
     return check_supported(mirror, "mirror", api_error);
 }

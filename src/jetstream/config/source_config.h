@@ -32,7 +32,8 @@ struct jetstream_source_config {
     struct slice consumer_deliver;
 };
 
-/* Appends the key that identifies a source within its stream: "<stream> <filters> <targets>". */
+/* Appends the key that identifies a source within its stream: "<stream> <filters> <targets>".
+ * The name of an external stream is followed by a colon and a hash of its API prefix. */
 void jetstream_source_config_key(const struct jetstream_source_config *origin, struct text *out);
 /* Validates the mirror and sources as nats-server does before it looks at other streams. Returns
  * false and sets `api_error` on error. */

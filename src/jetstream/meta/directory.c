@@ -39,7 +39,7 @@ static struct slice id_key(const struct uuid *id)
 void jetstream_directory_listen(struct jetstream_directory *directory,
                                 struct jetstream_directory_listener *listener)
 {
-    list_push_back(&directory->listeners, &listener->node);
+    (listener->is_first ? list_push_front : list_push_back)(&directory->listeners, &listener->node);
 }
 
 bool jetstream_directory_is_loaded(const struct jetstream_directory *directory)

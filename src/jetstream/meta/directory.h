@@ -31,6 +31,7 @@ struct jetstream_directory_listener {
                            const struct jetstream_entry *before);
     /* The meta leader or a node's entry has changed, or the directory has become current. */
     void (*nodes_changed)(struct jetstream_directory_listener *listener);
+    bool is_first;    /* it is called before the listeners that were added earlier */
     struct list node; /* list_remove() unsubscribes */
 };
 

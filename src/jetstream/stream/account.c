@@ -8,6 +8,7 @@
 
 #include "broker/account.h"
 #include "jetstream/stream/acks.h"
+#include "jetstream/stream/source.h"
 #include "jetstream/stream/stream.h"
 
 #define GLOBAL    "$G"
@@ -153,7 +154,9 @@ struct jetstream_account *jetstream_account_numbered(struct jetstream *js, uint3
 
 static void account_run(struct core *core, struct core_task *task)
 {
-    enum err err = apply_accounts(CONTAINER_OF(task, struct jetstream, account_task));
+    struct jetstream *js = CONTAINER_OF(task, struct jetstream, account_task);
+    enum err err = apply_accounts(js);
+    jetstream_source_accounts_changed(js);
     if (err)
         log_error(core_logger(core), "jetstream", "cannot enable JetStream for an account error=%s",
                   err_text(err));

@@ -67,6 +67,17 @@ static bool allows(const struct jetstream_account *account, struct slice run_as,
     return is_allowed;
 }
 
+bool jetstream_creator_may_read_stream(const struct jetstream_stream *stream, struct slice name)
+{
+    struct text topic = {0};
+    bool is_allowed = stream->config->run_as.size == 0 ||
+                      (jetstream_account_topic(stream->account, name, &topic) && !topic.failed &&
+                       broker_run_as_may_read(stream->js->core, stream->config->run_as,
+                                              stream->account->name, text_slice(&topic)));
+    text_deinit(&topic);
+    return is_allowed;
+}
+
 bool jetstream_creator_may_capture(const struct jetstream_stream *stream, struct slice reply)
 {
     struct slice name = SLICE_NULL;

@@ -32,3 +32,5 @@ struct slice jetstream_creator_name(struct slice run_as);
 /* Whether the cached permissions may be out of date. */
 bool jetstream_creator_is_stale(const struct jetstream *js,
                                 const struct jetstream_creator_cache *cache);
+/* Whether the stream's creator may read the stream with this name in the same account. */
+bool jetstream_creator_may_read_stream(const struct jetstream_stream *stream, struct slice name);

@@ -34,12 +34,13 @@ static struct jetstream_source *follower_at(const struct list *node)
 
 /* --- retention in the origin stream ----------------------------------------------------------- */
 
-/* Returns the last origin sequence that the destination has stored durably. */
-static uint64_t kept_seq(const struct jetstream_source *source)
+uint64_t jetstream_source_kept_seq(const struct jetstream_source *source)
 {
+    if (!source->stream)
+        return source->kept_seq;
     if (source->stream->stage != JETSTREAM_STAGE_OPEN)
         return 0;
-    if (jetstream_source_is_mirror(source))
+    if (source->is_mirror)
         return source->stream->durable_seq;
     return source->position ? source->position->kept_seq : 0;
 }
@@ -70,19 +71,17 @@ bool jetstream_source_any_needs(const struct jetstream_stream *stream, uint64_t 
     struct jetstream_message message;
     for (const struct list *node = stream->followers.next; node != &stream->followers;
          node = node->next)
-        if (seq > kept_seq(follower_at(node)) &&
+        if (seq > jetstream_source_kept_seq(follower_at(node)) &&
             jetstream_index_get(stream->index, seq, &message) &&
             has_interest(follower_at(node), message.subject))
             return true;
     return false;
 }
 
-/* Removes durably copied messages from an interest or work-queue origin, unless they are still
- * needed there. */
-static void release(struct jetstream_source *source)
+void jetstream_source_release(struct jetstream_source *source)
 {
     struct jetstream_stream *origin = source->origin;
-    uint64_t last = kept_seq(source);
+    uint64_t last = jetstream_source_kept_seq(source);
     if (!source->filter || origin->config->retention == JETSTREAM_RETENTION_LIMITS)
         return;
     uint64_t seq = jetstream_filter_next(source->filter, source->released_seq + 1);
@@ -94,15 +93,21 @@ static void release(struct jetstream_source *source)
 
 /* --- copying ---------------------------------------------------------------------------------- */
 
+static bool is_attached(const struct jetstream_source *source)
+{
+    return jetstream_source_is_remote(source) ? source->stream->stage == JETSTREAM_STAGE_OPEN
+                                              : source->filter != NULL;
+}
+
 static void wake(struct jetstream_source *source)
 {
     /* If a read is pending, its completion wakes the source. */
-    if (source->filter && list_empty(&source->wait.node) && !core_timer_is_set(&source->retry))
-        core_task_post(source->stream->js->core, &source->task);
+    if (is_attached(source) && list_empty(&source->wait.node) && !core_timer_is_set(&source->retry))
+        core_task_post(source->account->js->core, &source->task);
 }
 
-/* Returns the origin sequence to start from when nothing has been copied yet. */
-static uint64_t first_seq(const struct jetstream_source *source)
+void jetstream_source_describe(const struct jetstream_source *source,
+                               struct jetstream_source_start *out)
 {
     const struct jetstream_source_config *config = source->config;
     struct jetstream_index_state state;
@@ -113,15 +118,17 @@ static uint64_t first_seq(const struct jetstream_source *source)
                                       jetstream_time_start_ms(config->start_ns));
         seq = seq > 0 ? seq : state.last_seq + 1;
     }
-    return MAX(seq, state.first_seq);
+    out->first_seq = MAX(seq, state.first_seq);
+    out->is_restored =
+        state.messages > 0 && state.first_ms < source->origin->created_ns / JETSTREAM_NS_PER_MS;
+    jetstream_source_position_identify(source->origin, out->identity);
 }
 
-static enum err begin_mirror(struct jetstream_source *source)
+static enum err begin_mirror(struct jetstream_source *source, uint64_t first)
 {
     source->next_seq = source->stream->next_seq;
     if (source->next_seq > 1)
         return ERR_OK;
-    uint64_t first = first_seq(source);
     enum err err = first > 1 ? jetstream_source_batch_skip_to(source->stream, first) : ERR_OK;
     source->next_seq = err ? 0 : first;
     return err;
@@ -129,37 +136,39 @@ static enum err begin_mirror(struct jetstream_source *source)
 
 /* Whether the stored position belongs to an earlier stream of the same name. A stream restored from
  * a backup has messages older than its creation, and counts as the same stream. */
-static bool is_new(const struct jetstream_stream *origin, const char *before, const char *now)
+static bool is_new(const struct jetstream_source_start *start, const char *before)
 {
-    struct jetstream_index_state state;
-    jetstream_index_state(origin->index, &state);
-    return before[0] && memcmp(before, now, JETSTREAM_IDENTITY_SIZE) != 0 &&
-           (state.messages == 0 || state.first_ms >= origin->created_ns / JETSTREAM_NS_PER_MS);
+    return before[0] && memcmp(before, start->identity, JETSTREAM_IDENTITY_SIZE) != 0 &&
+           !start->is_restored;
 }
 
 static enum err begin(struct jetstream_source *source)
 {
-    char identity[JETSTREAM_IDENTITY_SIZE];
-    if (jetstream_source_is_mirror(source))
-        return begin_mirror(source);
+    struct jetstream_source_start start;
+    enum err err = ERR_OK;
+    if (jetstream_source_is_remote(source))
+        err = source->account->js->feed_ops->start(source, &start);
+    else
+        jetstream_source_describe(source, &start);
+    if (err || source->is_mirror)
+        return err ? err : begin_mirror(source, start.first_seq);
     struct jetstream_source_position *position =
         jetstream_source_position_get(source->stream, text_slice(&source->key));
     if (!position)
         return ERR_NO_MEMORY;
     source->position = position;
-    jetstream_source_position_identify(source->origin, identity);
-    if (is_new(source->origin, position->identity, identity)) {
+    if (is_new(&start, position->identity)) {
         log_info(
             core_logger(source->stream->js->core), "jetstream",
             "the source stream was recreated; copying it from the start source=%.*s stream=%.*s",
-            (int)source->origin->name.size, (const char *)source->origin->name.data,
+            (int)source->config->name.size, (const char *)source->config->name.data,
             (int)source->stream->name.size, (const char *)source->stream->name.data);
         position->seq = 0;
         position->copy_count = 0;
     }
-    memcpy(position->identity, identity, sizeof(identity));
+    memcpy(position->identity, start.identity, sizeof(start.identity));
     if (position->seq == 0)
-        position->seq = position->kept_seq = first_seq(source) - 1;
+        position->seq = position->kept_seq = start.first_seq - 1;
     source->next_seq = position->seq + 1;
     return ERR_OK;
 }
@@ -202,6 +211,18 @@ static enum err admit(struct jetstream_source *source, const struct jetstream_re
     return is_full ? ERR_AGAIN : ERR_OK;
 }
 
+/* Returns ERR_NOT_FOUND with *out_seq set for a message that is deleted or damaged. */
+static enum err read_next(struct jetstream_source *source, uint64_t *out_seq,
+                          struct jetstream_read_result *out)
+{
+    if (jetstream_source_is_remote(source))
+        return source->account->js->feed_ops->next(source, out_seq, out);
+    *out_seq = jetstream_filter_next(source->filter, source->next_seq);
+    if (*out_seq == 0 || *out_seq > source->origin->durable_seq)
+        return ERR_AGAIN;
+    return jetstream_read_get(source->origin, *out_seq, true, &source->wait, out);
+}
+
 /* Returns ERR_AGAIN if nothing more can be copied now. */
 static enum err copy_one(struct jetstream_source *source, struct jetstream_source_batch **batch)
 {
@@ -216,10 +237,13 @@ static enum err copy_one(struct jetstream_source *source, struct jetstream_sourc
         source->is_blocked = true;
         return ERR_AGAIN;
     }
-    uint64_t seq = jetstream_filter_next(source->filter, source->next_seq);
-    if (seq == 0 || seq > source->origin->durable_seq)
-        return ERR_AGAIN;
-    err = jetstream_read_get(source->origin, seq, true, &source->wait, &found);
+    uint64_t seq = 0;
+    err = read_next(source, &seq, &found);
+    if (err == ERR_FENCED) {
+        (void)send_batch(source, batch);
+        source->next_seq = 0;
+        return begin(source);
+    }
     if (!err)
         err = admit(source, &found);
     bool is_first = !*batch;
@@ -228,20 +252,23 @@ static enum err copy_one(struct jetstream_source *source, struct jetstream_sourc
     if (!err)
         err = jetstream_source_batch_add(*batch, seq, &found);
     if (err == ERR_TOO_LARGE && !is_first)
-        return send_batch(source, batch); /* the message is read again afterwards */
-    if (err && err != ERR_NOT_FOUND)      /* a deleted or damaged message is skipped */
+        return send_batch(source, batch);          /* the message is read again afterwards */
+    if (err && (err != ERR_NOT_FOUND || seq == 0)) /* a deleted or damaged message is skipped */
         return err;
     source->next_seq = seq + 1;
     return ERR_OK;
 }
 
-/* The stream's creator must still be allowed to read the origin and to write to the stream. */
+/* The stream's creator must still be allowed to read the origin and to write to the stream. For an
+ * origin in another account, the export is the permission to read. */
 static bool may_copy(const struct jetstream_source *source)
 {
     struct jetstream_stream *stream = source->stream;
     struct slice run_as = stream->config->run_as;
-    struct slice origin = source->origin->topic->name;
-    if (jetstream_creator_may_read(stream, run_as, origin, &stream->creator) &&
+    struct slice origin = source->config->name;
+    if ((source->origin_account != source->account ||
+         jetstream_creator_may_read_stream(stream, origin)) &&
+        (run_as.size == 0 || jetstream_creator_is_authorized(stream, run_as, &stream->creator)) &&
         (run_as.size == 0 || broker_run_as_may_write(stream->js->core, run_as,
                                                      stream->account->name, stream->topic->name)))
         return true;
@@ -260,7 +287,7 @@ static void retry_later(struct jetstream_source *source, enum err err)
 {
     const struct jetstream_stream *stream = source->stream;
     struct core *core = stream->js->core;
-    if (source->failures == 0 && err != ERR_ACCESS)
+    if (source->failures == 0 && err != ERR_ACCESS && err != ERR_NOT_FOUND && err != ERR_MOVED)
         log_warn(core_logger(core), "jetstream",
                  "cannot copy messages from an origin stream, will retry stream=%.*s origin=%.*s "
                  "error=%s",
@@ -279,9 +306,9 @@ static void source_run(struct core *core, struct core_task *task)
     struct jetstream_source_batch *batch = NULL;
     list_remove(&source->wait.node);
     source->is_blocked = !has_room(source->stream);
-    if (!source->filter || source->is_blocked)
+    if (!is_attached(source) || source->is_blocked)
         return;
-    release(source);
+    jetstream_source_release(source);
     enum err err = may_copy(source) ? ERR_OK : ERR_ACCESS;
     if (!err && source->next_seq == 0)
         err = begin(source);
@@ -295,15 +322,18 @@ static void source_run(struct core *core, struct core_task *task)
     enum err sent = send_batch(source, &batch);
     if (!err || err == ERR_AGAIN)
         err = sent;
-    source->err = err == ERR_BUSY ? ERR_OK : err;
+    /* The error of a remote origin stays visible until the origin responds again. */
+    if (err || !source->feed || source->failures == 0)
+        source->err = err == ERR_BUSY ? ERR_OK : err;
     if (err == ERR_BUSY || err == ERR_TOO_LARGE)
         source->is_blocked = true; /* until the log or the configuration changes */
     else if (err)
         retry_later(source, err);
-    else if (list_empty(&source->wait.node)) /* otherwise a read is still pending */
+    else if (list_empty(&source->wait.node) && !source->feed) /* otherwise a read is pending */
         source->failures = 0;
     jetstream_account_count(source->stream);
-    source->polled_ns = jetstream_state_now_ns(source->stream->js);
+    if (!jetstream_source_is_remote(source))
+        source->polled_ns = jetstream_state_now_ns(source->stream->js);
 }
 
 static void retry_run(struct core *core, struct core_timer *timer)
@@ -314,7 +344,7 @@ static void retry_run(struct core *core, struct core_timer *timer)
 static void message_ready(struct jetstream_wait *wait)
 {
     struct jetstream_source *source = CONTAINER_OF(wait, struct jetstream_source, wait);
-    core_task_post(source->stream->js->core, &source->task);
+    core_task_post(source->account->js->core, &source->task);
 }
 
 /* --- lifecycle -------------------------------------------------------------------------------- */
@@ -326,8 +356,10 @@ static void attach(struct jetstream_source *source)
     struct jetstream_stream *origin = source->origin;
     struct slice filters[1] = {config->filter};
     size_t count = config->filter.size > 0;
+    if (jetstream_source_is_remote(source))
+        wake(source);
     if (!origin || source->filter || origin->stage != JETSTREAM_STAGE_OPEN ||
-        source->stream->stage != JETSTREAM_STAGE_OPEN)
+        (source->stream && source->stream->stage != JETSTREAM_STAGE_OPEN))
         return;
     struct slice *patterns = filters;
     if (config->mapping_count > 0) {
@@ -340,12 +372,11 @@ static void attach(struct jetstream_source *source)
     source->filter = patterns ? jetstream_filter_new(origin->index, patterns, count) : NULL;
     if (!source->filter) {
         log_error(core_logger(origin->js->core), "jetstream",
-                  "out of memory for copying a stream from=%.*s to=%.*s", (int)origin->name.size,
-                  (const char *)origin->name.data, (int)source->stream->name.size,
-                  (const char *)source->stream->name.data);
+                  "out of memory for copying a stream from=%.*s", (int)origin->name.size,
+                  (const char *)origin->name.data);
         return;
     }
-    source->polled_ns = jetstream_state_now_ns(source->stream->js);
+    source->polled_ns = jetstream_state_now_ns(origin->js);
     wake(source);
 }
 
@@ -361,19 +392,43 @@ static void detach(struct jetstream_source *source)
     source->lag = jetstream_source_lag(source);
     list_remove(&source->wait.node);
     core_task_cancel(&source->task);
-    core_timer_cancel(source->stream->js->core, &source->retry);
+    core_timer_cancel(source->account->js->core, &source->retry);
+    if (source->feed && source->stream)
+        source->account->js->feed_ops->stop(source);
     jetstream_filter_free(source->filter);
     source->filter = NULL;
     source->next_seq = 0;
-    source->released_seq = 0;
+    source->released_seq = source->kept_seq = 0;
 }
 
 static void set_origin(struct jetstream_source *source, struct jetstream_stream *origin)
 {
     list_remove(&source->following);
-    list_push_back(origin ? &origin->followers : &source->stream->js->orphans, &source->following);
+    if (!jetstream_source_is_remote(source))
+        list_push_back(origin ? &origin->followers : &source->account->js->orphans,
+                       &source->following);
     source->origin = origin;
     attach(source);
+}
+
+static void origin_find(struct jetstream_source *source)
+{
+    bool is_here = source->origin_account && !jetstream_source_is_remote(source);
+    set_origin(source, is_here ? jetstream_stream_find(source->origin_account, source->config->name)
+                               : NULL);
+}
+
+void jetstream_source_accounts_changed(struct jetstream *js)
+{
+    list_for_each (node, &js->externals) {
+        struct jetstream_source *source = LIST_ENTRY(node, struct jetstream_source, external);
+        struct jetstream_account *account = jetstream_source_account_of(source);
+        if (account == source->origin_account)
+            continue;
+        detach(source);
+        source->origin_account = account;
+        origin_find(source);
+    }
 }
 
 static bool build_transforms(struct jetstream_source *source)
@@ -392,41 +447,74 @@ static bool build_transforms(struct jetstream_source *source)
     return source->transforms != NULL;
 }
 
-static void source_free(struct jetstream_source *source)
+void jetstream_source_free(struct jetstream_source *source, bool is_deleted)
 {
+    struct jetstream_stream *origin = source->origin;
     detach(source);
     list_remove(&source->node);
     list_remove(&source->following);
+    list_remove(&source->external);
     text_deinit(&source->key);
     arena_deinit(&source->arena);
     free(source);
+    if (is_deleted && origin && origin->stage == JETSTREAM_STAGE_OPEN &&
+        origin->config->retention == JETSTREAM_RETENTION_INTEREST)
+        jetstream_retention_scan_start(origin);
+}
+
+/* Completes a source whose account, stream, config and is_mirror are set. */
+static struct jetstream_source *source_create(const struct jetstream_source *wanted,
+                                              void (*run)(struct core *, struct core_task *))
+{
+    struct jetstream_source *source = malloc(sizeof(*source));
+    if (!source)
+        return NULL;
+    *source = *wanted;
+    source->wait.ready = message_ready;
+    list_init(&source->node);
+    list_init(&source->wait.node);
+    list_init(&source->following);
+    list_init(&source->external);
+    text_init(&source->key);
+    arena_init(&source->arena, 0);
+    core_task_init(&source->task, run);
+    core_timer_init(&source->retry, retry_run);
+    jetstream_source_config_key(source->config, &source->key);
+    if (source->key.failed || !build_transforms(source)) {
+        jetstream_source_free(source, false);
+        return NULL;
+    }
+    if (source->config->external_api.size > 0)
+        list_push_back(&source->account->js->externals, &source->external);
+    source->origin_account = jetstream_source_account_of(source);
+    origin_find(source);
+    return source;
+}
+
+struct jetstream_source *jetstream_source_new_feed(struct jetstream_account *account,
+                                                   const struct jetstream_source_config *config,
+                                                   bool is_mirror,
+                                                   void (*run)(struct core *, struct core_task *))
+{
+    return source_create(
+        &(struct jetstream_source){.account = account, .config = config, .is_mirror = is_mirror},
+        run);
 }
 
 static void source_new(struct jetstream_stream *stream,
                        const struct jetstream_source_config *config)
 {
-    struct jetstream_source *source = calloc(1, sizeof(*source));
-    if (source) {
-        source->stream = stream;
-        source->config = config;
-        source->wait.ready = message_ready;
-        list_init(&source->wait.node);
-        list_init(&source->following);
-        text_init(&source->key);
-        arena_init(&source->arena, 0);
-        core_task_init(&source->task, source_run);
-        core_timer_init(&source->retry, retry_run);
+    const struct jetstream_source wanted = {.account = stream->account,
+                                            .stream = stream,
+                                            .config = config,
+                                            .is_mirror = stream->config->mirror_count > 0};
+    struct jetstream_source *source = source_create(&wanted, source_run);
+    if (source)
         list_push_back(&stream->sources, &source->node);
-        jetstream_source_config_key(config, &source->key);
-        if (!source->key.failed && build_transforms(source)) {
-            set_origin(source, jetstream_stream_find(stream->account, config->name));
-            return;
-        }
-        source_free(source);
-    }
-    log_error(core_logger(stream->js->core), "jetstream",
-              "out of memory for a mirror or source stream=%.*s", (int)stream->name.size,
-              (const char *)stream->name.data);
+    else
+        log_error(core_logger(stream->js->core), "jetstream",
+                  "out of memory for a mirror or source stream=%.*s", (int)stream->name.size,
+                  (const char *)stream->name.data);
 }
 
 static struct jetstream_source *source_find(struct list *sources,
@@ -452,21 +540,11 @@ static void create_sources(struct jetstream_stream *stream)
         source_new(stream, &config->sources[i]);
 }
 
-/* Frees the source, and lets the origin remove the messages that only this source needed. */
-static void source_delete(struct jetstream_source *source)
-{
-    struct jetstream_stream *origin = source->origin;
-    source_free(source);
-    if (origin && origin->stage == JETSTREAM_STAGE_OPEN &&
-        origin->config->retention == JETSTREAM_RETENTION_INTEREST)
-        jetstream_retention_scan_start(origin);
-}
-
 void jetstream_source_start(struct jetstream_stream *stream)
 {
     list_for_each_safe (node, following, &stream->js->orphans) {
         struct jetstream_source *source = follower_at(node);
-        if (source->stream->account == stream->account &&
+        if (source->origin_account == stream->account &&
             slice_equal(source->config->name, stream->name))
             set_origin(source, stream);
     }
@@ -478,6 +556,7 @@ static void source_reconfigure(struct jetstream_source *source,
                                const struct jetstream_source_config *config)
 {
     source->config = config;
+    source->is_mirror = source->stream->config->mirror_count > 0;
     arena_reset(&source->arena);
     if (!build_transforms(source))
         detach(source);
@@ -503,19 +582,16 @@ void jetstream_source_reconfigured(struct jetstream_stream *stream)
             source_new(stream, &origins[i]);
     }
     while ((node = list_first(&before)))
-        source_delete(source_at(node));
-    jetstream_source_resume(stream); /* the limits may have been raised */
+        jetstream_source_free(source_at(node), true);
+    jetstream_source_accounts_changed(stream->js); /* a deliver prefix may have changed */
+    jetstream_source_resume(stream);               /* the limits may have been raised */
 }
 
 void jetstream_source_stop(struct jetstream_stream *stream)
 {
     struct list *node;
-    while ((node = list_first(&stream->sources))) {
-        if (stream->is_deleted)
-            source_delete(source_at(node));
-        else
-            source_free(source_at(node));
-    }
+    while ((node = list_first(&stream->sources)))
+        jetstream_source_free(source_at(node), stream->is_deleted);
     while ((node = list_first(&stream->followers))) {
         detach(follower_at(node));
         set_origin(follower_at(node), NULL);
@@ -536,7 +612,7 @@ void jetstream_source_notify(struct jetstream_stream *stream)
         wake(follower_at(node));
     jetstream_source_position_durable(stream);
     list_for_each (node, &stream->sources)
-        release(source_at(node));
+        jetstream_source_release(source_at(node));
 }
 
 void jetstream_source_resume(struct jetstream_stream *stream)

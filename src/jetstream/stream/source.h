@@ -3,16 +3,34 @@
 #pragma once
 
 #include "jetstream/stream/read.h"
+#include "jetstream/stream/source_position.h"
 #include "jetstream/stream/state.h"
 
-struct jetstream_source_position;
 struct jetstream_filter;
 
-/* The runtime state of a stream's mirror, or of one of its sources. */
+/* The facts about an origin that a source needs before it copies. */
+struct jetstream_source_start {
+    char identity[JETSTREAM_IDENTITY_SIZE];
+    bool is_restored;   /* the origin has messages that are older than itself */
+    uint64_t first_seq; /* where to begin if nothing has been copied yet */
+};
+
+/* The runtime state of a stream's mirror, or of one of its sources.
+ *
+ * In a cluster, the two streams may have different leaders and cores, so there are two such structs
+ * (jetstream/feed). The destination's has no origin and reads through js->feed_ops. The origin's
+ * has no destination; it keeps messages from being removed, and its task runs when there are new
+ * ones. */
 struct jetstream_source {
-    struct list node;                             /* in stream->sources */
-    struct list following;                        /* in origin->followers, or in js->orphans */
-    struct jetstream_stream *stream;              /* the destination */
+    struct list node;                         /* in stream->sources */
+    struct list following;                    /* in origin->followers, or in js->orphans */
+    struct list external;                     /* in js->externals, or unlinked */
+    struct jetstream_account *account;        /* of the destination */
+    struct jetstream_account *origin_account; /* NULL if no import leads to the origin */
+    struct jetstream_stream *stream;          /* the destination */
+    bool is_mirror;
+    void *feed;        /* the state of jetstream/feed, or NULL */
+    uint64_t kept_seq; /* at the origin: the last sequence of which a copy is committed */
     struct jetstream_stream *origin;              /* NULL if no stream has that name */
     const struct jetstream_source_config *config; /* in stream->config */
     struct text key;                              /* jetstream_source_config_key() */
@@ -33,10 +51,39 @@ struct jetstream_source {
     enum err err;          /* the last error */
 };
 
-static inline bool jetstream_source_is_mirror(const struct jetstream_source *source)
+/* How a cluster stream reaches its origins. After ERR_AGAIN, source->wait.ready is called. */
+struct jetstream_source_ops {
+    /* Errors: ERR_AGAIN, ERR_NOT_FOUND (there is no such stream), and those of the network. */
+    enum err (*start)(struct jetstream_source *source, struct jetstream_source_start *out);
+    /* Returns the first message from source->next_seq on. The errors are those of start, and
+     * ERR_FENCED if the origin is no longer the stream that start has described. */
+    enum err (*next)(struct jetstream_source *source, uint64_t *out_seq,
+                     struct jetstream_read_result *out);
+    /* Frees source->feed. */
+    void (*stop)(struct jetstream_source *source);
+};
+
+/* Whether the source reads its origin through js->feed_ops. */
+static inline bool jetstream_source_is_remote(const struct jetstream_source *source)
 {
-    return source->stream->config->mirror_count > 0;
+    return source->stream && source->stream->replica;
 }
+
+/* Creates the origin's side of a source of a cluster stream. config must outlive it. Returns NULL
+ * if out of memory. */
+struct jetstream_source *jetstream_source_new_feed(struct jetstream_account *account,
+                                                   const struct jetstream_source_config *config,
+                                                   bool is_mirror,
+                                                   void (*run)(struct core *, struct core_task *));
+/* With is_deleted, the origin may remove the messages that only this source needed. */
+void jetstream_source_free(struct jetstream_source *source, bool is_deleted);
+/* These two need source->filter, which exists while the origin is open. The second removes the
+ * copied messages from an interest or work-queue origin, unless they are still needed there. */
+void jetstream_source_describe(const struct jetstream_source *source,
+                               struct jetstream_source_start *out);
+void jetstream_source_release(struct jetstream_source *source);
+/* Finds the accounts of external origins again. */
+void jetstream_source_accounts_changed(struct jetstream *js);
 
 /* Creates the sources of a new stream, and attaches the sources that were waiting for it as their
  * origin. */
@@ -52,6 +99,11 @@ void jetstream_source_notify(struct jetstream_stream *stream);
 /* Called when the stream can accept messages again. */
 void jetstream_source_resume(struct jetstream_stream *stream);
 
+/* Returns the last origin sequence that the destination has stored durably. */
+uint64_t jetstream_source_kept_seq(const struct jetstream_source *source);
+/* Returns the account of the origin, or NULL if the source is external and no import leads to it.
+ */
+struct jetstream_account *jetstream_source_account_of(const struct jetstream_source *source);
 /* Returns the number of origin messages that remain to be copied. */
 uint64_t jetstream_source_lag(const struct jetstream_source *source);
 /* Whether a mirror or source of the stream still needs this message, or matches the subject. */

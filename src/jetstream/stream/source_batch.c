@@ -60,7 +60,7 @@ struct jetstream_source_batch *jetstream_source_batch_new(struct jetstream_sourc
         return NULL;
     self->source = source;
     size_t size_max = (size_t)self->stream->topic->config->max_message_bytes;
-    if (jetstream_source_is_mirror(source))
+    if (source->is_mirror)
         return self;
     self->batch = jetstream_batch_new(self->stream, size_max, 0);
     if (self->batch)
@@ -119,20 +119,26 @@ static enum err add_mirrored(struct jetstream_source_batch *self, uint64_t seq,
     return err;
 }
 
+/* Returns the first word of the source's key. */
+static struct slice origin_name(const struct jetstream_source *source)
+{
+    return slice_make(source->key.data, strcspn(source->key.data, " "));
+}
+
 /* Writes the header block with an added Nats-Stream-Source header. */
 static void add_source(const struct jetstream_source *source, uint64_t seq, struct slice subject,
                        struct slice header, struct text *out)
 {
     struct slice key = text_slice(&source->key);
-    size_t name_size = source->config->name.size;
+    struct slice name = origin_name(source);
     if (header.size > 2)
         text_add(out, slice_make(header.data, header.size - 2));
     else
         text_add_text(out, "NATS/1.0\r\n");
     text_add_text(out, "Nats-Stream-Source: ");
-    text_add(out, source->config->name);
+    text_add(out, name);
     text_add_format(out, " %" PRIu64, seq);
-    text_add(out, slice_make(key.data + name_size, key.size - name_size));
+    text_add(out, slice_make(key.data + name.size, key.size - name.size));
     text_add_text(out, " ");
     text_add(out, subject);
     text_add_text(out, " ");
@@ -147,7 +153,7 @@ static enum err add_item(struct jetstream_source_batch *self, struct jetstream_b
     struct jetstream_stream *stream = self->stream;
     if (!stream->config->allow_counter)
         return jetstream_batch_add(self->batch, item);
-    enum err err = jetstream_counters_merge(stream, item, self->source->config->name, subject);
+    enum err err = jetstream_counters_merge(stream, item, origin_name(self->source), subject);
     if (!err)
         err = jetstream_batch_add(self->batch, item);
     if (!err)

@@ -7,6 +7,12 @@
 #include "jetstream/stream/account.h"
 #include "lib/base/subject.h"
 
+static const struct jetstream_stream_config *config_of(const struct jetstream_account *account,
+                                                       const struct jetstream_source_config *source)
+{
+    return source->external_api.size > 0 ? NULL : jetstream_account_config(account, source->name);
+}
+
 /* --- cycles ----------------------------------------------------------------------------------- */
 
 /* The configurations reached from a stream by following its origins transitively. */
@@ -17,19 +23,20 @@ struct visit {
     size_t capacity;
 };
 
-static bool is_visited(const struct visit *visit, size_t count, struct slice name)
+static bool is_visited(const struct visit *visit, size_t count,
+                       const struct jetstream_source_config *source)
 {
-    for (size_t i = 0; i < count; i++)
-        if (slice_equal(visit->configs[i]->name, name))
+    for (size_t i = 0; i < count && source->external_api.size == 0; i++)
+        if (slice_equal(visit->configs[i]->name, source->name))
             return true;
     return false;
 }
 
 /* Returns false if out of memory. */
-static bool visit_add(struct visit *visit, struct slice name)
+static bool visit_add(struct visit *visit, const struct jetstream_source_config *source)
 {
-    const struct jetstream_stream_config *config = jetstream_account_config(visit->account, name);
-    if (!config || is_visited(visit, visit->count, name))
+    const struct jetstream_stream_config *config = config_of(visit->account, source);
+    if (!config || is_visited(visit, visit->count, source))
         return true;
     if (visit->count == visit->capacity) {
         size_t capacity = MAX(visit->capacity * 2, (size_t)16);
@@ -58,10 +65,10 @@ static bool closes_cycle(const struct visit *visit, size_t at)
 {
     const struct jetstream_stream_config *config = visit->configs[at];
     for (size_t i = 0; i < config->source_count; i++)
-        if (is_visited(visit, at + 1, config->sources[i].name) &&
+        if (is_visited(visit, at + 1, &config->sources[i]) &&
             takes_subjects_of(&config->sources[i], config))
             return true;
-    return config->mirror_count > 0 && is_visited(visit, at + 1, config->mirror->name);
+    return config->mirror_count > 0 && is_visited(visit, at + 1, config->mirror);
 }
 
 static const char *find_cycle(const struct jetstream_account *account,
@@ -80,9 +87,9 @@ static const char *find_cycle(const struct jetstream_account *account,
         if (closes_cycle(&visit, at))
             why = "detected cycle";
         for (size_t i = 0; i < next->source_count && is_fine; i++)
-            is_fine = visit_add(&visit, next->sources[i].name);
+            is_fine = visit_add(&visit, &next->sources[i]);
         if (next->mirror_count > 0 && is_fine)
-            is_fine = visit_add(&visit, next->mirror->name);
+            is_fine = visit_add(&visit, next->mirror);
         if (!is_fine)
             why = "out of memory";
     }
@@ -120,7 +127,7 @@ bool jetstream_source_config_resolve(const struct jetstream_account *account,
                                      struct jetstream_api_error *api_error)
 {
     const struct jetstream_stream_config *origin =
-        config->mirror_count > 0 ? jetstream_account_config(account, config->mirror->name) : NULL;
+        config->mirror_count > 0 ? config_of(account, config->mirror) : NULL;
     if (!takes_all_sizes(config, origin)) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG);
         return false;
@@ -128,7 +135,7 @@ bool jetstream_source_config_resolve(const struct jetstream_account *account,
     if (origin && !inherit_direct(config, origin, api_error))
         return false;
     for (size_t i = 0; i < config->source_count; i++)
-        if (!takes_all_sizes(config, jetstream_account_config(account, config->sources[i].name))) {
+        if (!takes_all_sizes(config, config_of(account, &config->sources[i]))) {
             jetstream_api_error_set(api_error, JETSTREAM_ERROR_SOURCE_MAX_MESSAGE_SIZE_TOO_BIG);
             return false;
         }

@@ -14,7 +14,8 @@ static int64_t idle_ns(const struct jetstream_source *source)
     if (source->polled_ns == 0)
         return -1;
     int64_t idle_ns = jetstream_state_now_ns(source->stream->js) - source->polled_ns;
-    return MAX(source->filter ? idle_ns % NS_PER_S : idle_ns, INT64_C(1));
+    return MAX(source->filter || (source->feed && !source->err) ? idle_ns % NS_PER_S : idle_ns,
+               INT64_C(1));
 }
 
 static void add_mappings(struct json_writer *w, const struct jetstream_source_config *config)
@@ -33,12 +34,20 @@ static void add_source(struct json_writer *w, const char *key,
                        const struct jetstream_source *source)
 {
     struct jetstream_api_error api_error;
+    bool is_missing =
+        jetstream_source_is_remote(source) ? source->err == ERR_NOT_FOUND : !source->origin;
     json_object(w, key);
     json_string(w, "name", source->config->name);
+    if (source->config->has_external) {
+        json_object(w, "external");
+        json_string(w, "api", slice_or_empty(source->config->external_api));
+        json_string(w, "deliver", slice_or_empty(source->config->external_deliver));
+        json_end(w);
+    }
     json_uint(w, "lag", jetstream_source_lag(source));
     json_uint_nonzero(w, "seq", source->position ? source->position->seq : 0);
     json_int(w, "active", idle_ns(source));
-    if (!source->origin)
+    if (is_missing)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     /* the destination is a counter stream, but the origin is not */
     else if (source->err == ERR_INVALID)
@@ -50,7 +59,8 @@ static void add_source(struct json_writer *w, const char *key,
     else if (source->err)
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
                                    err_text(source->err));
-    if (!source->origin || source->err)
+    /* ERR_MOVED: the origin is changing its leader. */
+    if (is_missing || (source->err && source->err != ERR_MOVED))
         jetstream_api_error_write(w, "error", &api_error);
     json_string_nonempty(w, "filter_subject", source->config->filter);
     if (source->config->mapping_count > 0)
@@ -81,6 +91,7 @@ struct jetstream_stream *jetstream_source_find_mirror(const struct jetstream_acc
         const struct jetstream_stream_config *config = stream->config;
         struct list *node = list_first(&stream->sources);
         if (config->mirror_direct && config->mirror_count > 0 && node &&
+            !config->mirror->has_external && !stream->replica &&
             slice_equal(config->mirror->name, name) &&
             jetstream_source_lag(LIST_ENTRY(node, struct jetstream_source, node)) < LAG_SMALL)
             return stream;

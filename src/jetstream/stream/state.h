@@ -124,7 +124,10 @@ struct jetstream {
     struct list snapshots; /* snapshot.c */
     struct list windows;   /* read.c */
     struct list orphans;   /* struct jetstream_source whose origin does not exist */
-    struct list unread;    /* struct jetstream_stream: loading streams first, then cold streams */
+    struct list externals; /* struct jetstream_source whose origin is in another account */
+    const struct jetstream_source_ops *feed_ops; /* source.h; NULL unless clustered */
+    struct jetstream_feeds *feeds;
+    struct list unread; /* struct jetstream_stream: loading streams first, then cold streams */
     size_t window_count;
     struct map zones;                            /* time zones used by schedules: zones.h */
     struct text scratch;                         /* backs the message that was read last */

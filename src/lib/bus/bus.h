@@ -167,6 +167,13 @@ struct bus_claim {
     size_t subject_count; /* 0 ends the claim */
 };
 
+/* The subjects through which a push consumer reads a stream of another account. */
+struct bus_import {
+    struct slice request;  /* the subject that creates the consumer, in the importing account */
+    struct slice exported; /* that subject in the exporting account */
+    struct slice deliver;  /* the consumer's deliver subject in both accounts */
+};
+
 struct bus_ops {
     /* Returns the bus of a core, which from now on knows the subscribers of all cores. Call it
      * before the reactor runs. */
@@ -203,6 +210,8 @@ struct bus_ops {
     /* Returns the wall-clock time in ms until which the creator of background work is authorized,
      * unless accounts_changed is called earlier. Returns 0 if the creator is not authorized now. */
     int64_t (*authorized_until)(struct bus *bus, struct slice account, struct slice run_as);
+    /* Returns the number of the account from which this account imports both subjects, or 0. */
+    uint32_t (*exporter_of)(struct bus *bus, uint32_t account, const struct bus_import *import);
     /* Returns whether the literal subject has a subscriber on any core, including through exports
      * and imports. */
     bool (*has_interest)(struct bus *bus, uint32_t account, struct slice subject);
