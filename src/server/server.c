@@ -295,6 +295,7 @@ static enum err open_repair(struct server *server, struct diag *diag)
         .cluster = server->cluster,
         .node_id = settings->broker.node_id,
         .settings = settings->cluster.repair,
+        .unique_tag = settings->jetstream.unique_tag,
         .is_read_only = settings->console_is_read_only,
     };
     if (!server->cluster || !settings->cluster.holds_partitions)

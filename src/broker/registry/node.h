@@ -11,6 +11,8 @@
 /* The level of the formats of registry entries and side logs that this version reads. */
 #define BROKER_REGISTRY_NODE_LEVEL    1
 #define BROKER_REGISTRY_NODE_KEY_SIZE 32
+/* A node with this tag gets no streams, as in nats-server. */
+#define BROKER_REGISTRY_NODE_EXCLUDED "!jetstream"
 
 /* In every state but the first, leaving/<id> exists and the node gets no new replicas. */
 enum broker_registry_wanted {
@@ -43,6 +45,12 @@ struct slice broker_registry_node_key(const char *prefix, int32_t id,
                                       char memory[BROKER_REGISTRY_NODE_KEY_SIZE]);
 /* Compares tags without regard to case, as nats-server does. */
 bool broker_registry_node_has_tag(const struct broker_registry_node *node, struct slice tag);
+/* Whether the node satisfies one tag of a stream's placement. "!tag" excludes the nodes with tag.
+ */
+bool broker_registry_node_satisfies(const struct broker_registry_node *node, struct slice tag);
+/* Returns the first tag that begins with the prefix, in any case, or a null slice. */
+struct slice broker_registry_node_prefixed(const struct slice *tags, size_t count,
+                                           struct slice prefix);
 
 /* Reads leaving/<id>. A value that names no known state means BROKER_REGISTRY_EVACUATING. */
 enum broker_registry_wanted broker_registry_node_wanted(const struct broker_registry *registry,

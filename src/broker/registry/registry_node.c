@@ -77,6 +77,23 @@ bool broker_registry_node_has_tag(const struct broker_registry_node *node, struc
     return false;
 }
 
+bool broker_registry_node_satisfies(const struct broker_registry_node *node, struct slice tag)
+{
+    if (tag.size > 0 && tag.data[0] == '!')
+        return !broker_registry_node_has_tag(node, slice_make(tag.data + 1, tag.size - 1));
+    return broker_registry_node_has_tag(node, tag);
+}
+
+struct slice broker_registry_node_prefixed(const struct slice *tags, size_t count,
+                                           struct slice prefix)
+{
+    for (size_t i = 0; i < count; i++)
+        if (tags[i].size >= prefix.size &&
+            strncasecmp((const char *)tags[i].data, (const char *)prefix.data, prefix.size) == 0)
+            return tags[i];
+    return SLICE_NULL;
+}
+
 enum broker_registry_wanted broker_registry_node_wanted(const struct broker_registry *registry,
                                                         int32_t id)
 {

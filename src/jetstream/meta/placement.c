@@ -3,11 +3,8 @@
 #include "jetstream/meta/placement.h"
 
 #include <stdlib.h>
-#include <strings.h>
 
 #include "lib/bus/peers.h"
-
-#define EXCLUDE_TAG "!jetstream" /* a node with this tag gets no streams, as in nats-server */
 
 struct candidate {
     const struct jetstream_nodes_item *item;
@@ -33,9 +30,7 @@ static struct slice violated_tag(const struct broker_registry_node *node,
 {
     for (size_t i = 0; i < config->placement_tag_count; i++) {
         struct slice tag = slice_or_empty(config->placement_tags[i]);
-        bool is_negated = tag.size > 0 && tag.data[0] == '!';
-        if (is_negated == broker_registry_node_has_tag(
-                              node, slice_make(tag.data + is_negated, tag.size - is_negated)))
+        if (!broker_registry_node_satisfies(node, tag))
             return tag;
     }
     return SLICE_NULL;
@@ -109,15 +104,6 @@ static struct candidate *candidates_new(const struct jetstream_directory *direct
 
 /* --- filters ---------------------------------------------------------------------------------- */
 
-static struct slice find_prefixed(const struct slice *tags, size_t count, struct slice prefix)
-{
-    for (size_t i = 0; i < count; i++)
-        if (tags[i].size >= prefix.size &&
-            strncasecmp((const char *)tags[i].data, (const char *)prefix.data, prefix.size) == 0)
-            return tags[i];
-    return SLICE_NULL;
-}
-
 /* A placement that itself names a tag with the unique prefix turns the check off. */
 static bool is_unique(const struct jetstream_directory *directory,
                       const struct jetstream_placement *placement,
@@ -126,9 +112,10 @@ static bool is_unique(const struct jetstream_directory *directory,
     const struct jetstream_stream_config *config = placement->config;
     struct slice prefix = directory->js->options.unique_tag;
     if (prefix.size == 0 ||
-        find_prefixed(config->placement_tags, config->placement_tag_count, prefix).data)
+        broker_registry_node_prefixed(config->placement_tags, config->placement_tag_count, prefix)
+            .data)
         return true;
-    struct slice tag = find_prefixed(node->tags, node->tag_count, prefix);
+    struct slice tag = broker_registry_node_prefixed(node->tags, node->tag_count, prefix);
     for (size_t i = 0; tag.data && i < placement->nodes.count; i++) {
         const struct broker_registry_node *other =
             jetstream_directory_node(directory, placement->nodes.ids[i]);
@@ -159,7 +146,7 @@ static bool qualifies(const struct jetstream_directory *directory,
     if (node->wanted != BROKER_REGISTRY_IN_SERVICE || node == placement->excluded ||
         jetstream_entry_nodes_has(&placement->nodes, node->id))
         return false;
-    if (broker_registry_node_has_tag(node, SLICE_LITERAL(EXCLUDE_TAG)))
+    if (broker_registry_node_has_tag(node, SLICE_LITERAL(BROKER_REGISTRY_NODE_EXCLUDED)))
         reasons->has_exclude_tag = true;
     else if (tag.size > 0 && tag.data[0] == '!')
         reasons->excluded_tag = slice_make(tag.data + 1, tag.size - 1);

@@ -195,6 +195,16 @@ static bool accepts(const struct planner *planner, const struct repair_partition
            !is_above(node, node->incoming + p->size, percent);
 }
 
+static bool has_free_zone(const struct planner *planner, const struct repair_partition *p,
+                          struct choice choice)
+{
+    int32_t zone = planner->nodes[choice.to].zone;
+    for (size_t i = 0; i < p->replica_count; i++)
+        if (p->replicas[i].node != choice.from && planner->nodes[p->replicas[i].node].zone == zone)
+            return false;
+    return zone != 0;
+}
+
 /* Counts the replicas in the rack of a node, except on `from` and on dead or leaving nodes. */
 static int rack_count(const struct planner *planner, const struct repair_partition *p, int32_t node,
                       int32_t from)
@@ -218,7 +228,8 @@ static void target_find(const struct planner *planner, const struct repair_parti
     for (int32_t to = 0; to < planner->node_count; to++) {
         struct choice choice = {from, to, 0, 0};
         bool balances = gain_set(planner, p, false, &choice);
-        if ((reason == REPAIR_BALANCE && !balances) || !accepts(planner, p, to, reason))
+        if ((reason == REPAIR_BALANCE && !balances) || !accepts(planner, p, to, reason) ||
+            (p->needs_zones && !has_free_zone(planner, p, choice)))
             continue;
         choice.rack_gain = crowd - rack_count(planner, p, to, from);
         bool is_better = best->to == REPAIR_NONE || choice.rack_gain > best->rack_gain ||

@@ -40,6 +40,7 @@ enum repair_storage { REPAIR_FILE, REPAIR_MEMORY, REPAIR_STORAGE_COUNT };
 struct repair_node {
     int32_t id;
     struct slice rack; /* empty if it has none */
+    int32_t zone;      /* equal for nodes with the same unique tag; 0 without one */
     bool is_fenced;    /* or not registered */
     int64_t state_ms;  /* how long it has been fenced, or else live */
     bool is_leaving;
@@ -81,6 +82,7 @@ struct repair_partition {
     int32_t avoided;      /* the target of an action that has failed recently */
     const char *obstacle; /* why the partition must be left alone, or NULL */
     bool is_moving;       /* an action of an earlier plan is in progress */
+    bool needs_zones;     /* each replica must be in a zone of its own */
     bool is_stream;       /* others move it off nodes that are leaving */
     /* The registry has a replica on every node, up to a limit. It is never balanced, and it may
      * lose a replica that no node can take. */

@@ -111,6 +111,7 @@ static void troubles_choose(struct world *w)
         w->nodes[n].is_closed = dice(w, 12) == 0;
         w->nodes[n].state_ms = dice(w, 12) ? LONG_MS : dice(w, w->settings.settle_ms);
         w->nodes[n].reservable[REPAIR_FILE] = dice(w, 2) ? INT64_MAX : dice(w, 100);
+        w->nodes[n].zone = (int32_t)dice(w, 6);
         w->allowed[n] = dice(w, 3) > 0;
     }
     for (struct repair_partition *p = w->partitions; p < w->partitions + w->count; p++) {
@@ -123,6 +124,7 @@ static void troubles_choose(struct world *w)
         p->obstacle = dice(w, 20) ? NULL : "damage, or a reassignment by someone else";
         p->is_stream = dice(w, 5) == 0;
         p->allowed = p->is_stream ? w->allowed : NULL;
+        p->needs_zones = p->is_stream && dice(w, 2);
         p->reserved = p->is_stream ? dice(w, 10) : 0;
         p->avoided = dice(w, 20) ? REPAIR_NONE : (int32_t)dice(w, w->node_count);
         p->keeps_replicas = dice(w, 10) == 0;
@@ -245,6 +247,9 @@ static void move_check(const struct world *w, const struct repair_action *action
     const struct repair_node *from = &w->nodes[action->from], *to = &w->nodes[action->to];
     ENSURE(w, !replica_on(p, action->to) && !to->is_closed);
     ENSURE(w, !p->allowed || p->allowed[action->to]);
+    for (const struct repair_replica *r = p->replicas; r < p->replicas + p->replica_count; r++)
+        ENSURE(w, !p->needs_zones || (to->zone != 0 && (r->node == action->from ||
+                                                        w->nodes[r->node].zone != to->zone)));
     t->incoming[action->to] += p->size;
     t->reserved[action->to] += p->reserved;
     ENSURE(w, !to->disk_size || (to->disk_used + t->incoming[action->to]) * 5 <= to->disk_size * 4);

@@ -16,6 +16,7 @@ struct repair_options {
     struct cluster *cluster; /* must be able to lead partitions */
     int32_t node_id;
     struct repair_settings settings; /* from the file; the cluster's defaults override them */
+    struct slice unique_tag;         /* jetstream.unique_tag; may be null; must outlive the room */
     bool runs_controllers;           /* Leat has set up the cluster's controllers */
     bool is_read_only;               /* changes over HTTP are refused */
 };

@@ -134,6 +134,21 @@ static void nodes_describe(struct view *view)
     }
 }
 
+/* A zone is numbered after the first node that has its tag. */
+static void zones_number(struct view *view)
+{
+    struct slice prefix = view->repair->options.unique_tag;
+    for (size_t n = 0; prefix.size > 0 && n < view->plan->node_count && !view->round->has_failed;
+         n++) {
+        const struct broker_registry_node *entry = &view->entries[n];
+        struct slice tag = broker_registry_node_prefixed(entry->tags, entry->tag_count, prefix);
+        int32_t first = 0;
+        while (tag.data && !broker_registry_node_has_tag(&view->entries[first], tag))
+            first++;
+        view->plan->nodes[n].zone = tag.data ? first + 1 : 0;
+    }
+}
+
 /* --- partitions ------------------------------------------------------------------------------- */
 
 /* The replicas have room for the target of a move that the metadata does not show yet. */
@@ -204,14 +219,23 @@ static void stream_add(struct view *view, const struct json_node *stream)
         repair_round_find(view->round, json_get_string(stream, "topic"), 0);
     const struct json_node *config = json_get(stream, "config");
     const struct json_node *tags = json_get(json_get(config, "placement"), "tags");
+    struct slice prefix = view->repair->options.unique_tag;
     bool *allowed = p ? view_alloc(view, view->plan->node_count, sizeof(*allowed)) : NULL;
     if (!allowed)
         return;
     for (size_t n = 0; n < view->plan->node_count; n++) {
-        allowed[n] = view->kinds[KIND_LEAT][n] && view->entries[n].level > 0;
+        const struct broker_registry_node *node = &view->entries[n];
+        allowed[n] =
+            view->kinds[KIND_LEAT][n] && node->level > 0 &&
+            !broker_registry_node_has_tag(node, SLICE_LITERAL(BROKER_REGISTRY_NODE_EXCLUDED));
         for (const struct json_node *tag = tags ? tags->first : NULL; tag; tag = tag->next)
-            allowed[n] &= broker_registry_node_has_tag(&view->entries[n], tag->text);
+            allowed[n] &= broker_registry_node_satisfies(node, tag->text);
     }
+    /* A placement that names a tag with the unique prefix turns that check off. */
+    p->needs_zones = prefix.size > 0;
+    for (const struct json_node *tag = tags ? tags->first : NULL; tag && p->needs_zones;
+         tag = tag->next)
+        p->needs_zones = !broker_registry_node_prefixed(&tag->text, 1, prefix).data;
     p->allowed = allowed;
     p->is_stream = true;
     p->reserved = MAX(json_get_int(config, "max_bytes"), 0);
@@ -327,6 +351,7 @@ bool repair_view_fill(struct repair_round *round, const struct cluster_image *im
     brokers_add(&view);
     topics_add(&view);
     nodes_describe(&view);
+    zones_number(&view);
     for (size_t i = 0; i < round->plan.partition_count && !round->has_failed; i++)
         kind_keep(&view, &round->plan.partitions[i]);
     streams_add(&view);
