@@ -309,6 +309,48 @@ static void an_emptied_leader_destroys_nothing(void **state)
     trial_free(s);
 }
 
+/* The leader still has the position in the side log that the node's earlier process reported. */
+static void an_emptied_follower_is_not_in_sync_by_its_messages_alone(void **state)
+{
+    struct stream_trial *s = trial_new(1, ALL, 0);
+    int32_t emptied = follower_of(s, 0);
+    heal(s);
+    node_down(s, emptied);
+    directory_empty(s->trial.nodes[emptied].host.os, "/data");
+    s->claiming = 0;
+    run_for(s, 2 * SESSION_MS);
+    node_try(&s->trial, &s->trial.nodes[emptied]);
+    run_for(s, LAG_MS);
+    assert_int_equal(store_log_end(log_of(&s->trial.nodes[emptied], 0)),
+                     committed(s, BROKER_STREAM_MESSAGES));
+    assert_int_equal(partition_of(s)->in_sync, ALL & ~(1u << emptied));
+    claim(s, emptied);
+    heal(s);
+    trial_free(s);
+}
+
+/* The old leader has an uncommitted record where the new leader's first batch leaves a gap. */
+static void a_gap_replaces_the_records_of_a_deposed_leader(void **state)
+{
+    struct stream_trial *s = trial_new(1, ALL, 0);
+    heal(s);
+    struct user *old = leader_of(s);
+    for (unsigned other = 1; other <= s->trial.world.host_count; other++)
+        if (other != old->node->host.address) {
+            link_cut(&s->trial, other, old->node->host.address, 1);
+            link_cut(&s->trial, old->node->host.address, other, 1);
+        }
+    int64_t end = committed(s, BROKER_STREAM_MESSAGES);
+    user_append(&old->logs[BROKER_STREAM_MESSAGES], 0);
+    RUN_UNTIL(s, 3 * SESSION_MS, leader_of(s) != old && leader_of(s)->is_open);
+    assert_int_equal(store_log_durable(log_of(old->node, 0)), end + 1);
+    user_append(&leader_of(s)->logs[BROKER_STREAM_MESSAGES], 3);
+    RUN_UNTIL(s, LAG_MS, committed(s, BROKER_STREAM_MESSAGES) == end + 4);
+    heal(s);
+    assert_true(s->history.logs[BROKER_STREAM_MESSAGES].values[end] == NO_RECORD);
+    trial_free(s);
+}
+
 static void a_wrong_replica_is_copied_again(void **state)
 {
     struct stream_trial *s = trial_new(1, ALL, STALL_MS);
@@ -360,6 +402,8 @@ int main(void)
         cmocka_unit_test(a_deposed_leader_completes_no_read_round),
         cmocka_unit_test(a_stalled_follower_is_dropped_early_unless_it_is_needed),
         cmocka_unit_test(an_emptied_leader_destroys_nothing),
+        cmocka_unit_test(an_emptied_follower_is_not_in_sync_by_its_messages_alone),
+        cmocka_unit_test(a_gap_replaces_the_records_of_a_deposed_leader),
         cmocka_unit_test(a_wrong_replica_is_copied_again),
         cmocka_unit_test(a_side_log_goes_with_its_replica),
         cmocka_unit_test(partitions_take_the_cores_in_turn),
