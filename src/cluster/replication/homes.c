@@ -35,7 +35,7 @@ struct cluster_home *cluster_homes_at(struct cluster_homes *homes, unsigned core
 
 uint64_t cluster_homes_strayed(struct cluster_homes *homes, uint64_t more_bytes)
 {
-    return homes->strayed_bytes += more_bytes;
+    return atomic_fetch_add(&homes->strayed_bytes, more_bytes) + more_bytes;
 }
 
 /* --- placement -------------------------------------------------------------------------------- */
