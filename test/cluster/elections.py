@@ -1,6 +1,7 @@
 """Three members under the controller of trio.py: elections, reassignments and emptied disks."""
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
+import shutil
 import time
 import unittest
 
@@ -8,6 +9,8 @@ import trio
 
 from lib import api
 from lib import batch
+
+NOT_LEADER, DUPLICATE = 6, 101
 
 
 def ask(node, name, version=None, **fields):
@@ -69,6 +72,38 @@ class ElectionsTest(unittest.TestCase):
         partition = cluster.partition("t")
         self.assertEqual((partition.leader, partition.isr, partition.elr), (-1, [], [2]))
         cluster.start_node(2)
+        self.assert_has_all(cluster[1])
+
+    def test_an_emptied_last_leader_waits_for_the_replica_that_survived(self):
+        cluster = self.cluster
+        cluster.create_topic("only", [[1]])
+        self.write()
+        cluster.kill(3)
+        cluster.wipe(2)
+        cluster.wipe(1)
+        for node in (3, 2, 1):
+            cluster.start_node(node)
+        cluster.leader("only")  # node 1 has claimed the replicas that it may claim
+        self.assertEqual(cluster.partition("t").leader, -1)
+        cluster.ask("ElectLeaders", election_type=1,
+                    topic_partitions=[{"topic": "t", "partitions": [0]}])
+        self.assert_has_all(cluster[1])
+
+    def test_an_emptied_leader_returns_before_its_session_ends(self):
+        cluster = self.cluster
+        self.write()
+        cluster.kill(1, fence=False)
+        shutil.rmtree(cluster[1].data)
+        cluster.controller.before["BrokerRegistration"] = lambda _: {"error_code": DUPLICATE}
+        cluster.start_node(1, wait=False)
+        trio.until(lambda: cluster[1].report().get("replicas_here"), cluster[1].report)
+        trio.until(lambda: cluster[1].report()["state"] == "refused", cluster[1].report)
+        (answer,) = ask(cluster[1], "Fetch", 12, replica_id=-1, session_epoch=-1, topics=[
+            {"topic": "t", "partitions": [{"partition": 0, "partition_max_bytes": 1 << 20}]}]
+        )["responses"][0]["partitions"]
+        self.assertEqual((cluster.partition("t").leader, answer["error_code"]), (1, NOT_LEADER))
+        del cluster.controller.before["BrokerRegistration"]
+        cluster.wait_live(1)
         self.assert_has_all(cluster[1])
 
     def test_a_replica_moves_to_a_new_node(self):

@@ -14,6 +14,9 @@ struct cluster_standing {
     uint64_t lease_until_ns; /* 0 if there is no lease */
     bool is_live;            /* registered and unfenced */
     bool may_end;            /* see cluster_replicas_update() */
+    /* The metadata still describes this node with another disk, so it must lead nothing: its
+     * followers would truncate their logs to its empty ones. */
+    bool has_new_disk;
 };
 
 /* The replicas of one core, and what core 0 has told that core about the cluster. */

@@ -514,6 +514,7 @@ void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluste
             continue;
         bool is_here = replica->log && replica->is_assigned && !replica->must_go &&
                        replica->leader == leaders->options.node_id &&
+                       !leaders->options.home->standing.has_new_disk &&
                        !is_held(leaders->options.home, &replica->key.topic);
         if (!is_here)
             leader_stop(leaders, replica);

@@ -89,6 +89,26 @@ static bool can_leave(const struct cluster_log_dirs *log_dirs,
     return partition->leader >= 0 && is_in_sync && others > 1;
 }
 
+/* Whether the partition has no leader, and another broker still has the directory of its replica. A
+ * node whose disk was replaced must then not claim its own: the controllers would elect it if it
+ * was the last leader, and the other replica would be truncated to nothing. */
+static bool awaits_survivor(struct cluster_log_dirs *log_dirs,
+                            const struct kafka_partition_record *partition)
+{
+    const struct cluster_image *image = log_dirs->options.home->image;
+    size_t count = MIN(partition->replicas_count, partition->directories_count);
+    for (size_t i = 0; partition->leader < 0 && i < count; i++) {
+        struct kafka_register_broker_record broker;
+        if (partition->replicas[i] == log_dirs->options.node_id ||
+            !cluster_image_broker(image, partition->replicas[i], &log_dirs->arena, &broker))
+            continue;
+        for (size_t k = 0; k < broker.log_dirs_count; k++)
+            if (uuid_equal(&broker.log_dirs[k], &partition->directories[i]))
+                return true;
+    }
+    return false;
+}
+
 /* Returns the directory that the replica should move to, or NULL if it needs no change. */
 static struct kafka_assign_replicas_to_dirs_request_directory *
 directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition_record *partition)
@@ -112,7 +132,7 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
     if (is_in_repair || (log_dirs->is_full && can_leave(log_dirs, partition)))
         return &log_dirs->directories[0];
     bool is_other = !uuid_equal(now, &log_dirs->options.directory_id) && !is_reserved(now);
-    return is_other ? &log_dirs->directories[1] : NULL;
+    return is_other && !awaits_survivor(log_dirs, partition) ? &log_dirs->directories[1] : NULL;
 }
 
 /* --- elections -------------------------------------------------------------------------------- */

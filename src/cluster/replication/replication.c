@@ -138,6 +138,21 @@ static struct cluster_joining *joining_of(const struct cluster_replication *repl
     return cluster_replicas_joining(replication->parts[0].home->replicas);
 }
 
+static bool has_new_disk(const struct cluster_replication_options *options,
+                         const struct cluster_image *image)
+{
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    arena_init(&arena, 0);
+    size_t count =
+        cluster_image_broker(image, options->node_id, &arena, &broker) ? broker.log_dirs_count : 0;
+    bool is_new = count > 0;
+    for (size_t i = 0; i < count; i++)
+        is_new &= !uuid_equal(&broker.log_dirs[i], &options->directory_id);
+    arena_deinit(&arena);
+    return is_new;
+}
+
 static struct cluster_standing standing_of(const struct cluster_replication_options *options,
                                            const struct cluster_image *image)
 {
@@ -147,6 +162,7 @@ static struct cluster_standing standing_of(const struct cluster_replication_opti
                                                  cluster_observer_fresh_ns(options->observer)),
         .is_live = cluster_lifecycle_state(options->lifecycle) == CLUSTER_STATE_RUNNING,
         .may_end = cluster_lifecycle_is_in_image(options->lifecycle, image),
+        .has_new_disk = has_new_disk(options, image),
     };
 }
 
@@ -226,6 +242,7 @@ void cluster_replication_update(struct cluster_replication *replication, bool is
         return;
     struct cluster_standing standing = standing_of(&replication->options, image);
     struct cluster_dirty dirty = {.is_all = is_all};
+    dirty.is_all |= standing.has_new_disk != replication->parts[0].told.has_new_disk;
     for (unsigned i = 0; i < replication->count; i++)
         dirty.is_all |= atomic_exchange(&replication->parts[i].needs_all, false);
     cluster_dirty_add_changes(&dirty, image, replication->here_changes);
