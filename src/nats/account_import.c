@@ -1,23 +1,22 @@
 // Forwards messages from one account to another, under the receiving account's subject.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A forwarded message is copied, because its subject, reply subject and headers change. The reply
-// subject of a request becomes "_R_.xxxxxx.yyyyyy": ten random characters, and two that identify
-// the core that tracks the requester. Only the serving account can reply on it. The tracking core
-// is the publisher's, except for pull requests: core 0 tracks these, because their consumer checks
-// there whether the client is still subscribed. The reply subject of a fast batch describes the
-// message, so it is appended to the new one.
+// A forwarded message is copied, because its subject, reply subject and headers change. A request
+// gets a reply subject (account_reply.h) on which only the serving account can reply. The tracking
+// core is the publisher's, except for pull requests: core 0 tracks these, because their consumer
+// checks there whether the client is still subscribed. The reply subject of a fast batch describes
+// the message, so it is appended to the new one.
 #include "nats/account_import.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
-#include "lib/base/base62.h"
 #include "lib/base/subject.h"
 #include "lib/json/json.h"
 #include "lib/wire/nats_headers.h"
 #include "nats/account_interest.h"
+#include "nats/account_reply.h"
 #include "nats/account_state.h"
 #include "nats/authorizer.h"
 #include "nats/creator.h"
@@ -26,17 +25,10 @@
 #include "nats/reply.h"
 #include "nats/trace.h"
 
-#define REPLY_PREFIX "_R_."
-#define REPLY_SIZE   17 /* "_R_.xxxxxx.yyyyyy" */
-#define REPLY_RANDOM 10
 #define REQUESTS_MAX 65536 /* pending requests per core */
 #define NS_PER_MS    1000000ull
 #define INFO_HEADER  "Nats-Request-Info:"
 #define TRACE_HEADER "Nats-Trace-Dest:"
-#define FAST_SUFFIX  ".$FI"
-
-_Static_assert(INTEREST_CORES_MAX <= BASE62_COUNT * BASE62_COUNT,
-               "two characters encode a core id");
 
 /* A pending cross-account request. */
 struct request {
@@ -52,7 +44,7 @@ struct request {
     uint32_t origin;
     struct slice origin_reply;
     size_t size; /* bytes charged to the budget */
-    uint8_t key[REPLY_SIZE];
+    uint8_t key[NATS_ACCOUNT_REPLY_SIZE];
     uint8_t text[];
 };
 
@@ -195,62 +187,19 @@ static bool copy(struct nats_core *home, const struct nats_message *of,
 
 static void request_free(struct nats_core *home, struct request *request)
 {
-    (void)map_remove(&home->requests, slice_make(request->key, REPLY_SIZE));
+    (void)map_remove(&home->requests, slice_make(request->key, NATS_ACCOUNT_REPLY_SIZE));
     list_remove(&request->node);
     budget_release(reactor_budget(core_reactor(home->core)), request->size);
     free(request);
 }
 
-static void make_key(struct nats_core *home, unsigned core, uint8_t key[REPLY_SIZE])
-{
-    uint8_t random[REPLY_RANDOM];
-    uint8_t text[REPLY_RANDOM + 2];
-    struct os *os = core_os(home->core);
-    os->ops->random(os, random, sizeof(random));
-    for (size_t i = 0; i < REPLY_RANDOM; i++)
-        text[i] = (uint8_t)base62_digit(random[i]);
-    text[REPLY_RANDOM] = (uint8_t)base62_digit(core / BASE62_COUNT);
-    text[REPLY_RANDOM + 1] = (uint8_t)base62_digit(core);
-    memcpy(key, REPLY_PREFIX, 4);
-    memcpy(key + 4, text, 6);
-    key[10] = '.';
-    memcpy(key + 11, text + 6, 6);
-}
-
-static unsigned letter_value(uint8_t letter)
-{
-    const char *letters = BASE62_DIGITS;
-    const char *at = letter ? strchr(letters, letter) : NULL;
-    return at ? (unsigned)(at - letters) : BASE62_COUNT * BASE62_COUNT;
-}
-
-static bool is_fast(struct slice reply)
-{
-    size_t size = sizeof(FAST_SUFFIX) - 1;
-    return reply.size > size && memcmp(reply.data + reply.size - size, FAST_SUFFIX, size) == 0;
-}
-
-/* Returns the core that tracks the request, or an invalid core id for any other subject. */
-static unsigned core_of(struct slice subject)
-{
-    if (subject.size < REPLY_SIZE || memcmp(subject.data, REPLY_PREFIX, 4) != 0 ||
-        (subject.size > REPLY_SIZE && !(subject.data[REPLY_SIZE] == '.' && is_fast(subject))))
-        return BASE62_COUNT * BASE62_COUNT;
-    return letter_value(subject.data[REPLY_SIZE - 2]) * BASE62_COUNT +
-           letter_value(subject.data[REPLY_SIZE - 1]);
-}
-
-static bool is_reply(const struct nats_core *home, struct slice subject)
-{
-    return core_of(subject) < home->nats->core_count;
-}
-
 /* Finds this core's pending request that the account may reply to on subject, or returns NULL. */
 static struct request *request_find(struct nats_core *home, uint32_t account, struct slice subject)
 {
-    if (core_of(subject) != core_id(home->core))
+    if (nats_account_reply_core(subject) != core_id(home->core))
         return NULL;
-    struct request *request = map_get(&home->requests, slice_make(subject.data, REPLY_SIZE));
+    struct request *request =
+        map_get(&home->requests, slice_make(subject.data, NATS_ACCOUNT_REPLY_SIZE));
     return request && request->responder == account && request->expires_ns > core_now_ns(home->core)
                ? request
                : NULL;
@@ -273,7 +222,7 @@ static void request_track(struct nats_core *home, struct request *request)
         request_free(home, oldest);
     }
     request_renew(home, request);
-    if (!map_put(&home->requests, slice_make(request->key, REPLY_SIZE), request, NULL))
+    if (!map_put(&home->requests, slice_make(request->key, NATS_ACCOUNT_REPLY_SIZE), request, NULL))
         request_free(home, request);
 }
 
@@ -314,9 +263,9 @@ static void request_add(struct nats_core *home, const struct nats_message *messa
     if (before)
         (void)put(at, before->origin_reply, &request->origin_reply);
     unsigned core = begins_with(subject, "$JS.API.CONSUMER.MSG.NEXT.") ? 0 : core_id(home->core);
-    make_key(home, core, request->key);
-    text_add(out, slice_make(request->key, REPLY_SIZE));
-    if (is_fast(message->reply)) {
+    nats_account_reply_make(home, core, request->key);
+    text_add(out, slice_make(request->key, NATS_ACCOUNT_REPLY_SIZE));
+    if (nats_account_reply_is_fast(message->reply)) {
         text_add_text(out, ".");
         text_add(out, message->reply);
     }
@@ -343,7 +292,8 @@ bool nats_account_import_requester(struct nats_core *home, uint32_t *account, st
 
 bool nats_account_import_is_tracked_elsewhere(const struct nats_core *home, struct slice subject)
 {
-    return is_reply(home, subject) && core_of(subject) != core_id(home->core);
+    return nats_account_reply_is_own(home, subject) &&
+           nats_account_reply_core(subject) != core_id(home->core);
 }
 
 /* Whether the reply subject is an ack subject. Clients may not use such reply subjects, so the
@@ -358,8 +308,8 @@ static bool is_ack(struct slice reply)
 static bool send_reply(struct nats_core *home, struct nats_message *message)
 {
     struct slice to = nats_conn_address(message);
-    if (core_of(to) != core_id(home->core))
-        return nats_parcel_add(home, core_of(to), message, SLICE_NULL);
+    if (nats_account_reply_core(to) != core_id(home->core))
+        return nats_parcel_add(home, nats_account_reply_core(to), message, SLICE_NULL);
     struct request *request = request_find(home, message->account, to);
     if (!request)
         return false;
@@ -382,8 +332,10 @@ static bool send_reply(struct nats_core *home, struct nats_message *message)
     else
         request_renew(home, request);
     if (!is_copied)
-        return true; /* unknown whether there is a subscriber */
-    bool is_taken = is_reply(home, nats_conn_address(&response))
+        return true;   /* unknown whether there is a subscriber */
+    response.peer = 0; /* in the requester's account it is published here */
+    response.via = 0;
+    bool is_taken = nats_account_reply_is_own(home, nats_conn_address(&response))
                         ? send_reply(home, &response)
                         : nats_publish_spread(home, &response);
     message->met_full |= response.met_full;
@@ -463,6 +415,7 @@ static bool forward(struct nats_core *home, struct nats_message *message,
         metric_add(&home->counters.dropped, 1);
     } else if (!is_taken && !is_forbidden && copy(home, message, &changes, &copied)) {
         bool may_chain = route->is_service && depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX;
+        copied.via |= route->is_service ? 0 : NATS_VIA_IMPORT;
         copied.is_forwarded =
             may_chain && is_requested_elsewhere(route->to->import_routes, changes.subject);
         is_taken = nats_publish_spread(home, &copied);
@@ -503,12 +456,27 @@ static bool is_wanted_elsewhere(const struct nats_import_route *import_routes, s
 
 bool nats_account_import_publish(struct nats_core *home, struct nats_message *message)
 {
-    if (is_reply(home, nats_conn_address(message)))
+    if (nats_account_reply_is_own(home, nats_conn_address(message)))
         return send_reply(home, message);
     bool is_taken = nats_publish_spread(home, message);
     return forward_all(home, message, nats_account_state_routes(home, message->account), 0,
                        false) ||
            is_taken;
+}
+
+void nats_account_import_receive(struct nats_core *home, struct nats_message *message)
+{
+    struct slice to = nats_conn_address(message);
+    if (nats_account_reply_is_own(home, to)) {
+        (void)send_reply(home, message);
+        return;
+    }
+    (void)nats_publish_spread(home, message);
+    const struct nats_import_route *at =
+        message->via & NATS_VIA_FOREIGN ? nats_account_state_routes(home, message->account) : NULL;
+    for (; at; at = at->next)
+        if (!at->is_service && subject_matches(to, at->from_filter))
+            (void)forward(home, message, at, 0, false);
 }
 
 static struct nats_message message_of(struct nats_conn *conn,
@@ -649,8 +617,8 @@ bool nats_account_import_handle(struct nats_conn *conn, const struct wire_nats_r
                                 struct buf *buf)
 {
     struct nats_core *home = conn->home;
-    unsigned core = core_of(request->subject);
-    bool replies = is_reply(home, request->subject);
+    unsigned core = nats_account_reply_core(request->subject);
+    bool replies = nats_account_reply_is_own(home, request->subject);
     if (!replies && !is_wanted_elsewhere(conn->import_routes, request->subject))
         return false;
     struct nats_message message = message_of(conn, request, buf);

@@ -38,5 +38,8 @@ bool nats_account_import_is_tracked_elsewhere(const struct nats_core *home, stru
 /* Delivers a reply from another core to the requesting account. Returns false if the message is not
  * such a reply. */
 bool nats_account_import_reply(struct nats_core *home, struct nats_message *message);
+/* Delivers a peer's message in an account other than $G. A Leat node has followed the imports
+ * already, and a nats-server only those of services. */
+void nats_account_import_receive(struct nats_core *home, struct nats_message *message);
 void nats_account_import_init(struct nats_core *home);
 void nats_account_import_deinit(struct nats_core *home);

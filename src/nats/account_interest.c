@@ -42,6 +42,26 @@ void nats_account_interest_map(struct nats_core *home, const struct nats_import_
     text_deinit(&renamed);
 }
 
+void nats_account_interest_unmap(const struct nats_import_route *route, struct slice filter,
+                                 struct text *out)
+{
+    struct slice imported = route->to_filter, token, other;
+    struct text both = {0};
+    while (filter.size > 0 && imported.size > 0) {
+        text_add_text(&both, both.size > 0 ? "." : "");
+        if (slice_equal_text(imported, ">") || slice_equal_text(filter, ">")) {
+            text_add(&both, slice_equal_text(imported, ">") ? filter : imported);
+            break;
+        }
+        CHECK(subject_token_next(&filter, &token) && subject_token_next(&imported, &other));
+        text_add(&both, slice_equal_text(token, "*") ? other : token);
+    }
+    out->failed |= both.failed;
+    if (!both.failed)
+        fill_wildcards(text_slice(&both), route->to_filter, route->from_filter, out);
+    text_deinit(&both);
+}
+
 struct query {
     nats_account_interest_fn has;
     const void *arg;

@@ -25,3 +25,7 @@ bool nats_account_interest_may_lead(const struct nats_import_route *route, uint3
 /* Implements bus_ops.exporter_of. */
 uint32_t nats_account_interest_exporter(struct nats_core *home, uint32_t account,
                                         const struct bus_import *import);
+/* Appends the filter for the subjects of the exporting account that a stream import brings to a
+ * subscription. The subscription's filter must overlap route->to_filter. */
+void nats_account_interest_unmap(const struct nats_import_route *route, struct slice filter,
+                                 struct text *out);

@@ -34,6 +34,16 @@ nats_account_state_routes(const struct nats_core *home, uint32_t account)
                ? config->numbered[account]->import_routes
                : NULL;
 }
+/* Returns the account's name, or a null slice if this core's configuration lacks the account. */
+static inline struct slice nats_account_state_name(const struct nats_core *home, uint32_t account)
+{
+    const struct nats_config *config = home->config;
+    if (account == 0)
+        return SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
+    return account < config->numbered_count && config->numbered[account]
+               ? config->numbered[account]->name
+               : SLICE_NULL;
+}
 void nats_account_state_sum_traffic(struct nats_traffic *sum, const struct nats_traffic *more);
 /* Adds the traffic of a connection. */
 void nats_account_state_count_conn(struct nats_traffic *traffic, const struct nats_conn *conn);

@@ -10,6 +10,7 @@
 #include "nats/account_state.h"
 #include "nats/bus.h"
 #include "nats/move.h"
+#include "nats/route.h"
 #include "nats/view_live.h"
 
 #define ANNOUNCEMENT_SIZE_MIN 4096
@@ -20,6 +21,9 @@ struct entry {
     uint32_t count;
     uint32_t subject_size;
     uint32_t queue_size; /* 0: plain */
+    uint16_t peer;       /* the place of the peer that has the subscriptions; 0: the sender has */
+    uint8_t audience;    /* if not 0, the entry is a struct nats_route_change, without count */
+    int8_t delta;
 };
 
 struct nats_announcement {
@@ -46,12 +50,18 @@ static void announcement_apply(struct nats_core *home, const struct nats_announc
         if (entry.queue_size > 0)
             queue = slice_make(got->entries + at, entry.queue_size);
         at += entry.queue_size;
+        if (entry.audience != 0) {
+            nats_route_announce(home, &(struct nats_route_change){entry.account, subject, queue,
+                                                                  entry.audience, entry.delta});
+            continue;
+        }
+        uint32_t from = entry.peer != 0 ? entry.peer : got->from;
         struct nats_move_named named = {entry.account, subject, queue};
-        entry.count -= MIN(entry.count, nats_move_count(home, got->from, &named));
+        entry.count -= MIN(entry.count, nats_move_count(home, from, &named));
         struct nats_account_state *acc = nats_account_state_open(home, entry.account);
         enum err err = ERR_NO_MEMORY;
         if (acc)
-            err = interest_remote_set(nats_view_interest(acc, subject), got->from, subject, queue,
+            err = interest_remote_set(nats_view_interest(acc, subject), from, subject, queue,
                                       entry.count);
         if (err)
             log_error(home->nats->options.logger, "nats",
@@ -127,11 +137,37 @@ static void announce_to(struct nats_core *home, unsigned to, const struct entry 
     open->size += size;
 }
 
+static struct entry entry_of(uint32_t account, uint32_t count, struct slice subject,
+                             struct slice queue)
+{
+    return (struct entry){.account = account,
+                          .count = count,
+                          .subject_size = (uint32_t)subject.size,
+                          .queue_size = (uint32_t)queue.size};
+}
+
+void nats_announce_peer(struct nats_core *home, unsigned to, const struct nats_announced *announced)
+{
+    struct slice subject = announced->subject, queue = announced->queue;
+    struct entry entry = entry_of(announced->account, announced->count, subject, queue);
+    entry.peer = (uint16_t)announced->place;
+    announce_to(home, to, &entry, (const uint8_t *const[2]){subject.data, queue.data});
+}
+
+void nats_announce_for_routes(struct nats_core *home, const struct nats_route_change *change)
+{
+    struct entry entry = entry_of(change->account, 0, change->subject, change->queue);
+    entry.audience = change->audience;
+    entry.delta = change->delta;
+    announce_to(home, 0, &entry,
+                (const uint8_t *const[2]){change->subject.data, change->queue.data});
+}
+
 void nats_announce_interest(void *arg, struct slice subject, struct slice queue, uint32_t count)
 {
     const struct nats_account_state *acc = arg;
     struct nats_core *home = acc->home;
-    struct entry entry = {acc->account, count, (uint32_t)subject.size, (uint32_t)queue.size};
+    struct entry entry = entry_of(acc->account, count, subject, queue);
     const uint8_t *const texts[2] = {subject.data, queue.data};
     if (home->listener_count == 0)
         return;
@@ -229,7 +265,7 @@ static void tell_sub(struct nats_core *home, unsigned to, const struct nats_sub 
 {
     struct slice subject = interest_subject(&sub->interest);
     struct slice queue = interest_queue(&sub->interest);
-    struct entry entry = {sub->conn->account, count, (uint32_t)subject.size, (uint32_t)queue.size};
+    struct entry entry = entry_of(sub->conn->account, count, subject, queue);
     announce_to(home, to, &entry, (const uint8_t *const[2]){subject.data, queue.data});
 }
 
@@ -251,7 +287,7 @@ static void tell_services(struct nats_core *home, unsigned to)
         const struct bus_service *service = LIST_ENTRY(node, struct bus_service, node);
         const struct nats_sub *sub = service->sub;
         struct slice subject = interest_subject(&sub->interest);
-        struct entry entry = {service->account, 1, (uint32_t)subject.size, 0};
+        struct entry entry = entry_of(service->account, 1, subject, SLICE_NULL);
         announce_to(home, to, &entry, (const uint8_t *const[2]){subject.data, NULL});
     }
 }
@@ -292,6 +328,8 @@ static void request_arrives(struct core *core, struct core_message *message)
     home->listeners[to] = true;
     home->listener_count++;
     tell_all(home, to, &groups);
+    if (home->peers && core_id(core) == 0)
+        nats_route_interest_tell(home->nats->routes, to);
     while ((members = map_next(&groups, &position)) != NULL) {
         tell_sub(home, to, members->sub, members->count);
         (void)map_remove(&groups, members->key);

@@ -20,6 +20,15 @@
     (sizeof(BROKER_TOPIC_NAME_HIDDEN) + BROKER_ACCOUNT_PREFIX_SIZE_MAX +                           \
      3 * BROKER_TOPIC_NAME_SIZE_MAX)
 
+/* The clients of a peer, for which a connection without a socket may stand, have no address. */
+static void caller_of(const struct nats_conn *conn, struct broker_caller *out)
+{
+    if (conn->is_route)
+        *out = (struct broker_caller){.principal = conn->principal};
+    else
+        broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), out);
+}
+
 /* Returns the stored name of the subject's topic, or a null slice. account is the account's prefix,
  * or null for $G. memory holds BROKER_SUBJECT_VIEW_SIZE_MAX bytes. */
 static struct slice topic_of(struct nats_core *home, struct slice account, struct slice subject,
@@ -77,7 +86,7 @@ static bool is_allowed(struct nats_conn *conn, enum security_acl_resource resour
     struct broker_caller caller;
     if (resource == SECURITY_ACL_TOPIC && conn->account != 0)
         name = stored_name(conn, name, memory);
-    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    caller_of(conn, &caller);
     return broker_authorizer_allows(conn->home->core, &caller, resource, operation, name);
 }
 
@@ -211,7 +220,7 @@ bool nats_authorizer_is_masked(const struct nats_conn *conn, struct slice subjec
         if (subject_matches(subject, at->from_filter))
             return false;
     struct slice stream = maskable_stream(subject);
-    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    caller_of(conn, &caller);
     return stream.data &&
            broker_mask_find(conn->home->core, &caller, stored_name(conn, stream, memory));
 }
@@ -233,7 +242,7 @@ static bool is_subject_allowed(struct nats_conn *conn, struct slice subject,
     struct slice topic = topic_for(conn, subject, memory);
     if (!topic.data)
         return true;
-    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    caller_of(conn, &caller);
     return broker_authorizer_allows(conn->home->core, &caller, SECURITY_ACL_TOPIC, operation,
                                     topic);
 }
@@ -364,7 +373,7 @@ bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_messa
         return false;
     if (message->origin.is_set && nats_authorizer_applies(conn)) {
         struct broker_caller caller;
-        broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+        caller_of(conn, &caller);
         enum err err = broker_mask_may_receive(conn->home->core, &caller, &message->origin.topic,
                                                message->origin.mask);
         if (err != ERR_NOT_FOUND)
@@ -373,10 +382,44 @@ bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_messa
     return !ack.data || !nats_authorizer_applies(conn) || is_ack_allowed(conn, ack);
 }
 
+void nats_authorizer_anonymous(const struct nats_core *home, uint32_t account,
+                               struct security_principal *out)
+{
+    *out = security_principal_anonymous;
+    out->account = nats_account_state_name(home, account);
+    out->is_system = account != 0 && slice_equal(out->account, home->config->system_account);
+}
+
+bool nats_authorizer_is_cluster_wide(const struct nats_conn *conn,
+                                     const struct nats_message *message)
+{
+    uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX], stored[STORED_SIZE_MAX];
+    struct core *core = conn->home->core;
+    struct slice topic = topic_for(conn, nats_conn_address(message), memory);
+    struct slice ack = message->to.data ? after_prefix(message->reply, "$JS.ACK.") : SLICE_NULL;
+    struct slice stream = ack.data ? stored_name(conn, ack_stream(ack), stored) : SLICE_NULL;
+    return !(topic.data && broker_topic_find(core, BROKER_SCOPE_LOCAL, topic)) &&
+           !(stream.data && broker_topic_find(core, BROKER_SCOPE_LOCAL, stream)) &&
+           !(message->origin.is_set &&
+             broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &message->origin.topic));
+}
+
+bool nats_authorizer_may_forward(struct nats_core *home, const struct nats_message *message,
+                                 bool is_member)
+{
+    struct security_principal anonymous;
+    nats_authorizer_anonymous(home, message->account, &anonymous);
+    struct nats_conn clients = {
+        .home = home, .account = message->account, .principal = &anonymous, .is_route = true};
+    return anonymous.account.data &&
+           ((is_member && nats_authorizer_is_cluster_wide(&clients, message)) ||
+            nats_authorizer_may_deliver(&clients, message));
+}
+
 void nats_authorizer_write_run_as(const struct nats_conn *conn, struct text *out)
 {
     struct broker_caller caller;
-    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    caller_of(conn, &caller);
     broker_run_as_format(&caller, SLICE_NULL, out);
 }
 

@@ -10,6 +10,16 @@
  * topic are not checked. Without an authorizer, everything is allowed. */
 bool nats_authorizer_may_publish(struct nats_conn *conn, struct slice subject);
 bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_message *message);
+/* Another member of the KRaft cluster checks its own clients against the ACLs of the cluster's
+ * topics. For a local topic, and on any other peer, all clients count as the anonymous user. */
+bool nats_authorizer_may_forward(struct nats_core *home, const struct nats_message *message,
+                                 bool is_member);
+/* Returns whether no local topic decides who may send or receive the message. */
+bool nats_authorizer_is_cluster_wide(const struct nats_conn *conn,
+                                     const struct nats_message *message);
+/* Describes the anonymous user of an account; valid while the core keeps its configuration. */
+void nats_authorizer_anonymous(const struct nats_core *home, uint32_t account,
+                               struct security_principal *out);
 /* Returns whether the response to this JetStream request is filtered to the streams that the client
  * may describe. Such a request must carry the client's run-as identity. */
 bool nats_authorizer_filters(const struct nats_conn *conn, struct slice subject);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/subject.h"
+#include "nats/peers.h"
 #include "nats/view_live.h"
 
 /* What is published is matched against the filters once, then remembered with the match of its
@@ -23,9 +24,21 @@ static struct nats_bound *bound_of(struct nats_core *home, const struct broker_t
     return NULL;
 }
 
+/* A peer that does not bind a subject itself sends each message to one node that does. */
+static void announce(struct nats_core *home, const struct nats_bound_filter *filter, int8_t delta)
+{
+    struct nats_route_change change = {.subject = filter->entry.subject,
+                                       .queue = SLICE_LITERAL(NATS_PEERS_BOUND_GROUP),
+                                       .audience = NATS_AUDIENCE_ALL,
+                                       .delta = delta};
+    if (home->peers && core_id(home->core) == 0 && !filter->bound->topic->stream_config)
+        nats_route_announce(home, &change);
+}
+
 static void bound_free(struct nats_core *home, struct nats_bound *bound)
 {
     for (size_t i = 0; i < bound->count; i++) {
+        announce(home, &bound->filters[i], -1);
         interest_remove(home->bound_interest, &bound->filters[i].interest);
         subject_set_remove(&home->bound_filters, &bound->filters[i].entry);
     }
@@ -48,6 +61,7 @@ static enum err bound_add(struct nats_core *home, const struct broker_topic *top
         filter->bound = bound;
         filter->entry.subject = topic->binding->filters[i];
         subject_set_add(&home->bound_filters, &filter->entry);
+        announce(home, filter, 1);
         interest_set(&filter->interest, topic->binding->filters[i], 0);
         err = interest_add(home->bound_interest, &filter->interest);
     }

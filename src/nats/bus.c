@@ -12,6 +12,7 @@
 #include "nats/authorizer.h"
 #include "nats/creator.h"
 #include "nats/direct_writer.h"
+#include "nats/peers.h"
 #include "nats/reply.h"
 #include "nats/streams.h"
 #include "nats/trace.h"
@@ -68,6 +69,7 @@ static enum err subscribe(struct bus *to, struct slice filter, struct bus_servic
     }
     service->sub = sub;
     list_push_back(&bus->services, &service->node);
+    nats_route_announce_service(bus->home, sub, 1);
     return ERR_OK;
 }
 
@@ -79,6 +81,7 @@ static void unsubscribe(struct bus *from, struct bus_service *service)
         return;
     interest_remove(interest_of(bus, service->account, interest_subject(&sub->interest)),
                     &sub->interest);
+    nats_route_announce_service(bus->home, sub, -1);
     list_remove(&service->node);
     service->sub = NULL;
     free(sub);
@@ -153,6 +156,9 @@ static bool has_literal(const void *arg, struct interest *interest, struct slice
             return true;
     for (uint32_t core = 0; core < home->nats->core_count; core++)
         if (interest_remote_get(interest, core, subject, SLICE_NULL) > 0)
+            return true;
+    for (uint32_t i = 0; home->peers && i < match->core_count; i++)
+        if (interest_remote_get(interest, match->cores[i], subject, SLICE_NULL) > 0)
             return true;
     return false;
 }
@@ -319,8 +325,20 @@ static bool receive_traced(struct bus_service *service, struct nats_trace *trace
     return is_taken;
 }
 
+/* Returns whether the service gets this message from a peer. */
+static bool is_in_reach(const struct bus_service *service, const struct nats_message *message)
+{
+    if ((message->via & NATS_VIA_CLIENTS_ONLY) ||
+        (service->queue.data && !(message->via & NATS_VIA_SERVICE_GROUP)))
+        return false;
+    return service->reach == BUS_REACH_CLUSTER ||
+           (service->reach == BUS_REACH_FOREIGN && (message->via & NATS_VIA_FOREIGN));
+}
+
 bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
 {
+    if (message->peer != 0 && !is_in_reach(sub->service, message))
+        return false;
     struct bus_message received = {
         .account = message->account,
         .subject = message->subject,

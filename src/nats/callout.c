@@ -262,7 +262,8 @@ static struct endpoint *endpoint_of(struct nats *nats, uint32_t account)
     if (!endpoint)
         return NULL;
     endpoint->nats = nats;
-    endpoint->service = (struct bus_service){.account = account, .receive = receive};
+    endpoint->service =
+        (struct bus_service){.account = account, .receive = receive, .reach = BUS_REACH_CLUSTER};
     endpoint->watch = (struct bus_watch){.account = account,
                                          .subject = SLICE_LITERAL(NATS_CALLOUT_SUBJECT),
                                          .changed = endpoint_changed};

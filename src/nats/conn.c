@@ -12,6 +12,7 @@
 #include "nats/events.h"
 #include "nats/internal.h"
 #include "nats/move.h"
+#include "nats/peers.h"
 #include "nats/view.h"
 #include "nats/websocket.h"
 
@@ -114,6 +115,8 @@ void nats_conn_fail_subject(struct nats_conn *conn, const char *words, struct sl
 {
     static const char violation[] = "Permissions Violation for ";
     struct text text;
+    if (conn->is_route) /* -ERR would end the route */
+        return;
     if (strncmp(words, violation, sizeof(violation) - 1) == 0)
         nats_audit_refuse(conn, words + sizeof(violation) - 1, subject);
     text_init(&text);
@@ -221,10 +224,19 @@ static void refuse(struct nats_conn *conn, enum wire_nats_status status,
     nats_conn_fail(conn, errors[status]);
 }
 
-static void input_ends(struct nats_conn *conn)
+void nats_conn_input_begins(struct nats_conn *conn)
+{
+    if (!conn->home->has_queue_rules)
+        return;
+    nats_parcel_flush(conn->home); /* a parcel has one publisher */
+    conn->home->publisher = conn;
+}
+
+void nats_conn_input_ends(struct nats_conn *conn)
 {
     struct nats_core *home = conn->home;
     nats_view_publish_flush(conn);
+    home->publisher = NULL;
     if (home->parcels_open > 0) {
         nats_announce_flush(home);
         nats_parcel_flush(home);
@@ -265,6 +277,7 @@ static struct conn_taken nats_conn_input(struct conn *conn, struct buf_range ran
     if (state->tls && !nats_tls_input(state, bytes[0]))
         return taken;
     state->input_ns = core_now_ns(conn_core(conn));
+    nats_conn_input_begins(state);
     uint64_t messages = state->in_messages;
     uint64_t size_bytes = state->in_bytes;
     while (taken.consumed < range.size && state->waits == 0 && nats_conn_is_open(state)) {
@@ -289,7 +302,7 @@ static struct conn_taken nats_conn_input(struct conn *conn, struct buf_range ran
     }
     metric_add(&state->home->counters.in_messages, state->in_messages - messages);
     metric_add(&state->home->counters.in_bytes, state->in_bytes - size_bytes);
-    input_ends(state);
+    nats_conn_input_ends(state);
     if (!nats_conn_is_open(state))
         return (struct conn_taken){.consumed = range.size};
     return taken;
@@ -511,6 +524,8 @@ static void nats_conn_arrives(struct conn *conn, struct core *from)
     }
     nats_reload_catch_up(state);
     nats_lame_catch_up(state);
+    if (home->peers)
+        nats_peers_catch_up(state);
 }
 
 static void nats_conn_shutdown(struct conn *conn)

@@ -18,6 +18,8 @@ struct nats_view_append;
 struct nats_bound;
 struct nats_move;
 struct nats_trace;
+struct nats_frames;
+struct nats_route_change;
 
 /* A login that waits for something; its memory belongs to whoever makes it wait. */
 struct nats_login {
@@ -84,9 +86,13 @@ struct nats_conn {
     bool has_info;   /* was sent INFO */
     bool headers;
     bool pong_sent;
-    bool is_unsynced; /* subscriptions changed that other cores may not know yet */
-    bool is_unwanted; /* was asked to go elsewhere, though the server stays */
-    bool knows_lame;  /* was told to go elsewhere, as far as it understands that */
+    bool is_unsynced;     /* subscriptions changed that other cores may not know yet */
+    bool is_unwanted;     /* was asked to go elsewhere, though the server stays */
+    bool knows_lame;      /* was told to go elsewhere, as far as it understands that */
+    bool is_route;        /* it stands for a route, whose messages it publishes (nats/route.h) */
+    bool met_full;        /* a route: a receiver of its messages is slow */
+    bool has_requests;    /* least_loaded has given it a request */
+    uint32_t urls_serial; /* of the peers' addresses in its latest INFO */
     uint64_t config_serial;
 
     uint64_t input_ns; /* last operation */
@@ -138,6 +144,17 @@ static inline size_t nats_conn_sub_text_size(const struct nats_sub *sub)
 struct nats_source {
     unsigned parcels_out;
     bool met_full; /* some taker of what it sent is slow */
+    bool is_cluster_topic;
+};
+
+/* The path of a message, which limits its receivers. */
+enum nats_via {
+    NATS_VIA_IMPORT = 1,         /* it is the copy for an account that imports a stream */
+    NATS_VIA_FOREIGN = 2,        /* its peer is a nats-server */
+    NATS_VIA_GROUPS_ONLY = 4,    /* the subscribers outside queue groups have it already */
+    NATS_VIA_CLIENTS_ONLY = 8,   /* services must not get it */
+    NATS_VIA_SERVICE_GROUP = 16, /* the peer has chosen this node's service */
+    NATS_VIA_BOUND_GROUP = 32,   /* the peer has chosen this node to store it */
 };
 
 /* A message on its way to subscribers of one core. */
@@ -161,9 +178,34 @@ struct nats_message {
     bool is_forwarded;        /* a service of another account gets the request, too */
     bool is_unchecked;        /* the server's own: no import makes a JetStream request of it */
     uint8_t hops;             /* cores whose members of the group had just left */
+    uint16_t peer;            /* the place of the peer that has sent it; 0: none */
+    uint8_t via;              /* enum nats_via */
     uint32_t run_as_size;     /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
     struct bus_origin origin;
 };
+
+/* Sets all fields but the subjects and the sizes of the line; clearing it first would cost more. */
+static inline void nats_conn_message_init(struct nats_message *message, struct nats_conn *publisher,
+                                          struct buf_range payload)
+{
+    message->publisher = publisher;
+    message->source = NULL;
+    message->to = SLICE_NULL;
+    message->also_size = 0;
+    message->account = publisher->account;
+    message->trace = publisher->home->trace;
+    message->payload = payload;
+    message->met_full = false;
+    message->names_client = false;
+    message->is_last = false;
+    message->is_forwarded = false;
+    message->is_unchecked = false;
+    message->hops = 0;
+    message->peer = 0;
+    message->via = 0;
+    message->run_as_size = 0;
+    message->origin.is_set = false;
+}
 
 /* The subject whose subscribers get the message. */
 static inline struct slice nats_conn_address(const struct nats_message *message)
@@ -195,6 +237,9 @@ void nats_conn_set_limits(struct nats_conn *conn);
 uint64_t nats_conn_count(const struct nats *nats);
 void nats_conn_wait(struct nats_conn *conn, enum nats_wait wait);
 void nats_conn_resume(struct nats_conn *conn, enum nats_wait wait);
+/* Call before and after a connection's input is processed. */
+void nats_conn_input_begins(struct nats_conn *conn);
+void nats_conn_input_ends(struct nats_conn *conn);
 /* A parcel came home. */
 void nats_conn_unref(struct nats_conn *conn);
 void nats_conn_send(struct nats_conn *conn, const char *text);
@@ -317,6 +362,8 @@ void nats_replies_free(struct nats_conn *conn);
 /* The producer's input waits until the consumer (NULL: on another core) has caught up, for a moment
  * at most. */
 void nats_stall_begin(struct nats_conn *producer, struct nats_conn *consumer);
+/* The same, also for a route, which nats_stall_begin() only marks. */
+void nats_stall_pause(struct nats_conn *producer, struct nats_conn *consumer);
 void nats_stall_run(struct core *core, struct core_timer *timer);
 /* The consumer has caught up or is gone. */
 void nats_stall_release(struct nats_conn *consumer);
@@ -324,6 +371,19 @@ void nats_stall_forget(struct nats_conn *conn);
 
 /* announce.c */
 void nats_announce_interest(void *arg, struct slice subject, struct slice queue, uint32_t count);
+/* A peer's subscriptions with one filter. */
+struct nats_announced {
+    uint32_t place;
+    uint32_t account;
+    struct slice subject;
+    struct slice queue;
+    uint32_t count;
+};
+/* Core 0. Tells another core of them. */
+void nats_announce_peer(struct nats_core *home, unsigned to,
+                        const struct nats_announced *announced);
+/* Passes the change to core 0, in order with this core's other announcements. */
+void nats_announce_for_routes(struct nats_core *home, const struct nats_route_change *change);
 void nats_announce_flush(struct nats_core *home);
 void nats_announce_run(struct core *core, struct core_task *task);
 /* Makes the core hear of the others' interest; the connection waits for that. */
@@ -356,6 +416,11 @@ void nats_lame_free(struct nats *nats);
 /* group null: for plain subscriptions. False: out of memory. */
 bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
                      struct slice group);
+/* Passes the parts of a frame to core 0. message is its cause, or NULL. False: out of memory. */
+bool nats_parcel_add_frames(struct nats_core *home, const struct nats_message *message,
+                            const struct nats_frames *parts, size_t count);
+/* Has another core call nats_queue_report(). */
+void nats_parcel_add_answer(struct nats_core *home, uint32_t to, uint32_t place, uint64_t ticket);
 void nats_parcel_flush(struct nats_core *home);
 /* The core that the message being delivered was sent on. */
 uint32_t nats_parcel_from(const struct nats_core *home);

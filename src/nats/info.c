@@ -2,11 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "lib/base/base64.h"
 #include "lib/security/xkey.h"
 #include "lib/websocket/websocket.h"
 #include "nats/conn.h"
+#include "nats/peers.h"
 #include "nats/websocket.h"
 
 enum err nats_info_make_keys(struct nats *nats, struct os *os)
@@ -51,6 +53,29 @@ void nats_info_make_nonce(struct nats_conn *conn)
     base64_write(slice_make(random, sizeof(random)), BASE64_URL, conn->nonce);
 }
 
+/* Encodes INFO with the name of the cluster and the addresses of its servers. */
+static void encode_with_peers(struct nats_conn *conn, struct wire_nats_info *info, struct text *out)
+{
+    const struct nats_core *home = conn->home;
+    char local[INET6_ADDRSTRLEN];
+    struct text words = {0};
+    struct slice url;
+    size_t count = 0;
+    address_text(conn_local_address(conn->conn), local);
+    nats_peers_add_urls(home, conn->kind, local, &words);
+    for (struct slice rest = text_slice(&words); wire_nats_route_next_word(&rest, &url);)
+        count++;
+    struct slice *urls = calloc(count + 1, sizeof(*urls));
+    for (struct slice rest = text_slice(&words); urls && wire_nats_route_next_word(&rest, &url);)
+        urls[info->connect_urls_count++] = url;
+    info->connect_urls = urls;
+    info->cluster = home->peers->bus.cluster_name;
+    conn->urls_serial = home->peers->urls_serial;
+    wire_nats_json_info_encode(info, out);
+    free(urls);
+    text_deinit(&words);
+}
+
 void nats_info_send(struct nats_conn *conn, bool is_connect_info)
 {
     const struct nats *nats = conn->home->nats;
@@ -92,7 +117,10 @@ void nats_info_send(struct nats_conn *conn, bool is_connect_info)
         nats_websocket_describe(nats, config, &info);
     struct text text;
     text_init(&text);
-    wire_nats_json_info_encode(&info, &text);
+    if (conn->home->peers)
+        encode_with_peers(conn, &info, &text);
+    else
+        wire_nats_json_info_encode(&info, &text);
     if (text.failed)
         conn_abort(conn->conn, CONN_CLOSED_MEMORY);
     else

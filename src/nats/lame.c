@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "nats/conn.h"
+#include "nats/route.h"
 
 #define NS_PER_MS 1000000ull
 #define TICK_MS   10u
@@ -112,6 +113,8 @@ void nats_lame_duck(struct nats *nats, void (*done)(void *arg), void *arg)
         (struct nats_lame){.nats = nats, .begun_ns = core_now_ns(core), .done = done, .arg = arg};
     nats->lame = lame;
     core_timer_init(&lame->timer, lame_tick);
+    if (nats->routes)
+        nats_route_enter_lame_duck(nats->routes);
     order_all(nats, core, 0);
     core_timer_set(core, &lame->timer, core_now_ns(core) + TICK_MS * NS_PER_MS);
 }

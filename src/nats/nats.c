@@ -15,6 +15,8 @@
 #include "nats/creator.h"
 #include "nats/events.h"
 #include "nats/move.h"
+#include "nats/peers.h"
+#include "nats/queue_load.h"
 #include "nats/resolver.h"
 #include "nats/streams.h"
 #include "nats/view_live.h"
@@ -59,10 +61,15 @@ static bool core_open(struct nats *nats, struct core *core)
         home->listeners[0] = true;
         home->listener_count = 1;
     }
+    if (!nats_peers_open(home))
+        return false;
+    if (home->config->is_least_loaded)
+        home->loads = nats_queue_load_new(interest.budget, core_random(core));
+    home->has_queue_rules = home->peers || home->loads;
     home->streams = home->is_guarded ? nats_streams_new(home) : NULL;
     return nats_bound_open(home) == ERR_OK && (home->streams || !home->is_guarded) &&
            home->global.interest && home->view_interest && home->listeners && home->announcements &&
-           home->parcels;
+           home->parcels && (home->loads || !home->config->is_least_loaded);
 }
 
 static void core_close(struct nats_core *home)
@@ -70,6 +77,8 @@ static void core_close(struct nats_core *home)
     if (!home->nats)
         return;
     nats_move_close(home);
+    nats_peers_close(home);
+    nats_queue_load_free(home->loads);
     nats_account_import_deinit(home);
     nats_deliver_deinit(home);
     nats_parcel_deinit(home);
@@ -113,7 +122,8 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
         nats->ws.config = nats_config_ref(options->config);
     if (nats_info_make_keys(nats, core_os(reactor_core(options->reactor, 0))) != ERR_OK ||
         nats_websocket_add_view(nats, options->config) != ERR_OK || nats_bus_open(nats) != ERR_OK ||
-        nats_callout_open(nats) != ERR_OK || nats_events_open(nats) != ERR_OK) {
+        nats_route_open(nats) != ERR_OK || nats_callout_open(nats) != ERR_OK ||
+        nats_events_open(nats) != ERR_OK) {
         nats_close(nats);
         return ERR_NO_MEMORY;
     }
@@ -133,6 +143,8 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
         nats_close(nats);
         return ERR_NO_MEMORY;
     }
+    if (nats->routes)
+        nats_route_announce_imports(nats->routes);
     (void)nats_resolver_configure(nats->resolver, options->config);
     *out = nats;
     return ERR_OK;
@@ -140,6 +152,7 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
 
 void nats_close(struct nats *nats)
 {
+    nats_route_close(nats);
     nats_resolver_free(nats->resolver);
     nats_view_live_close(nats);
     nats_callout_close(nats);

@@ -37,6 +37,13 @@ NODISCARD enum err nats_listen_websocket(struct nats *nats, const struct sockadd
                                          socklen_t address_size, struct listener **out,
                                          struct diag *diag);
 void nats_websocket_set_tls(struct nats *nats, struct security_tls *tls);
+/* Core 0, if the configuration has a `cluster` block. Opens the listener for routes, and begins to
+ * connect to the configured ones. */
+NODISCARD enum err nats_listen_routes(struct nats *nats, const struct sockaddr_storage *address,
+                                      socklen_t address_size, struct listener **out,
+                                      struct diag *diag);
+/* Sets the certificates for the routes that this server accepts, or for the ones it opens. */
+void nats_routes_set_tls(struct nats *nats, bool is_outgoing, struct security_tls *tls);
 /* Core 0. Applies a new configuration to all connections; closes those that it does not admit. Adds
  * a reference. Options fixed when a listener opened (write deadline, stalling of producers) stay.
  * ERR_NO_MEMORY: unchanged. */

@@ -8,12 +8,24 @@
 #include "nats/account_import.h"
 #include "nats/account_state.h"
 #include "nats/move.h"
+#include "nats/peers.h"
+#include "nats/queue.h"
 #include "nats/trace.h"
 #include "nats/view.h"
 
 struct parcel_entry {
-    struct nats_message message; /* holds a reference of its buffer */
-    struct slice group;          /* null: for plain subscriptions; its own memory */
+    enum { ENTRY_MESSAGE, ENTRY_FRAMES, ENTRY_ANSWER } kind;
+    union {
+        struct {
+            struct nats_message message; /* holds a reference of its buffer */
+            struct slice group;          /* null: for plain subscriptions; its own memory */
+        };
+        struct nats_frames frames; /* holds a reference of its buffer */
+        struct {
+            uint32_t place;
+            uint64_t ticket;
+        } answer;
+    };
 };
 
 struct nats_parcel {
@@ -35,6 +47,8 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
     struct nats_message *message = &entry->message;
     if (!group)
         return false;
+    if (home->has_queue_rules)
+        return nats_queue_send(home, message, group, NATS_QUEUE_CORE);
     if (group->member_count > 0 &&
         nats_deliver_group(home, message, group,
                            interest_pick_local(group, core_random(home->core))))
@@ -49,6 +63,8 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
 static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
 {
     const struct interest_match *match;
+    if (home->loads && entry->message.peer != 0)
+        nats_queue_observe(home, &entry->message);
     if (entry->message.account != 0 && nats_account_import_reply(home, &entry->message))
         return;
     const struct nats_account_state *acc = nats_account_state_get(home, entry->message.account);
@@ -117,6 +133,15 @@ static void parcel_arrives(struct core *core, struct core_message *message)
     home->parcel_now = parcel;
     for (uint32_t i = 0; i < parcel->count; i++) {
         struct parcel_entry *entry = &parcel->entries[i];
+        if (entry->kind == ENTRY_FRAMES) {
+            parcel->met_full |= nats_peers_write(home->nats->routes, &entry->frames);
+            buf_unref(entry->frames.range.buf);
+            continue;
+        }
+        if (entry->kind == ENTRY_ANSWER) {
+            nats_queue_report(home, core_id(core), entry->answer.place, entry->answer.ticket);
+            continue;
+        }
         if (entry->message.trace)
             nats_trace_arrive(home, entry->message.trace);
         deliver_entry(home, entry);
@@ -173,7 +198,10 @@ void nats_parcel_regroup(struct nats_core *home, const struct nats_message *mess
 
 static struct nats_parcel *parcel_new(struct nats_core *home, const struct nats_message *message)
 {
-    struct nats_conn *publisher = message->publisher;
+    struct nats_conn *publisher = message ? message->publisher : NULL;
+    struct nats_source *source = message ? message->source : NULL;
+    if (!publisher) /* the connection's own messages may follow in this parcel */
+        publisher = home->publisher;
     struct nats_parcel *parcel = home->parcels_free;
     if (parcel) {
         home->parcels_free = parcel->next;
@@ -186,14 +214,14 @@ static struct nats_parcel *parcel_new(struct nats_core *home, const struct nats_
     parcel->message.run = parcel_arrives;
     parcel->home = core_id(home->core);
     parcel->publisher = publisher;
-    parcel->source = message->source;
+    parcel->source = source;
     parcel->count = 0;
     parcel->parked = 0;
     parcel->met_full = false;
     if (publisher)
         publisher->parcels_out++;
-    if (message->source)
-        message->source->parcels_out++;
+    if (source)
+        source->parcels_out++;
     return parcel;
 }
 
@@ -202,7 +230,22 @@ static void parcel_send(struct nats_core *home, uint32_t to)
     struct nats_parcel *parcel = home->parcels[to];
     home->parcels[to] = NULL;
     home->parcels_open--;
+    if (home->has_queue_rules)
+        nats_announce_flush(home);
     core_send(home->core, to, &parcel->message);
+}
+
+/* Returns the parcel for that core with room for count entries, or NULL if out of memory. */
+static inline struct nats_parcel *parcel_open(struct nats_core *home, uint32_t to,
+                                              const struct nats_message *message, size_t count)
+{
+    if (home->parcels[to] && home->parcels[to]->count + count > NATS_PARCEL_ENTRIES)
+        parcel_send(home, to);
+    if (!home->parcels[to]) {
+        home->parcels[to] = parcel_new(home, message);
+        home->parcels_open += home->parcels[to] != NULL;
+    }
+    return home->parcels[to];
 }
 
 /* SLICE_NULL of a null group; data NULL and a size: out of memory. */
@@ -221,17 +264,14 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
                      struct slice group)
 {
     struct slice copy = copy_group(group);
-    if (!home->parcels[to]) {
-        home->parcels[to] = parcel_new(home, message);
-        home->parcels_open += home->parcels[to] != NULL;
-    }
-    struct nats_parcel *parcel = home->parcels[to];
+    struct nats_parcel *parcel = parcel_open(home, to, message, 1);
     if (!parcel || (!copy.data && copy.size > 0)) {
         free((void *)(uintptr_t)copy.data);
         metric_add(&home->counters.dropped, 1);
         return false;
     }
     struct parcel_entry *entry = &parcel->entries[parcel->count++];
+    entry->kind = ENTRY_MESSAGE;
     entry->message = *message;
     entry->message.publisher = NULL;
     entry->message.source = NULL;
@@ -244,6 +284,47 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
         parcel_send(home, to);
     }
     return true;
+}
+
+/* Extends the entry if the frames follow its own in the same buffer. */
+static bool frames_join(struct parcel_entry *entry, const struct nats_frames *frames)
+{
+    struct nats_frames *own = &entry->frames;
+    if (entry->kind != ENTRY_FRAMES || own->route_id != frames->route_id ||
+        own->range.buf != frames->range.buf ||
+        own->range.offset + own->range.size != frames->range.offset)
+        return false;
+    own->range.size += frames->range.size;
+    own->messages += frames->messages;
+    own->bytes += frames->bytes;
+    return true;
+}
+
+bool nats_parcel_add_frames(struct nats_core *home, const struct nats_message *message,
+                            const struct nats_frames *parts, size_t count)
+{
+    /* The parts share a parcel, so that no other frame gets between them. */
+    struct nats_parcel *parcel = parcel_open(home, 0, message, count);
+    for (size_t i = 0; parcel && i < count; i++) {
+        if (parcel->count > 0 && frames_join(&parcel->entries[parcel->count - 1], &parts[i]))
+            continue;
+        struct parcel_entry *entry = &parcel->entries[parcel->count++];
+        entry->kind = ENTRY_FRAMES;
+        entry->frames = parts[i];
+        buf_ref(parts[i].range.buf);
+    }
+    return parcel != NULL;
+}
+
+void nats_parcel_add_answer(struct nats_core *home, uint32_t to, uint32_t place, uint64_t ticket)
+{
+    struct nats_parcel *parcel = parcel_open(home, to, NULL, 1);
+    if (!parcel)
+        return; /* the request expires instead */
+    struct parcel_entry *entry = &parcel->entries[parcel->count++];
+    entry->kind = ENTRY_ANSWER;
+    entry->answer.place = place;
+    entry->answer.ticket = ticket;
 }
 
 void nats_parcel_flush(struct nats_core *home)

@@ -12,6 +12,8 @@
 #include "nats/bus.h"
 #include "nats/creator.h"
 #include "nats/mapping.h"
+#include "nats/peers.h"
+#include "nats/queue.h"
 #include "nats/sys_requests.h"
 #include "nats/trace.h"
 #include "nats/view.h"
@@ -84,10 +86,37 @@ static bool publish_to_group(struct nats_core *home, struct nats_message *messag
     return nats_parcel_add(home, to, message, group->name);
 }
 
+/* spread() on a server with peers or with load-aware queue groups. */
+static NOINLINE bool spread_by_rules(struct nats_core *home, struct nats_message *message,
+                                     const struct interest_match *match)
+{
+    bool is_for_all = !(message->via & NATS_VIA_GROUPS_ONLY);
+    bool is_taken =
+        is_for_all && match->plain_count > 0 && nats_deliver_plain(home, message, match) > 0;
+    for (uint32_t i = 0; is_for_all && i < match->core_count; i++) {
+        uint32_t place = match->cores[i];
+        if (place < home->nats->core_count) {
+            is_taken |= nats_parcel_add(home, place, message, SLICE_NULL);
+        } else if (nats_peers_admits(home, place, message, SLICE_NULL)) {
+            nats_peers_add(home->peers, place, SLICE_NULL);
+            is_taken = true;
+        }
+    }
+    if (match->group_count > 0)
+        is_taken |= nats_queue_spread(home, message, match);
+    if (home->peers && home->peers->targets)
+        nats_peers_send(home, message);
+    if (home->finished)
+        nats_subs_remove_finished(home);
+    return is_taken;
+}
+
 /* To all of the match, which is not used afterwards. False: none of them took it. */
 static bool spread(struct nats_core *home, struct nats_message *message,
                    const struct interest_match *match)
 {
+    if (home->has_queue_rules)
+        return spread_by_rules(home, message, match);
     bool is_taken = match->plain_count > 0 && nats_deliver_plain(home, message, match) > 0;
     for (uint32_t i = 0; i < match->core_count; i++)
         is_taken |= nats_parcel_add(home, match->cores[i], message, SLICE_NULL);
@@ -168,27 +197,13 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
     const struct nats_sub *only = only_sub(match);
     if (only && !only->conn && !must_vouch && !conn->home->trace)
         return nats_bus_receive_direct(only->service, conn, request, payload);
-    struct nats_message message; /* every field is set: clearing it first is what would cost most */
-    message.publisher = conn;
-    message.source = NULL;
-    message.to = SLICE_NULL;
+    struct nats_message message;
+    nats_conn_message_init(&message, conn, payload);
     message.subject = request->subject;
     message.reply = request->reply;
     message.size_text = request->size_text;
     message.header_text = request->header_text;
     message.header_size = request->header_size;
-    message.also_size = 0;
-    message.account = conn->account;
-    message.trace = conn->home->trace;
-    message.payload = payload;
-    message.met_full = false;
-    message.names_client = false;
-    message.is_last = false;
-    message.is_forwarded = false;
-    message.is_unchecked = false;
-    message.hops = 0;
-    message.run_as_size = 0;
-    message.origin.is_set = false;
     if (!must_vouch)
         return spread(conn->home, &message, match);
     struct nats_message vouched;
@@ -281,6 +296,8 @@ void nats_publish_handle(struct nats_conn *conn, const struct wire_nats_request 
 {
     conn->in_messages++;
     conn->in_bytes += request->payload.size;
+    if (conn->has_requests)
+        nats_queue_answer(conn, request->subject);
     if (request->header_size == 0 || !nats_creator_is_tracked(conn) || !is_schedule(request)) {
         publish_traced(conn, request, buf);
         return;

@@ -8,6 +8,7 @@
 #include "nats/bus.h"
 #include "nats/conn.h"
 #include "nats/resolver.h"
+#include "nats/route.h"
 #include "nats/websocket.h"
 
 struct change {
@@ -109,6 +110,8 @@ static void change_arrives(struct core *core, struct core_message *message)
     home->config = change->config;
     home->config_serial++;
     nats_authorizer_configure(home);
+    if (home->peers && core_id(core) == 0)
+        nats_route_reload(home->nats->routes);
     list_for_each_safe (node, following, &home->conns)
         nats_reload_catch_up(LIST_ENTRY(node, struct nats_conn, node));
     excess_close(home, change->excess);

@@ -11,6 +11,7 @@
 #include "nats/account_state.h"
 #include "nats/account_stats.h"
 #include "nats/closed.h"
+#include "nats/route.h"
 #include "nats/sys_requests.h"
 #include "nats/websocket.h"
 
@@ -56,8 +57,7 @@ void nats_report_time(struct json_writer *w, const char *key, int64_t time_ms)
     json_text(w, key, date_format_ms(time_ms, when));
 }
 
-/* As Go writes it: 1d2h3m4s. */
-static void add_duration(struct json_writer *w, const char *key, uint64_t seconds)
+void nats_report_duration(struct json_writer *w, const char *key, uint64_t seconds)
 {
     struct text *out = w->out;
     json_raw(w, key, SLICE_LITERAL("\""));
@@ -83,29 +83,31 @@ static void add_limits(struct json_writer *w, const struct nats_config *config)
     json_uint(w, "write_deadline", config->write_deadline_ms * (uint64_t)1000000);
 }
 
-/* Connections of clients are all there are. */
-static void add_kinds(struct json_writer *w, const char *name, uint64_t clients)
+static void add_kinds(struct json_writer *w, const char *name, uint64_t clients, uint64_t routes)
 {
     json_object(w, name);
     json_uint(w, "clients", clients);
-    json_uint(w, "routes", 0);
+    json_uint(w, "routes", routes);
     json_uint(w, "gateways", 0);
     json_uint(w, "leafs", 0);
     json_end(w);
 }
 
-static void add_totals(struct json_writer *w, const struct totals *totals)
+static void add_totals(struct json_writer *w, const struct nats *nats, const struct totals *totals)
 {
+    const struct nats_routes *routes = nats->routes;
+    struct nats_traffic routed = nats_route_report_traffic(nats);
     uint64_t pending = totals->closed[NATS_REASON_SLOW_CONSUMER_PENDING];
     uint64_t deadline = totals->closed[NATS_REASON_SLOW_CONSUMER_DEADLINE];
-    add_kinds(w, "slow_consumer_stats", pending + deadline);
-    add_kinds(w, "stale_connection_stats", totals->closed[NATS_REASON_STALE]);
+    add_kinds(w, "slow_consumer_stats", pending + deadline, routes ? routes->slow_count : 0);
+    add_kinds(w, "stale_connection_stats", totals->closed[NATS_REASON_STALE],
+              routes ? routes->stale_count : 0);
     json_uint(w, "connections", totals->connections);
     json_uint(w, "total_connections", totals->opened);
-    json_uint(w, "in_msgs", totals->in_messages);
-    json_uint(w, "out_msgs", totals->out_messages);
-    json_uint(w, "in_bytes", totals->in_bytes);
-    json_uint(w, "out_bytes", totals->out_bytes);
+    json_uint(w, "in_msgs", totals->in_messages + routed.in_messages);
+    json_uint(w, "out_msgs", totals->out_messages + routed.out_messages);
+    json_uint(w, "in_bytes", totals->in_bytes + routed.in_bytes);
+    json_uint(w, "out_bytes", totals->out_bytes + routed.out_bytes);
     json_uint(w, "in_client_msgs", totals->in_messages);
     json_uint(w, "out_client_msgs", totals->out_messages);
     json_uint(w, "in_client_bytes", totals->in_bytes);
@@ -158,15 +160,14 @@ void nats_report_varz(struct nats *nats, const struct nats_report_process *proce
     json_uint(w, "gomaxprocs", nats->core_count);
     json_raw(w, "jetstream",
              process->jetstream.size > 0 ? process->jetstream : SLICE_LITERAL("{}"));
-    json_uint(w, "routes", 0);
-    json_uint(w, "remotes", 0);
+    nats_route_report_varz(nats, w);
     json_uint(w, "leafnodes", 0);
     json_string(w, "system_account", nats->cores[0].config->system_account);
     nats_report_time(w, "config_load_time", nats->configured_ms);
     nats_report_time(w, "start", nats->opened_ms);
     nats_report_time(w, "now", core_wall_ms(core));
-    add_duration(w, "uptime", (core_now_ns(core) - nats->opened_ns) / NS_PER_S);
-    add_totals(w, &totals);
+    nats_report_duration(w, "uptime", (core_now_ns(core) - nats->opened_ns) / NS_PER_S);
+    add_totals(w, nats, &totals);
     json_end(w);
     answer(&text, fn, arg);
 }
@@ -182,7 +183,6 @@ void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats
                          void *arg)
 {
     static const char *const FIELDS[] = {
-        [NATS_REPORT_ROUTES] = "\"num_routes\":0,\"routes\":[]}",
         [NATS_REPORT_GATEWAYS] = "\"outbound_gateways\":{},\"inbound_gateways\":{}}",
         [NATS_REPORT_LEAFS] = "\"leafnodes\":0,\"leafs\":[]}",
         [NATS_REPORT_JETSTREAM] =
@@ -194,11 +194,6 @@ void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats
     struct text text = {0};
     struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     nats_report_head(nats, w);
-    if (absent == NATS_REPORT_ROUTES) {
-        struct nats_report_identity server;
-        nats_report_identity(nats, &server);
-        json_string(w, "server_name", server.name);
-    }
     json_raw(w, NULL, slice_text(FIELDS[absent]));
     answer(&text, fn, arg);
 }
@@ -279,8 +274,9 @@ static void add_conn(struct json_writer *w, const struct nats_conn_facts *facts,
     }
     if (facts->rtt_ns > 0)
         JSON_FORMAT(w, "rtt", "\"%gµs\"", (double)facts->rtt_ns / 1000);
-    add_duration(w, "uptime", (uint64_t)MAX(facts->now_ms - facts->opened_ms, (int64_t)0) / 1000);
-    add_duration(w, "idle", facts->idle_ns / NS_PER_S);
+    nats_report_duration(w, "uptime",
+                         (uint64_t)MAX(facts->now_ms - facts->opened_ms, (int64_t)0) / 1000);
+    nats_report_duration(w, "idle", facts->idle_ns / NS_PER_S);
     json_uint(w, "pending_bytes", facts->pending_bytes);
     json_uint(w, "in_msgs", facts->in_messages);
     json_uint(w, "out_msgs", facts->out_messages);
@@ -669,6 +665,7 @@ void nats_report_identity(const struct nats *nats, struct nats_report_identity *
         .host = slice_text(nats->host),
         .id = slice_make(nats->id, NATS_ID_SIZE),
         .domain = nats->options.domain,
+        .cluster = nats->routes ? nats->routes->first_config->cluster.name : SLICE_NULL,
     };
     out->name = config->server_name.data ? config->server_name : out->id;
 }

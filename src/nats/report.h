@@ -66,7 +66,8 @@ struct nats_report_identity {
     struct slice name;
     struct slice host;
     struct slice id;
-    struct slice domain; /* of JetStream; null: none */
+    struct slice domain;  /* of JetStream; null: none */
+    struct slice cluster; /* null: none */
 };
 void nats_report_identity(const struct nats *nats, struct nats_report_identity *out);
 /* Core 0. Adds {"server":{...} as answers below $SYS.REQ. begin. */
@@ -75,6 +76,12 @@ void nats_report_server(const struct nats *nats, struct json_writer *w);
 void nats_report_head(const struct nats *nats, struct json_writer *w);
 /* Adds "key":"2026-01-02T03:04:05.678Z". */
 void nats_report_time(struct json_writer *w, const char *key, int64_t time_ms);
+/* Adds a duration as Go writes it: 1d2h3m4s. */
+void nats_report_duration(struct json_writer *w, const char *key, uint64_t seconds);
+void nats_route_report_page(struct nats *nats, bool has_subscriptions, nats_report_fn fn,
+                            void *arg);
+/* Adds the members of "statsz" about the other servers. */
+void nats_route_report_stats(const struct nats *nats, struct json_writer *w);
 bool nats_report_has_account(const struct nats *nats, struct slice name);
 /* The names of all accounts, or one of them in detail (name null: all). */
 void nats_report_accountz(struct nats *nats, struct slice name, nats_report_fn fn, void *arg);
@@ -88,7 +95,6 @@ void nats_report_conns(struct nats *nats, struct slice account, struct slice rep
 unsigned nats_report_active_accounts(const struct nats *nats);
 /* Features of nats-server that Leat lacks: their pages report empty lists. */
 enum nats_report_absent {
-    NATS_REPORT_ROUTES,
     NATS_REPORT_GATEWAYS,
     NATS_REPORT_LEAFS,
     NATS_REPORT_JETSTREAM,

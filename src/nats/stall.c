@@ -6,6 +6,14 @@
 
 void nats_stall_begin(struct nats_conn *producer, struct nats_conn *consumer)
 {
+    if (producer->is_route)
+        producer->met_full = true;
+    else
+        nats_stall_pause(producer, consumer);
+}
+
+void nats_stall_pause(struct nats_conn *producer, struct nats_conn *consumer)
+{
     struct core *core = producer->home->core;
     if ((producer->waits & NATS_WAIT_STALL) || !nats_conn_is_open(producer))
         return;

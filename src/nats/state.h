@@ -38,6 +38,9 @@ struct nats_bus;
 struct nats_callouts;
 struct nats_events;
 struct nats_trace;
+struct nats_routes;
+struct nats_peers;
+struct nats_loads;
 
 struct nats_counters {
     struct metric_counter opened;
@@ -97,6 +100,7 @@ struct nats {
     struct nats_callouts *callouts;  /* core 0 */
     struct nats_events *events;      /* core 0 */
     struct nats_creators *creators;  /* core 0; NULL: none yet */
+    struct nats_routes *routes;      /* nats/route.h; NULL without a cluster; does not change */
     _Atomic uint64_t response_count; /* that name the server */
 };
 
@@ -141,6 +145,9 @@ struct nats_core {
     struct list switched;   /* struct nats_move_switched */
     uint64_t config_serial; /* of config */
     bool is_lame;
+    bool has_queue_rules;     /* peers or loads is set: nats/queue.h chooses members */
+    struct nats_peers *peers; /* nats/peers.h; NULL without a cluster */
+    struct nats_loads *loads; /* nats/queue_load.h; NULL unless queue groups are least_loaded */
 
     struct buf *fill; /* text that several connections get */
     uint32_t fill_used;
@@ -157,6 +164,7 @@ struct nats_core {
 
     struct nats_trace *trace; /* of the message being published; NULL: none */
 
+    struct nats_conn *publisher;    /* whose input is being processed; only if has_queue_rules */
     struct nats_parcel *parcel_now; /* its messages are being delivered; NULL: one from here */
     struct nats_parcel **parcels;   /* for each core, being filled */
     unsigned parcels_open;

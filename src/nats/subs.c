@@ -5,6 +5,7 @@
 #include "lib/base/subject.h"
 #include "nats/bound.h"
 #include "nats/move.h"
+#include "nats/peers.h"
 #include "nats/view_live.h"
 
 /* Queue groups of this name are the server's own. */
@@ -63,6 +64,8 @@ static void sub_remove(struct nats_sub *sub)
     struct nats_conn *conn = sub->conn;
     if (is_fed(conn, interest_subject(&sub->interest)))
         nats_view_live_recheck(conn->home);
+    if (conn->home->peers)
+        nats_route_announce_client(sub, -1);
     nats_sids_remove(&conn->subs, sub);
     metric_add(&conn->home->counters.subscriptions, (uint64_t)-1);
     conn->is_unsynced |= conn->home->listener_count > 0;
@@ -91,6 +94,8 @@ static enum err sub_insert(struct nats_conn *conn, const struct wire_nats_reques
         nats_subs_free(sub);
         return err;
     }
+    if (conn->home->peers)
+        nats_route_announce_client(sub, 1);
     metric_add(&conn->home->counters.subscriptions, 1);
     conn->is_unsynced |= conn->home->listener_count > 0;
     sub->is_filtered = security_permissions_filters(conn->principal->permissions, request->subject,
@@ -101,7 +106,9 @@ static enum err sub_insert(struct nats_conn *conn, const struct wire_nats_reques
 static bool may_subscribe(struct nats_conn *conn, const struct wire_nats_request *request)
 {
     const struct security_permissions *permissions = conn->principal->permissions;
-    bool is_system = request->queue.data && slice_equal_text(request->queue, SYSTEM_QUEUE);
+    bool is_system =
+        request->queue.data && (slice_equal_text(request->queue, SYSTEM_QUEUE) ||
+                                (conn->home->peers && nats_peers_is_own_group(request->queue)));
     if (is_system ||
         !security_permissions_subscribe(permissions, request->subject, request->queue)) {
         nats_conn_fail_subject(conn, SUBSCRIBE_VIOLATION, request->subject, request->queue, "");

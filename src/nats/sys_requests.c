@@ -6,6 +6,7 @@
 
 #include "lib/json/json.h"
 #include "nats/account_stats.h"
+#include "nats/peers.h"
 #include "nats/reply.h"
 #include "nats/report.h"
 
@@ -37,6 +38,8 @@ void nats_sys_requests_add_server(const struct nats_core *home, struct json_writ
     json_string_nonnull(w, "domain", nats->options.domain);
     json_text(w, "host", nats->host);
     json_string(w, "id", id);
+    if (home->peers)
+        json_string(w, "cluster", home->peers->bus.cluster_name);
     json_text(w, "ver", NATS_VERSION);
     json_bool(w, "jetstream", config->has_jetstream);
     json_int(w, "flags", config->has_jetstream ? FLAGS_JETSTREAM : 0);

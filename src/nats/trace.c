@@ -16,13 +16,15 @@
 #include "nats/report.h"
 #include "nats/sys_requests.h"
 
-#define DISABLED "trace disabled"
+#define DISABLED   "trace disabled"
+#define KIND_ROUTE 1
 
 /* State shared by all parts of a trace. */
 struct root {
     uint32_t home;          /* the publisher's core */
     uint32_t account;       /* account in which the event is published */
     _Atomic uint32_t parts; /* number of incomplete parts */
+    _Atomic uint32_t hops;  /* number of peers that got the message */
     bool is_only;
     bool sets_encoding; /* the client sent Accept-Encoding; respond with "identity" */
     bool is_refused;
@@ -93,7 +95,7 @@ static void add_start(struct json_writer *w, const char *type, struct core *core
 
 static void add_conn(struct json_writer *w, const struct nats_conn *conn)
 {
-    json_int(w, "kind", 0);
+    json_int(w, "kind", conn->is_route ? KIND_ROUTE : 0);
     json_uint(w, "cid", conn->id);
     json_string_nonempty(w, "name", conn->connect.name);
 }
@@ -150,7 +152,9 @@ static void publish(struct nats_core *home, const struct root *root)
         json_text(w, "error", "Not delivered because publish denied for this subject");
     text_add_text(&json, "}");
     text_add(&json, text_slice(&root->events));
-    text_add_text(&json, "]}");
+    text_add_text(&json, "]");
+    json_uint_nonzero(w, "hops", atomic_load(&root->hops));
+    text_add_text(&json, "}");
     struct bus_outbound_message outbound = {
         .account = root->account,
         .to = slice_make(root->to, root->to_size),
@@ -312,6 +316,29 @@ void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, co
     if (reason)
         json_text(w, "error", reason);
     json_end(w);
+}
+
+bool nats_trace_forward(struct nats_trace *trace, const struct nats_trace_route *route,
+                        struct slice payload, struct text *out)
+{
+    const uint8_t *end = memchr(payload.data, '\n', payload.size);
+    size_t first_size = end ? (size_t)(end - payload.data) + 1 : 0;
+    bool is_sent = route->traces || !trace->root->is_only;
+    struct json_writer *w = event(trace, "eg");
+    json_int(w, "kind", KIND_ROUTE);
+    json_uint(w, "cid", route->id);
+    json_string(w, "name", route->name);
+    text_add(out, slice_make(payload.data, first_size));
+    if (route->traces) {
+        unsigned hop = atomic_fetch_add(&trace->root->hops, 1) + 1;
+        JSON_FORMAT(w, "hop", "\"%u\"", hop);
+        text_add_format(out, "Nats-Trace-Hop: %u\r\n", hop);
+    }
+    if (!is_sent)
+        json_text(w, "error", "Not delivered because remote does not support message tracing");
+    json_end(w);
+    text_add(out, slice_make(payload.data + first_size, payload.size - first_size));
+    return is_sent;
 }
 
 /* --- services --------------------------------------------------------------------------------- */

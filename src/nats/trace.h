@@ -32,6 +32,15 @@ void nats_trace_import(struct nats_trace *trace, bool is_service, struct slice a
 void nats_trace_api(struct nats_trace *trace, struct slice subject);
 /* Records a delivery or, if reason is set, why the subscriber was skipped. */
 void nats_trace_deliver(struct nats_trace *trace, const struct nats_sub *sub, const char *reason);
+struct nats_trace_route {
+    uint64_t id;
+    struct slice name; /* of the peer */
+    bool traces;       /* the peer publishes an event of its own */
+};
+/* Records that the message goes to a peer, and appends the payload with the header that numbers the
+ * hop. Returns false if the message must not be sent. */
+bool nats_trace_forward(struct nats_trace *trace, const struct nats_trace_route *route,
+                        struct slice payload, struct text *out);
 /* Creates the part for the service that receives the message next. */
 struct bus_trace *nats_trace_service(struct nats_trace *trace);
 /* Completes a part that the service did not take over. NULL is allowed. */

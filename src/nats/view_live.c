@@ -384,6 +384,21 @@ static void want_arrives(struct core *core, struct core_message *message)
     }
 }
 
+void nats_view_live_want(struct nats_core *home, struct slice filter)
+{
+    struct want *want = calloc(1, sizeof(*want) + filter.size);
+    struct nats_live *live = home->nats->live;
+    if (!want) {
+        live->refused++;
+        refused_retry(live);
+        return;
+    }
+    want->size = filter.size;
+    memcpy(want->filter, filter.data, filter.size);
+    nats_announce_flush(home);
+    walk_begin(live, want);
+}
+
 void nats_view_live_subscribe(struct nats_conn *conn, struct slice filter)
 {
     struct nats_core *home = conn->home;

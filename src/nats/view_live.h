@@ -18,6 +18,8 @@ void nats_view_live_close(struct nats *nats);
 /* conn has subscribed to a filter that may match records: pauses its input until all later appends
  * will reach it. */
 void nats_view_live_subscribe(struct nats_conn *conn, struct slice filter);
+/* Core 0. The same for a peer's subscription, for which nothing waits. */
+void nats_view_live_want(struct nats_core *home, struct slice filter);
 /* Such a subscription was removed on this core. */
 void nats_view_live_recheck(struct nats_core *home);
 void nats_view_live_recheck_run(struct core *core, struct core_task *task);

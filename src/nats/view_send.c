@@ -290,6 +290,7 @@ enum nats_live_result nats_view_send_batches(struct nats_core *home, struct nats
     }
     enum nats_live_result result = NATS_LIVE_MORE;
     reader->source.met_full = false;
+    reader->source.is_cluster_topic = home->peers && broker_topic_is_in_cluster(home->core, topic);
     budget_release(budget, reader->opened.charged);
     reader->opened.charged = 0;
     reader->opened.unpacked.size_max = SEND_DECODED_MAX;

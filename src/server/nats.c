@@ -76,6 +76,8 @@ void server_nats_say(const struct server_options *options, const struct server_p
                                                      : "Listening for websocket clients on ws://",
                     places->websocket);
     say_address(options, "Listening for client connections on ", places->nats);
+    if (places->routes)
+        say_address(options, "Listening for route connections on ", places->routes);
     say(options, "INF", "Server is ready");
 }
 
@@ -129,6 +131,8 @@ static enum err write_ports(const struct server_options *options,
     struct json_writer *w = JSON_WRITER(&content, JSON_PLAIN);
     json_object(w, NULL);
     add_url(w, "nats", "nats", places->nats);
+    if (places->routes)
+        add_url(w, "cluster", "nats", places->routes);
     if (places->http)
         add_url(w, "monitoring", options->settings->http_is_secure ? "https" : "http",
                 places->http);

@@ -32,6 +32,11 @@ static void add_listeners(const struct server_places *places, struct text *line)
         text_add_text(line, between);
         add_address(line, places->websocket, "WebSocket on ");
     }
+    if (places->routes) {
+        text_add_text(line, between);
+        add_address(line, places->routes, "routes on ");
+        between = "; ";
+    }
     if (places->http) {
         text_add_text(line, between);
         add_address(line, places->http, "HTTP on ");

@@ -187,6 +187,9 @@ static void put_tls(void *arg, size_t door, struct security_tls *tls)
         nats_tls_set(server->nats, tls);
     else if (server->secured[door] == &server->websocket_listener)
         nats_websocket_set_tls(server->nats, tls);
+    else if (server->secured[door] == &server->routes.listener ||
+             server->secured[door] == &server->routes.peers)
+        nats_routes_set_tls(server->nats, server->secured[door] == &server->routes.peers, tls);
     else if (server->secured[door] == server->http.admin)
         server_http_set_tls(&server->http, tls);
     else
@@ -342,6 +345,21 @@ static enum err open_nats(struct server *server, struct diag *diag)
     return ERR_OK;
 }
 
+static enum err open_routes(struct server *server, struct diag *diag)
+{
+    const struct server_settings *settings = server->options.settings;
+    struct server_routes *routes = &server->routes;
+    enum err err = ERR_OK;
+    if (!settings->nats->cluster.is_on)
+        return ERR_OK;
+    if (settings->nats_route.tls)
+        err = open_door(server, &routes->listener, settings->nats_route.tls, diag);
+    if (!err && settings->nats_route.tls)
+        err = open_door(server, &routes->peers, settings->nats_route.tls_outgoing, diag);
+    return err ? err
+               : server_routes_open(routes, &server->options, server->nats, server->cluster, diag);
+}
+
 static enum err open_jetstream(struct server *server, struct diag *diag)
 {
     struct jetstream_options options = {
@@ -378,6 +396,7 @@ static struct server_places places_of(const struct server *server)
         .kafka_count = server->listener_count,
         .nats = server->nats_listener,
         .websocket = server->websocket_listener,
+        .routes = server->routes.listener,
         .http = server->http.listener,
         .registry = server->http.registry.listener,
     };
@@ -504,9 +523,9 @@ void server_reload(struct server *server, struct server_settings *take_settings)
 enum err server_open(const struct server_options *options, struct server **out, struct diag *diag)
 {
     static enum err (*const steps[])(struct server *, struct diag *) = {
-        open_reactor, open_signals, open_store,   open_backup, open_broker,
-        open_secure,  open_kafka,   open_cluster, open_nats,   open_jetstream,
-        open_http,    open_repair,  open_pages,   open_doors,
+        open_reactor,   open_signals, open_store,   open_backup, open_broker,
+        open_secure,    open_kafka,   open_cluster, open_nats,   open_routes,
+        open_jetstream, open_http,    open_repair,  open_pages,  open_doors,
     };
     struct server *server = calloc(1, sizeof(*server));
     if (!server) {
@@ -567,6 +586,7 @@ bool server_close(struct server *server)
     server_staple_close(&server->staples);
     if (!server_http_close(&server->http))
         return false;
+    server_routes_close(&server->routes);
     cluster_close(server->cluster);
     repair_close(server->repair);
     monitor_system_close(server->system);

@@ -8,6 +8,7 @@
 #include "server/certs/tls_reload.h"
 #include "server/http.h"
 #include "server/reload.h"
+#include "server/routes.h"
 #include "server/server.h"
 #include "server/settings/sasl.h"
 #include "server/topics.h"
@@ -36,6 +37,7 @@ struct server {
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */
     struct listener *websocket_listener;
+    struct server_routes routes;
     struct server_http http;
     struct monitor_system *system;
     struct core_watch signals;

@@ -58,6 +58,7 @@ void server_stop_listeners(struct server *server)
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
     repair_stop(server->repair);
+    close_one(&server->routes.listener);
     server_http_stop(&server->http);
     server_backup_stop_listening(&server->backup);
 }

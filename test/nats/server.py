@@ -326,7 +326,7 @@ class NatsServer(unittest.TestCase):
         self.assertNotIn("Server Exiting", moved.read_text(encoding="utf-8"))
 
     def test_refused_by_name(self):
-        for word in ("--cluster", "-cluster=x", "--routes=x"):
+        for word in ("--help_tls", "-help_tls=x"):
             code, said = leatd.run(["nats-server", word])
             self.assertEqual(code, 1)
             self.assertIn(f"'{word}' is not implemented in Leat", said)
@@ -336,7 +336,7 @@ class NatsServer(unittest.TestCase):
         folder = tempfile.mkdtemp(prefix="leat-test-")
         self.addCleanup(shutil.rmtree, folder)
         path = os.path.join(folder, "nats.conf")
-        for text in ("cluster { routes: [a] }", "accounts: {A: {msg_trace: a}}",
+        for text in ("gateway { port: 1 }", "accounts: {A: {msg_trace: a}}",
                      "leafnodes { port: 1 }", "mqtt { port: 1 }"):
             pathlib.Path(path).write_text(text, encoding="utf-8")
             code, said = leatd.run(["nats-server", "-c", path])

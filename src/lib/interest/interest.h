@@ -101,6 +101,7 @@ struct interest_group {
     uint32_t remote_count;           /* entries of remotes */
     struct interest_weight *remotes; /* other cores */
     uint64_t remote_members;         /* sum of their counts */
+    uint64_t identity; /* differs between groups of one name whose members have other filters */
 };
 
 /* The receivers of a subject. The match belongs to its struct interest, and is valid until the next

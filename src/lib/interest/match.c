@@ -311,6 +311,7 @@ static void measure(const struct interest *interest, struct sizes *out)
 
 static void add_queue(struct interest_group *group, const struct interest_queue *queue)
 {
+    group->identity += (uintptr_t)queue;
     for (struct interest_sub *sub = queue->node.subs; sub; sub = sub->next)
         group->members[group->member_count++] = sub;
     for (struct interest_other *other = queue->node.others; other; other = other->next) {

@@ -32,6 +32,7 @@ void server_tls_reload_check(const struct server_settings *settings, struct os *
     }
     check_one(settings->tls, os, out);
     check_one(settings->websocket.tls, os, out);
+    check_one(settings->nats_route.tls, os, out);
 }
 
 static struct logger *logger_of(const struct server_tls_reload *secure)
@@ -225,6 +226,10 @@ static const struct server_tls *find(const struct server_settings *settings, con
         return settings->tls;
     if (settings->websocket.tls && strcmp(settings->websocket.tls->name, name) == 0)
         return settings->websocket.tls;
+    if (settings->nats_route.tls && strcmp(settings->nats_route.tls->name, name) == 0)
+        return settings->nats_route.tls;
+    if (settings->nats_route.tls && strcmp(settings->nats_route.tls_outgoing->name, name) == 0)
+        return settings->nats_route.tls_outgoing;
     return settings->tls && strcmp(settings->http_tls.name, name) == 0 ? &settings->http_tls : NULL;
 }
 

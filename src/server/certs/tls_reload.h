@@ -6,7 +6,8 @@
 #include "server/certs/ocsp_peer.h"
 #include "server/settings/settings.h"
 
-#define SERVER_TLS_RELOAD_MAX (SERVER_SETTINGS_LISTENERS_MAX + 3) /* NATS, HTTP, WebSocket */
+#define SERVER_TLS_RELOAD_MAX                                                                      \
+    (SERVER_SETTINGS_LISTENERS_MAX + 5) /* NATS, HTTP, WebSocket, 2 for routes */
 
 struct server_tls_reload_options {
     struct core *core; /* core 0 */

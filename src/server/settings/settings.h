@@ -199,6 +199,14 @@ struct server_settings {
         struct server_tls *tls; /* NULL: none */
         bool no_tls;            /* it may have none */
     } websocket;                /* the rest of that block is in nats */
+    struct {
+        bool has_port;
+        bool is_port; /* no host is named, so it is that of NATS */
+        struct server_address address;
+        struct server_tls *tls;          /* NULL: none */
+        struct server_tls *tls_outgoing; /* the same files, for routes that this server opens */
+        struct conf_place place;
+    } nats_route; /* the rest of the block `cluster` is in nats */
     bool has_http;
     bool http_is_default; /* nobody named the address: when it is taken, there is no console */
     bool console_is_read_only;

@@ -67,6 +67,20 @@ static bool same_tags(const struct server_settings *a, const struct server_setti
     return is_same;
 }
 
+/* A reload applies the routes, authorization, permissions and pings. */
+static bool same_cluster(const struct server_settings *a, const struct server_settings *b)
+{
+    const struct nats_config_cluster *one = &a->nats->cluster, *two = &b->nats->cluster;
+    if (!one->is_on || !two->is_on)
+        return one->is_on == two->is_on;
+    return slice_equal(one->name, two->name) &&
+           slice_equal(one->advertise_host, two->advertise_host) &&
+           one->advertise_port == two->advertise_port &&
+           one->write_deadline_ms == two->write_deadline_ms &&
+           !a->nats_route.tls == !b->nats_route.tls &&
+           server_address_equal(&a->nats_route.address, &b->nats_route.address);
+}
+
 static bool same_jetstream(const struct server_settings *a, const struct server_settings *b)
 {
     return a->jetstream.is_on == b->jetstream.is_on &&
@@ -111,6 +125,8 @@ void server_settings_changes(const struct server_settings *now, const struct ser
              (!now->has_nats || server_address_equal(&now->nats_address, &read->nats_address)),
          "listen");
     note(out, same_websocket(now, read), "websocket");
+    note(out, same_cluster(now, read), "cluster");
+    note(out, now->nats->is_least_loaded == read->nats->is_least_loaded, "queue_groups");
     note(out,
          now->has_http == read->has_http &&
              (!now->has_http || server_address_equal(&now->http_address, &read->http_address)),

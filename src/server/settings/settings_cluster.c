@@ -11,6 +11,7 @@
 #include "lib/base/data_format.h"
 #include "server/settings/settings_listeners.h"
 #include "server/settings/settings_login.h"
+#include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_security.h"
 #include "server/settings/settings_unsupported.h"
 
@@ -310,6 +311,24 @@ static const char *host_of(struct server_settings *settings,
     return (const char *)arena_copy(&settings->arena, slice_make(text, strlen(text) + 1)).data;
 }
 
+/* Lets the other members open a route to this one without being told its address. */
+static void route_endpoint_add(struct server_settings *settings)
+{
+    const struct nats_config_cluster *routes = &settings->nats->cluster;
+    struct server_settings_cluster *cluster = &settings->cluster;
+    uint16_t port = routes->advertise_port
+                        ? routes->advertise_port
+                        : server_address_port(&settings->nats_route.address.socket);
+    if (!routes->is_on || port == 0 || cluster->endpoint_count == 0)
+        return;
+    cluster->endpoints[cluster->endpoint_count++] = (struct cluster_endpoint){
+        .name = SERVER_SETTINGS_ROUTE_LISTENER,
+        .host = routes->advertise_host.data ? (const char *)routes->advertise_host.data
+                                            : cluster->endpoints[0].host,
+        .port = port,
+    };
+}
+
 /* Other nodes connect to the registered endpoints, so each must have a host. */
 static enum err endpoints_fill(struct server_settings *settings, struct diag *diag)
 {
@@ -346,6 +365,7 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
             .protocol = (int16_t)((listener->tls ? 1 : 0) + (listener->sasl ? 2 : 0)),
         };
     }
+    route_endpoint_add(settings);
     if (!has_between)
         reject(settings,
                "no listener matches inter.broker.listener.name or security.inter.broker.protocol",

@@ -12,6 +12,7 @@
 #include "server/settings/settings_nats_accounts.h"
 #include "server/settings/settings_nats_auth.h"
 #include "server/settings/settings_nats_callout.h"
+#include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_nats_mappings.h"
 #include "server/settings/settings_nats_operator.h"
 #include "server/settings/settings_nats_tls.h"
@@ -299,28 +300,10 @@ static enum err apply_place(struct server_settings *settings, const struct conf_
     return err;
 }
 
-/* Other servers may connect to it, but it connects to none. */
-static bool asks_for_no_routes(const struct conf_value *value)
-{
-    for (const struct conf_pair *pair = value->pairs; value->type == CONF_MAP && pair;
-         pair = pair->next)
-        if (is_key(pair, "routes", NULL) && (pair->value.type != CONF_ARRAY || pair->value.items))
-            return false;
-    return value->type == CONF_MAP;
-}
-
 /* What Leat does not have may be switched off. */
-static bool asks_for_nothing(struct server_settings *settings, const struct conf_pair *pair)
+static bool asks_for_nothing(const struct conf_pair *pair)
 {
     const struct conf_value *value = &pair->value;
-    if (is_key(pair, "cluster", NULL) && asks_for_no_routes(value)) {
-        struct server_diagnostics_note note = {.name = (const char *)pair->key.data,
-                                               .words =
-                                                   "it has no routes, so no server can join it",
-                                               .place = pair->place};
-        server_diagnostics_ignored(&settings->report, &note);
-        return true;
-    }
     return value->type == CONF_BOOL && !value->boolean &&
            server_settings_unsupported_nats(pair->key);
 }
@@ -378,7 +361,7 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
     enum err err = apply_loudness(settings, pair, diag);
     if (err != ERR_NOT_FOUND)
         return err;
-    if (asks_for_nothing(settings, pair))
+    if (asks_for_nothing(pair))
         return ERR_OK;
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         if (conf_key_equal(pair->key, numbers[i].key))
@@ -413,7 +396,9 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
         return server_settings_nats_tls_staples(settings, value, diag);
     if (is_key(pair, "websocket", "ws"))
         return server_settings_nats_websocket(settings, value, diag);
-    err = server_settings_nats_operator(settings, pair);
+    err = server_settings_nats_cluster(settings, pair, diag);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_nats_operator(settings, pair);
     if (err != ERR_NOT_FOUND)
         return err;
     if (is_key(pair, "mappings", "maps"))
@@ -449,7 +434,9 @@ enum err server_settings_nats_finish(struct server_settings *settings, struct di
         diag_set(diag, "max_payload cannot be higher than max_pending");
         return ERR_INVALID;
     }
-    err = server_settings_nats_operator_finish(settings, diag);
+    err = server_settings_nats_cluster_finish(settings, diag);
+    if (!err)
+        err = server_settings_nats_operator_finish(settings, diag);
     if (!err)
         err = server_settings_nats_accounts_finish(config, diag);
     if (!err)

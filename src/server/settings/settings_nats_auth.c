@@ -210,9 +210,9 @@ static enum err read_permissions(struct auth *auth, const struct conf_value *val
     if (err)
         return err;
     for (const struct conf_pair *pair = value->pairs; !err && pair; pair = pair->next) {
-        if (is_key(pair, "pub", "publish"))
+        if (is_key(pair, "pub", "publish") || is_key(pair, "import", NULL))
             err = read_sides(auth, &pair->value, false, &read->publish_allow, &read->publish_deny);
-        else if (is_key(pair, "sub", "subscribe"))
+        else if (is_key(pair, "sub", "subscribe") || is_key(pair, "export", NULL))
             err =
                 read_sides(auth, &pair->value, true, &read->subscribe_allow, &read->subscribe_deny);
         else if (is_key(pair, "allow_responses", "publish_allow_responses"))

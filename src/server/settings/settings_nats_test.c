@@ -319,7 +319,8 @@ static void test_refused(void **state)
     assert_refused("authorization {users: [{user: a, permissions: {pub: \"a..b\"}}]}",
                    "not a valid subject");
     assert_refused("trace: 3", "'trace' must be true or false");
-    assert_refused("cluster { routes: [\"nats://a:6222\"] }", "no routes; remove them");
+    assert_refused("cluster { routes: [\"nats://a:6222\"] }",
+                   "the cluster has routes, but it has no port");
     assert_refused("accounts {A: {users: [{user: a}]}, B: {users: [{user: a}]}}", "Duplicate user");
     assert_refused("accounts {$G: {}}", "\"$G\" is a Reserved Account");
     assert_refused("accounts {A: {users: [{user: a}]}}, authorization {token: t}",

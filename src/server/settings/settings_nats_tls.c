@@ -429,6 +429,39 @@ static bool is_for_outgoing(const struct conf_pair *pair)
            (pair->value.type == CONF_BOOL && !pair->value.boolean);
 }
 
+enum err server_settings_nats_tls_cluster(struct server_settings *settings,
+                                          const struct conf_value *value, struct diag *diag)
+{
+    struct nats_config_tls options = {.timeout_ms = settings->nats->cluster.tls_timeout_ms};
+    struct server_tls *tls = NULL;
+    struct server_tls *outgoing = arena_alloc(&settings->arena, sizeof(*outgoing));
+    if (value->type != CONF_MAP)
+        return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
+    enum err err = outgoing ? tls_new(settings, "cluster", &tls) : ERR_NO_MEMORY;
+    struct walk walk = {settings, tls, &options, diag};
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next) {
+        bool is_off = pair->is_used || (pair->value.type == CONF_BOOL && !pair->value.boolean);
+        if (!is_off && (!is_for_outgoing(pair) || conf_key_equal(pair->key, "ocsp_peer")))
+            err = conf_complain(diag, &pair->place,
+                                "'%.80s' is not implemented for routes: put the CA of the "
+                                "servers' certificates in ca_file",
+                                (const char *)pair->key.data);
+        else if (!pair->is_used)
+            err = apply_field(&walk, pair->key, &pair->place, &pair->value);
+    }
+    if (err)
+        return err;
+    tls->clients = SECURITY_TLS_CLIENTS_REQUIRED;
+    *outgoing = *tls;
+    outgoing->name = "cluster routes";
+    outgoing->is_outgoing = true;
+    outgoing->clients = SECURITY_TLS_CLIENTS_ANY;
+    settings->nats->cluster.tls_timeout_ms = options.timeout_ms;
+    settings->nats_route.tls = tls;
+    settings->nats_route.tls_outgoing = outgoing;
+    return check_block(&walk, value);
+}
+
 enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
                                            const struct conf_value *value, struct server_tls *out,
                                            struct diag *diag)

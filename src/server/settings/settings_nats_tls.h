@@ -11,6 +11,10 @@ NODISCARD enum err server_settings_nats_tls(struct server_settings *settings,
 NODISCARD enum err server_settings_nats_tls_websocket(struct server_settings *settings,
                                                       const struct conf_value *value,
                                                       struct diag *diag);
+/* Reads the same block inside `cluster`. Both ends of a route verify the other's certificate. */
+NODISCARD enum err server_settings_nats_tls_cluster(struct server_settings *settings,
+                                                    const struct conf_value *value,
+                                                    struct diag *diag);
 /* Applies a nats-server command-line option as the given key of the block. */
 NODISCARD enum err server_settings_nats_tls_option(struct server_settings *settings,
                                                    const char *key, struct slice text,

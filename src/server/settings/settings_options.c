@@ -6,6 +6,7 @@
 #include "lib/conf/conf_scalar.h"
 #include "server/settings/settings_listeners.h"
 #include "server/settings/settings_nats.h"
+#include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_nats_tls.h"
 
 enum option_value { VALUE_NONE, VALUE_NEEDED, VALUE_MAY_BE };
@@ -301,6 +302,11 @@ static enum err set_ignored(struct server_settings_load *load, struct slice valu
     return ERR_OK;
 }
 
+static enum err set_cluster(struct server_settings_load *load, struct slice value)
+{
+    return server_settings_nats_cluster_option(load->settings, load->place.file, value, load->diag);
+}
+
 /* For options that ask for the default behaviour. */
 static enum err set_nothing(struct server_settings_load *load, struct slice value)
 {
@@ -350,18 +356,18 @@ static const struct option nats_options[] = {
     {"--log_size_limit", NULL, VALUE_NEEDED, false, set_ignored, NULL},
     {"--max_traced_msg_len", NULL, VALUE_NEEDED, false, set_ignored, NULL},
     {"--profile", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--cluster_name", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--cluster_advertise", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--client_advertise", NULL, VALUE_NEEDED, false, set_ignored, NULL},
-    {"--no_advertise", NULL, VALUE_NONE, false, set_ignored, NULL},
-    {"--connect_retries", NULL, VALUE_NEEDED, false, set_ignored, NULL},
+    {"--cluster_name", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--cluster_advertise", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--client_advertise", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--no_advertise", NULL, VALUE_NONE, false, set_cluster, NULL},
+    {"--cluster", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--cluster_listen", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--routes", NULL, VALUE_NEEDED, false, set_cluster, NULL},
+    {"--connect_retries", NULL, VALUE_NEEDED, false, set_cluster, NULL},
 };
 
 /* nats-server options that Leat does not implement. They are rejected unless set to false. */
 static const char *const nats_unsupported[] = {
-    "routes",
-    "cluster",
-    "cluster_listen",
     "help_tls",
 };
 
@@ -382,7 +388,10 @@ const char *server_settings_nats_help(void)
            "PASSWORD      and this password\n      --auth TOKEN         or require this token\n  "
            "-D, --debug              enable debug logging\n  -V, --trace, -DV         also log "
            "every protocol line\n  -js, --jetstream         enable JetStream\n  -sd, --store_dir "
-           "DIR     store data in DIR (./leat-data)\n      --cores N            use N cores (0: "
+           "DIR     store data in DIR (./leat-data)\n      --cluster URL        listen for routes "
+           "on URL, such as nats://0.0.0.0:6222\n      --cluster_name NAME  the cluster's name\n   "
+           "   --routes URL,...     connect to these servers\n      --cores N            use N "
+           "cores (0: "
            "all)\n      --memory SIZE        limit buffers and caches to SIZE (512mib)\n  -v, "
            "--version            print the version and exit\n  -h, --help               print this "
            "help and exit\n";

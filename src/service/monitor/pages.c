@@ -71,7 +71,11 @@ static void absence(void *arg, struct admin_call *call, enum nats_report_absent 
 
 static void routez(void *arg, struct slice query, struct admin_call *call)
 {
-    absence(arg, call, NATS_REPORT_ROUTES);
+    struct monitor_pages *pages = arg;
+    struct slice subs;
+    bool has_subscriptions = admin_http_query(query, "subs", &subs) &&
+                             !slice_equal_text(subs, "0") && !slice_equal_text(subs, "false");
+    nats_route_report_page(pages->options.nats, has_subscriptions, report_is_there, call);
 }
 
 static void gatewayz(void *arg, struct slice query, struct admin_call *call)

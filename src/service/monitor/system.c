@@ -157,11 +157,11 @@ static void add_statsz(const struct monitor_system *system, struct slice varz,
     json_uint(w, "active_accounts", nats_report_active_accounts(system->nats));
     copy_member(w, "subscriptions", varz, "subscriptions");
     add_traffic(w, "sent", varz, "out_msgs", "out_bytes");
-    add_traffic(w, "sent_to_clients", varz, "out_msgs", "out_bytes");
+    add_traffic(w, "sent_to_clients", varz, "out_client_msgs", "out_client_bytes");
     add_traffic(w, "received", varz, "in_msgs", "in_bytes");
-    add_traffic(w, "received_from_clients", varz, "in_msgs", "in_bytes");
+    add_traffic(w, "received_from_clients", varz, "in_client_msgs", "in_client_bytes");
     copy_member(w, "slow_consumers", varz, "slow_consumers");
-    json_uint(w, "active_servers", 1);
+    nats_route_report_stats(system->nats, w);
     json_raw(w, "jetstream", member_of(varz, "jetstream"));
     json_end(w);
 }
@@ -293,9 +293,10 @@ static bool filter_matches(const struct monitor_system *system, struct slice nam
     else if (slice_equal_text(name, "domain"))
         return value.size == 0 || slice_equal(identity.domain, value);
     else
-        return value.size == 0; /* cluster: this server is not in a NATS cluster */
+        own = identity.cluster;
     return is_exact ? slice_equal(own, value)
-                    : value.size == 0 || memmem(own.data, own.size, value.data, value.size);
+                    : value.size == 0 ||
+                          (own.size > 0 && memmem(own.data, own.size, value.data, value.size));
 }
 
 /* The account in the subject takes precedence over the body. */
@@ -577,6 +578,7 @@ enum err monitor_system_open(const struct monitor_pages *monitoring, struct slic
         memcpy(system->account, account.data, account.size);
     system->service.receive = receive;
     system->accounts.receive = receive_account;
+    system->service.reach = system->accounts.reach = BUS_REACH_CLUSTER;
     list_init(&system->requests);
     core_task_init(&system->task, run);
     core_timer_init(&system->timer, timer_run);

@@ -1,0 +1,108 @@
+// The peers as each core knows them, and the sending of messages to them.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "nats/route.h"
+
+/* Queue groups with this prefix belong to services. */
+#define NATS_PEERS_GROUP_PREFIX "_leat_"
+/* The queue group in which a node announces the subjects that are bound to its topics. */
+#define NATS_PEERS_BOUND_GROUP NATS_PEERS_GROUP_PREFIX "bound"
+
+static inline bool nats_peers_is_own_group(struct slice name)
+{
+    size_t size = sizeof(NATS_PEERS_GROUP_PREFIX) - 1;
+    return name.size >= size && memcmp(name.data, NATS_PEERS_GROUP_PREFIX, size) == 0;
+}
+
+/* One core's copy of a peer. A change replaces the copy. */
+struct nats_link {
+    struct bus_peer peer;
+    struct core_message message;
+    enum bus_peer_event event;
+    struct list node; /* in links, then in retired */
+    uint64_t route_id;
+    uint32_t place;
+    struct slice client_urls;
+    struct slice websocket_urls;
+    bool has_headers;
+    bool traces;
+    bool reports_answers;
+    bool is_member; /* both servers are members of a KRaft cluster */
+    bool precedes;  /* it is a member, and has a lower node id than this one */
+
+    struct buf *out; /* frames are written here */
+    uint32_t out_used;
+    /* The message that is being published. */
+    bool is_target;
+    struct nats_link *next_target;
+    struct text groups;
+    uint8_t texts[];
+};
+
+struct nats_peers {
+    struct bus_peers bus;
+    struct nats_core *home;
+    struct nats_link *places[INTEREST_CORES_MAX];
+    uint32_t place_end; /* no peer has this place or a higher one */
+    struct list links;
+    struct list retired; /* freed in a later turn, because services may still use them */
+    struct list listeners;
+    struct core_task task; /* frees retired links, and flushes parcels */
+    struct nats_link *targets;
+    /* No member with a lower node id is a peer, so this node sends the records of the cluster's
+     * topics to queue groups and to servers that are not members. */
+    bool is_first;
+    uint32_t urls_serial; /* counts the changes of the addresses for clients */
+    /* Core 0: the frame that is being delivered. */
+    const struct wire_nats_route_frame *frame;
+};
+
+/* Frames that a core has written for a peer. */
+struct nats_frames {
+    uint32_t place;
+    uint32_t messages;
+    uint64_t route_id;
+    uint64_t bytes; /* of their payloads */
+    struct buf_range range;
+};
+
+/* peers.c */
+NODISCARD bool nats_peers_open(struct nats_core *home);
+void nats_peers_close(struct nats_core *home);
+/* Core 0. Tells every core about the route's peer. */
+void nats_peers_publish(const struct nats_route *route, enum bus_peer_event event);
+/* Core 0. Describes this server. */
+const struct bus_peer *nats_peers_self(struct nats_routes *routes);
+/* Calls the listeners of this core. */
+void nats_peers_notify(struct nats_peers *peers, const struct bus_peer *peer,
+                       enum bus_peer_event event);
+/* Appends the addresses of this server and its peers for a client, separated by blanks. local is
+ * the address at which this server was reached. */
+void nats_peers_add_urls(const struct nats_core *home, enum nats_kind kind, const char *local,
+                         struct text *out);
+/* The same for this server alone. */
+void nats_peers_add_own_url(const struct nats_core *home, enum nats_kind kind, const char *local,
+                            struct text *out);
+/* Appends "host:port", with brackets around an IPv6 address. */
+void nats_peers_add_address(struct text *out, struct slice host, uint16_t port);
+/* Sends INFO to a client that does not know the current addresses. */
+void nats_peers_catch_up(struct nats_conn *conn);
+
+/* peers_send.c */
+/* Returns whether the peer may get the message, for a queue group or, if group is null, for its
+ * other subscribers. */
+bool nats_peers_admits(struct nats_core *home, uint32_t place, const struct nats_message *message,
+                       struct slice group);
+/* Makes an admitted peer a target of the message that is being published. */
+void nats_peers_add(struct nats_peers *peers, uint32_t place, struct slice group);
+/* Sends one frame to each target. Parcels must be flushed afterwards. */
+void nats_peers_send(struct nats_core *home, struct nats_message *message);
+enum bus_send_result nats_peers_send_addressed(struct bus_peers *bus, const struct bus_peer *to,
+                                               const struct bus_addressed *addressed);
+/* Reports the answer to a request that a core of the peer has sent. */
+void nats_peers_send_answer(struct nats_core *home, uint32_t place, uint32_t core, uint64_t ticket);
+/* Core 0. Queues the frames on their route, if that is still open. Returns whether it is full. */
+bool nats_peers_write(struct nats_routes *routes, const struct nats_frames *frames);
+/* Core 0. Updates routes->full, and returns whether the route is full. */
+bool nats_peers_measure(const struct nats_route *route);

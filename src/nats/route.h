@@ -1,0 +1,232 @@
+// Routes: the connections to the other servers of a NATS cluster, which all live on core 0.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/bus/peers.h"
+#include "lib/json/json.h"
+#include "lib/wire/nats_route.h"
+#include "nats/conn.h"
+
+enum nats_route_limit {
+    NATS_ROUTE_GREETING_SIZE_MAX = 65536, /* of a line before the server is a peer */
+    NATS_ROUTE_LINE_SIZE_MAX = 16 << 20,
+    NATS_ROUTE_BODY_SIZE_MAX = 2 * NATS_CONFIG_PAYLOAD_MAX,
+    NATS_ROUTE_PENDING_FACTOR = 4, /* a route may queue so many times max_pending */
+    NATS_ROUTE_CONNECTIONS_MAX = 4096,
+    NATS_ROUTE_HOST_SIZE_MAX = 255,
+    NATS_ROUTE_HANDSHAKE_MS = 10000,
+};
+
+/* The peers to which a subscription is announced. */
+enum nats_audience {
+    NATS_AUDIENCE_LEAT = 1,
+    NATS_AUDIENCE_FOREIGN = 2, /* nats-servers */
+    NATS_AUDIENCE_ALL = 3,
+    NATS_AUDIENCE_CLIENT = 4, /* a client's subscription, which imported streams reach as well */
+};
+
+/* A change in this node's subscriptions. */
+struct nats_route_change {
+    uint32_t account;
+    struct slice subject;
+    struct slice queue;
+    uint8_t audience; /* enum nats_audience */
+    int8_t delta;     /* 1 or -1 */
+};
+
+/* The INFO of another server. */
+struct nats_route_info {
+    struct arena arena; /* holds the strings */
+    struct bus_peer peer;
+    struct slice cluster;        /* null if the server takes any name */
+    struct slice client_urls;    /* separated by blanks */
+    struct slice websocket_urls; /* likewise */
+    bool has_headers;
+    bool has_gateways;
+    bool is_for_clients; /* it comes from a port that is not for routes */
+    bool is_ignored;     /* about a gateway, or for a connection that serves a single account */
+    bool is_accepting;   /* a Leat node has accepted this server as a peer */
+    bool names_leaf;
+    bool needs_login;
+    bool reports_answers; /* see queue.c */
+    bool traces;
+};
+
+/* An address to which this server connects. */
+struct nats_seed {
+    struct list node;
+    struct nats_routes *routes;
+    enum nats_seed_kind { NATS_SEED_CONFIGURED, NATS_SEED_REGISTERED, NATS_SEED_GOSSIP } kind;
+    int32_t node_id; /* of a registered address */
+    struct dial *dial;
+    struct nats_route *route;
+    struct core_timer timer;
+    unsigned failures; /* since the last route that lasted */
+    struct text id;    /* of the server that is known to be there */
+    bool is_identified;
+    uint16_t port;
+    char host[];
+};
+
+struct nats_route {
+    struct list node; /* in routes->all */
+    struct nats_routes *routes;
+    struct conn *conn; /* NULL once it is closed */
+    /* The publisher of the route's messages, an anonymous client that has no subscriptions. */
+    struct nats_conn *client;
+    struct security_principal principal; /* of that client in an account other than $G */
+    struct nats_seed *seed;              /* NULL if the other server has connected */
+    struct nats_route_info info;
+    struct wire_nats_route_limits limits;
+    struct nats_route_login *login; /* a password is being checked */
+    struct security_tls *tls;       /* held during the handshake */
+    struct core_timer timer;        /* the deadline of the handshake, then pings */
+    uint64_t id;
+    uint32_t place; /* the peer's number among the cores and peers; 0 until it is a peer */
+    bool is_peer;   /* false again once it is closing */
+    bool is_solicited;
+    bool is_authenticated;
+    bool is_closing;
+    bool has_info;
+    bool has_sent_info;
+    unsigned pings_out;
+    size_t unstalled_size; /* bytes read since the last stall */
+    struct map interest;   /* the peer's; see route_interest.c */
+    size_t drop_position;
+    struct core_task drop_task; /* removes the interest after the close, and frees the route */
+    uint64_t opened_ns;
+    uint64_t input_ns;
+    uint64_t ping_ns;
+    uint64_t rtt_ns;
+    struct nats_traffic traffic;
+};
+
+struct nats_routes {
+    struct nats_core *home;           /* core 0 */
+    struct nats_config *config;       /* a reference to the latest one with this cluster's block */
+    struct nats_config *first_config; /* a reference; it has the names, which do not change */
+    struct list all;                  /* struct nats_route, until they are freed */
+    struct list seeds;
+    struct list endpoints;
+    struct nats_route *places[INTEREST_CORES_MAX];
+    /* 1 while the route to the peer is full. Every core may read these. */
+    struct metric_counter full[INTEREST_CORES_MAX];
+    size_t peer_count;
+    struct bus_peer self;
+    struct text info; /* of self */
+    char host[INET6_ADDRSTRLEN];
+    char local_host[INET6_ADDRSTRLEN];
+    struct conn_limits limits;
+    struct security_tls *tls[2]; /* for accepting and for connecting; NULL without TLS */
+    struct nats_traffic past;    /* of closed routes */
+    uint64_t slow_count;
+    uint64_t stale_count;
+
+    /* route_announce.c */
+    struct map announced;
+    struct list announced_order;
+    struct map imports; /* the stream imports of each account, by its number */
+    struct arena imports_arena;
+    struct nats_config *imports_config; /* a reference that keeps them */
+};
+
+/* route.c: connections */
+extern const struct conn_ops nats_route_ops;
+/* Does nothing without a `cluster` block. */
+NODISCARD enum err nats_route_open(struct nats *nats);
+void nats_route_close(struct nats *nats);
+/* Takes over a connection; seed is NULL if it was accepted. Returns NULL if it is closed instead.
+ */
+struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
+                                  struct nats_seed *seed);
+/* Closes the route after its output. If why is not NULL, it is logged as a warning. */
+void nats_route_end(struct nats_route *route, const char *why);
+/* The same, after sending the reason as -ERR. */
+void nats_route_fail(struct nats_route *route, const char *error);
+/* Sends the text and frees it. */
+void nats_route_send(struct nats_route *route, struct text *take_text);
+/* Makes the server at the other end a peer. */
+void nats_route_join(struct nats_route *route);
+void nats_route_ping(struct nats_route *route);
+struct nats_route *nats_route_find(const struct nats_routes *routes, struct slice id);
+/* Applies core 0's new configuration. */
+void nats_route_reload(struct nats_routes *routes);
+/* Tells the peers that this server is in lame duck mode. */
+void nats_route_enter_lame_duck(struct nats_routes *routes);
+
+/* route_handshake.c */
+void nats_route_handshake_begin(struct nats_route *route);
+void nats_route_handshake_connect(struct nats_route *route, struct slice json);
+void nats_route_handshake_info(struct nats_route *route, struct slice json);
+void nats_route_handshake_forget(struct nats_route *route);
+
+/* route_info.c */
+/* seen is the address from which the server is seen. The caller deinitializes out->arena, also
+ * after a failure. */
+NODISCARD bool nats_route_info_parse(struct slice json, const char *seen,
+                                     struct nats_route_info *out);
+void nats_route_info_send(struct nats_route *route);
+/* Sends this server's INFO to all peers again. */
+void nats_route_info_update(struct nats_routes *routes);
+/* Tells the other peers of a new one. */
+void nats_route_info_gossip(const struct nats_route *route);
+
+/* route_seed.c */
+/* Returns NULL if memory is short or the host is too long. */
+struct nats_seed *nats_route_seed_add(struct nats_routes *routes, enum nats_seed_kind kind,
+                                      struct slice host, uint16_t port);
+void nats_route_seed_remove(struct nats_seed *seed);
+/* Makes the configured seeds those of routes->config. */
+void nats_route_seed_configure(struct nats_routes *routes);
+/* Connects to a server that is not a peer, unless an attempt is in flight. */
+void nats_route_seed_discover(struct nats_routes *routes, const struct bus_peer *server);
+void nats_route_seed_identify(struct nats_seed *seed, struct slice id);
+/* Schedules the attempts that follow the end of a route. */
+void nats_route_seed_closed(struct nats_route *route);
+/* Returns the entry of the configuration for this seed, or NULL. */
+const struct nats_config_route *nats_route_seed_entry(const struct nats_seed *seed);
+/* Returns the host of the configured route that leads to the server, or a null slice. */
+struct slice nats_route_seed_host(const struct nats_routes *routes, struct slice id);
+size_t nats_route_seed_missing_count(const struct nats_routes *routes);
+NODISCARD enum err nats_route_seed_register(struct nats_routes *routes, int32_t node_id,
+                                            struct slice host, uint16_t port);
+
+/* route_announce.c: this node's interest */
+void nats_route_announce_init(struct nats_routes *routes, uint64_t seed);
+void nats_route_announce_deinit(struct nats_routes *routes);
+/* Any core of a server with routes. The peers learn of the change before any later message from
+ * this core. */
+void nats_route_announce(struct nats_core *home, const struct nats_route_change *change);
+/* The same for a client's subscription. */
+void nats_route_announce_client(const struct nats_sub *sub, int8_t delta);
+/* The same for a service's subscription. */
+void nats_route_announce_service(struct nats_core *home, const struct nats_sub *sub, int8_t delta);
+/* Sends all interest to a new peer. */
+void nats_route_announce_all(struct nats_route *route);
+/* Follows the exports and imports of core 0's configuration. */
+void nats_route_announce_imports(struct nats_routes *routes);
+
+/* route_interest.c: the peers' interest */
+void nats_route_interest_receive(struct nats_route *route,
+                                 const struct wire_nats_route_frame *frame);
+/* Applies the interest in accounts that were unknown when it arrived. */
+void nats_route_interest_retry(struct nats_route *route);
+/* Announces the interest of all peers to a core. */
+void nats_route_interest_tell(struct nats_routes *routes, unsigned to);
+/* Removes a closed route's interest. Returns false if some is left for a later turn. */
+bool nats_route_interest_drop(struct nats_route *route);
+/* Frees the entries without telling any core. */
+void nats_route_interest_deinit(struct nats_route *route);
+/* Appends the peer's subjects as elements of an array. */
+void nats_route_interest_list(const struct nats_route *route, struct json_writer *w);
+
+/* route_receive.c */
+void nats_route_receive(struct nats_route *route, const struct wire_nats_route_frame *frame,
+                        struct buf *buf);
+/* Finds the number of the account with this name. Returns false if there is no such account. */
+bool nats_route_receive_account(const struct nats_core *home, struct slice name, uint32_t *out);
+
+/* route_report.c; nats may have no routes. */
+/* Appends the members of /varz that describe the cluster. */
+void nats_route_report_varz(const struct nats *nats, struct json_writer *w);
+struct nats_traffic nats_route_report_traffic(const struct nats *nats);

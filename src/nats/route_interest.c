@@ -1,0 +1,206 @@
+// Records the subscriptions that a peer announces, and enters them in the interest of every core.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "lib/base/subject.h"
+#include "nats/account_state.h"
+#include "nats/bound.h"
+#include "nats/bus.h"
+#include "nats/peers.h"
+#include "nats/view_live.h"
+
+#define DROPPED_PER_CHECK 256 /* between two looks at the clock */
+
+/* The interest of a peer in one filter, or the part of it that belongs to one leaf cluster. */
+struct remote {
+    uint32_t own;    /* the weight of the latest RS+ or LS+ */
+    uint64_t leaves; /* the sum of the parts */
+    uint32_t account;
+    bool is_applied; /* the cores know it; account is set */
+    bool is_part;
+    uint32_t account_size;
+    uint32_t subject_size;
+    uint32_t queue_size;
+    uint32_t key_size;
+    uint8_t key[]; /* account, subject, queue and leaf cluster, each followed by a blank */
+};
+
+static struct slice subject_of(const struct remote *remote)
+{
+    return slice_make(remote->key + remote->account_size + 1, remote->subject_size);
+}
+
+static struct nats_announced describe(const struct nats_route *route, const struct remote *remote)
+{
+    struct slice subject = subject_of(remote);
+    uint64_t weight = MIN(remote->own + remote->leaves, (uint64_t)INT32_MAX);
+    return (struct nats_announced){
+        .place = route->place,
+        .account = remote->account,
+        .subject = subject,
+        .queue = remote->queue_size > 0
+                     ? slice_make(subject.data + subject.size + 1, remote->queue_size)
+                     : SLICE_NULL,
+        .count = remote->queue_size > 0 ? (uint32_t)weight : weight > 0};
+}
+
+static struct budget *budget_of(const struct nats_route *route)
+{
+    return reactor_budget(core_reactor(route->routes->home->core));
+}
+
+/* Finds or creates the entry. Returns NULL if out of memory. */
+static struct remote *remote_open(struct nats_route *route,
+                                  const struct wire_nats_route_frame *frame, struct slice leaf)
+{
+    const struct slice parts[] = {frame->account, frame->subject, frame->groups, leaf};
+    size_t size = parts[0].size + parts[1].size + parts[2].size + leaf.size + COUNT_OF(parts);
+    struct remote *remote = malloc(sizeof(*remote) + size);
+    if (!remote)
+        return NULL;
+    *remote = (struct remote){.is_part = leaf.data != NULL,
+                              .account_size = (uint32_t)frame->account.size,
+                              .subject_size = (uint32_t)frame->subject.size,
+                              .queue_size = (uint32_t)frame->groups.size,
+                              .key_size = (uint32_t)size};
+    uint8_t *at = remote->key;
+    for (size_t i = 0; i < COUNT_OF(parts); i++)
+        at = slice_put(slice_put(at, parts[i]), SLICE_LITERAL(" "));
+    struct slice key = slice_make(remote->key, size);
+    struct remote *known = map_get(&route->interest, key);
+    if (!known && budget_charge(budget_of(route), sizeof(*remote) + size)) {
+        if (map_put(&route->interest, key, remote, NULL))
+            return remote;
+        budget_release(budget_of(route), sizeof(*remote) + size);
+    }
+    free(remote);
+    return known;
+}
+
+static void remote_free(struct nats_route *route, struct remote *remote)
+{
+    (void)map_remove(&route->interest, slice_make(remote->key, remote->key_size));
+    budget_release(budget_of(route), sizeof(*remote) + remote->key_size);
+    free(remote);
+}
+
+/* Starts or ends the readers of partitions whose records the subscription may match. */
+static void update_readers(struct nats_core *home, const struct nats_announced *announced,
+                           bool is_new)
+{
+    if (announced->account != 0 || slice_equal_text(announced->queue, NATS_PEERS_BOUND_GROUP) ||
+        !(nats_view_has(&home->global, announced->subject) ||
+          nats_bound_collides(home, announced->subject)))
+        return;
+    if (announced->count == 0)
+        nats_view_live_recheck(home);
+    else if (is_new)
+        nats_view_live_want(home, announced->subject);
+}
+
+/* Returns false if out of memory. Interest in an unknown account waits for that account. */
+static bool apply(struct nats_route *route, struct remote *remote)
+{
+    struct nats_core *home = route->routes->home;
+    bool is_new = !remote->is_applied;
+    if (is_new && (remote->is_part || remote->own + remote->leaves == 0 ||
+                   !nats_route_receive_account(home, slice_make(remote->key, remote->account_size),
+                                               &remote->account)))
+        return true;
+    struct nats_announced announced = describe(route, remote);
+    struct nats_account_state *acc = nats_account_state_open(home, remote->account);
+    if (acc && nats_view_has(acc, announced.subject) &&
+        !(announced.queue.data && route->info.peer.is_leat))
+        return true;
+    if (!acc || interest_remote_set(nats_view_interest(acc, announced.subject), route->place,
+                                    announced.subject, announced.queue, announced.count) != ERR_OK)
+        return false;
+    remote->is_applied = true;
+    for (unsigned to = 1; to < home->nats->core_count; to++)
+        if (home->listeners[to])
+            nats_announce_peer(home, to, &announced);
+    nats_bus_interest_changed(home, remote->account, announced.subject);
+    update_readers(home, &announced, is_new);
+    return true;
+}
+
+void nats_route_interest_receive(struct nats_route *route,
+                                 const struct wire_nats_route_frame *frame)
+{
+    if (!subject_is_filter(frame->subject) || frame->groups.size > NATS_CONFIG_CONTROL_LINE_MAX) {
+        (void)conn_write(route->conn, SLICE_LITERAL("-ERR 'Invalid Subscription'\r\n"));
+        return;
+    }
+    if (!security_permissions_subscribe(route->routes->config->cluster.permissions, frame->subject,
+                                        frame->groups))
+        return;
+    struct remote *remote = remote_open(route, frame, SLICE_NULL);
+    struct remote *part = frame->leaf.data ? remote_open(route, frame, frame->leaf) : remote;
+    if (remote && part) {
+        if (part != remote)
+            remote->leaves = remote->leaves - part->own + frame->weight;
+        part->own = frame->weight;
+        if (part != remote && part->own == 0)
+            remote_free(route, part);
+    }
+    /* After the route has been opened again, the peer announces all its interest. */
+    if (!remote || !part || !apply(route, remote))
+        nats_route_end(route, "there is no memory for its subscriptions");
+    else if (remote->own + remote->leaves == 0)
+        remote_free(route, remote);
+}
+
+void nats_route_interest_retry(struct nats_route *route)
+{
+    struct remote *remote;
+    size_t position = 0;
+    while ((remote = map_next(&route->interest, &position)) != NULL)
+        if (!remote->is_applied && !apply(route, remote))
+            nats_route_end(route, "there is no memory for its subscriptions");
+}
+
+void nats_route_interest_tell(struct nats_routes *routes, unsigned to)
+{
+    list_for_each (node, &routes->all) {
+        const struct nats_route *route = LIST_ENTRY(node, struct nats_route, node);
+        const struct remote *remote;
+        size_t position = 0;
+        while (route->is_peer && (remote = map_next(&route->interest, &position)) != NULL) {
+            struct nats_announced announced = describe(route, remote);
+            if (remote->is_applied)
+                nats_announce_peer(routes->home, to, &announced);
+        }
+    }
+}
+
+bool nats_route_interest_drop(struct nats_route *route)
+{
+    struct remote *remote;
+    for (unsigned i = 1; (remote = map_next(&route->interest, &route->drop_position)); i++) {
+        remote->own = 0;
+        remote->leaves = 0;
+        (void)apply(route, remote); /* lowering a count needs no memory */
+        remote_free(route, remote);
+        if (i % DROPPED_PER_CHECK == 0 && core_time_is_up(route->routes->home->core))
+            return false;
+    }
+    return true;
+}
+
+void nats_route_interest_deinit(struct nats_route *route)
+{
+    struct remote *remote;
+    size_t position = 0;
+    while ((remote = map_next(&route->interest, &position)) != NULL)
+        remote_free(route, remote);
+    map_deinit(&route->interest);
+}
+
+void nats_route_interest_list(const struct nats_route *route, struct json_writer *w)
+{
+    const struct remote *remote;
+    size_t position = 0;
+    while ((remote = map_next(&route->interest, &position)) != NULL)
+        if (!remote->is_part)
+            json_string(w, NULL, subject_of(remote));
+}

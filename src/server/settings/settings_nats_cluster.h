@@ -1,0 +1,19 @@
+// The settings of a NATS cluster: the blocks 'cluster' and 'queue_groups', and 'client_advertise'.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "server/settings/settings.h"
+
+/* The name under which a cluster member registers its address for routes. */
+#define SERVER_SETTINGS_ROUTE_LISTENER "NATS_ROUTE"
+
+/* Reads a pair of the file's top level. Returns ERR_NOT_FOUND for any other key. */
+NODISCARD enum err server_settings_nats_cluster(struct server_settings *settings,
+                                                const struct conf_pair *pair, struct diag *diag);
+/* Applies one of nats-server's command-line options; name may begin with dashes. */
+NODISCARD enum err server_settings_nats_cluster_option(struct server_settings *settings,
+                                                       const char *name, struct slice text,
+                                                       struct diag *diag);
+/* Call after all settings are read. Decides whether the server has routes. */
+NODISCARD enum err server_settings_nats_cluster_finish(struct server_settings *settings,
+                                                       struct diag *diag);
