@@ -468,6 +468,7 @@ struct broker_trim {
     int64_t offset;    /* new log start; -1: the high watermark */
     uint64_t wait_ns;  /* in a cluster: done when all live replicas start there, or, with
                           ERR_TIMEOUT, after this time. 0: replicas are not waited for */
+    bool is_from_hook; /* skips the hook's trim (hook.h) */
     int64_t log_start; /* out */
     /* private to the broker */
     uint64_t deadline_ns;

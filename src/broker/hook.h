@@ -13,6 +13,7 @@
  * to append. */
 struct broker_hook {
     const struct broker_hook_ops *ops;
+    int64_t time_min_ms; /* the least LogAppendTime, whatever this node's clock says */
 };
 
 struct broker_hook_ops {
@@ -28,6 +29,9 @@ struct broker_hook_ops {
     void (*visible)(struct broker_hook *hook, int64_t high_watermark);
     /* All records below start have been deleted. */
     void (*trimmed)(struct broker_hook *hook, int64_t start);
+    /* Required for a cluster's stream: takes over a trim without is_from_hook before it has any
+     * effect, and later calls broker_trim_continue(). */
+    void (*trim)(struct broker_hook *hook, struct broker_trim *trim);
     /* The topic is being deleted, or this node has lost leadership; this is the last callback. */
     void (*closed)(struct broker_hook *hook);
 };
@@ -49,5 +53,7 @@ void broker_hook_unset(struct core *core, struct broker_partition *partition);
 bool broker_hook_is_ready(const struct broker_partition *partition);
 /* Retries the queued batches later in this turn, because admit may now accept them. */
 void broker_hook_retry(struct core *core);
+/* Performs a trim that the hook has taken over, or fails it with err. */
+void broker_trim_continue(struct broker_trim *trim, enum err err);
 /* Returns the offset of the next batch. */
 int64_t broker_hook_end(const struct broker_partition *partition);

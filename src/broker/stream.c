@@ -271,6 +271,14 @@ bool broker_stream_claim(struct core *core, const struct uuid *topic_id)
     return cluster_replicas_claim(replicas_of(core), topic_id);
 }
 
+bool broker_stream_is_here(const struct core *core, const struct uuid *topic_id)
+{
+    const struct core *home =
+        reactor_core(broker_of(core)->reactor, broker_stream_home(core, topic_id));
+    const struct store_log_key key = {*topic_id, CLUSTER_SIDE_PARTITION};
+    return replicas_of(home) && cluster_replicas_find(replicas_of(home), &key);
+}
+
 void broker_stream_unclaim(struct core *core, const struct uuid *topic_id)
 {
     cluster_replicas_unclaim(replicas_of(core), topic_id);

@@ -63,6 +63,8 @@ void broker_stream_listen(struct core *core, struct broker_stream_listener *list
  * A leader whose side log is empty either has a new stream or has lost its disk. In the second case
  * followers that have committed records keep them and stay out of the ISR. */
 NODISCARD bool broker_stream_claim(struct core *core, const struct uuid *topic_id);
+/* Whether this node has a replica of the stream. Call it before the reactor runs, on any core. */
+bool broker_stream_is_here(const struct core *core, const struct uuid *topic_id);
 /* Forgets the claim of a deleted stream. A side log is removed only with its partition. */
 void broker_stream_unclaim(struct core *core, const struct uuid *topic_id);
 

@@ -1,5 +1,6 @@
 // Moves the start of a log.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/hook.h"
 #include "broker/replication.h"
 #include "broker/state.h"
 
@@ -50,8 +51,26 @@ static void trim_serve(struct core *core, struct broker_call *call)
         trim_finish(core, trim);
         return;
     }
+    if (partition->is_stream && !trim->is_from_hook) {
+        trim->offset = offset;
+        if (partition->hook && partition->hook->ops->trim)
+            partition->hook->ops->trim(partition->hook, trim);
+        else
+            broker_call_finish(core, call, ERR_MOVED);
+        return;
+    }
     partition->pending++;
     store_log_start_set(partition->log, offset, trim_done, trim);
+}
+
+void broker_trim_continue(struct broker_trim *trim, enum err err)
+{
+    struct core *core = broker_partition_core(trim->call.partition);
+    trim->is_from_hook = true;
+    if (err)
+        broker_call_finish(core, &trim->call, err);
+    else
+        trim_serve(core, &trim->call);
 }
 
 void broker_trim(struct core *core, struct broker_partition *partition, struct broker_trim *call)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "jetstream/gocompat/json.h"
+#include "jetstream/stream/barrier.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
 #include "lib/base/subject.h"
@@ -95,6 +96,8 @@ void jetstream_api_drop(struct jetstream_request *request)
     if (request->restore)
         jetstream_restore_refused(request->restore);
     list_remove(&request->node);
+    if (request->stream)
+        jetstream_stream_unref(request->stream);
     jetstream_listing_free(request->listing);
     text_deinit(&request->out);
     arena_deinit(&request->arena);
@@ -119,10 +122,31 @@ void jetstream_api_page(struct json_writer *w, uint64_t total, uint64_t offset, 
     json_uint(w, "limit", limit);
 }
 
-void jetstream_api_send(struct jetstream_request *request)
+static void barrier_passed(struct jetstream_barrier_wait *wait, enum err err)
+{
+    struct jetstream_request *request = CONTAINER_OF(wait, struct jetstream_request, barrier);
+    if (err)
+        jetstream_api_refuse_with(request, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
+    else
+        request->confirmed(request);
+}
+
+void jetstream_api_confirm_read(struct jetstream_request *request,
+                                void (*confirmed)(struct jetstream_request *request))
+{
+    if (!request->stream) {
+        confirmed(request);
+        return;
+    }
+    request->confirmed = confirmed;
+    request->barrier.done = barrier_passed;
+    jetstream_barrier_read(request->stream, &request->barrier,
+                           strstr(request->type, "consumer_") || strstr(request->type, "_info_"));
+}
+
+static void send_now(struct jetstream_request *request)
 {
     struct bus *bus = request->js->bus;
-    json_end(&request->writer);
     struct bus_outbound_message outbound = {.account = request->account->number,
                                             .to = request->reply,
                                             .payload = text_slice(&request->out),
@@ -136,9 +160,27 @@ void jetstream_api_send(struct jetstream_request *request)
     jetstream_api_drop(request);
 }
 
+void jetstream_api_send(struct jetstream_request *request)
+{
+    json_end(&request->writer);
+    jetstream_api_confirm_read(request, send_now);
+}
+
 void jetstream_api_refuse(struct jetstream_request *request,
                           const struct jetstream_api_error *api_error)
 {
+    static const struct jetstream_api_error unavailable = {JETSTREAM_ERROR_CLUSTER_NOT_AVAIL, ""};
+    /* Only the meta leader knows that a cluster stream does not exist. */
+    if (request->js->replicas && api_error->error == JETSTREAM_ERROR_STREAM_NOT_FOUND)
+        api_error = &unavailable;
+    if (api_error->error == unavailable.error && !request->type[0]) {
+        jetstream_api_no_responders(request);
+        return;
+    }
+    if (api_error->error == unavailable.error && request->stream) {
+        jetstream_stream_unref(request->stream);
+        request->stream = NULL;
+    }
     bool is_paged = strstr(request->type, "_names_") || strstr(request->type, "_list_") ||
                     strcmp(request->type, "stream_info_response") == 0;
     request->account->error_count++;

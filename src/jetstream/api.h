@@ -27,6 +27,10 @@ void jetstream_api_run(struct core *core, struct core_task *task);
 struct json_writer *jetstream_api_begin(struct jetstream_request *request);
 /* Writes the members that describe one page of a list. */
 void jetstream_api_page(struct json_writer *w, uint64_t total, uint64_t offset, uint64_t limit);
+/* Calls confirmed when all that the request has seen of a cluster stream may be reported, and
+ * otherwise rejects the request. For any other stream, confirmed is called at once. */
+void jetstream_api_confirm_read(struct jetstream_request *request,
+                                void (*confirmed)(struct jetstream_request *request));
 /* Closes the response's object, sends it, and frees the request. */
 void jetstream_api_send(struct jetstream_request *request);
 void jetstream_api_refuse(struct jetstream_request *request,

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 #include "jetstream/stream/damage.h"
+#include "jetstream/stream/replica.h"
 #include "jetstream/stream/retention_scan.h"
 #include "jetstream/stream/stream.h"
 
@@ -21,7 +22,10 @@ static void confirmed(void *arg, enum err err)
 
 void jetstream_api_confirm(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_stream *stream = jetstream_api_stream(request, &rest);
+    struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
+    if (stream && stream->replica)
+        jetstream_replica_confirm(stream);
+    stream = jetstream_api_stream(request, &rest);
     if (!stream)
         return;
     if (stream->is_suspended && !request->is_done) {

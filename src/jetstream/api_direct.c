@@ -34,11 +34,9 @@ struct jetstream_direct {
     int64_t sent_size;
 };
 
-static void send_status(struct jetstream_request *request, const char *status)
+static void send_status_now(struct jetstream_request *request)
 {
     struct bus *bus = request->js->bus;
-    text_clear(&request->out);
-    text_add_format(&request->out, "NATS/1.0 %s\r\n\r\n", status);
     struct bus_outbound_message outbound = {.account = request->account->number,
                                             .to = request->reply,
                                             .header = text_slice(&request->out),
@@ -47,6 +45,13 @@ static void send_status(struct jetstream_request *request, const char *status)
         (void)bus->ops->publish(bus, &outbound);
     bus->ops->flush(bus);
     jetstream_api_drop(request);
+}
+
+static void send_status(struct jetstream_request *request, const char *status)
+{
+    text_clear(&request->out);
+    text_add_format(&request->out, "NATS/1.0 %s\r\n\r\n", status);
+    jetstream_api_confirm_read(request, send_status_now);
 }
 
 static void send_found(struct jetstream_request *request, const struct jetstream_read_result *found)
@@ -72,6 +77,19 @@ static const char *status_of(enum err err)
 
 /* --- one message ------------------------------------------------------------------------------ */
 
+/* The payload follows the headers in request->out. */
+static void send_copy(struct jetstream_request *request)
+{
+    struct slice all = text_slice(&request->out);
+    struct jetstream_read_result found = {
+        .parts.payload =
+            slice_make(all.data + request->header_size, all.size - request->header_size)};
+    request->out.size = request->header_size;
+    send_found(request, &found);
+    request->js->bus->ops->flush(request->js->bus);
+    jetstream_api_drop(request);
+}
+
 static void get_one(struct jetstream_request *request, struct jetstream_stream *stream,
                     const struct jetstream_request_get *params)
 {
@@ -88,6 +106,12 @@ static void get_one(struct jetstream_request *request, struct jetstream_stream *
     if (!params->no_headers) {
         jetstream_republish_origin(stream, seq, &found, &request->out);
         text_add_text(&request->out, "\r\n");
+    }
+    if (request->stream) {
+        request->header_size = request->out.size;
+        text_add(&request->out, found.parts.payload);
+        jetstream_api_confirm_read(request, send_copy);
+        return;
     }
     send_found(request, &found);
     request->js->bus->ops->flush(request->js->bus);
@@ -346,8 +370,13 @@ void jetstream_api_direct_get(struct jetstream_request *request, struct slice re
     request->direct = direct;
     status = params.multi_last_count > 0 ? begin_lasts(request, stream, direct)
                                          : begin_batch(stream, direct);
-    if (status)
+    if (status) {
         direct_end(request, status);
-    else
+    } else if (request->stream) {
+        jetstream_filter_free(direct->filter);
+        direct->filter = NULL;
+        jetstream_api_confirm_read(request, jetstream_stream_request_retry);
+    } else {
         get_many(request, stream);
+    }
 }

@@ -17,6 +17,7 @@
 #include "jetstream/stream/checkpoint.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/read.h"
+#include "jetstream/stream/replica.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
@@ -248,6 +249,8 @@ static enum err open_homes(struct jetstream *js)
         home->is_ready = true;
         jetstream_node_add_home(js, home);
         err = jetstream_account_open(home);
+        if (!err)
+            err = jetstream_replica_open(home);
     }
     js->shares_bus = err ? NULL : jetstream_node_home_at(js, 0);
     return err;
@@ -346,6 +349,7 @@ void jetstream_close(struct jetstream *js)
         jetstream_close(jetstream_node_home_at(js, i));
     list_remove(&js->topics.node);
     jetstream_snapshot_close(js);
+    jetstream_replica_close(js);
     jetstream_account_close(js);
     while ((node = list_first(&js->requests)))
         jetstream_api_drop(LIST_ENTRY(node, struct jetstream_request, node));

@@ -222,7 +222,8 @@ static void stamp(struct store_log *log, struct store_append *append)
     uint8_t *bytes = append->batch.buf->data + append->batch.offset;
     batch_stamp(bytes, log->end, append->leader_epoch);
     if (append->append_time)
-        batch_stamp_append_time(bytes, append->batch.size, core_wall_ms(log->home->core));
+        batch_stamp_append_time(bytes, append->batch.size,
+                                MAX(core_wall_ms(log->home->core), append->time_min_ms));
     else if (append->is_open)
         batch_seal(bytes, append->batch.size);
     enum err err = batch_header_read(slice_make(bytes, append->batch.size), &append->header);

@@ -180,6 +180,7 @@ struct store_append {
                                    offset, epoch and, with append_time, timestamps and CRC */
     struct batch_header header; /* of the batch; updated as stamped */
     int32_t leader_epoch;
+    int64_t time_min_ms; /* with append_time: used if the clock is earlier */
     bool append_time;
     bool owns_gap;        /* store_log_append_at(): the empty batches get this batch's epoch */
     bool is_open;         /* the batch has no CRC yet: the store sets it */

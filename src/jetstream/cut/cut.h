@@ -56,7 +56,8 @@ struct jetstream_cut_list {
     uint64_t seq;
     int64_t time_ms;
 };
-void jetstream_cut_list_add_range(struct jetstream_cut_list *list, struct jetstream_cut_range range);
+void jetstream_cut_list_add_range(struct jetstream_cut_list *list,
+                                  struct jetstream_cut_range range);
 void jetstream_cut_list_add_id(struct jetstream_cut_list *list, const struct jetstream_cut_id *id);
 void jetstream_cut_list_end(struct jetstream_cut_list *list);
 

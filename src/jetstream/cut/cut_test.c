@@ -8,7 +8,8 @@
 #include <cmocka.h>
 
 /* These bytes are stored in side logs, so they must never change. */
-static const char sample[] = "\1\1\0\0\0\11\1\x14\3\xe8\7\16\x46" "id"
+static const char sample[] = "\1\1\0\0\0\11\1\x14\3\xe8\7\16\x46"
+                             "id"
                              "\2\1\0\0\0\4\2\11{}"
                              "\3\1\0\0\0\4\5\2\14\0"
                              "\4\1\0\0\0\12\4\xd0\17\1a\x10\1\2id"
@@ -49,7 +50,8 @@ static void a_cut_is_parsed(void **state)
     assert_true(cut.head.last_ms == 1000 && cut.head.messages == 14 && cut.head.bytes == 70);
     assert_true(slice_equal_text(cut.head.last_id, "id"));
     assert_true(cut.config.version == 2 && cut.config.created_ns == 9);
-    assert_true(jetstream_cut_next_range(&cut.ranges, &range) && range.first == 5 && range.next == 8);
+    assert_true(jetstream_cut_next_range(&cut.ranges, &range) && range.first == 5 &&
+                range.next == 8);
     assert_true(jetstream_cut_next_range(&cut.ranges, &range) && range.first == 20);
     assert_false(jetstream_cut_next_range(&cut.ranges, &range));
     assert_true(jetstream_cut_next_id(&cut.ids, &id) && id.seq == 4 && id.time_ms == 1000);

@@ -69,6 +69,10 @@ struct jetstream_index_state {
 void jetstream_index_state(const struct jetstream_index *index, struct jetstream_index_state *out);
 /* Returns the first removed sequence from `from` to last_seq, or 0 if there is none. */
 uint64_t jetstream_index_deleted(const struct jetstream_index *index, uint64_t from);
+/* Visits the ranges of removed sequences from first_seq to last_seq, in order; next is exclusive.
+ */
+void jetstream_index_each_gap(const struct jetstream_index *index,
+                              void (*visit)(void *arg, uint64_t first, uint64_t next), void *arg);
 /* Returns the first message at or after a time, or 0 if there is none. */
 uint64_t jetstream_index_at_time(const struct jetstream_index *index, int64_t time_ms);
 

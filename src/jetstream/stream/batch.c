@@ -6,6 +6,7 @@
 
 #include "jetstream/index/memory.h"
 #include "jetstream/stream/account.h"
+#include "jetstream/stream/barrier.h"
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/direct_writer.h"
 #include "jetstream/stream/drain.h"
@@ -33,18 +34,29 @@ void jetstream_batch_begin_puback(const struct jetstream_stream *stream, struct 
     json_string_nonnull(JSON_WRITER(out, JSON_GO), "domain", stream->js->options.domain);
 }
 
-void jetstream_batch_reply(struct jetstream_stream *stream, struct slice reply,
-                           const struct text *text)
+void jetstream_batch_reply_now(struct jetstream_stream *stream, struct slice reply,
+                               struct slice text)
 {
     struct bus *bus = stream->js->bus;
     struct bus_outbound_message outbound = {
-        .account = stream->account->number, .to = reply, .payload = text_slice(text)};
-    if (reply.data && !stream->config->no_ack && !text->failed)
+        .account = stream->account->number, .to = reply, .payload = text};
+    if (reply.data && !stream->config->no_ack)
         (void)bus->ops->publish(bus, &outbound);
 }
 
-void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,
-                            const struct jetstream_api_error *api_error)
+void jetstream_batch_reply(struct jetstream_stream *stream, struct slice reply,
+                           const struct text *text)
+{
+    if (!reply.data || text->failed)
+        return;
+    if (stream->replica && stream->stage != JETSTREAM_STAGE_BROKEN)
+        jetstream_barrier_reply(stream, reply, text_slice(text));
+    else
+        jetstream_batch_reply_now(stream, reply, text_slice(text));
+}
+
+static void send_error(struct jetstream_stream *stream, struct slice reply,
+                       const struct jetstream_api_error *api_error, bool is_now)
 {
     struct text text;
     if (!reply.data || stream->config->no_ack)
@@ -56,8 +68,24 @@ void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,
     json_string(w, "stream", stream->config->name);
     json_uint(w, "seq", 0);
     json_end(w);
-    jetstream_batch_reply(stream, reply, &text);
+    if (!is_now)
+        jetstream_batch_reply(stream, reply, &text);
+    else if (!text.failed)
+        jetstream_batch_reply_now(stream, reply, text_slice(&text));
     text_deinit(&text);
+}
+
+void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,
+                            const struct jetstream_api_error *api_error)
+{
+    send_error(stream, reply, api_error, api_error->error == JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
+}
+
+void jetstream_batch_unavailable(struct jetstream_stream *stream, struct slice reply)
+{
+    struct jetstream_api_error api_error;
+    jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
+    send_error(stream, reply, &api_error, true);
 }
 
 void jetstream_batch_fail(struct jetstream_stream *stream, const struct jetstream_batch_item *item,
@@ -91,6 +119,7 @@ struct pubacks {
     struct text text;
     size_t start_size; /* size of the prefix of text that all PubAcks share */
     uint64_t seq;      /* text is a plain PubAck for this sequence; 0 if not */
+    bool is_read;      /* no commit of this batch confirms the leader of a cluster stream */
 };
 
 /* Reuses the previous PubAck for the next sequence if only the last digit changes. */
@@ -141,6 +170,10 @@ static void send_puback(struct pubacks *pubacks, struct slice reply)
     struct slice payload = text_slice(&pubacks->text);
     if (stream->config->no_ack || pubacks->text.failed)
         return;
+    if (pubacks->is_read) {
+        jetstream_batch_reply(stream, reply, &pubacks->text);
+        return;
+    }
     bool has_writer =
         (writer->at && jetstream_direct_writer_serves(found, pubacks->reply, reply)) ||
         bus->ops->writer_find(bus, stream->account->number, reply, found);
@@ -153,7 +186,7 @@ static void send_puback(struct pubacks *pubacks, struct slice reply)
         return;
     }
     jetstream_direct_writer_close(bus, writer);
-    jetstream_batch_reply(stream, reply, &pubacks->text);
+    jetstream_batch_reply_now(stream, reply, payload);
 }
 
 /* Rejects a message that failed its checks, could not be indexed or whose append failed. */
@@ -163,6 +196,10 @@ static void refuse(struct jetstream_batch *batch, const struct jetstream_batch_e
     struct jetstream_api_error api_error;
     if (item->is_refused && !call->err)
         api_error = batch->refusals[item->detail];
+    else if (batch->stream->replica &&
+             (item->is_lost || call->err == ERR_MOVED || call->err == ERR_TIMEOUT ||
+              call->err == ERR_LIMIT || call->err == ERR_BUSY))
+        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
     else if (item->is_lost)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
@@ -178,7 +215,9 @@ static void send_replies(struct jetstream_batch *batch)
 {
     struct jetstream_stream *stream = batch->stream;
     struct bus *bus = stream->js->bus;
-    struct pubacks pubacks = {.stream = stream};
+    struct pubacks pubacks = {.stream = stream,
+                              .is_read = stream->replica &&
+                                         (batch->stored == 0 || batch->append.call.err)};
     text_init(&pubacks.text);
     jetstream_batch_begin_puback(stream, &pubacks.text);
     text_add_text(&pubacks.text, ",\"seq\":");
@@ -296,6 +335,8 @@ static void batch_done(struct broker_call *call)
         call->err = ERR_BUSY; /* the batch was checked against an index that was discarded */
     if (call->err && batch->first_seq == 0)
         batch_undo(batch);
+    if (stream->replica && !call->err && batch->stored > 0)
+        jetstream_barrier_confirmed(stream, batch->sent_ns);
     send_replies(batch);
     bus->ops->flush(bus);
     struct jetstream *js = stream->js;
@@ -335,6 +376,8 @@ void jetstream_batch_send(struct jetstream_batch *batch)
     batch->append.is_from_hook = true;
     batch->append.is_open = true;
     batch->append.is_delivered = true;
+    batch->append.wait_ns = JETSTREAM_COMMIT_WAIT_NS;
+    batch->sent_ns = core_now_ns(core);
     broker_append(core, stream->topic, 0, &batch->append);
     buf_unref(batch->append.batch.buf);
     if (batch->first_seq > 0)

@@ -65,6 +65,7 @@ struct jetstream_batch {
     size_t size;
     struct jetstream_source_position *position; /* position in the source copied from, or NULL */
     uint64_t position_seq;                      /* origin sequence of the last message */
+    uint64_t sent_ns;
     bool is_undone;
 };
 
@@ -116,6 +117,11 @@ void jetstream_batch_appended(struct jetstream_stream *stream, const struct brok
 /* Appends the JSON members of a PubAck that precede the sequence. */
 void jetstream_batch_begin_puback(const struct jetstream_stream *stream, struct text *out);
 /* Sends a reply. Does nothing without a reply subject, or if the stream has no_ack set. */
+void jetstream_batch_reply_now(struct jetstream_stream *stream, struct slice reply,
+                               struct slice text);
+/* Replies with error 10008, after which a message may or may not be stored. */
+void jetstream_batch_unavailable(struct jetstream_stream *stream, struct slice reply);
+/* Like jetstream_batch_reply_now(), but a cluster stream waits until the reply is linearizable. */
 void jetstream_batch_reply(struct jetstream_stream *stream, struct slice reply,
                            const struct text *text);
 void jetstream_batch_refuse(struct jetstream_stream *stream, struct slice reply,

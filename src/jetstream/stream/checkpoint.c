@@ -8,9 +8,9 @@
 #include "jetstream/index/memory.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/checkpoint_state.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/limits.h"
-#include "jetstream/stream/load.h"
 #include "jetstream/stream/prune.h"
 #include "jetstream/stream/removals.h"
 #include "jetstream/stream/reopen.h"
@@ -220,6 +220,7 @@ static bool collect_changes(struct jetstream_checkpoint *checkpoint)
     struct text *deltas = &file->fresh[JETSTREAM_NOTES_DELTAS];
     checkpoint->cut_seq = stream->next_seq;
     checkpoint->cut_removals = checkpoint->removals_next;
+    checkpoint->cover = stream->replica ? jetstream_cut_writer_cover(stream) : 0;
     bool is_whole = jetstream_checkpoint_write_extra(checkpoint);
     if (file->is_chained)
         file->is_chained = jetstream_index_delta_take(stream->index, deltas);
@@ -254,7 +255,8 @@ static void set_held(struct jetstream_checkpoint *checkpoint, bool is_held)
 static void write_if_durable(struct jetstream_checkpoint *checkpoint)
 {
     struct jetstream_stream *stream = checkpoint->stream;
-    checkpoint->is_waiting = stream->durable_seq + 1 < checkpoint->cut_seq;
+    checkpoint->is_waiting = stream->durable_seq + 1 < checkpoint->cut_seq ||
+                             (stream->replica && stream->replica->number < checkpoint->cover);
     if (checkpoint->is_waiting)
         stream->checkpoint_at = 0;
     else
@@ -271,7 +273,9 @@ static void write_done(struct core *core, struct core_work *work)
     if (file->is_published)
         published(checkpoint);
     count_overhead(checkpoint);
-    bool is_due = file->is_chained && stream->stage == JETSTREAM_STAGE_OPEN &&
+    /* The holes that a cluster stream is punching are recorded nowhere else. */
+    bool is_due = file->is_chained && jetstream_stream_is_running(stream) &&
+                  !(stream->replica && stream->deletes.flushes > 0) &&
                   !jetstream_prune_is_busy(stream) && !checkpoint->js->drained &&
                   has_many_changes(checkpoint);
     if (!file->is_over && is_due && (!collect_changes(checkpoint) || !file->has_fresh)) {
@@ -408,7 +412,7 @@ static void idle_check(struct core *core, struct core_timer *timer)
     struct jetstream_stream *stream = checkpoint->stream;
     bool is_idle = stream->next_seq == checkpoint->seen_seq;
     checkpoint->seen_seq = stream->next_seq;
-    if (stream->stage != JETSTREAM_STAGE_OPEN || checkpoint->js->drained ||
+    if (!jetstream_stream_is_running(stream) || checkpoint->js->drained ||
         stream->next_seq < stream->checkpoint_at || !is_large(checkpoint))
         return;
     bool is_free = !checkpoint->is_busy && jetstream_limits_are_settled(stream) &&
@@ -447,7 +451,8 @@ static struct jetstream_checkpoint *checkpoint_new(struct jetstream_stream *stre
 
 static bool can_have_one(const struct jetstream_stream *stream)
 {
-    return stream->js->options.data_dir && stream->config->storage != JETSTREAM_STORAGE_MEMORY;
+    return stream->js->options.data_dir &&
+           (stream->replica || stream->config->storage != JETSTREAM_STORAGE_MEMORY);
 }
 
 void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream)
@@ -494,7 +499,7 @@ static void read_done(struct core *core, struct core_work *work)
     if (from < 0)
         jetstream_checkpoint_discard(checkpoint);
     else
-        jetstream_load_start(stream, from);
+        jetstream_stream_read_from(stream, from);
 }
 
 bool jetstream_checkpoint_load(struct jetstream_stream *stream)

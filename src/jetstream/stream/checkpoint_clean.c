@@ -1,5 +1,6 @@
 // Removes the checkpoints of deleted streams at startup.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/stream.h"
 #include "jetstream/index/checkpoint_file.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/checkpoint.h"
@@ -12,12 +13,20 @@ struct cleaning {
     struct text gone; /* file names to remove, each NUL-terminated */
 };
 
+/* The streams of a cluster are not known yet, but only they have a side log. */
+static bool has_side_log(const struct jetstream *js, const uint8_t *id)
+{
+    struct uuid topic_id;
+    memcpy(topic_id.bytes, id, sizeof(topic_id.bytes));
+    return broker_stream_is_here(js->core, &topic_id);
+}
+
 static void file_found(void *arg, const char *name, bool is_directory)
 {
     struct cleaning *cleaning = arg;
     uint8_t id[sizeof(struct uuid)];
     if (is_directory || !jetstream_checkpoint_file_is_name(name, id) ||
-        map_get(&cleaning->ids, slice_make(id, sizeof(id))))
+        map_get(&cleaning->ids, slice_make(id, sizeof(id))) || has_side_log(cleaning->js, id))
         return;
     text_add(&cleaning->gone, slice_make(name, strlen(name) + 1));
 }

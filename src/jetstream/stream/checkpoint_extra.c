@@ -112,10 +112,11 @@ bool jetstream_checkpoint_write_extra(struct jetstream_checkpoint *checkpoint)
     text_deinit(&file->fresh[JETSTREAM_NOTES_TTLS]);
     file->ids_from_ms = core_wall_ms(checkpoint->js->core) -
                         stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
-    write_ids(checkpoint, &file->fresh[JETSTREAM_NOTES_IDS]);
+    if (!stream->replica) /* its cuts have the ids and the positions */
+        write_ids(checkpoint, &file->fresh[JETSTREAM_NOTES_IDS]);
     write_ttls(checkpoint, &file->fresh[JETSTREAM_NOTES_TTLS]);
     text_init(&positions);
-    if (stream->config->source_count > 0)
+    if (!stream->replica && stream->config->source_count > 0)
         jetstream_source_position_write(stream, &positions);
     struct rest rest = {
         .removals_first = checkpoint->cut_removals,

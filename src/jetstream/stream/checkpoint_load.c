@@ -7,6 +7,7 @@
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/prune.h"
 #include "jetstream/stream/removals.h"
+#include "jetstream/stream/replica_state.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/stream.h"
@@ -25,6 +26,8 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
     uint64_t seq = state.last_seq + 1;
     if (seq > (uint64_t)stream->hook_set.next + 1)
         return -1; /* the log has lost messages */
+    if (stream->replica && stream->replica->ignores_checkpoint)
+        return -1;
     if (jetstream_damage_is_new(stream))
         return -1; /* removal records may be missing */
     if (!jetstream_checkpoint_read_extra(checkpoint, mapped))
@@ -39,6 +42,8 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
     if ((uint64_t)stream->hook_set.start + 1 > state.first_seq)
         (void)jetstream_limits_trim(stream, (uint64_t)stream->hook_set.start + 1);
     jetstream_removals_apply(stream);
+    if (stream->replica) /* its cuts verify the index */
+        return (int64_t)seq - 1;
     checkpoint->verify_seq = jetstream_index_last(stream->index, UINT64_MAX);
     uint64_t first = checkpoint->verify_seq ? checkpoint->verify_seq : seq;
     if (stream->config->source_count > 0)

@@ -23,9 +23,10 @@ struct jetstream_checkpoint {
     struct jetstream_index *index; /* while loading: built by a worker thread */
     uint64_t seq;                  /* next_seq at the last checkpoint; 0 if none */
     uint64_t cut_seq;              /* next_seq at the checkpoint in progress */
-    uint64_t seen_seq;             /* next_seq when the timer last fired */
-    uint64_t next_ns;              /* earliest time for the next checkpoint */
-    uint64_t began_ns;             /* start of the current worker job */
+    uint64_t cover;    /* the cut of a cluster stream that must be committed before it is written */
+    uint64_t seen_seq; /* next_seq when the timer last fired */
+    uint64_t next_ns;  /* earliest time for the next checkpoint */
+    uint64_t began_ns; /* start of the current worker job */
     /* while loading: the last message, which must be found in the log; 0 once found */
     uint64_t verify_seq;
     struct text ttls; /* struct jetstream_ttl_note entries since the last checkpoint */

@@ -7,6 +7,7 @@
 #include "broker/authorizer.h"
 #include "broker/run_as.h"
 #include "jetstream/stream/advisory.h"
+#include "jetstream/stream/barrier.h"
 #include "jetstream/stream/consumer_match.h"
 #include "jetstream/stream/creator.h"
 #include "jetstream/stream/delivery_run.h"
@@ -205,10 +206,20 @@ static bool marker_substitute(struct jetstream_dispatcher *dispatcher, uint64_t 
     return true;
 }
 
+static bool may_deliver(const struct jetstream_stream *stream)
+{
+    return !stream->replica || jetstream_barrier_may_deliver(stream);
+}
+
 static enum err read_message(void *arg, uint64_t seq)
 {
     struct jetstream_dispatcher *dispatcher = arg;
     list_remove(&dispatcher->wait.node);
+    if (!may_deliver(dispatcher->stream)) {
+        enum err err = jetstream_barrier_await_delivery(dispatcher->stream, &dispatcher->wait);
+        dispatcher->read_ns = err == ERR_AGAIN ? jetstream_state_now_ns(dispatcher->stream->js) : 0;
+        return err;
+    }
     const struct jetstream_read_options options = {
         .seq = seq, .is_ahead = true, .mask = dispatcher->mask};
     enum err err =
@@ -382,8 +393,8 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     size_t left = JETSTREAM_DELIVERY_RUN_ANY;
     for (unsigned i = 1;; i++) {
         /* A pending, failed or masked read is handled by a single step, not by a delivery run. */
-        bool is_single =
-            (has_read && i == 1) || !list_empty(&dispatcher->wait.node) || dispatcher->mask;
+        bool is_single = (has_read && i == 1) || !list_empty(&dispatcher->wait.node) ||
+                         dispatcher->mask || !may_deliver(dispatcher->stream);
         bool has_run = !is_single && jetstream_delivery_run_send(dispatcher, now_ns, &left) > 0;
         if (left == 0 || ((has_run || i % CLOCK_CHECK_EVERY == 0) && core_time_is_up(core))) {
             core_task_post(core, task);
@@ -513,6 +524,7 @@ struct jetstream_dispatcher *jetstream_dispatcher_new(struct jetstream_stream *s
     list_init(&dispatcher->unmatched);
     list_init(&dispatcher->waiters);
     list_init(&dispatcher->acked);
+    list_init(&dispatcher->changed);
     core_task_init(&dispatcher->task, dispatcher_run);
     core_task_init(&dispatcher->interest_task, interest_run);
     core_timer_init(&dispatcher->timer, timer_run);

@@ -34,6 +34,8 @@ struct jetstream_dispatcher {
     struct core_timer write_timer;
     uint64_t version_stored; /* consumer version in the stored record */
     struct list acked;       /* callbacks that wait for the state to be durable */
+    struct list changed;     /* in the cut writer's list, if the stream is a cluster stream */
+    bool is_in_cut;          /* the side log has a record of it */
     struct list waiters;     /* in the stream's list of waiting dispatchers */
     struct jetstream_consumer_match *matches;
     size_t match_count;

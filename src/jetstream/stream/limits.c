@@ -6,8 +6,10 @@
 
 #include "jetstream/config/publish_headers.h"
 #include "jetstream/index/memory.h"
+#include "jetstream/stream/barrier.h"
 #include "jetstream/stream/checkpoint.h"
 #include "jetstream/stream/consumer_match.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/prune.h"
@@ -35,6 +37,14 @@ static void schedule_flush(struct jetstream_stream *stream)
         core_timer_set(core, &stream->deletes.timer, core_now_ns(core) + FLUSH_DELAY_NS);
 }
 
+static void removed(struct jetstream_stream *stream)
+{
+    if (stream->replica)
+        jetstream_cut_writer_removed(stream);
+    else
+        schedule_flush(stream);
+}
+
 /* Queues a hole even beyond the memory budget, because the removal may be acknowledged to a client,
  * and itself frees memory. */
 static void add_hole(struct jetstream_stream *stream, uint64_t seq)
@@ -45,6 +55,8 @@ static void add_hole(struct jetstream_stream *stream, uint64_t seq)
         int64_t *holes = jetstream_memory_grow_always(stream->js->budget, deletes->holes,
                                                       deletes->capacity * sizeof(*holes),
                                                       capacity * sizeof(*holes));
+        if (!holes && stream->replica)
+            stream->replica->writer.needs_full = true;
         if (!holes)
             return;
         deletes->holes = holes;
@@ -56,7 +68,7 @@ static void add_hole(struct jetstream_stream *stream, uint64_t seq)
 void jetstream_limits_queue_delete(struct jetstream_stream *stream, uint64_t seq)
 {
     add_hole(stream, seq);
-    schedule_flush(stream);
+    removed(stream);
 }
 
 /* Cleans up after a message was removed from the index. */
@@ -73,7 +85,9 @@ static void forget_one(struct jetstream_stream *stream, uint64_t seq,
 void jetstream_limits_drop_unreadable(struct jetstream_stream *stream, uint64_t seq)
 {
     const struct interest_match *match = jetstream_consumer_match_message(stream, seq);
-    if (jetstream_index_remove(stream->index, seq))
+    if (stream->replica) /* no replica can read it */
+        (void)jetstream_limits_remove(stream, seq);
+    else if (jetstream_index_remove(stream->index, seq))
         forget_one(stream, seq, match);
 }
 
@@ -86,7 +100,7 @@ uint64_t jetstream_limits_remove(struct jetstream_stream *stream, uint64_t seq)
         return 0;
     if (seq != state.first_seq)
         add_hole(stream, seq);
-    schedule_flush(stream);
+    removed(stream);
     forget_one(stream, seq, match);
     return 1;
 }
@@ -105,7 +119,7 @@ uint64_t jetstream_limits_trim(struct jetstream_stream *stream, uint64_t seq)
 {
     uint64_t count = jetstream_index_trim(stream->index, seq);
     forget_special(stream, seq);
-    schedule_flush(stream);
+    removed(stream);
     jetstream_dispatcher_trimmed(stream, seq);
     jetstream_source_resume(stream);
     return count;
@@ -115,7 +129,7 @@ uint64_t jetstream_limits_purge(struct jetstream_stream *stream, uint64_t seq)
 {
     uint64_t count = jetstream_index_trim(stream->index, seq);
     forget_special(stream, seq);
-    schedule_flush(stream);
+    removed(stream);
     jetstream_dispatcher_purged(stream, seq);
     jetstream_source_resume(stream);
     return count;
@@ -318,12 +332,22 @@ void jetstream_limits_watch(struct jetstream_stream *stream)
 static void expiry_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, expiry);
-    if (stream->stage != JETSTREAM_STAGE_OPEN)
+    if (stream->stage != JETSTREAM_STAGE_OPEN ||
+        (stream->replica && stream->replica->barrier.is_stalled))
         return;
     if (expire(stream, core_wall_ms(core)))
         jetstream_limits_watch(stream);
     else
         core_timer_set(core, timer, core_now_ns(core));
+}
+
+void jetstream_limits_drop_ttls(struct jetstream_stream *stream)
+{
+    const struct jetstream_ttl_entry *entry;
+    struct jetstream_message message;
+    while ((entry = jetstream_ttl_first(&stream->ttl)) &&
+           !jetstream_index_get(stream->index, entry->seq, &message))
+        jetstream_ttl_remove_first(&stream->ttl);
 }
 
 enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uint64_t seq, int64_t until_ms)
@@ -374,7 +398,7 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
 static void trim_done(struct broker_call *call)
 {
     struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, trim.call);
-    if (call->err && flush->stream->stage == JETSTREAM_STAGE_OPEN) {
+    if (call->err && jetstream_stream_is_running(flush->stream)) {
         flush->stream->deletes.trimmed_seq = 0; /* the next flush retries */
         schedule_flush(flush->stream);
     }
@@ -385,7 +409,7 @@ static void trim_done(struct broker_call *call)
 static void holes_end(struct jetstream_flush *flush, enum err err)
 {
     struct jetstream_stream *stream = flush->stream;
-    for (size_t i = 0; err && i < flush->count && stream->stage == JETSTREAM_STAGE_OPEN; i++)
+    for (size_t i = 0; err && i < flush->count && jetstream_stream_is_running(stream); i++)
         jetstream_limits_queue_delete(stream, (uint64_t)flush->offsets[i] + 1);
     flush_end(flush, err);
 }
@@ -403,7 +427,7 @@ static void holes_are_recorded(void *arg, enum err err)
     if (err)
         holes_end(flush, err);
     else
-        broker_punch(stream->js->core, broker_partition_at(stream->topic, 0), &flush->punch);
+        broker_punch(stream->js->core, jetstream_stream_partition(stream), &flush->punch);
 }
 
 /* The source positions are stored, so the messages that carried them can now be deleted. */
@@ -411,7 +435,7 @@ static void positions_are_stored(void *arg, enum err err)
 {
     struct jetstream_flush *flush = arg;
     struct core *core = flush->stream->js->core;
-    struct broker_partition *partition = broker_partition_at(flush->stream->topic, 0);
+    struct broker_partition *partition = jetstream_stream_partition(flush->stream);
     if (err)
         log_error(
             core_logger(core), "jetstream", "cannot store source positions stream=%.*s error=%s",
@@ -431,11 +455,16 @@ static size_t take_holes(struct jetstream_stream *stream, int64_t first, int64_t
     struct jetstream_pending_deletes *deletes = &stream->deletes;
     size_t taken = 0;
     size_t kept = 0;
+    size_t end = stream->replica ? deletes->committed : deletes->count;
     for (size_t i = 0; i < deletes->count; i++) {
-        if (deletes->holes[i] >= (int64_t)stream->durable_seq)
+        if (i >= end || deletes->holes[i] >= (int64_t)stream->durable_seq)
             deletes->holes[kept++] = deletes->holes[i];
         else if (deletes->holes[i] >= first)
             out[taken++] = deletes->holes[i];
+    }
+    if (stream->replica) {
+        deletes->committed -= deletes->count - kept;
+        deletes->captured -= deletes->count - kept;
     }
     deletes->count = kept;
     if (kept == 0 && deletes->capacity > HOLES_KEPT) {
@@ -462,7 +491,8 @@ static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_f
         return;
     }
     jetstream_index_state(stream->index, &state);
-    uint64_t first = MIN(state.first_seq, stream->durable_seq + 1);
+    uint64_t first = stream->replica ? MAX(deletes->committed_seq, UINT64_C(1))
+                                     : MIN(state.first_seq, stream->durable_seq + 1);
     *flush = (struct jetstream_flush){.stream = jetstream_stream_ref(stream),
                                       .offsets = offsets,
                                       .done = done,
@@ -471,12 +501,13 @@ static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_f
     jetstream_drain_hold(stream->js);
     deletes->flushes++;
     size_t count = take_holes(stream, (int64_t)first - 1, offsets);
-    if (deletes->count > 0 || first < state.first_seq)
+    if (!stream->replica && (deletes->count > 0 || first < state.first_seq))
         schedule_flush(stream);
     if (first > deletes->trimmed_seq) {
         deletes->trimmed_seq = first;
         flush->left++;
-        flush->trim = (struct broker_trim){.call.done = trim_done, .offset = (int64_t)first - 1};
+        flush->trim = (struct broker_trim){
+            .call.done = trim_done, .offset = (int64_t)first - 1, .is_from_hook = true};
     }
     if (count > 0) {
         flush->left++;
@@ -498,7 +529,8 @@ static void flush_start(struct jetstream_stream *stream, jetstream_limits_done_f
 
 static bool is_offline(const struct jetstream_stream *stream)
 {
-    return broker_partition_is_offline(broker_partition_at(stream->topic, 0));
+    const struct broker_partition *partition = jetstream_stream_partition(stream);
+    return !partition || broker_partition_is_offline(partition);
 }
 
 /* A flush that waits for the removed messages to become durable, because the log cannot delete them
@@ -539,11 +571,40 @@ static uint64_t last_early_removal(const struct jetstream_stream *stream)
     return seq > stream->durable_seq ? seq : 0;
 }
 
+/* The cut makes the removals durable. The response also waits for the log, so that Kafka consumers
+ * no longer see the messages, but does not depend on it. */
+static void cut_flushed(void *arg, enum err err)
+{
+    struct early_flush *early = arg;
+    early->done(early->arg, ERR_OK);
+    free(early);
+}
+
+static void cut_committed(void *arg, enum err err)
+{
+    struct early_flush *early = arg;
+    if (!err) {
+        flush_start(early->stream, cut_flushed, early);
+        return;
+    }
+    early->done(early->arg, err);
+    free(early);
+}
+
+void jetstream_limits_commit(struct jetstream_stream *stream, size_t count, uint64_t first_seq)
+{
+    struct jetstream_pending_deletes *deletes = &stream->deletes;
+    deletes->committed = deletes->captured = count;
+    deletes->committed_seq = MAX(deletes->committed_seq, first_seq);
+    if (count > 0 || deletes->committed_seq > MAX(deletes->trimmed_seq, UINT64_C(1)))
+        schedule_flush(stream);
+}
+
 void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_done_fn done,
                             void *arg)
 {
-    uint64_t seq = done ? last_early_removal(stream) : 0;
-    if (seq == 0) {
+    uint64_t seq = done && !stream->replica ? last_early_removal(stream) : 0;
+    if (seq == 0 && !(done && stream->replica)) {
         flush_start(stream, done, arg);
         return;
     }
@@ -555,7 +616,12 @@ void jetstream_limits_flush(struct jetstream_stream *stream, jetstream_limits_do
     *early = (struct early_flush){
         .wait.ready = early_flush_ready, .stream = stream, .seq = seq, .done = done, .arg = arg};
     list_init(&early->wait.node);
-    early_flush_ready(&early->wait);
+    if (stream->replica) {
+        jetstream_cut_writer_requested(stream);
+        jetstream_barrier_commit(stream, cut_committed, early);
+    } else {
+        early_flush_ready(&early->wait);
+    }
 }
 
 static void request_settled(void *arg, enum err err)
@@ -578,6 +644,8 @@ bool jetstream_limits_settle(struct jetstream_stream *stream, struct jetstream_r
         return false;
     }
     jetstream_index_state(stream->index, &state);
+    if (stream->replica) /* its cuts keep all changes in order */
+        return true;
     if (request->is_settled || (deletes->count == 0 && deletes->flushes == 0 &&
                                 state.first_seq <= MAX(deletes->trimmed_seq, UINT64_C(1))))
         return true;
@@ -593,7 +661,7 @@ bool jetstream_limits_are_settled(const struct jetstream_stream *stream)
 static void deletes_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, deletes.timer);
-    if (stream->stage == JETSTREAM_STAGE_OPEN && !is_offline(stream))
+    if (jetstream_stream_is_running(stream) && !is_offline(stream))
         jetstream_limits_flush(stream, NULL, NULL);
 }
 

@@ -48,6 +48,9 @@ static inline int64_t jetstream_limits_ttl_end(int64_t time_ms, int64_t ttl_s)
 NODISCARD enum err jetstream_limits_add_ttl(struct jetstream_stream *stream, uint64_t seq,
                                             int64_t until_ms);
 
+/* Discards the earliest TTLs of a follower as far as their messages are removed. */
+void jetstream_limits_drop_ttls(struct jetstream_stream *stream);
+
 /* Messages that expire differently from others. */
 enum jetstream_special {
     JETSTREAM_SPECIAL_NONE,
@@ -63,6 +66,8 @@ void jetstream_limits_init(struct jetstream_stream *stream);
 void jetstream_limits_deinit(struct jetstream_stream *stream);
 /* Whether no removal is in progress or in flight to the log. */
 bool jetstream_limits_are_settled(const struct jetstream_stream *stream);
+/* Lets a cluster stream flush its first count holes, and trim its log below first_seq. */
+void jetstream_limits_commit(struct jetstream_stream *stream, size_t count, uint64_t first_seq);
 /* Writes all removals so far to the log. done may be NULL; it is called when they are durable, even
  * for messages that are not yet durable themselves. After an error, the next flush repeats the
  * removals. */

@@ -19,6 +19,8 @@ struct jetstream_load {
     struct core_task task;
     struct core_timer timer;
     uint64_t first_seq; /* the index already has the messages before this one */
+    int64_t end;        /* records from this offset on are not indexed */
+    void (*done)(struct jetstream_stream *stream, enum err err);
     bool is_stopped;
 };
 
@@ -30,8 +32,8 @@ static void load_end(struct jetstream_load *load, enum err err)
     core_timer_cancel(stream->js->core, &load->timer);
     jetstream_record_iter_end(&load->iter);
     stream->load = NULL;
-    if (!load->is_stopped && (err || jetstream_checkpoint_matches_log(stream)))
-        jetstream_stream_opened(stream, err);
+    if (!load->is_stopped)
+        load->done(stream, err);
     free(load);
     jetstream_stream_unref(stream);
 }
@@ -54,6 +56,8 @@ static void load_take(struct core *core, struct core_task *task)
                       (long long)batch_last_offset(&iter->header) + 1);
             continue;
         }
+        if (!err && jetstream_record_iter_offset(iter, &record) >= load->end)
+            err = ERR_NOT_FOUND;
         if (!err && jetstream_record_iter_offset(iter, &record) < load->read.offset)
             continue; /* the batch begins before the log's start */
         if (!err && (uint64_t)jetstream_record_iter_offset(iter, &record) + 1 < load->first_seq)
@@ -85,7 +89,7 @@ static void load_done(struct broker_call *call)
     enum err err = call->err;
     bool is_end = !err && read->store.size == 0 && read->store.offset_next <= read->offset;
     /* the log has more records, but they are not durable yet */
-    bool is_early = is_end && read->offset < load->stream->hook_set.next;
+    bool is_early = is_end && (read->offset < load->stream->hook_set.next || load->end < INT64_MAX);
     if (load->is_stopped) {
         broker_read_release(read);
         load_end(load, ERR_CANCELLED);
@@ -110,6 +114,11 @@ static void load_done(struct broker_call *call)
 static void load_read(struct jetstream_load *load)
 {
     struct jetstream_stream *stream = load->stream;
+    struct broker_partition *partition = jetstream_stream_partition(stream);
+    if (!partition || load->read.offset >= load->end) {
+        load_end(load, partition ? ERR_OK : ERR_MOVED);
+        return;
+    }
     load->read = (struct broker_read){
         .call.done = load_done,
         .offset = load->read.offset,
@@ -119,7 +128,7 @@ static void load_read(struct jetstream_load *load)
         .want_memory = true,
         .read_committed = true,
     };
-    broker_read(stream->js->core, broker_partition_at(stream->topic, 0), &load->read);
+    broker_read(stream->js->core, partition, &load->read);
 }
 
 static void load_again(struct core *core, struct core_timer *timer)
@@ -127,20 +136,40 @@ static void load_again(struct core *core, struct core_timer *timer)
     load_read(CONTAINER_OF(timer, struct jetstream_load, timer));
 }
 
-void jetstream_load_start(struct jetstream_stream *stream, int64_t from)
+static void load_start(struct jetstream_stream *stream, int64_t from, int64_t end,
+                       void (*done)(struct jetstream_stream *stream, enum err err))
 {
     struct jetstream_load *load = calloc(1, sizeof(*load));
     if (!load) {
-        jetstream_stream_opened(stream, ERR_NO_MEMORY);
+        done(stream, ERR_NO_MEMORY);
         return;
     }
     load->stream = jetstream_stream_ref(stream);
     load->read.offset = from;
+    load->end = end;
+    load->done = done;
     load->first_seq = stream->next_seq;
     core_task_init(&load->task, load_take);
     core_timer_init(&load->timer, load_again);
     stream->load = load;
     load_read(load);
+}
+
+static void log_loaded(struct jetstream_stream *stream, enum err err)
+{
+    if (err || stream->replica || jetstream_checkpoint_matches_log(stream))
+        jetstream_stream_opened(stream, err);
+}
+
+void jetstream_load_start(struct jetstream_stream *stream, int64_t from)
+{
+    load_start(stream, from, INT64_MAX, log_loaded);
+}
+
+void jetstream_load_range(struct jetstream_stream *stream, uint64_t first_seq, uint64_t last_seq,
+                          void (*done)(struct jetstream_stream *stream, enum err err))
+{
+    load_start(stream, (int64_t)first_seq - 1, (int64_t)last_seq, done);
 }
 
 void jetstream_load_stop(struct jetstream_stream *stream)

@@ -5,6 +5,7 @@
 #include "broker/authorizer.h"
 #include "jetstream/config/publish_headers.h"
 #include "jetstream/stream/account.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/prune.h"
 #include "jetstream/stream/record.h"
@@ -107,6 +108,10 @@ enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_
     /* A queued batch was checked against the messages that the stream has now. */
     if (stream->stage != JETSTREAM_STAGE_OPEN || stream->queued ||
         (jetstream_prune_is_busy(stream) && jetstream_limits_may_refuse(config)))
+        return ERR_BUSY;
+    if (stream->replica &&
+        (!jetstream_cut_writer_admits(stream) ||
+         (jetstream_limits_may_refuse(config) && !jetstream_cut_writer_admits_conditional(stream))))
         return ERR_BUSY;
     if (append->store.header.attributes & BATCH_CONTROL)
         /* A transaction marker is accepted: the transaction's records were rejected or predate the

@@ -12,6 +12,7 @@
 #include "jetstream/stream/atomic_batch.h"
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/fast_batch.h"
 #include "jetstream/stream/pending.h"
 #include "jetstream/stream/prune.h"
@@ -33,7 +34,8 @@
 static bool is_ready(const struct jetstream_stream *stream)
 {
     return stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_prune_is_busy(stream) &&
-           !stream->queued && broker_hook_is_ready(broker_partition_at(stream->topic, 0));
+           !stream->queued && broker_hook_is_ready(broker_partition_at(stream->topic, 0)) &&
+           (!stream->replica || jetstream_cut_writer_admits(stream));
 }
 
 /* Fills item from a publish. item must be zeroed or hold the previous message, because clearing its
@@ -64,6 +66,15 @@ static void release(struct jetstream_publish *publish)
 static bool is_atomic(const struct jetstream_batch_item *item)
 {
     return item->headers.batch.size > 0 && !item->is_fast;
+}
+
+/* Whether a removal can change the outcome of the publish. */
+static bool is_conditional(const struct jetstream_stream *stream,
+                           const struct jetstream_batch_item *item)
+{
+    return item->headers.has_expected_seq || item->headers.has_expected_subject_seq ||
+           item->headers.batch_commit.data || stream->config->allow_counter ||
+           jetstream_limits_may_refuse(stream->config);
 }
 
 /* Whether the counter values that the message needs are in memory. */
@@ -188,6 +199,9 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
         deny(stream, at, "the publisher may not write to the stream");
         return true;
     }
+    if (stream->replica && is_conditional(stream, item) &&
+        !jetstream_cut_writer_admits_conditional(stream))
+        return false;
     jetstream_batch_find_original(stream, item);
     if (awaits_original(stream, item)) {
         if (!broker_partition_is_offline(broker_partition_at(stream->topic, 0)))
@@ -223,7 +237,7 @@ void jetstream_publish_expire(struct jetstream_stream *stream)
 static void expire_ids(struct core *core, struct core_timer *timer)
 {
     struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, ids_timer);
-    if (stream->stage == JETSTREAM_STAGE_OPEN)
+    if (jetstream_stream_is_running(stream))
         jetstream_publish_expire(stream);
 }
 
@@ -475,18 +489,53 @@ void jetstream_publish_resume(struct jetstream_stream *stream)
     jetstream_source_resume(stream);
 }
 
+/* Status 503 tells clients that the message was not stored, so that they send it again. */
+static void decline(const struct jetstream_stream *stream, const struct jetstream_publish *publish)
+{
+    struct bus *bus = stream->js->bus;
+    struct text status;
+    text_init(&status);
+    text_add_text(&status, "NATS/1.0 503\r\nNats-Subject: ");
+    text_add(&status, publish->subject);
+    text_add_text(&status, "\r\n\r\n");
+    struct bus_outbound_message outbound = {
+        .account = stream->account->number, .to = publish->reply, .header = text_slice(&status)};
+    if (publish->reply.data && !stream->config->no_ack && !status.failed)
+        (void)bus->ops->publish(bus, &outbound);
+    text_deinit(&status);
+}
+
 void jetstream_publish_refuse_all(struct jetstream_stream *stream,
                                   const struct jetstream_api_error *api_error)
 {
     struct bus *bus = stream->js->bus;
     for (size_t i = 0; i < stream->inbox_count; i++) {
-        jetstream_batch_refuse(stream, stream->inbox[i].reply, api_error);
+        if (api_error->error == JETSTREAM_ERROR_CLUSTER_NOT_AVAIL)
+            decline(stream, &stream->inbox[i]);
+        else
+            jetstream_batch_refuse(stream, stream->inbox[i].reply, api_error);
         report_trace(stream, &stream->inbox[i], api_error);
         release(&stream->inbox[i]);
     }
     stream->inbox_count = 0;
     stream->inbox_size = 0;
     bus->ops->flush(bus);
+}
+
+void jetstream_publish_decline_all(struct jetstream_stream *stream)
+{
+    struct jetstream_api_error api_error;
+    jetstream_api_error_set(&api_error, JETSTREAM_ERROR_CLUSTER_NOT_AVAIL);
+    if (stream->inbox_count > 0)
+        jetstream_publish_refuse_all(stream, &api_error);
+}
+
+bool jetstream_publish_has_internal(const struct jetstream_stream *stream)
+{
+    for (size_t i = 0; i < stream->inbox_count; i++)
+        if (stream->inbox[i].is_internal)
+            return true;
+    return false;
 }
 
 void jetstream_publish_init(struct jetstream_stream *stream)

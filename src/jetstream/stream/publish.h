@@ -26,5 +26,9 @@ void jetstream_publish_expire(struct jetstream_stream *stream);
 /* Rejects all pending publishes, because the stream is closed or cannot be read. */
 void jetstream_publish_refuse_all(struct jetstream_stream *stream,
                                   const struct jetstream_api_error *api_error);
+/* Responds with status 503 to all pending publishes of a cluster stream. */
+void jetstream_publish_decline_all(struct jetstream_stream *stream);
+/* Whether a message of the server itself is pending. */
+bool jetstream_publish_has_internal(const struct jetstream_stream *stream);
 void jetstream_publish_init(struct jetstream_stream *stream);
 void jetstream_publish_deinit(struct jetstream_stream *stream);

@@ -3,6 +3,7 @@
 #include "jetstream/stream/purge.h"
 
 #include "jetstream/index/filter.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/prune.h"
 #include "jetstream/stream/source_batch.h"
 
@@ -89,6 +90,8 @@ enum err jetstream_purge(struct jetstream_stream *stream, struct jetstream_reque
                               : jetstream_prune_some(stream, filter, &purge->prune);
         err = is_over ? ERR_OK : ERR_AGAIN;
     }
+    if (stream->replica)
+        jetstream_cut_writer_requested(stream);
     *out_count = purge->prune.count;
     return err;
 }

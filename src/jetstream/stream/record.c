@@ -154,6 +154,10 @@ static struct slice foreign_subject(const struct jetstream_record_context *place
         .bound = binding ? binding->filters : NULL,
         .bound_count = binding ? binding->count : 0,
     };
+    if (place->subjects && !broker_topic_name_is_hidden(spot.topic)) {
+        spot.bound = place->subjects;
+        spot.bound_count = place->subject_count;
+    }
     struct slice bound = broker_subject_bound(&spot, record);
     if (bound.data)
         return bound;

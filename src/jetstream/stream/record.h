@@ -32,6 +32,8 @@ struct jetstream_record_context {
     const struct broker_topic *topic;
     struct slice view_prefix;
     struct slice key_prefix;
+    const struct slice *subjects; /* of a cluster stream; NULL: those of the topic's binding */
+    size_t subject_count;
 };
 /* Returns the subject of a record. It points into the record or into scratch. */
 struct slice jetstream_record_subject(const struct jetstream_record_context *place, bool is_ours,

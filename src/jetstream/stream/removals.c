@@ -79,7 +79,8 @@ void jetstream_removals_record(struct jetstream_stream *stream, const int64_t *o
                                size_t count, jetstream_limits_done_fn done, void *arg)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
-    if (count == 0 || !checkpoint || (checkpoint->seq == 0 && !checkpoint->is_busy)) {
+    if (count == 0 || stream->replica || !checkpoint ||
+        (checkpoint->seq == 0 && !checkpoint->is_busy)) {
         done(arg, ERR_OK);
         return;
     }

@@ -4,6 +4,7 @@
 
 #include "jetstream/stream/checkpoint.h"
 #include "jetstream/stream/dispatcher.h"
+#include "jetstream/stream/replica_state.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 
@@ -45,6 +46,10 @@ static void move_inbox(struct jetstream_stream *from, struct jetstream_stream *t
 
 void jetstream_reopen(struct jetstream_stream *stream)
 {
+    if (stream->replica) {
+        jetstream_replica_restart(stream);
+        return;
+    }
     struct jetstream *js = stream->js;
     const struct broker_topic *topic = broker_topic_ref(stream->topic);
     (void)jetstream_stream_ref(stream);

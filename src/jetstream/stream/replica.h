@@ -4,14 +4,16 @@
 // All calls and callbacks run on the core of the struct jetstream, which must be the home core of
 // the stream's partition. A replica follows the role of that partition by itself.
 //
-// From its election until it stops leading, the replica's stream is in its account's tree:
-// jetstream_stream_find() returns it, and stream->replica is not NULL. Requests that name it are
-// passed to jetstream_api_receive(), and acknowledgements to jetstream_acks_receive() and
-// jetstream_acks_receive_flow(), with the services of the account. Requests and publishes wait
-// while the stream opens. A request for a replica that does not lead gets error 10008, or status
-// 503 if its response is not JSON. A cluster stream subscribes to no subject.
+// From the time when a new leader has applied all cuts until it stops leading, the replica's stream
+// is in its account's tree: jetstream_stream_find() returns it, and stream->replica is not NULL.
+// Requests that name it are passed to jetstream_api_receive(), and acknowledgements to
+// jetstream_acks_receive() and jetstream_acks_receive_flow(), with the services of the account.
+// Requests and publishes wait while the stream opens. A request for a replica that does not lead
+// gets error 10008, or status 503 if its response is not JSON. A cluster stream subscribes to no
+// subject.
 #pragma once
 
+#include "broker/stream.h"
 #include "jetstream/stream/state.h"
 
 struct broker_stream;
@@ -57,8 +59,8 @@ void jetstream_replica_listen(struct jetstream *js, struct jetstream_replica_lis
  * (the configuration cannot be parsed), ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_replica_define(struct jetstream *js,
                                             const struct jetstream_definition *definition);
-/* Closes the replica and forgets its definition. It deletes no log. With is_deleted, the stream is
- * being deleted: waiting pull requests get "409 Consumer Deleted", and the checkpoint is removed.
+/* Forgets the definition. It deletes no log. With is_deleted, the stream is being deleted, and is
+ * closed: waiting pull requests get "409 Consumer Deleted", and the checkpoint is removed.
  * An unknown id has no effect. */
 void jetstream_replica_remove(struct jetstream *js, const struct uuid *topic_id, bool is_deleted);
 
@@ -74,8 +76,18 @@ struct broker_stream *jetstream_replica_term(const struct jetstream *js,
 bool jetstream_replica_publish(struct jetstream_stream *stream, struct bus_message *message);
 
 /* Prepares an orderly change of leader. The stream holds back publishes and deliveries, and commits
- * a cut that also has the consumers with memory storage. done is then called, never before this
- * function returns. Errors: ERR_NOT_LEADER, or that of the cut. If the node still leads 2 s after
- * done, the stream serves again. */
+ * a cut that also has the consumers with memory storage. done is then called, before this function
+ * returns only with ERR_NO_MEMORY. Other errors: ERR_MOVED (this node does not lead), or that of
+ * the cut. If the node still leads 2 s after done, the stream serves again. */
 void jetstream_replica_hand_over(struct jetstream *js, const struct uuid *topic_id,
                                  void (*done)(void *arg, enum err err), void *arg);
+/* Opens a leader that is offline because its side log is missing or damaged. No effect otherwise.
+ */
+void jetstream_replica_confirm(struct jetstream_stream *stream);
+
+/* Starts to follow the replicas of a home's core. May fail with ERR_NO_MEMORY. */
+NODISCARD enum err jetstream_replica_open(struct jetstream *js);
+/* Closes all replicas, each leader after a last cut. The drain waits for that. */
+void jetstream_replica_drain(struct jetstream *js);
+/* Call after the reactor has stopped, and before the accounts are closed. */
+void jetstream_replica_close(struct jetstream *js);

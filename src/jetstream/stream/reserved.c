@@ -67,6 +67,18 @@ bool jetstream_reserved_merge(struct jetstream_stream_config *config,
     return true;
 }
 
+const struct slice *jetstream_reserved_others(struct jetstream_stream_config *config,
+                                              size_t *out_count)
+{
+    struct slice *subjects =
+        arena_alloc_array(&config->arena, config->subject_count + 1, sizeof(*subjects));
+    *out_count = 0;
+    for (size_t i = 0; subjects && i < config->subject_count; i++)
+        if (!broker_binding_is_reserved(config->subjects[i]))
+            subjects[(*out_count)++] = config->subjects[i];
+    return subjects;
+}
+
 static bool overlaps_reserved(struct slice subject)
 {
     return subject_collide(subject, SLICE_LITERAL("$JS.>")) ||

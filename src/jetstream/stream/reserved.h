@@ -25,3 +25,6 @@ NODISCARD bool jetstream_reserved_merge(struct jetstream_stream_config *config,
 NODISCARD bool jetstream_reserved_check(const struct jetstream_request *request,
                                         const struct jetstream_stream_config *config,
                                         struct jetstream_api_error *api_error);
+/* Returns the subjects that are not reserved, in the arena of config, or NULL if out of memory. */
+const struct slice *jetstream_reserved_others(struct jetstream_stream_config *config,
+                                              size_t *out_count);

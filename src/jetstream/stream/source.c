@@ -9,6 +9,7 @@
 #include "jetstream/index/filter.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/creator.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/publish.h"
@@ -176,6 +177,7 @@ static enum err begin(struct jetstream_source *source)
 static bool has_room(const struct jetstream_stream *stream)
 {
     return stream->stage != JETSTREAM_STAGE_STALE && !stream->queued &&
+           (!stream->replica || jetstream_cut_writer_admits(stream)) &&
            stream->in_flight_size <= JETSTREAM_PUBLISH_FULL_SIZE &&
            broker_hook_is_ready(broker_partition_at(stream->topic, 0)) && !stream->js->drained;
 }

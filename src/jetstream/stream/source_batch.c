@@ -272,6 +272,7 @@ static enum err append(struct jetstream_source_batch *take_batch, struct slice b
         .is_from_hook = true,
         .is_delivered = true,
         .is_placed = true,
+        .wait_ns = JETSTREAM_COMMIT_WAIT_NS,
     };
     stream->appends_in_flight++;
     stream->in_flight_size += bytes.size;
@@ -329,6 +330,8 @@ enum err jetstream_source_batch_send(struct jetstream_source_batch *take_batch)
 
 enum err jetstream_source_batch_skip_to(struct jetstream_stream *stream, uint64_t seq)
 {
+    if (seq <= stream->next_seq)
+        return ERR_OK;
     struct jetstream_source_batch *self = batch_create(stream);
     struct batch_header one = {.last_offset_delta = 0};
     struct codec_output bytes;

@@ -167,11 +167,12 @@ static void stored(void *arg, enum err err)
     jetstream_stream_unref(stream);
 }
 
-static void add_position(const struct jetstream_source_position *position, struct text *out)
+static void add_position(const struct jetstream_source_position *position, uint64_t seq,
+                         struct text *out)
 {
     bool is_known = position->identity[0];
-    text_add_format(out, "%" PRIu64 " %.*s ", position->kept_seq,
-                    is_known ? JETSTREAM_IDENTITY_SIZE : 1, is_known ? position->identity : "-");
+    text_add_format(out, "%" PRIu64 " %.*s ", seq, is_known ? JETSTREAM_IDENTITY_SIZE : 1,
+                    is_known ? position->identity : "-");
     text_add(out, slice_make(position->key, position->key_size));
     text_add_text(out, "\n");
 }
@@ -180,17 +181,44 @@ void jetstream_source_position_write(const struct jetstream_stream *stream, stru
 {
     text_add_format(out, "%" PRIu64 "\n", stream->durable_seq);
     list_for_each (node, &stream->positions)
-        add_position(position_at(node), out);
+        add_position(position_at(node), position_at(node)->kept_seq, out);
+}
+
+static void note_result(void *arg, enum err err)
+{
+    *(enum err *)arg = err;
+}
+
+bool jetstream_source_position_cut(struct jetstream_stream *stream)
+{
+    struct text state;
+    enum err err = ERR_NO_MEMORY;
+    if (stream->positions_stored == stream->positions_version)
+        return true;
+    text_init(&state);
+    text_add_format(&state, "%" PRIu64 "\n", stream->next_seq - 1);
+    list_for_each (node, &stream->positions)
+        add_position(position_at(node), position_at(node)->seq, &state);
+    struct jetstream_state_record record = {.name = SLICE_LITERAL(NAME),
+                                            .config = SLICE_LITERAL("{}"),
+                                            .state = text_slice(&state),
+                                            .is_in_capture = true};
+    if (!state.failed)
+        jetstream_state_store_put(stream, &record, note_result, &err);
+    text_deinit(&state);
+    if (!err)
+        stream->positions_stored = stream->positions_version;
+    return !err;
 }
 
 void jetstream_source_position_store(struct jetstream_stream *stream, jetstream_state_done_fn done,
                                      void *arg)
 {
     struct text state;
-    struct storing *storing =
-        stream->positions_stored < stream->positions_version ? calloc(1, sizeof(*storing)) : NULL;
+    bool is_due = !stream->replica && stream->positions_stored < stream->positions_version;
+    struct storing *storing = is_due ? calloc(1, sizeof(*storing)) : NULL;
     if (!storing) {
-        done(arg, stream->positions_stored < stream->positions_version ? ERR_NO_MEMORY : ERR_OK);
+        done(arg, is_due ? ERR_NO_MEMORY : ERR_OK);
         return;
     }
     *storing = (struct storing){jetstream_stream_ref(stream), stream->positions_version, done, arg};

@@ -53,6 +53,9 @@ void jetstream_source_position_recover(struct jetstream_stream *stream, uint64_t
  * this call. */
 void jetstream_source_position_store(struct jetstream_stream *stream, jetstream_state_done_fn done,
                                      void *arg);
+/* Adds a cluster stream's changed positions, as of its last message, to the cut that is being
+ * captured. Returns false if out of memory. */
+NODISCARD bool jetstream_source_position_cut(struct jetstream_stream *stream);
 /* Stores the positions of all streams. */
 void jetstream_source_position_store_all(struct jetstream *js, void (*done)(struct jetstream *js));
 /* Frees the positions. */

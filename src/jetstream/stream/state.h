@@ -18,6 +18,8 @@
 
 #define JETSTREAM_NS_PER_MS INT64_C(1000000)
 #define JETSTREAM_API_LEVEL 5
+/* How long an append to a cluster stream waits for the followers. Clients wait 5 s by default. */
+#define JETSTREAM_COMMIT_WAIT_NS UINT64_C(4000000000)
 
 struct interest;
 struct jetstream_dispatcher;
@@ -99,8 +101,9 @@ struct jetstream {
     /* These two are set on core 0 if JetStream is clustered; see jetstream/meta. */
     struct jetstream_directory *directory;
     struct jetstream_meta *meta;
-    struct list accounts;             /* struct jetstream_account; $G comes first */
-    struct jetstream_account *global; /* $G */
+    struct jetstream_replicas *replicas; /* of a home: replica.c */
+    struct list accounts;                /* struct jetstream_account; $G comes first */
+    struct jetstream_account *global;    /* $G */
     struct core_task account_task;
     uint64_t users_generation; /* incremented when accounts or users change */
     struct list requests;      /* struct jetstream_request, in arrival order */
@@ -142,6 +145,15 @@ struct jetstream {
     struct metric_counter dropped; /* publishes dropped for lack of room */
 };
 
+/* A response that waits until it is linearizable (barrier.h). The owner sets done. */
+struct jetstream_barrier_wait {
+    void (*done)(struct jetstream_barrier_wait *wait, enum err err);
+    struct list node;
+    uint64_t seq;
+    uint64_t cut;
+    uint64_t round;
+};
+
 /* An API request, from its arrival until its response. */
 struct jetstream_request {
     struct list node;
@@ -174,6 +186,11 @@ struct jetstream_request {
     struct text out;                   /* the response */
     struct json_writer writer;         /* appends to out */
     struct arena arena;
+    struct jetstream_stream
+        *stream; /* a reference: the cluster stream that it has entered, or NULL */
+    struct jetstream_barrier_wait barrier;
+    void (*confirmed)(struct jetstream_request *request); /* jetstream_api_confirm_read() */
+    size_t header_size; /* of a response that is not JSON, at the start of out */
 };
 
 enum jetstream_stage {
@@ -237,6 +254,10 @@ struct jetstream_pending_deletes {
     size_t flushes;                 /* flushes in flight */
     struct jetstream_flush *newest; /* a new flush completes after this one; may be NULL */
     uint64_t trimmed_seq;           /* a trim below this sequence was sent to the log */
+    /* In a cluster stream, only the removals of committed cuts are flushed. */
+    size_t committed;       /* the first holes, which are in committed cuts */
+    size_t captured;        /* the first holes, which are in any cut */
+    uint64_t committed_seq; /* first sequence of the last committed cut */
 };
 
 /* The scan for messages that are no longer needed (retention_scan.h). */
@@ -287,6 +308,7 @@ struct jetstream_stream {
     struct core_timer reopen_timer;
     uint64_t stale_ns;    /* time of the last failed write; 0 if none */
     unsigned stale_count; /* writes that failed in close succession */
+    bool is_listed;       /* in its account's tree; a follower is not */
     bool has_hook;        /* the hook is installed on the partition */
     bool is_deleted;      /* the topic is being deleted */
     bool is_new;          /* created during this run, so no record of it can be lost */

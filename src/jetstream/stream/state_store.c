@@ -5,10 +5,13 @@
 #include <stdlib.h>
 
 #include "jetstream/stream/account.h"
+#include "jetstream/stream/barrier.h"
+#include "jetstream/stream/cut_writer.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/removals.h"
+#include "jetstream/stream/replica.h"
 #include "jetstream/stream/retention_scan.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/endian.h"
@@ -75,11 +78,15 @@ static void waits_end(struct list *waits, enum err err)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
+static bool is_durable(const struct jetstream_stream *stream)
+{
+    return stream->replica || stream->config->storage == JETSTREAM_STORAGE_FILE;
+}
+
 bool jetstream_state_store_persists(const struct jetstream_stream *stream,
                                     const struct jetstream_consumer_config *config)
 {
-    return config->is_durable || (!config->mem_storage && !config->is_direct &&
-                                  stream->config->storage == JETSTREAM_STORAGE_FILE);
+    return config->is_durable || (!config->mem_storage && !config->is_direct && is_durable(stream));
 }
 
 static bool is_stored(const struct jetstream_dispatcher *dispatcher)
@@ -167,7 +174,7 @@ static void add_head(int64_t created_ns, size_t config_size, struct text *out)
     text_add(out, slice_make(head, sizeof(head)));
 }
 
-static void add_value(const struct jetstream_dispatcher *dispatcher, struct text *out)
+void jetstream_state_store_encode(const struct jetstream_dispatcher *dispatcher, struct text *out)
 {
     struct text json;
     text_init(&json);
@@ -221,7 +228,7 @@ static void write_start(struct jetstream_dispatcher *dispatcher)
     }
     write->dispatcher = dispatcher;
     write->version = jetstream_consumer_version(dispatcher->consumer);
-    add_value(dispatcher, &write->value);
+    jetstream_state_store_encode(dispatcher, &write->value);
     list_splice_back(&write->waits, &dispatcher->acked);
     dispatcher->write = write;
     write_send(write);
@@ -240,6 +247,11 @@ void jetstream_state_store_write(struct jetstream_dispatcher *dispatcher,
 {
     if (!is_stored(dispatcher)) {
         done(arg, ERR_OK);
+        return;
+    }
+    if (dispatcher->stream->replica) {
+        jetstream_cut_writer_consumer(dispatcher);
+        jetstream_barrier_commit(dispatcher->stream, done, arg);
         return;
     }
     struct write_wait *wait = malloc(sizeof(*wait));
@@ -264,8 +276,12 @@ static void write_timer(struct core *core, struct core_timer *timer)
 void jetstream_state_store_schedule(struct jetstream_dispatcher *dispatcher)
 {
     struct core *core = dispatcher->stream->js->core;
-    if (!dispatcher->write && !core_timer_is_set(&dispatcher->write_timer) &&
-        has_changes(dispatcher))
+    if (dispatcher->write || core_timer_is_set(&dispatcher->write_timer) ||
+        !has_changes(dispatcher))
+        return;
+    if (dispatcher->stream->replica)
+        jetstream_cut_writer_consumer(dispatcher);
+    else
         core_timer_set(core, &dispatcher->write_timer, core_now_ns(core) + WRITE_DELAY_NS);
 }
 
@@ -293,7 +309,7 @@ void jetstream_state_store_acked(struct jetstream_dispatcher *dispatcher, struct
     /* For a consumer without a stored record, the ack is durable only once the message's removal
      * is. */
     if (!is_stored(dispatcher) && config->retention != JETSTREAM_RETENTION_LIMITS &&
-        config->storage == JETSTREAM_STORAGE_FILE)
+        is_durable(dispatcher->stream))
         jetstream_limits_flush(dispatcher->stream, reply_to_ack, acked);
     else
         jetstream_state_store_write(dispatcher, reply_to_ack, acked);
@@ -301,6 +317,12 @@ void jetstream_state_store_acked(struct jetstream_dispatcher *dispatcher, struct
 
 void jetstream_state_store_erase(struct jetstream_dispatcher *dispatcher)
 {
+    if (dispatcher->stream->replica) {
+        (void)!jetstream_state_store_remember(dispatcher->stream, dispatcher->name, SLICE_NULL);
+        if (dispatcher->is_in_cut || is_stored(dispatcher))
+            jetstream_cut_writer_state(dispatcher->stream, dispatcher->name, SLICE_NULL);
+        return;
+    }
     struct jetstream_state_write *write = is_stored(dispatcher) ? write_new(dispatcher) : NULL;
     if (!write)
         return;
@@ -321,6 +343,7 @@ void jetstream_state_store_init(struct jetstream_dispatcher *dispatcher)
 
 void jetstream_state_store_deinit(struct jetstream_dispatcher *dispatcher)
 {
+    list_remove(&dispatcher->changed);
     core_task_cancel(&dispatcher->write_task);
     core_timer_cancel(dispatcher->stream->js->core, &dispatcher->write_timer);
     waits_end(&dispatcher->acked, ERR_CANCELLED);
@@ -333,6 +356,11 @@ void jetstream_state_store_deinit(struct jetstream_dispatcher *dispatcher)
 static struct jetstream *js_of(const struct statelog *log)
 {
     return CONTAINER_OF((struct statelog *)log, struct jetstream, log);
+}
+
+static struct slice topic_key(const struct jetstream_stream *stream)
+{
+    return slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
 }
 
 static struct loaded_stream *loaded_stream_of(struct jetstream *js, const uint8_t *topic)
@@ -361,12 +389,10 @@ static void loaded_stream_free(struct loaded_stream *stream)
     free(stream);
 }
 
-static enum err remember(struct jetstream *js, struct slice key, struct slice value)
+static enum err remember_named(struct jetstream *js, const uint8_t *topic, struct slice name,
+                               struct slice value)
 {
-    if (key.size <= KEY_SIZE_MIN || key.data[0] != RECORD_VERSION)
-        return ERR_CORRUPT;
-    struct loaded_stream *stream = loaded_stream_of(js, key.data + 1);
-    struct slice name = slice_make(key.data + KEY_SIZE_MIN, key.size - KEY_SIZE_MIN);
+    struct loaded_stream *stream = loaded_stream_of(js, topic);
     if (!stream)
         return ERR_NO_MEMORY;
     free(map_remove(&stream->records, name));
@@ -383,6 +409,37 @@ static enum err remember(struct jetstream *js, struct slice key, struct slice va
         return ERR_OK;
     free(loaded);
     return ERR_NO_MEMORY;
+}
+
+static enum err remember(struct jetstream *js, struct slice key, struct slice value)
+{
+    if (key.size <= KEY_SIZE_MIN || key.data[0] != RECORD_VERSION)
+        return ERR_CORRUPT;
+    struct slice name = slice_make(key.data + KEY_SIZE_MIN, key.size - KEY_SIZE_MIN);
+    return remember_named(js, key.data + 1, name, value);
+}
+
+enum err jetstream_state_store_remember(const struct jetstream_stream *stream, struct slice name,
+                                        struct slice value)
+{
+    return remember_named(stream->js, stream->topic->id.bytes, name, value);
+}
+
+void jetstream_state_store_each(const struct jetstream_stream *stream,
+                                void (*visit)(void *arg, struct slice name, struct slice value),
+                                void *arg)
+{
+    const struct loaded_stream *records = map_get(&stream->js->loaded, topic_key(stream));
+    const struct loaded *loaded;
+    for (size_t position = 0; records && (loaded = map_next(&records->records, &position));)
+        visit(arg, loaded->name, loaded->value);
+}
+
+void jetstream_state_store_forget(const struct jetstream_stream *stream)
+{
+    struct loaded_stream *records = map_remove(&stream->js->loaded, topic_key(stream));
+    if (records)
+        loaded_stream_free(records);
 }
 
 static enum err load_record(struct statelog_partition *partition, const struct batch_header *header,
@@ -469,13 +526,16 @@ static enum err restore_one(struct jetstream_stream *stream, const struct loaded
     if (!dispatcher)
         return ERR_NO_MEMORY;
     dispatcher->version_stored = jetstream_consumer_version(consumer);
+    dispatcher->is_in_cut = true;
+    if (stream->replica && !is_stored(dispatcher))
+        jetstream_cut_writer_consumer(dispatcher); /* erases the record of a hand-over */
     return ERR_OK;
 }
 
 void jetstream_state_store_restore(struct jetstream_stream *stream)
 {
     struct jetstream *js = stream->js;
-    struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
+    struct slice topic = topic_key(stream);
     struct loaded_stream *records = map_get(&js->loaded, topic);
     if (!records)
         return;
@@ -484,6 +544,8 @@ void jetstream_state_store_restore(struct jetstream_stream *stream)
     while ((loaded = map_next(&records->records, &position)) != NULL) {
         bool is_consumer = jetstream_stream_config_is_name(loaded->name);
         enum err err = is_consumer ? restore_one(stream, loaded) : ERR_OK;
+        if (!is_consumer && stream->replica)
+            continue; /* each full cut repeats it */
         if (!is_consumer)
             jetstream_removals_erase_if_obsolete(stream, loaded->name);
         if (err) {
@@ -509,7 +571,7 @@ bool jetstream_state_store_stash(const struct jetstream_dispatcher *dispatcher)
     text_init(&key);
     text_init(&value);
     add_key(dispatcher->stream, dispatcher->name, &key);
-    add_value(dispatcher, &value);
+    jetstream_state_store_encode(dispatcher, &value);
     bool is_kept = !key.failed && !value.failed &&
                    remember(dispatcher->stream->js, text_slice(&key), text_slice(&value)) == ERR_OK;
     text_deinit(&key);
@@ -521,14 +583,14 @@ bool jetstream_state_store_stash(const struct jetstream_dispatcher *dispatcher)
 
 bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name)
 {
-    struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
+    struct slice topic = topic_key(stream);
     const struct loaded_stream *records = map_get(&stream->js->loaded, topic);
     return records && map_get(&records->records, name);
 }
 
 struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name)
 {
-    struct slice topic = slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
+    struct slice topic = topic_key(stream);
     const struct loaded_stream *records = map_get(&stream->js->loaded, topic);
     const struct loaded *loaded = records ? map_get(&records->records, name) : NULL;
     if (!loaded || loaded->value.size < VALUE_SIZE_MIN || loaded->value.data[0] != RECORD_VERSION)
@@ -539,10 +601,36 @@ struct slice jetstream_state_store_get(const struct jetstream_stream *stream, st
     return size > rest.size ? SLICE_NULL : slice_make(rest.data + size, rest.size - size);
 }
 
+/* Before the stream has opened, done does not wait: its first cut will hold the record. */
+static void put_in_cut(struct jetstream_stream *stream, const struct jetstream_state_record *record,
+                       jetstream_state_done_fn done, void *arg)
+{
+    struct text text;
+    text_init(&text);
+    add_head(jetstream_state_now_ns(stream->js), record->config.size, &text);
+    text_add(&text, record->config);
+    text_add(&text, record->state);
+    struct slice value = record->config.data ? text_slice(&text) : SLICE_NULL;
+    enum err err = stream->stage == JETSTREAM_STAGE_CLOSED ? ERR_MOVED
+                   : text.failed                           ? ERR_NO_MEMORY
+                                 : jetstream_state_store_remember(stream, record->name, value);
+    if (!err)
+        jetstream_cut_writer_state(stream, record->name, record->is_transient ? SLICE_NULL : value);
+    text_deinit(&text);
+    if (err || record->is_in_capture || stream->stage != JETSTREAM_STAGE_OPEN)
+        done(arg, err);
+    else
+        jetstream_barrier_commit(stream, done, arg);
+}
+
 void jetstream_state_store_put(struct jetstream_stream *stream,
                                const struct jetstream_state_record *record,
                                jetstream_state_done_fn done, void *arg)
 {
+    if (stream->replica) {
+        put_in_cut(stream, record, done, arg);
+        return;
+    }
     struct jetstream *js = stream->js;
     struct jetstream_state_write *write = write_new_named(stream, record->name);
     struct write_wait *wait = malloc(sizeof(*wait));
@@ -582,7 +670,8 @@ void jetstream_state_store_drain(struct jetstream *js, void (*done)(struct jetst
 {
     js->holds_released = done;
     jetstream_drain_hold(js); /* delays done until all writes are started */
-    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    jetstream_replica_drain(js);
+    struct jetstream_account *account = js->replicas ? NULL : jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name))

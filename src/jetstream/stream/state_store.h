@@ -42,7 +42,8 @@ struct jetstream_state_record {
     struct slice config; /* JSON; null erases the record */
     struct slice state;  /* in the format of jetstream_consumer_encode() */
     bool is_for_opening;
-    bool is_transient; /* used when the stream opens, but not stored */
+    bool is_transient;  /* used when the stream opens, but not stored */
+    bool is_in_capture; /* for the cut that is being captured; done does not wait for it */
 };
 void jetstream_state_store_put(struct jetstream_stream *stream,
                                const struct jetstream_state_record *record,
@@ -52,6 +53,20 @@ bool jetstream_state_store_has(const struct jetstream_stream *stream, struct sli
 /* Returns the state of the loaded record with this name, or null. Records are kept until the stream
  * opens; a damage confirmation is kept permanently. */
 struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name);
+/* --- A cluster stream keeps its records in memory and in its cuts, not in the topic. --- */
+
+/* Appends the value of the consumer's record. */
+void jetstream_state_store_encode(const struct jetstream_dispatcher *dispatcher, struct text *out);
+/* Keeps a record in memory, or drops it if value is null. May fail with ERR_NO_MEMORY. */
+NODISCARD enum err jetstream_state_store_remember(const struct jetstream_stream *stream,
+                                                  struct slice name, struct slice value);
+/* Visits the records in memory. At a leader, these are the records without a dispatcher. */
+void jetstream_state_store_each(const struct jetstream_stream *stream,
+                                void (*visit)(void *arg, struct slice name, struct slice value),
+                                void *arg);
+/* Drops all the stream's records from memory. */
+void jetstream_state_store_forget(const struct jetstream_stream *stream);
+
 /* Writes all changed state, then calls done. */
 void jetstream_state_store_drain(struct jetstream *js, void (*done)(struct jetstream *js));
 /* Call after the reactor has stopped. */

@@ -17,9 +17,10 @@
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/fast_batch.h"
+#include "jetstream/stream/follow.h"
+#include "jetstream/stream/hook.h"
 #include "jetstream/stream/limits.h"
 #include "jetstream/stream/load.h"
-#include "jetstream/stream/produce_check.h"
 #include "jetstream/stream/prune.h"
 #include "jetstream/stream/publish.h"
 #include "jetstream/stream/read.h"
@@ -59,6 +60,14 @@ struct jetstream_stream *jetstream_stream_after(const struct jetstream_account *
     return stream_at(node);
 }
 
+struct broker_partition *jetstream_stream_partition(const struct jetstream_stream *stream)
+{
+    const struct jetstream_replica *replica = stream->replica;
+    if (!replica)
+        return broker_partition_at(stream->topic, 0);
+    return replica->term ? replica->term->logs[BROKER_STREAM_MESSAGES] : NULL;
+}
+
 struct jetstream_stream *jetstream_stream_ref(struct jetstream_stream *stream)
 {
     stream->refs++;
@@ -77,6 +86,7 @@ void jetstream_stream_unref(struct jetstream_stream *stream)
     broker_topic_unref(stream->topic);
     budget_overhead_set(&stream->overhead, 0);
     free(stream->subjects);
+    free(stream->replica);
     free(stream);
 }
 
@@ -166,9 +176,14 @@ enum err jetstream_stream_add(struct jetstream_stream *stream,
                       "stream=%.*s seq=%llu",
                       (int)stream->name.size, (const char *)stream->name.data,
                       (unsigned long long)msg->seq);
-        jetstream_index_skip_to(stream->index, msg->seq + 1);
+        if (stream->replica && stream->stage == JETSTREAM_STAGE_OPEN)
+            jetstream_reopen_soon(stream); /* the next cut must not omit the message */
+        if (!stream->replica)
+            jetstream_index_skip_to(stream->index, msg->seq + 1);
         return err;
     }
+    if (jetstream_replica_is_following(stream))
+        return ERR_OK;
     if (stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_stream_keeps(stream, msg->subject))
         (void)jetstream_limits_remove(stream, msg->seq);
     else
@@ -202,6 +217,11 @@ enum err jetstream_stream_add_record(struct jetstream_stream *stream,
         .payload = parts.payload,
         .headers = &headers,
     };
+    if (jetstream_replica_is_following(stream)) { /* ids and source positions come from cuts */
+        err = jetstream_stream_add(stream, &msg);
+        stream->next_seq = err ? stream->next_seq : msg.seq + 1;
+        return err;
+    }
     int64_t window_ms = stream->config->duplicate_window_ns / JETSTREAM_NS_PER_MS;
     bool is_recent = msg.time_ms >= core_wall_ms(js->core) - window_ms;
     err = jetstream_dedup_add(&stream->dedup, is_recent ? headers.id : SLICE_LITERAL(""), msg.seq,
@@ -213,94 +233,6 @@ enum err jetstream_stream_add_record(struct jetstream_stream *stream,
      * undetected. */
     return err && !may_overdraw(stream) ? err : jetstream_stream_add(stream, &msg);
 }
-
-/* --- the partition hook ----------------------------------------------------------------------- */
-
-static struct jetstream_stream *stream_of(struct broker_hook *hook)
-{
-    return CONTAINER_OF(hook, struct jetstream_stream, hook);
-}
-
-static enum err admit(struct broker_hook *hook, struct broker_append *append)
-{
-    return jetstream_produce_check(stream_of(hook), append);
-}
-
-/* Indexes a batch from a Kafka producer or a mirror by parsing its records, as when loading the
- * log. */
-static void take_batch(struct jetstream_stream *stream, const struct broker_append *append)
-{
-    struct store_chunk chunk = {.bytes = append->store.batch, .size = append->store.batch.size};
-    struct broker_read read = {.store = {.chunks = &chunk, .chunk_count = 1, .size = chunk.size}};
-    struct jetstream_record_iter iter;
-    struct record record;
-    if (jetstream_record_iter_start(&iter, &read) != ERR_OK)
-        return;
-    while (jetstream_record_iter_next(&iter, &record) == ERR_OK)
-        if (jetstream_stream_add_record(stream, &iter, &record) != ERR_OK)
-            break;
-    jetstream_record_iter_end(&iter);
-}
-
-static void appended(struct broker_hook *hook, const struct broker_append *append)
-{
-    struct jetstream_stream *stream = stream_of(hook);
-    uint64_t seq = (uint64_t)append->store.base_offset + 1;
-    if (stream->stage != JETSTREAM_STAGE_OPEN || seq < stream->next_seq)
-        return; /* a duplicate of a producer's batch */
-    jetstream_batch_dequeue(stream, append);
-    if (append->is_from_hook && !append->is_placed)
-        jetstream_batch_appended(stream, append);
-    else
-        take_batch(stream, append);
-    stream->next_seq = (uint64_t)batch_last_offset(&append->store.header) + 2;
-    jetstream_index_skip_to(stream->index, stream->next_seq);
-}
-
-static void visible(struct broker_hook *hook, int64_t high_watermark)
-{
-    struct jetstream_stream *stream = stream_of(hook);
-    stream->durable_seq = (uint64_t)high_watermark;
-    if (stream->stage != JETSTREAM_STAGE_OPEN)
-        return;
-    const struct broker_partition *partition = broker_partition_at(stream->topic, 0);
-    if ((uint64_t)broker_hook_end(partition) + 1 < stream->next_seq &&
-        !broker_partition_is_offline(partition)) {
-        jetstream_reopen_soon(stream);
-        return;
-    }
-    jetstream_read_durable(stream);
-    jetstream_republish_send(stream);
-    jetstream_dispatcher_notify(stream);
-    jetstream_source_notify(stream);
-    jetstream_publish_resume(stream);
-    jetstream_checkpoint_poll(stream);
-}
-
-/* The log start advanced, through Kafka's DeleteRecords or JetStream's own trim. */
-static void trimmed(struct broker_hook *hook, int64_t start)
-{
-    struct jetstream_stream *stream = stream_of(hook);
-    struct jetstream_index_state state;
-    if (stream->stage != JETSTREAM_STAGE_OPEN)
-        return;
-    jetstream_index_state(stream->index, &state);
-    if ((uint64_t)start + 1 > state.first_seq)
-        (void)jetstream_limits_trim(stream, (uint64_t)start + 1);
-}
-
-static void closed(struct broker_hook *hook)
-{
-    stream_of(hook)->has_hook = false;
-}
-
-static const struct broker_hook_ops hook_ops = {
-    .admit = admit,
-    .appended = appended,
-    .visible = visible,
-    .trimmed = trimmed,
-    .closed = closed,
-};
 
 /* --- opening ---------------------------------------------------------------------------------- */
 
@@ -343,6 +275,8 @@ void jetstream_stream_opened(struct jetstream_stream *stream, enum err err)
     jetstream_source_opened(stream);
     jetstream_checkpoint_poll(stream);
     jetstream_stream_load_next(js);
+    if (stream->replica)
+        jetstream_replica_opened(stream);
 }
 
 void jetstream_stream_resume(struct jetstream_stream *stream)
@@ -351,6 +285,14 @@ void jetstream_stream_resume(struct jetstream_stream *stream)
     for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name))
         jetstream_dispatcher_wake(dispatcher);
     requeue_waiting(stream);
+}
+
+void jetstream_stream_read_from(struct jetstream_stream *stream, int64_t offset)
+{
+    if (stream->replica)
+        jetstream_follow_start(stream);
+    else
+        jetstream_load_start(stream, offset);
 }
 
 void jetstream_stream_read(struct jetstream_stream *stream)
@@ -364,17 +306,26 @@ void jetstream_stream_read(struct jetstream_stream *stream)
     if (!stream->index)
         jetstream_stream_opened(stream, ERR_NO_MEMORY);
     else
-        jetstream_load_start(stream, stream->hook_set.start);
+        jetstream_stream_read_from(stream, stream->hook_set.start);
+}
+
+void jetstream_stream_load_index(struct jetstream_stream *stream)
+{
+    stream->next_seq = (uint64_t)stream->hook_set.start + 1;
+    if (!jetstream_checkpoint_load(stream))
+        jetstream_stream_read(stream);
 }
 
 void jetstream_stream_load(struct jetstream_stream *stream)
 {
-    stream->next_seq = (uint64_t)stream->hook_set.start + 1;
+    stream->next_seq = MAX(stream->next_seq, (uint64_t)stream->hook_set.start + 1);
     if (stream->js->upcalls->restore_attach(stream))
         return;
     jetstream_source_position_load(stream);
-    if (!jetstream_checkpoint_load(stream))
-        jetstream_stream_read(stream);
+    if (stream->replica) /* it has an index up to the last cut */
+        jetstream_load_start(stream, (int64_t)stream->next_seq - 1);
+    else
+        jetstream_stream_load_index(stream);
 }
 
 static void hook_installed(struct broker_call *call)
@@ -395,7 +346,7 @@ static void hook_installed(struct broker_call *call)
     jetstream_drain_release(js);
 }
 
-static void install_hook(struct jetstream_stream *stream)
+void jetstream_stream_install_hook(struct jetstream_stream *stream)
 {
     jetstream_stream_ref(stream);
     jetstream_drain_hold(stream->js);
@@ -408,7 +359,7 @@ static void install_hook(struct jetstream_stream *stream)
 
 static void retry_hook(struct core *core, struct core_timer *timer)
 {
-    install_hook(CONTAINER_OF(timer, struct jetstream_stream, hook_timer));
+    jetstream_stream_install_hook(CONTAINER_OF(timer, struct jetstream_stream, hook_timer));
 }
 
 void jetstream_stream_ensure_loading(struct jetstream_stream *stream)
@@ -418,7 +369,7 @@ void jetstream_stream_ensure_loading(struct jetstream_stream *stream)
     stream->stage = JETSTREAM_STAGE_LOADING;
     list_remove(&stream->unread);
     list_push_front(&stream->js->unread, &stream->unread);
-    install_hook(stream);
+    jetstream_stream_install_hook(stream);
 }
 
 void jetstream_stream_load_next(struct jetstream *js)
@@ -432,6 +383,12 @@ void jetstream_stream_load_next(struct jetstream *js)
     }
 }
 
+bool jetstream_stream_is_running(const struct jetstream_stream *stream)
+{
+    return stream->stage == JETSTREAM_STAGE_OPEN ||
+           (stream->replica && stream->replica->follow.is_started);
+}
+
 bool jetstream_stream_is_available(const struct jetstream_stream *stream)
 {
     return stream->stage == JETSTREAM_STAGE_OPEN && stream->scan.gate == 0 &&
@@ -440,11 +397,20 @@ bool jetstream_stream_is_available(const struct jetstream_stream *stream)
 
 bool jetstream_stream_enter(struct jetstream_stream *stream, struct jetstream_request *request)
 {
-    if (jetstream_stream_is_available(stream))
+    const struct jetstream_replica *replica = stream->replica;
+    bool is_stalled = replica && replica->barrier.is_stalled;
+    if (request->stream)
+        jetstream_stream_unref(request->stream);
+    request->stream = NULL;
+    if (jetstream_stream_is_available(stream) && !is_stalled &&
+        !(replica && replica->writer.is_publish_blocked)) {
+        request->stream = replica ? jetstream_stream_ref(stream) : NULL;
         return true;
-    if (stream->stage == JETSTREAM_STAGE_BROKEN) {
+    }
+    if (stream->stage == JETSTREAM_STAGE_BROKEN || is_stalled) {
         struct jetstream_api_error api_error;
-        jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_OFFLINE);
+        jetstream_api_error_set(&api_error, is_stalled ? JETSTREAM_ERROR_CLUSTER_NOT_AVAIL
+                                                       : JETSTREAM_ERROR_STREAM_OFFLINE);
         request->js->upcalls->api_refuse(request, &api_error);
         return false;
     }
@@ -470,6 +436,8 @@ enum err jetstream_stream_subscribe(struct jetstream_stream *stream)
     struct bus *bus = stream->js->bus;
     const struct jetstream_stream_config *config = stream->config;
     enum err err = ERR_OK;
+    if (stream->replica)
+        return ERR_OK; /* it is addressed */
     if (stream->account->number == UINT32_MAX)
         return ERR_OK; /* subscribed later, when the account is configured */
     stream->subjects = calloc(MAX(config->subject_count, (size_t)1), sizeof(*stream->subjects));
@@ -524,6 +492,8 @@ static void place_set(struct jetstream_stream *stream)
         .view_prefix = stream->js->options.view_prefix,
         .key_prefix = jetstream_record_prefix(stream->name, stream->prefix),
     };
+    if (stream->replica)
+        stream->place.subjects = jetstream_reserved_others(config, &stream->place.subject_count);
 }
 
 static struct jetstream_account *account_of(struct jetstream *js, const struct broker_topic *topic)
@@ -541,20 +511,20 @@ static void count_overhead(struct jetstream_stream *stream)
     budget_overhead_set(&stream->overhead, sizeof(*stream) + 2 * stream->config->arena.size_total);
 }
 
-void jetstream_stream_start(struct jetstream *js, const struct broker_topic *topic)
+struct jetstream_stream *jetstream_stream_new(struct jetstream_account *account,
+                                              const struct broker_topic *topic,
+                                              struct jetstream_stream_config *take_config,
+                                              struct jetstream_replica *replica)
 {
-    struct jetstream_stream *stream = calloc(1, sizeof(*stream));
-    struct jetstream_stream_config *config = stream ? config_of(topic) : NULL;
-    struct jetstream_account *account = config ? account_of(js, topic) : NULL;
-    if (!account) {
-        log_error(core_logger(js->core), "jetstream",
-                  "cannot read the topic's stream configuration topic=%.*s", (int)topic->name.size,
-                  (const char *)topic->name.data);
+    struct jetstream *js = account->js;
+    struct jetstream_stream_config *config = take_config;
+    struct jetstream_stream *stream = config ? calloc(1, sizeof(*stream)) : NULL;
+    if (!stream) {
         jetstream_stream_config_free(config);
-        free(stream);
-        return;
+        return NULL;
     }
     stream->refs = 1;
+    stream->replica = replica;
     stream->js = js;
     stream->account = account;
     stream->topic = broker_topic_ref(topic);
@@ -562,7 +532,7 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     stream->creator = (struct jetstream_creator_cache){.until_ms = 0};
     stream->name = config->name;
     stream->created_ns = topic->created_ms * JETSTREAM_NS_PER_MS;
-    stream->hook.ops = &hook_ops;
+    jetstream_hook_init(stream);
     list_init(&stream->waiting);
     list_init(&stream->early);
     list_init(&stream->waiters);
@@ -575,7 +545,7 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     tree_init(&stream->dispatchers, jetstream_dispatcher_compare);
     core_timer_init(&stream->hook_timer, retry_hook);
     jetstream_dedup_init(&stream->dedup, core_random(js->core), js->budget);
-    stream->dedup.has_checkpoints = config->storage != JETSTREAM_STORAGE_MEMORY;
+    stream->dedup.has_checkpoints = !replica && config->storage != JETSTREAM_STORAGE_MEMORY;
     stream->overhead.budget = js->budget;
     jetstream_claims_add(stream);
     count_overhead(stream);
@@ -586,25 +556,56 @@ void jetstream_stream_start(struct jetstream *js, const struct broker_topic *top
     jetstream_prune_init(stream);
     jetstream_schedules_init(stream);
     place_set(stream);
-    CHECK(!tree_insert(&account->streams, &stream->node));
     list_init(&stream->unread);
+    return stream;
+}
+
+bool jetstream_stream_list(struct jetstream_stream *stream, const struct broker_topic *topic)
+{
+    const struct broker_topic *old = stream->topic;
+    if (tree_insert(&stream->account->streams, &stream->node))
+        return false;
+    stream->is_listed = true;
+    stream->topic = stream->place.topic = broker_topic_ref(topic);
+    broker_topic_unref(old);
+    jetstream_source_start(stream);
+    return true;
+}
+
+void jetstream_stream_start(struct jetstream *js, const struct broker_topic *topic)
+{
+    struct jetstream_account *account = account_of(js, topic);
+    struct jetstream_stream *stream =
+        account ? jetstream_stream_new(account, topic, config_of(topic), NULL) : NULL;
+    if (!stream) {
+        log_error(core_logger(js->core), "jetstream",
+                  "cannot read the topic's stream configuration topic=%.*s", (int)topic->name.size,
+                  (const char *)topic->name.data);
+        return;
+    }
+    CHECK(jetstream_stream_list(stream, topic));
     list_push_back(&js->unread, &stream->unread);
     enum err err = jetstream_stream_subscribe(stream);
     if (err)
         log_error(core_logger(js->core), "jetstream",
                   "cannot subscribe to the stream's subjects stream=%.*s error=%s",
                   (int)stream->name.size, (const char *)stream->name.data, err_text(err));
-    jetstream_source_start(stream);
     jetstream_stream_ensure_loading(stream);
 }
 
 void jetstream_stream_changed(struct jetstream_stream *stream, const struct broker_topic *topic)
 {
-    struct jetstream *js = stream->js;
     struct jetstream_stream_config *config = config_of(topic);
+    if (config)
+        jetstream_stream_reconfigure(stream, topic, config);
+}
+
+void jetstream_stream_reconfigure(struct jetstream_stream *stream, const struct broker_topic *topic,
+                                  struct jetstream_stream_config *take_config)
+{
+    struct jetstream *js = stream->js;
+    struct jetstream_stream_config *config = take_config;
     const struct broker_topic *old = stream->topic;
-    if (!config)
-        return;
     struct jetstream_stream_config *before = stream->config;
     unsubscribe(stream);
     jetstream_claims_remove(stream);
@@ -626,7 +627,8 @@ void jetstream_stream_changed(struct jetstream_stream *stream, const struct brok
     jetstream_dispatcher_reconfigured(stream);
     if (stream->stage == JETSTREAM_STAGE_OPEN && before->retention != config->retention)
         jetstream_retention_scan_start(stream); /* removes messages that consumers have finished */
-    jetstream_source_reconfigured(stream);
+    if (stream->is_listed)
+        jetstream_source_reconfigured(stream);
     jetstream_stream_config_free(before);
     broker_topic_unref(old);
     if (stream->stage != JETSTREAM_STAGE_OPEN)
@@ -650,6 +652,8 @@ void jetstream_stream_close(struct jetstream_stream *stream)
         jetstream_dispatcher_close(dispatcher, is_deleted ? "409 Consumer Deleted" : NULL);
     }
     stream->stage = JETSTREAM_STAGE_CLOSED;
+    if (stream->replica)
+        jetstream_replica_closed(stream);
     core_timer_cancel(js->core, &stream->hook_timer);
     core_timer_cancel(js->core, &stream->reopen_timer);
     jetstream_source_stop(stream);
@@ -666,7 +670,8 @@ void jetstream_stream_close(struct jetstream_stream *stream)
     jetstream_account_count(stream);
     jetstream_claims_remove(stream);
     list_remove(&stream->unread);
-    tree_remove(&stream->account->streams, &stream->node);
+    if (stream->is_listed)
+        tree_remove(&stream->account->streams, &stream->node);
     requeue_waiting(stream);
     if (stream->has_hook)
         broker_hook_unset(js->core, broker_partition_at(stream->topic, 0));

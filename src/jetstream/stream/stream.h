@@ -8,10 +8,22 @@
 
 /* Creates the stream for a topic that has the nats.stream setting. */
 void jetstream_stream_start(struct jetstream *js, const struct broker_topic *topic);
+/* Returns a stream that is neither listed nor loading, and then owns replica, which may be NULL.
+ * Returns NULL if take_config is NULL or memory runs out. */
+struct jetstream_stream *jetstream_stream_new(struct jetstream_account *account,
+                                              const struct broker_topic *topic,
+                                              struct jetstream_stream_config *take_config,
+                                              struct jetstream_replica *replica);
+/* Adds the stream to its account, with this version of its topic, and creates its sources. Returns
+ * false if another stream has the name. */
+NODISCARD bool jetstream_stream_list(struct jetstream_stream *stream,
+                                     const struct broker_topic *topic);
 /* Subscribes to the stream's subjects. */
 NODISCARD enum err jetstream_stream_subscribe(struct jetstream_stream *stream);
 /* Called when the stream's topic has changed. */
 void jetstream_stream_changed(struct jetstream_stream *stream, const struct broker_topic *topic);
+void jetstream_stream_reconfigure(struct jetstream_stream *stream, const struct broker_topic *topic,
+                                  struct jetstream_stream_config *take_config);
 /* Called when the topic is deleted or the server stops. */
 void jetstream_stream_close(struct jetstream_stream *stream);
 struct jetstream_stream *jetstream_stream_ref(struct jetstream_stream *stream);
@@ -26,8 +38,19 @@ struct jetstream_stream *jetstream_stream_after(const struct jetstream_account *
 /* Reads the log, or a checkpoint and the rest of the log, then opens the stream. The hook must
  * already be installed on the partition. */
 void jetstream_stream_load(struct jetstream_stream *stream);
-/* Like jetstream_stream_load(), but ignores any checkpoint. */
+/* Installs the hook of a stream that is loading, and then calls jetstream_stream_load(). */
+void jetstream_stream_install_hook(struct jetstream_stream *stream);
+/* Gives the stream an index from its checkpoint, or an empty one, and continues with
+ * jetstream_stream_read_from(). stream->hook_set must hold the log's start and end. */
+void jetstream_stream_load_index(struct jetstream_stream *stream);
+/* Like jetstream_stream_load_index(), but ignores any checkpoint. */
 void jetstream_stream_read(struct jetstream_stream *stream);
+/* Indexes the rest of the log. A cluster stream begins to follow its cuts instead. */
+void jetstream_stream_read_from(struct jetstream_stream *stream, int64_t offset);
+/* Returns the partition with the messages, or NULL for a replica between two terms. */
+struct broker_partition *jetstream_stream_partition(const struct jetstream_stream *stream);
+/* Whether the stream is open, or is a follower with an index. */
+bool jetstream_stream_is_running(const struct jetstream_stream *stream);
 /* Whether the stream's contents are up to date. Until then, requests and consumers wait. */
 bool jetstream_stream_is_available(const struct jetstream_stream *stream);
 /* Resumes the waiting requests and consumers. Called by retention_scan.c and prune.c. */

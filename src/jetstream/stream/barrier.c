@@ -1,0 +1,306 @@
+// Runs the read rounds of a cluster stream, and completes what waits for rounds and commits.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/barrier.h"
+
+#include <stdlib.h>
+
+#include "jetstream/stream/batch.h"
+#include "jetstream/stream/cut_writer.h"
+#include "jetstream/stream/drain.h"
+#include "jetstream/stream/publish.h"
+#include "jetstream/stream/read.h"
+#include "jetstream/stream/stream.h"
+
+#define WATCH_NS   UINT64_C(250000000) /* between rounds while something is not committed */
+#define DELIVER_NS UINT64_C(500000000) /* how long a confirmation permits deliveries */
+
+struct commit {
+    struct list node;
+    uint64_t cut;
+    jetstream_limits_done_fn done;
+    void *arg;
+};
+
+struct reply {
+    struct jetstream_barrier_wait wait;
+    struct jetstream_stream *stream; /* closing it ends the wait */
+    size_t to_size;
+    size_t text_size;
+    uint8_t bytes[];
+};
+
+static enum err refusal_of(const struct jetstream_stream *stream)
+{
+    if (stream->stage != JETSTREAM_STAGE_OPEN)
+        return ERR_MOVED;
+    return stream->replica->barrier.is_stalled ? ERR_LIMIT : ERR_OK;
+}
+
+/* --- completing waits ------------------------------------------------------------------------- */
+
+static void wake_deliveries(struct jetstream_barrier *barrier)
+{
+    struct list *node;
+    while ((node = list_pop_front(&barrier->deliveries))) {
+        struct jetstream_wait *wait = LIST_ENTRY(node, struct jetstream_wait, node);
+        wait->ready(wait);
+    }
+}
+
+/* Completes the waits that are satisfied, or all of them with an error. */
+static void complete(struct jetstream_stream *stream, enum err err)
+{
+    struct jetstream_replica *replica = stream->replica;
+    struct jetstream_barrier *barrier = &replica->barrier;
+    bool has_completed = false;
+    struct list *node;
+    while ((node = list_first(&barrier->commits))) {
+        struct commit *commit = LIST_ENTRY(node, struct commit, node);
+        if (!err && commit->cut > replica->number)
+            break;
+        list_remove(node);
+        commit->done(commit->arg, err);
+        free(commit);
+        has_completed = true;
+    }
+    while ((node = list_first(&barrier->reads))) {
+        struct jetstream_barrier_wait *wait = LIST_ENTRY(node, struct jetstream_barrier_wait, node);
+        if (!err && (wait->seq > stream->durable_seq || wait->cut > replica->number ||
+                     wait->round > barrier->rounds_ended))
+            break;
+        list_remove(node);
+        wait->done(wait, err);
+        has_completed = true;
+    }
+    if (has_completed)
+        stream->js->bus->ops->flush(stream->js->bus);
+    if (err || jetstream_barrier_may_deliver(stream))
+        wake_deliveries(barrier);
+}
+
+void jetstream_barrier_fail(struct jetstream_stream *stream, enum err err)
+{
+    complete(stream, err);
+}
+
+/* --- rounds ----------------------------------------------------------------------------------- */
+
+static void stall(struct jetstream_stream *stream, enum err err)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    if (barrier->is_stalled)
+        return;
+    barrier->is_stalled = true;
+    barrier->confirmed_ns = 0;
+    log_warn(core_logger(stream->js->core), "jetstream",
+             "stream is unavailable because too few replicas %s account=%.*s stream=%.*s",
+             err == ERR_LIMIT ? "are in sync" : "respond", (int)stream->account->name.size,
+             (const char *)stream->account->name.data, (int)stream->name.size,
+             (const char *)stream->name.data);
+    complete(stream, err);
+    jetstream_publish_decline_all(stream);
+    jetstream_read_durable(stream);
+    jetstream_stream_resume(stream);
+}
+
+static void recover(struct jetstream_stream *stream)
+{
+    stream->replica->barrier.is_stalled = false;
+    log_info(core_logger(stream->js->core), "jetstream",
+             "stream has enough replicas again account=%.*s stream=%.*s",
+             (int)stream->account->name.size, (const char *)stream->account->name.data,
+             (int)stream->name.size, (const char *)stream->name.data);
+    jetstream_limits_watch(stream);
+    jetstream_publish_resume(stream);
+    jetstream_stream_resume(stream);
+    jetstream_cut_writer_poll(stream);
+    broker_hook_retry(stream->js->core);
+}
+
+static void round_done(struct broker_call *call);
+
+/* Returns the number of a round that begins now or later. */
+static uint64_t round_request(struct jetstream_stream *stream)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    barrier->wants_round = barrier->rounds_begun > barrier->rounds_ended;
+    if (barrier->wants_round)
+        return barrier->rounds_begun + 1;
+    barrier->began_ns = core_now_ns(stream->js->core);
+    barrier->round = (struct broker_call){.done = round_done};
+    (void)jetstream_stream_ref(stream);
+    jetstream_drain_hold(stream->js);
+    broker_stream_confirm(stream->replica->term, &barrier->round);
+    return ++barrier->rounds_begun;
+}
+
+static void round_end(struct jetstream_stream *stream, enum err err)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    if (err == ERR_MOVED)
+        complete(stream, err);
+    else if (err)
+        stall(stream, err);
+    else if (barrier->is_stalled)
+        recover(stream);
+    if (!err)
+        jetstream_barrier_confirmed(stream, barrier->began_ns);
+    barrier->rounds_ended++;
+    if (!err && barrier->wants_round)
+        (void)round_request(stream);
+    if (!err)
+        complete(stream, ERR_OK);
+    if (err == ERR_TIMEOUT || !list_empty(&barrier->deliveries))
+        jetstream_barrier_watch(stream);
+}
+
+static void round_done(struct broker_call *call)
+{
+    struct jetstream_replica *replica = CONTAINER_OF(call, struct jetstream_replica, barrier.round);
+    struct jetstream_stream *stream = replica->stream;
+    struct jetstream *js = stream->js;
+    if (replica->term)
+        round_end(stream, call->err);
+    jetstream_stream_unref(stream);
+    jetstream_drain_release(js);
+}
+
+void jetstream_barrier_watch(struct jetstream_stream *stream)
+{
+    struct core *core = stream->js->core;
+    struct core_timer *timer = &stream->replica->barrier.timer;
+    if (!core_timer_is_set(timer))
+        core_timer_set(core, timer, core_now_ns(core) + WATCH_NS);
+}
+
+static void watch_run(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_replica *replica =
+        CONTAINER_OF(timer, struct jetstream_replica, barrier.timer);
+    struct jetstream_stream *stream = replica->stream;
+    bool is_waiting = stream->durable_seq + 1 < stream->next_seq ||
+                      replica->writer.captured > replica->number || replica->barrier.is_stalled ||
+                      !list_empty(&replica->barrier.deliveries);
+    if (!is_waiting || broker_stream_lacks_replicas(replica->term))
+        return;
+    if (replica->barrier.rounds_begun == replica->barrier.rounds_ended)
+        (void)round_request(stream);
+    jetstream_barrier_watch(stream);
+}
+
+void jetstream_barrier_poll(struct jetstream_stream *stream)
+{
+    struct jetstream_replica *replica = stream->replica;
+    struct jetstream_barrier *barrier = &replica->barrier;
+    complete(stream, ERR_OK);
+    if (broker_stream_lacks_replicas(replica->term))
+        stall(stream, ERR_LIMIT);
+    else if (barrier->is_stalled && barrier->rounds_begun == barrier->rounds_ended)
+        (void)round_request(stream);
+    else if (barrier->is_stalled)
+        jetstream_barrier_watch(stream);
+}
+
+/* --- waits ------------------------------------------------------------------------------------ */
+
+void jetstream_barrier_read(struct jetstream_stream *stream, struct jetstream_barrier_wait *wait,
+                            bool with_consumers)
+{
+    const struct jetstream_cut_writer *writer = &stream->replica->writer;
+    enum err err = refusal_of(stream);
+    if (err) {
+        wait->done(wait, err);
+        return;
+    }
+    wait->seq = stream->next_seq - 1;
+    wait->cut = MAX(writer->removal_cut, writer->config_cut);
+    if (with_consumers)
+        wait->cut = MAX(wait->cut, writer->consumer_cut);
+    wait->round = round_request(stream);
+    if (wait->cut > writer->captured)
+        (void)jetstream_cut_writer_hurry(stream);
+    list_init(&wait->node);
+    list_push_back(&stream->replica->barrier.reads, &wait->node);
+}
+
+static void reply_done(struct jetstream_barrier_wait *wait, enum err err)
+{
+    struct reply *reply = CONTAINER_OF(wait, struct reply, wait);
+    struct jetstream_stream *stream = reply->stream;
+    struct slice to = slice_make(reply->bytes, reply->to_size);
+    if (err)
+        jetstream_batch_unavailable(stream, to);
+    else
+        jetstream_batch_reply_now(stream, to, slice_make(to.data + to.size, reply->text_size));
+    stream->in_flight_size -= sizeof(*reply) + reply->to_size + reply->text_size;
+    free(reply);
+}
+
+void jetstream_barrier_reply(struct jetstream_stream *stream, struct slice to, struct slice text)
+{
+    size_t size = sizeof(struct reply) + to.size + text.size;
+    struct reply *reply = malloc(size);
+    if (!reply) {
+        jetstream_batch_unavailable(stream, to);
+        return;
+    }
+    *reply = (struct reply){
+        .wait.done = reply_done, .stream = stream, .to_size = to.size, .text_size = text.size};
+    (void)slice_put(slice_put(reply->bytes, to), text);
+    stream->in_flight_size += size;
+    jetstream_barrier_read(stream, &reply->wait, false);
+}
+
+void jetstream_barrier_commit(struct jetstream_stream *stream, jetstream_limits_done_fn done,
+                              void *arg)
+{
+    enum err err = refusal_of(stream);
+    struct commit *commit = err ? NULL : malloc(sizeof(*commit));
+    if (!commit) {
+        done(arg, err ? err : ERR_NO_MEMORY);
+        return;
+    }
+    *commit = (struct commit){.cut = jetstream_cut_writer_hurry(stream), .done = done, .arg = arg};
+    list_push_back(&stream->replica->barrier.commits, &commit->node);
+}
+
+bool jetstream_barrier_may_deliver(const struct jetstream_stream *stream)
+{
+    const struct jetstream_replica *replica = stream->replica;
+    return replica->barrier.confirmed_ns > 0 && !replica->writer.is_handing_over &&
+           core_now_ns(stream->js->core) - replica->barrier.confirmed_ns < DELIVER_NS;
+}
+
+enum err jetstream_barrier_await_delivery(struct jetstream_stream *stream,
+                                          struct jetstream_wait *wait)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    if (barrier->is_stalled)
+        return ERR_NO_MEMORY;
+    if (barrier->rounds_begun == barrier->rounds_ended)
+        (void)round_request(stream);
+    list_push_back(&barrier->deliveries, &wait->node);
+    return ERR_AGAIN;
+}
+
+void jetstream_barrier_confirmed(struct jetstream_stream *stream, uint64_t sent_ns)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    if (!barrier->is_stalled)
+        barrier->confirmed_ns = MAX(barrier->confirmed_ns, sent_ns);
+}
+
+void jetstream_barrier_init(struct jetstream_stream *stream)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    list_init(&barrier->reads);
+    list_init(&barrier->commits);
+    list_init(&barrier->deliveries);
+    core_timer_init(&barrier->timer, watch_run);
+}
+
+void jetstream_barrier_stop(struct jetstream_stream *stream)
+{
+    complete(stream, ERR_MOVED);
+    core_timer_cancel(stream->js->core, &stream->replica->barrier.timer);
+}

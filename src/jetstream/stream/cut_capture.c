@@ -1,0 +1,156 @@
+// Encodes a leader's configuration, removals, message ids and consumers.
+// SPDX-License-Identifier: Apache-2.0
+#include "jetstream/stream/cut_capture.h"
+
+#include <stdlib.h>
+
+#include "jetstream/stream/source_position.h"
+#include "jetstream/stream/state_store.h"
+
+/* The ids of a batch that the log has not accepted yet are already among the stream's. */
+static struct slice last_id_of(const struct jetstream_stream *stream, uint64_t last_seq)
+{
+    struct jetstream_dedup_entry entry;
+    if (!stream->queued)
+        return stream->dedup.last;
+    struct jetstream_dedup_iter at = jetstream_dedup_from(&stream->dedup, last_seq);
+    return jetstream_dedup_next(&stream->dedup, &at, &entry) && entry.seq == last_seq ? entry.id
+                                                                                      : SLICE_NULL;
+}
+
+static void add_config(const struct jetstream_stream *stream, struct text *out)
+{
+    struct text json;
+    text_init(&json);
+    jetstream_stream_config_write(stream->config, JETSTREAM_METADATA_OWN, &json);
+    jetstream_cut_write_config(out, &(struct jetstream_cut_config){
+                                        .version = stream->replica->version,
+                                        .created_ns = stream->created_ns,
+                                        .json = text_slice(&json),
+                                    });
+    out->failed |= json.failed;
+    text_deinit(&json);
+}
+
+static int compare_offsets(const void *a, const void *b)
+{
+    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
+    return left < right ? -1 : left > right;
+}
+
+static void add_new_holes(struct jetstream_stream *stream, uint64_t first_seq,
+                          struct jetstream_cut_list *list)
+{
+    struct jetstream_pending_deletes *deletes = &stream->deletes;
+    struct jetstream_cut_range range = {first_seq, first_seq};
+    if (deletes->count > deletes->captured)
+        qsort(deletes->holes + deletes->captured, deletes->count - deletes->captured,
+              sizeof(*deletes->holes), compare_offsets);
+    for (size_t i = deletes->captured; i < deletes->count; i++) {
+        uint64_t seq = (uint64_t)deletes->holes[i] + 1;
+        if (seq > range.next && range.next > range.first)
+            jetstream_cut_list_add_range(list, range);
+        if (seq > range.next)
+            range.first = seq;
+        range.next = MAX(range.next, seq + 1);
+    }
+    if (range.next > range.first)
+        jetstream_cut_list_add_range(list, range);
+}
+
+static void add_gap(void *arg, uint64_t first, uint64_t next)
+{
+    jetstream_cut_list_add_range(arg, (struct jetstream_cut_range){first, next});
+}
+
+/* A follower takes its ids from the cuts, because it may never see a message that is removed. */
+static void add_ids(const struct jetstream_stream *stream, uint64_t from, struct text *out)
+{
+    struct jetstream_cut_list list = {.out = out};
+    struct jetstream_dedup_iter at = jetstream_dedup_from(&stream->dedup, from);
+    struct jetstream_dedup_entry entry;
+    while (jetstream_dedup_next(&stream->dedup, &at, &entry) && entry.seq < stream->next_seq)
+        jetstream_cut_list_add_id(&list,
+                                  &(struct jetstream_cut_id){entry.seq, entry.time_ms, entry.id});
+    jetstream_cut_list_end(&list);
+}
+
+static void add_record(void *arg, struct slice name, struct slice value)
+{
+    jetstream_cut_write_state(arg, &(struct jetstream_cut_state){name, value});
+}
+
+static void add_consumer(struct jetstream_dispatcher *dispatcher, struct text *value,
+                         struct text *out)
+{
+    const struct jetstream_stream *stream = dispatcher->stream;
+    bool is_wanted =
+        stream->replica->writer.is_handing_over ||
+        jetstream_state_store_persists(stream, jetstream_consumer_config_of(dispatcher->consumer));
+    list_remove(&dispatcher->changed);
+    text_clear(value);
+    if (is_wanted)
+        jetstream_state_store_encode(dispatcher, value);
+    if (is_wanted || dispatcher->is_in_cut)
+        add_record(out, dispatcher->name, text_slice(value));
+    out->failed |= value->failed;
+    dispatcher->is_in_cut = is_wanted;
+    dispatcher->version_stored = jetstream_consumer_version(dispatcher->consumer);
+}
+
+/* The dispatchers come last, because one may have the name of a consumer that was just deleted. */
+static void add_states(struct jetstream_stream *stream, bool is_full, struct text *out)
+{
+    struct jetstream_cut_writer *writer = &stream->replica->writer;
+    struct text value;
+    struct list *node;
+    text_init(&value);
+    if (is_full) {
+        jetstream_state_store_each(stream, add_record, out);
+        struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
+        for (; dispatcher; dispatcher = jetstream_dispatcher_next(dispatcher))
+            add_consumer(dispatcher, &value, out);
+    } else {
+        text_add(out, text_slice(&writer->states));
+        out->failed |= writer->states.failed;
+    }
+    while ((node = list_first(&writer->dispatchers)))
+        add_consumer(LIST_ENTRY(node, struct jetstream_dispatcher, changed), &value, out);
+    text_deinit(&writer->states);
+    text_deinit(&value);
+}
+
+bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full)
+{
+    struct jetstream_replica *replica = stream->replica;
+    struct jetstream_cut_writer *writer = &replica->writer;
+    struct text *out = &writer->body;
+    struct jetstream_cut_list removed = {.out = out};
+    struct jetstream_index_state state;
+    jetstream_index_state(stream->index, &state);
+    writer->version = replica->version;
+    writer->head = (struct jetstream_cut_head){
+        .is_full = is_full,
+        .last_seq = state.last_seq,
+        .first_seq = state.first_seq,
+        .last_ms = state.last_ms,
+        .messages = state.messages,
+        .bytes = state.bytes,
+        .last_id = last_id_of(stream, state.last_seq),
+    };
+    text_clear(out);
+    jetstream_cut_write_head(out, &writer->head);
+    writer->head.last_id = SLICE_NULL;
+    if (is_full || replica->version != replica->committed_version)
+        add_config(stream, out);
+    if (is_full)
+        jetstream_index_each_gap(stream->index, add_gap, &removed);
+    else
+        add_new_holes(stream, state.first_seq, &removed);
+    jetstream_cut_list_end(&removed);
+    stream->deletes.captured = stream->deletes.count;
+    add_ids(stream, is_full ? 0 : replica->last_seq + 1, out);
+    out->failed |= !jetstream_source_position_cut(stream);
+    add_states(stream, is_full, out);
+    return !out->failed;
+}

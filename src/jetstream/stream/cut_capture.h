@@ -1,0 +1,9 @@
+// Captures the state of a cluster stream's leader as a cut.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "jetstream/stream/replica_state.h"
+
+/* Writes the head and the body of the stream's cut writer, and forgets the changes that it had
+ * collected. Returns false if out of memory; the next cut must then be full. */
+NODISCARD bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full);
