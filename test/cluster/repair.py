@@ -10,6 +10,7 @@ import subprocess
 import time
 import unittest
 
+import placed
 import trio
 
 from lib import api
@@ -213,6 +214,34 @@ class RepairTest(RepairCase):
                                ("eve", [403] * 4), ("nobody", [401] * 4)):
             trio.until(lambda user=user, expected=expected: list(statuses(user)) == expected,
                        lambda user=user: (user, list(statuses(user))))
+
+
+class StreamTest(placed.Case):
+    def test_a_stream_is_rebuilt_only_within_its_placement(self):
+        tags = ("az:1", "az:2", "az:3", "az:1", 'az:3", "hdd', "az:3")
+        self.start(count=5, settings=QUICK + "leat.repair=repair", jetstream='unique_tag: "az:"',
+                   config=lambda node: f'server_tags: ["{tags[node - 1]}"]')
+        cluster, client = self.cluster, self.client(2)
+        self.assertNotIn("error", client.create("S", num_replicas=3, placement={"tags": ["!hdd"]}))
+        client.must("CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {
+            "durable_name": "c", "ack_policy": "explicit"}})
+        for _ in range(3):
+            client.store("S")
+        client.request(client.pull("S", "c", 1)[0][0].reply)
+        client.must("STREAM.MSG.DELETE.S", {"seq": 2})
+        cluster.wait_in_sync()
+        cluster.wipe(3)
+        trio.until(lambda: [each["why"] for each in status(cluster[2])["blocked"]
+                            if each["topic"] == "S"] == ["no other node can take the replica"],
+                   lambda: status(cluster[2]))
+        new = cluster.add()
+        client.settled("S", lambda names: "n3" not in names and "n6" in names)
+        self.assertEqual(len(cluster.partition("S").isr), 3)
+        client.must("STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": new.name}})
+        trio.until(lambda: client.must("STREAM.INFO.S")["cluster"]["leader"] == new.name)
+        self.assertEqual(client.must("STREAM.INFO.S")["state"]["messages"], 2)
+        info = client.must("CONSUMER.INFO.S.c")
+        self.assertEqual((info["num_ack_pending"], info["num_pending"]), (0, 1))
 
 
 class ThrottleTest(RepairCase):
