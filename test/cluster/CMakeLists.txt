@@ -19,6 +19,8 @@ leat_talk(NAME talk_cluster_failover SCRIPT failover.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_cores SCRIPT cores.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_elections SCRIPT elections.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_tenants SCRIPT tenants.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_cluster_meta_api SCRIPT meta_api.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_cluster_meta_faults SCRIPT meta_faults.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")

@@ -15,6 +15,7 @@ accounts {
     SYS { users: [{user: sys, password: sys}] }
 }
 system_account: SYS
+kafka { anonymous: true }
 """
 PEER_IDS = {"n1": "fjFyEjc1", "n2": "44jzkV9D", "n3": "BXScrY9i"}
 NO_PEERS = "no suitable peers for placement"
@@ -238,6 +239,9 @@ class ApiTest(placed.Case):
         self.assertTrue(self.system.must("SERVER.EVACUATE", {"peer": "n4"})["success"])
         self.a.settled("M", lambda names: names == ALL)
         self.assert_error(self.a.create("X", num_replicas=4), 10005)
+        trio.until(lambda: 4 not in self.cluster.partition(placed.REGISTRY).replicas)
+        self.cluster.settle()
+        self.assertEqual(placed.names_of(self.cluster[1].get("/jsz")["meta_cluster"]), [*ALL, "n4"])
         self.assertTrue(self.system.must("SERVER.REMOVE", {"peer": "n4"})["success"])
         removed = self.system_events.take("SERVER.REMOVED")
         self.assertEqual((removed["server"], removed["cluster"]), ("n4", trio.CLUSTER_NAME))
@@ -279,7 +283,10 @@ class ApiTest(placed.Case):
         self.assert_error(refused.json(), placed.UNAVAILABLE)
 
     def all_restart(self):
-        self.cluster.kill(1)
+        alone = self.cluster.restart(1, kill=True)
+        self.assertEqual([alone.fetch(f"/healthz{query}")[0]
+                          for query in ("", "?js-enabled-only=true", "?js-server-only=true")],
+                         [503, 200, 200])
         self.cluster.start()
         client = self.client(2, "a")
         self.assertEqual(client.must("STREAM.NAMES")["streams"], ["M", "ONE", "S", "W", "Y"])
@@ -299,6 +306,7 @@ class TiersTest(placed.Case):
         token = operator.token(account, "account", {"limits": {
             **unlimited, "conn": -1, "tiered_limits": tiers}})
         self.start(config=f"""operator: {operator.token(operator, "operator", {})}
+            kafka {{ anonymous: true }}
             resolver: MEMORY
             resolver_preload {{ {account.public}: {token} }}""")
         client = self.client(connect=False)

@@ -85,6 +85,26 @@ class FaultsTest(placed.Case):
             self.assert_error(client.api("STREAM.DELETE.K"), 10059)
             self.cluster.start_node(dead)
 
+    def test_a_new_meta_leader_awaits_the_first_cut(self):
+        leader = self.cluster.leader(placed.REGISTRY)
+        others = self.cluster.others(leader)
+        client = self.client(others[0])
+        client.must("STREAM.NAMES")
+        for node in others:
+            self.cluster.controller.deafen(node.id)
+        client.publish("$JS.API.STREAM.CREATE.W", json.dumps({"name": "W", "num_replicas": 3}))
+        # Kafka clients take the topic for a stream once its id is committed.
+        trio.until(lambda: placed.kafka(leader, "CreatePartitions", validate_only=True, topics=[
+            {"name": "W", "count": 2, "assignments": None}]
+        )["results"][0]["error_code"] == POLICY_VIOLATION)
+        self.assertIsNone(client.must("STREAM.NAMES")["streams"])
+        self.cluster.kill(leader)
+        for node in others:
+            self.cluster.controller.hear(node.id)
+        trio.until(lambda: client.must("STREAM.NAMES")["streams"] == ["W"])
+        self.assertEqual(client.store("W"), 1)
+        self.cluster.start_node(leader)
+
     def test_a_new_meta_leader_completes_scaling(self):
         holder = self.cluster.others(self.cluster.leader(placed.REGISTRY))[0]
         client = self.client(holder)
@@ -97,40 +117,28 @@ class FaultsTest(placed.Case):
         self.assertEqual(info["state"]["messages"], 1)
         self.assertEqual(self.setting("G", "min.insync.replicas"), "2")
 
+    def restored_count(self):
+        return sum(node.log.read_text().count("restored from a replica") for node in self.cluster)
+
     def test_a_missing_entry_deletes_nothing(self):
         client = self.client()
         client.create("L", num_replicas=3)
         wanted = client.update("L", subjects=["lost.*"], num_replicas=3, max_msgs=7)
         client.store("lost.a")
-        for value in (None, b'{"state":"dele'):
-            leader = self.cluster.leader(placed.REGISTRY)
-            count = leader.log.read_text().count("restored from a replica")
-            self.assertEqual(produce(leader, placed.REGISTRY, b"stream/$G/L", value), 0)
-            trio.until(lambda leader=leader, count=count:
-                       leader.log.read_text().count("restored from a replica") > count)
-            trio.until(lambda: client.must("STREAM.NAMES")["streams"] == ["L"])
-
-        # After this no process has the entry, and it must come from a side log.
-        self.cluster.controller.requests.clear()
-        first, second, third = (leader, *self.cluster.others(leader))
-        for node in (second, third):
-            self.cluster.stop(node)
-        self.cluster.stop(first)
-        for node in self.cluster:
-            node.config = node.config.replace("jetstream {", "jetstream { enabled: false\n")
-        self.cluster.start()
-        trio.until(lambda: not produce(self.cluster.leader(placed.REGISTRY), placed.REGISTRY,
-                                       b"stream/$G/L", None))
-        for node in self.cluster:
-            self.cluster.kill(node)
-            self.cluster.configure(node)
-        self.cluster.start()
-        client = self.client()
-        trio.until(lambda: client.must("STREAM.NAMES")["streams"] == ["L"])
+        # The running nodes remember the entry. After a restart it must come from a side log.
+        for is_restarted in (False, True):
+            count = self.restored_count()
+            for node in self.cluster if is_restarted else ():
+                self.cluster.kill(node)
+            self.cluster.ask("DeleteTopics", topics=[{"name": placed.REGISTRY}])
+            self.cluster.start()
+            trio.until(lambda count=count: self.restored_count() > count)
+            client = self.client()
+            trio.until(lambda client=client: client.must("STREAM.NAMES")["streams"] == ["L"])
+            self.await_registry()
         self.assertEqual(client.store("lost.b"), 2)
         info = client.must("STREAM.INFO.L")
         self.assertEqual((info["config"], info["created"]), (wanted["config"], wanted["created"]))
-        self.assertNotIn("DeleteTopics", [name for name, _ in self.cluster.controller.requests])
 
     def test_a_refusal_of_the_controller_leaves_no_trace(self):
         client, hooks = self.client(), self.cluster.controller.before

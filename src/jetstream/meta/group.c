@@ -97,6 +97,14 @@ static void write_replicas(struct json_writer *w, const struct jetstream_group *
         write_replica(w, group, &peer);
     for (size_t i = 0; follower_at(group, i, &peer); i++)
         write_replica(w, group, &peer);
+    /* Every node reads the registry, and the nats tool looks servers up in this list. */
+    for (size_t i = 0; group->is_meta && group->nodes && i < group->nodes->count; i++) {
+        const struct broker_registry_node *node = &group->nodes->items[i].node;
+        if (node->wanted != BROKER_REGISTRY_REMOVED &&
+            !jetstream_nodes_member(group->members, node->id))
+            write_replica(w, group,
+                          &(struct broker_stream_peer){.node_id = node->id, .is_in_sync = true});
+    }
     json_end(w);
 }
 
@@ -184,7 +192,8 @@ struct jetstream_members *jetstream_group_meta_members(const struct jetstream *j
 void jetstream_group_write_meta(struct json_writer *w, const char *key, struct jetstream *js)
 {
     struct jetstream_members *members = jetstream_group_meta_members(js);
-    struct jetstream_group group = {.js = js, .nodes = js->directory->nodes, .members = members};
+    struct jetstream_group group = {
+        .js = js, .nodes = js->directory->nodes, .members = members, .is_meta = true};
     size_t count = replica_count(&group);
     json_object(w, key);
     json_string(w, "name", js->bus->peers->cluster_name);
@@ -233,7 +242,8 @@ void jetstream_group_advise(const struct jetstream_group *group, bool is_elected
     json_string_nonnull(w, "consumer", consumer);
     if (is_elected)
         write_name(w, "leader", group, leader_of(group));
-    json_raw(w, NULL, details);
+    text_add_text(&text, ",");
+    text_add(&text, details);
     if (!slice_equal(account, js->options.system_account))
         publish(js, account, &to, type, &text);
     json_string(w, "account", account);
@@ -246,7 +256,8 @@ void jetstream_group_advise_meta(struct jetstream_meta *meta)
 {
     struct jetstream *js = meta->js;
     struct jetstream_members *members = jetstream_group_meta_members(js);
-    struct jetstream_group group = {.js = js, .nodes = js->directory->nodes, .members = members};
+    struct jetstream_group group = {
+        .js = js, .nodes = js->directory->nodes, .members = members, .is_meta = true};
     struct text to = {0}, text = {0};
     struct json_writer *w = JSON_WRITER(&text, JSON_GO);
     text_add_text(&to, "ADVISORY.DOMAIN.LEADER_ELECTED");

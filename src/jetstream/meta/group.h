@@ -11,6 +11,7 @@ struct jetstream_group {
     const struct jetstream_entry *entry;     /* NULL for the registry, and if it is not known yet */
     const struct jetstream_stream *stream;   /* set at the stream's leader, */
     const struct jetstream_members *members; /* and otherwise this */
+    bool is_meta;                            /* the partition is the registry */
     int64_t leader_since_ns;                 /* 0 if unknown */
 };
 
