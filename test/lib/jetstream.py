@@ -9,6 +9,7 @@ import re
 import typing
 import uuid
 
+from cluster import front
 from lib import case
 from lib import leatd
 from lib import nats
@@ -223,6 +224,8 @@ def server(nats_config=None, **options):
         return Original(leatd.BINARY, config=nats_config)
     if nats_config:
         options["config"] = nats_config + (options.get("config") or "")
+    if os.environ.get("LEAT_TEST_CLUSTER"):
+        return front.Front(options.get("config") or "")
     return leatd.Server(nats=True, **options)
 
 

@@ -15,6 +15,12 @@ export type StreamInfo = {
     num_subjects?: number
     consumer_count: number
   }
+  /** Only the streams of a cluster have a Raft group. */
+  cluster?: {
+    raft_group?: string
+    leader?: string
+    replicas?: { name: string; current: boolean; offline?: boolean }[]
+  }
 }
 export type ConsumerInfo = {
   name: string
@@ -48,6 +54,16 @@ async function list<T>(api: string, field: string): Promise<T[]> {
     if (items.length === 0 || all.length >= Number(page.total)) return all
   }
 }
+
+/** Returns the nodes of a cluster's stream, with the leader first. */
+export function nodesOf({ cluster }: StreamInfo): string[] {
+  if (!cluster?.raft_group) return []
+  const others = (cluster.replicas ?? []).map(({ name, current, offline }) =>
+    offline ? `${name} (offline)` : current ? name : `${name} (not in sync)`,
+  )
+  return [cluster.leader ?? 'none', ...others]
+}
+
 export const listStreams = () => list<StreamInfo>('STREAM.LIST', 'streams')
 export const listConsumers = (stream: string) =>
   list<ConsumerInfo>(`CONSUMER.LIST.${stream}`, 'consumers')

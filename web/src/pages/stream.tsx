@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { Fault } from '../api'
 import { ConfigForm, Configuration } from '../configuration'
 import { Action, Confirm, Form, Text } from '../confirm'
-import { alter, type Config, describe, type StreamInfo } from '../jetstream'
+import { alter, type Config, describe, nodesOf, type StreamInfo } from '../jetstream'
 import { Fields } from '../json'
 import { useOwnLive } from '../live'
 import { Failed, say, Waiting } from '../parts'
@@ -209,6 +209,7 @@ export function Stream({ name }: { name: string }) {
   const info = live.value.value
   const tab = place.value.path[2] ?? ''
   const renew = () => live.now()
+  const [leader, ...followers] = info ? nodesOf(info) : []
   return (
     <main class="page">
       <PageHead
@@ -225,6 +226,12 @@ export function Stream({ name }: { name: string }) {
             <span>
               <span class="via kafka">Kafka</span> topic <a href={link(['topics', name])}>{name}</a>
             </span>
+            {leader && (
+              <span>
+                Leader {leader}
+                {followers.length > 0 && `, replicas on ${followers.join(', ')}`}
+              </span>
+            )}
           </span>
         }
       >

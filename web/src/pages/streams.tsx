@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import { ConfigForm, type Field } from '../configuration'
 import { Action } from '../confirm'
-import { alter, type Config, listStreams, type StreamInfo } from '../jetstream'
+import { alter, type Config, listStreams, nodesOf, type StreamInfo } from '../jetstream'
 import { Live, useLive } from '../live'
 import { Command, Find, say } from '../parts'
 import { go, link, place } from '../route'
-import { Loaded, PageHead, Table } from '../table'
+import { type Column, Loaded, PageHead, Table } from '../table'
 import { compareNames, count, plural, size } from '../words'
 
 export const streamFields: Field[] = [
@@ -57,6 +57,12 @@ async function create(config: Config) {
 
 const subjectsOf = ({ config }: StreamInfo) => config.subjects?.join(' ') ?? ''
 
+const nodesColumn: Column<StreamInfo> = [
+  'Leader, replicas',
+  'apart only-wide',
+  (item) => nodesOf(item).join(', '),
+]
+
 export function Streams() {
   const list = useLive(streams)
   const wanted = (place.value.query.q ?? '').toLowerCase()
@@ -91,6 +97,7 @@ export function Streams() {
                 ['Consumers', 'num', ({ state }) => count(state.consumer_count)],
                 ['Retention', 'apart only-wide', ({ config }) => String(config.retention)],
                 ['Storage', 'only-large', ({ config }) => String(config.storage)],
+                all.some((item) => nodesOf(item).length > 0) && nodesColumn,
                 ['Subjects', 'grow mono only-wide', subjectsOf],
               ]}
             />

@@ -1,0 +1,183 @@
+"""Streams through a node that does not lead them: order, failures, rights and monitoring."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+import placed
+import trio
+
+from lib import browser
+
+PULL = "$JS.API.CONSUMER.MSG.NEXT.S.C"
+ACCOUNTS = """
+accounts {
+    A { jetstream: enabled, users: [{user: a, password: a}]
+        exports: [{service: "s.>"}, {service: "$JS.API.>", response_type: stream},
+                  {service: "$JS.ACK.>"}] }
+    B { users: [{user: b, password: b}]
+        imports: [{service: {account: A, subject: "s.>"}},
+                  {service: {account: A, subject: "$JS.API.>"}, to: "A.API.>"},
+                  {service: {account: A, subject: "$JS.ACK.>"}}] }
+    C { jetstream: enabled, users: [{user: c, password: c}] }
+    SYS { users: [{user: sys, password: sys}] }
+}
+system_account: SYS
+"""
+
+
+class Case(placed.Case):
+    def make(self, client, topic="S", replicas=3):
+        """Creates the stream S, led by node 1, with the pull consumer C."""
+        client.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": replicas,
+                                        "allow_direct": True})
+        client.must("CONSUMER.CREATE.S.C", {
+            "stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit"}})
+        self.cluster.wait_in_sync(topic)
+        self.cluster.lead(1, topic)
+        trio.until(lambda: client.must("STREAM.INFO.S")["cluster"]["leader"] == "n1")
+
+    def wait_for_pull(self, client):
+        """Sends a pull request without an expiry, and returns its subscription once it waits."""
+        sid = client.ask(PULL, '{"batch":1}')
+        trio.until(lambda: client.must("CONSUMER.INFO.S.C")["num_waiting"] == 1)
+        return sid
+
+
+class PathTest(Case):
+    def test_streams_on_all_cores_work_through_every_node(self):
+        self.start(cores=2)
+        clients = [self.client(node) for node in self.cluster]
+        for number in range(6):
+            name = f"N{number}"
+            clients[number % 3].must(f"STREAM.CREATE.{name}", {"name": name, "num_replicas": 3})
+            # Each node routes the subject as soon as the creation is confirmed.
+            for at, client in enumerate(clients):
+                answers = client.burst([(name, b"x", ())] * 200)
+                self.assertEqual([json.loads(each)["seq"] for each in answers],
+                                 list(range(200 * at + 1, 200 * at + 201)))
+        for client in clients:
+            self.assert_error(client.api("STREAM.INFO.NONE"), 10059)
+            self.assertEqual(client.request("$JS.API.DIRECT.GET.NONE.x").status, "503")
+        clients[0].must("STREAM.DELETE.N0")
+        for client in clients:
+            self.assertEqual(client.request("N0").status, "503")
+
+    def test_accounts_and_imports(self):
+        self.start(config=ACCOUNTS)
+        self.make(self.client(2, "a"), "__stream.A.S")
+        self.assert_error(self.client(2, "c").api("STREAM.INFO.S"), 10059)
+        self.assertEqual(self.client(2, "c").request("s.k").status, "503")
+        for node in self.cluster:
+            importer = self.client(node, "b")
+            self.assertEqual(importer.request("s.k", "v").json(), {"stream": "S", "seq": node.id})
+            message = importer.request("A.API.CONSUMER.MSG.NEXT.S.C", '{"batch":1}')
+            self.assertEqual((message.subject, message.data), ("s.k", b"v"))
+            self.assertEqual(importer.request(message.reply, "+ACK").status, "")
+        self.assertEqual(self.client(3, "a").must("CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"], 3)
+        system = self.client(3, "sys")
+        for page, key, value in (("JSZ", "messages", 3), ("HEALTHZ", "status", "ok")):
+            sid = system.ask(f"$SYS.REQ.SERVER.PING.{page}")
+            answers = [system.next(sid).json() for _ in self.cluster]
+            self.assertEqual({each["server"]["name"]: each["data"][key] for each in answers},
+                             {node.name: value for node in self.cluster})
+
+    def test_a_trace_names_the_stream(self):
+        self.start()
+        client = self.client(2)
+        self.make(client)
+        sid = client.subscribe("trace")
+        client.publish("s.k", "v", [("Nats-Trace-Dest", "trace"), ("Nats-Trace-Only", "true")])
+        events = client.next(sid).json()["events"]
+        self.assertEqual([each["stream"] for each in events if each["type"] == "js"], ["S"])
+        self.assertEqual(client.store("s.k"), 1)
+
+    def test_monitoring(self):
+        self.start(cores=2)
+        client = self.client(2)
+        self.make(client)
+        client.store("s.k")
+        for node in self.cluster:
+            page = node.get("/jsz?consumers=true")
+            (stream,) = page["account_details"][0]["stream_detail"]
+            self.assertEqual((page["streams"], page["streams_leader"], page["messages"]),
+                             (1, int(node.id == 1), 1))
+            self.assertEqual((stream["cluster"]["leader"], stream["consumer_detail"][0]["name"]),
+                             ("n1", "C"))
+            self.assertEqual(page["meta_cluster"]["cluster_size"], 3)
+            self.assertEqual(node.get("/varz")["jetstream"]["meta"]["leader"],
+                             page["meta_cluster"]["leader"])
+            self.assertEqual(
+                b'nats_consumer_num_pending{account="$G",stream_name="S",consumer_name="C"} 1\n'
+                in node.fetch("/metrics")[1], node.id == 1)
+            for query, status in (("stream=S&consumer=C", 200), ("stream=S&consumer=X", 404),
+                                  ("stream=X", 404)):
+                self.assertEqual(node.fetch(f"/healthz?account=$G&{query}")[0], status, query)
+            status, text = browser.Client(node.http_port).post("sql", "SELECT * FROM sys.lag")
+            self.assertEqual((status, "S/C" in str(text)), (200, True), text)
+            self.assertNotIn("error", self.client(node).api("CONSUMER.WHY.S.C"))
+
+
+class FailureTest(Case):
+    def setUp(self):
+        self.start()
+        self.cluster.lead(2, placed.REGISTRY)
+        self.front = self.client(3)
+        self.make(self.front)
+
+    def test_a_killed_leader(self):
+        client = self.front
+        pull = self.wait_for_pull(client)
+        self.cluster.freeze(1, fence=False)
+        lost = [client.ask("s.lost"), client.ask("$JS.API.STREAM.INFO.S"),
+                client.ask("$JS.API.DIRECT.GET.S.s.k")]
+        client.settle()
+        self.cluster.kill(1, fence=False)
+        # The publish may have been stored, so it must not get the status that clients repeat.
+        self.assert_error(client.next(lost[0]).json(), placed.UNAVAILABLE)
+        self.assert_error(client.next(lost[1]).json(), placed.UNAVAILABLE)
+        self.assertEqual(client.next(lost[2]).status, "503")
+        held = [client.ask("s.held", str(number)) for number in range(50)]
+        self.assertEqual(client.settle(), [])
+        self.cluster.controller.fence(1)
+        self.assertEqual(client.next(pull).status, "409 Leadership Change")
+        # A slow machine may not elect within the 4 s, which only the oldest messages then exceed.
+        answers = [client.next(sid) for sid in held]
+        stored = [each.json()["seq"] for each in answers if each.status != "503"]
+        self.assertEqual(stored, list(range(1, len(stored) + 1)))
+        self.assertEqual(client.store("s.k"), len(stored) + 1)
+
+    def test_a_frozen_leader(self):
+        client = self.front
+        pull = self.wait_for_pull(client)
+        self.cluster.freeze(1, fence=False)
+        lost = client.ask("s.lost")
+        client.settle()
+        self.cluster.controller.fence(1)
+        self.assert_error(client.next(lost).json(), placed.UNAVAILABLE)
+        self.assertEqual(client.next(pull).status, "409 Leadership Change")
+        self.assertEqual(client.store("s.k"), 1)
+
+    def test_two_dead_nodes(self):
+        client = self.front
+        for node in (1, 2):
+            self.cluster.kill(node, fence=False)
+        node = self.cluster[3]
+        trio.until(lambda: not node.get("/routez")["routes"])
+        statuses = [client.ask("s.k"), client.ask(PULL, '{"batch":1,"no_wait":true}')]
+        errors = [client.ask(f"$JS.API.{name}")
+                  for name in ("STREAM.MSG.GET.S", "CONSUMER.INFO.S.C", "STREAM.NAMES", "INFO")]
+        for sid, subject in zip(statuses, ("s.k", PULL), strict=True):
+            answer = client.next(sid)
+            self.assertEqual((answer.status, answer.header("Nats-Subject")), ("503", subject))
+        for sid in errors:
+            self.assert_error(client.next(sid).json(), placed.UNAVAILABLE)
+        status, text = node.fetch("/healthz")
+        self.assertEqual((status, json.loads(text)["error"]),
+                         (503, "JetStream has not established contact with a meta leader"))
+        for option in ("js-server-only", "js-enabled-only"):
+            self.assertEqual(node.fetch(f"/healthz?{option}=true")[0], 200)
+        self.assertEqual(node.get("/jsz")["streams"], 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
