@@ -1,12 +1,15 @@
 """Streams through a node that does not lead them: order, failures, rights and monitoring."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import os
 import unittest
 
 import placed
 import trio
 
 from lib import browser
+from lib import jetstream
+from lib import leatd
 
 PULL = "$JS.API.CONSUMER.MSG.NEXT.S.C"
 ACCOUNTS = """
@@ -23,6 +26,15 @@ accounts {
 }
 system_account: SYS
 """
+USERS = """
+authorization { users: [{user: admin, password: admin}, {user: ana, password: ana}] }
+kafka { anonymous: true }
+"""
+AUTHORIZER = """authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin;User:ANONYMOUS
+"""
+WRITE = 4
+NATS_SERVER = os.environ.get("LEAT_NATS_SERVER")
 
 
 class Case(placed.Case):
@@ -112,9 +124,90 @@ class PathTest(Case):
             for query, status in (("stream=S&consumer=C", 200), ("stream=S&consumer=X", 404),
                                   ("stream=X", 404)):
                 self.assertEqual(node.fetch(f"/healthz?account=$G&{query}")[0], status, query)
-            status, text = browser.Client(node.http_port).post("sql", "SELECT * FROM sys.lag")
+            status, text = browser.Client(node.http_port).post(
+                "sql", json.dumps({"sql": "SELECT * FROM sys.lag"}))
             self.assertEqual((status, "S/C" in str(text)), (200, True), text)
             self.assertNotIn("error", self.client(node).api("CONSUMER.WHY.S.C"))
+
+
+class RightsTest(Case):
+    def is_denied(self, client, subject):
+        """Publishes, and returns whether the server reports a violation before its PONG."""
+        client.publish(subject, '{"card":"4111111111111234"}')
+        client.send(b"PING\r\n")
+        return any(b"Permissions Violation" in line for line in list(iter(client.spoken, b"PONG")))
+
+    def test_acls_and_masks_hold_through_another_node(self):
+        self.start(config=USERS, settings=AUTHORIZER)
+        admin = self.client(2, "admin")
+        self.make(admin)
+        self.cluster.restart(3)
+        for node in (2, 3):
+            ana = self.client(node, "ana")
+            for subject in ("s.k", PULL, "$JS.API.STREAM.INFO.S", "$JS.ACK.S.C.1.1.1.1.0"):
+                self.assertTrue(self.is_denied(ana, subject), subject)
+            self.assertIsNone(ana.must("STREAM.NAMES")["streams"])
+        self.assertEqual(admin.must("STREAM.INFO.S")["state"]["messages"], 0)
+        placed.kafka(self.cluster[1], "CreateAcls", creations=[{
+            "resource_type": 2, "resource_name": "S", "resource_pattern_type": 3,
+            "principal": "User:ana", "host": "*", "operation": WRITE, "permission_type": 3}])
+        trio.until(lambda: not self.is_denied(ana, "s.k"))
+        trio.until(lambda: admin.must("STREAM.INFO.S")["state"]["messages"] == 1)
+        self.assertTrue(self.is_denied(ana, "$JS.API.DIRECT.GET.S.s.k"))
+
+        console = browser.Client(self.cluster[2].http_port, "admin", "admin")
+        for verb, body in (("create", {"definition": {"topic": "S", "rules": ["card=last:4"]}}),
+                           ("allow", {"user": "ana"})):
+            status, text = console.post(f"masks/{verb}", json.dumps({"name": "m", **body}))
+            self.assertEqual(status, 200, text)
+        trio.until(lambda: not self.is_denied(ana, "$JS.API.DIRECT.GET.S.s.k"))
+        self.cluster.settle()
+        for client, card in ((ana, "****1234"), (admin, "4111111111111234")):
+            self.assertEqual(client.request("$JS.API.DIRECT.GET.S.s.k").json(), {"card": card})
+        ana.must("CONSUMER.CREATE.S.M", {"stream_name": "S", "config": {"durable_name": "M"}})
+        self.assertEqual([each.json() for each in ana.pull("S", "M", 1)[0]], [{"card": "****1234"}])
+
+
+class NeighboursTest(Case):
+    def test_a_stream_from_before_serves_its_own_node(self):
+        self.cluster = trio.Trio()
+        self.addCleanup(self.cluster.close)
+        trio.show_on_failure(self, self.cluster)
+        before = leatd.Server(nats=True, folder=self.cluster[3].folder).start()
+        with jetstream.Client(before.nats_port) as client:
+            client.must("STREAM.CREATE.OLD", {"name": "OLD", "subjects": ["old"]})
+        self.assertEqual(before.stop(), 0)
+        self.cluster.start()
+        self.await_registry()
+        own, other = self.client(3), self.client(1)
+        self.assertEqual(own.request("old").json(), {"stream": "OLD", "seq": 1})
+        self.assertEqual(own.must("STREAM.NAMES", {"subject": "old"})["streams"], ["OLD"])
+        self.assert_error(other.api("STREAM.INFO.OLD"), 10059)
+        self.assertEqual(other.request("old").status, "503")
+        other.must("STREAM.CREATE.OLD", {"name": "OLD", "subjects": ["old"], "num_replicas": 3})
+        self.assertEqual((own.store("old"), other.store("old")), (2, 1))
+        self.assertEqual([each.must("STREAM.INFO.OLD")["state"]["messages"] for each in (own, other)],
+                         [2, 1])
+
+    @unittest.skipUnless(NATS_SERVER, "LEAT_NATS_SERVER is not set")
+    def test_the_clients_of_a_nats_server_member(self):
+        self.start(jetstream="domain: hub")
+        self.make(self.client(1))
+        member = jetstream.Original(NATS_SERVER, config=(
+            f"cluster {{ name: {trio.CLUSTER_NAME}, listen: 127.0.0.1:{leatd.free_port()}\n"
+            f'routes: ["nats://127.0.0.1:{self.cluster[2].route_port}"] }}'))
+        member.command = lambda: [word for word in jetstream.Original.command(member)
+                                  if word != "-js"]
+        self.addCleanup(member.close)
+        member.start()
+        with placed.Client(member.nats_port) as client:
+            self.assertEqual([client.store("s.k") for _ in range(9)], list(range(1, 10)))
+            for prefix in ("$JS.API", "$JS.hub.API"):
+                trio.until(lambda prefix=prefix: not client.request(f"{prefix}.INFO").status)
+                info = client.request(f"{prefix}.STREAM.INFO.S").json()
+                self.assertEqual(info["state"]["messages"], 9)
+            (message,), _ = client.pull("S", "C", 1)
+            self.assertEqual((message.subject, client.request(message.reply).status), ("s.k", ""))
 
 
 class FailureTest(Case):

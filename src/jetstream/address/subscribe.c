@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "jetstream/address/state.h"
+#include "jetstream/config/request.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
 
@@ -123,6 +124,26 @@ void jetstream_subscribe_target(struct jetstream_target *target)
 
 /* --- the API ---------------------------------------------------------------------------------- */
 
+/* Whether a client looks up a stream by a subject that a local stream has. */
+static bool looks_for_local(const struct jetstream_account *account,
+                            const struct bus_message *message)
+{
+    struct slice payload = buf_range_slice(message->payload);
+    struct slice body =
+        slice_make(payload.data + message->header_size, payload.size - message->header_size);
+    struct jetstream_request_page page;
+    struct jetstream_api_error api_error;
+    struct arena arena;
+    if (account->streams.count == 0 ||
+        !slice_equal_text(message->subject, JETSTREAM_FRAME_API_ROOT "STREAM.NAMES"))
+        return false;
+    arena_init(&arena, 0);
+    bool is_local = jetstream_request_streams(body, &arena, &page, &api_error) &&
+                    subject_is_valid(page.subject) && has_local_stream(account, page.subject);
+    arena_deinit(&arena);
+    return is_local;
+}
+
 static bool receive_request(struct bus_service *service, struct bus_message *message)
 {
     const struct account_service *own = CONTAINER_OF(service, struct account_service, service);
@@ -133,7 +154,8 @@ static bool receive_request(struct bus_service *service, struct bus_message *mes
     bool is_served =
         account->limits.has_jetstream ||
         (!message->is_forwarded && slice_equal(account->name, js->options.system_account));
-    if (!is_served || (names.stream.data && jetstream_stream_find(account, names.stream))) {
+    if (!is_served || looks_for_local(account, message) ||
+        (names.stream.data && jetstream_stream_find(account, names.stream))) {
         struct bus_service *local =
             own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
         local = is_api ? &account->api : local;
