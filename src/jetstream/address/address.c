@@ -72,7 +72,7 @@ static void set_entry(struct jetstream_target *target, const struct jetstream_en
 
 static void set_leader(struct jetstream_target *target, int32_t leader, int32_t leader_epoch)
 {
-    if (leader != target->leader) {
+    if (leader != target->leader || leader_epoch != target->leader_epoch) {
         target->is_here = target->is_probed = false;
         jetstream_unanswered_changed(target->address, BUS_NODE_NONE);
     }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/authorizer.h"
 #include "jetstream/address/state.h"
 #include "jetstream/config/request.h"
 #include "jetstream/stream/stream.h"
@@ -227,7 +228,8 @@ static enum err subscribe_service(struct jetstream_address_account *own, enum se
         {.account = account->number, .receive = receive_request}, account, kinds[which]};
     if (which != SERVICE_DOMAIN)
         return subscribe(address, slice_text(filters[which]), &service->service, is_announced);
-    if (!domain.data)
+    /* The ACLs know only the subjects without a domain. */
+    if (!domain.data || broker_authorizer_is_enabled(address->core))
         return ERR_OK;
     struct text filter = {0};
     text_add_format(&filter, "$JS.%.*s.API.>", (int)domain.size, (const char *)domain.data);

@@ -64,9 +64,9 @@ struct jetstream_target *jetstream_target_named(struct jetstream_address *addres
 {
     const struct jetstream_directory_stream *found =
         stream.data ? jetstream_directory_find(address->js->directory, account, stream) : NULL;
-    return found && found->entry->state == JETSTREAM_ENTRY_READY
-               ? map_get(&address->targets, key_of(&found->entry->topic_id))
-               : NULL;
+    struct jetstream_target *target =
+        found ? map_get(&address->targets, key_of(&found->entry->topic_id)) : NULL;
+    return target && target->entry ? target : NULL;
 }
 
 bool jetstream_target_is_reachable(const struct jetstream_target *target)

@@ -129,10 +129,8 @@ void jetstream_unanswered_add(const struct jetstream_target *target,
     if (!expects_response(target, item))
         return;
     struct request *request = map_get(&unanswered->by_reply, message->reply);
-    if (request && request->leader != target->leader) {
-        request_free(address, request); /* the client has moved on to the new leader */
-        request = NULL;
-    }
+    if (request && request->leader != target->leader)
+        request->is_lost = request->is_pull; /* the client still counts on its earlier pulls */
     request = request ? request : request_new(address, message);
     if (!request || request->account != message->account)
         return;
