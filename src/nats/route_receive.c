@@ -6,6 +6,7 @@
 #include "nats/account_state.h"
 #include "nats/authorizer.h"
 #include "nats/bound.h"
+#include "nats/bus.h"
 #include "nats/peers.h"
 #include "nats/queue.h"
 #include "nats/trace.h"
@@ -239,6 +240,10 @@ static void receive_message(struct nats_route *route, const struct wire_nats_rou
         if (!nats_trace_begin(route->client, &request, &message.trace))
             return;
     }
+    struct bus_observer *observer = home->bus->bus.observer;
+    if (observer)
+        observer->arrived(observer, message.account, nats_conn_address(&message),
+                          slice_make(frame->payload.data, frame->header_size));
     if (home->loads)
         nats_queue_observe(home, &message);
     home->peers->frame = frame;
