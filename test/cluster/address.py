@@ -25,6 +25,7 @@ accounts {
     SYS { users: [{user: sys, password: sys}] }
 }
 system_account: SYS
+kafka { anonymous: true }
 """
 USERS = """
 authorization { users: [{user: admin, password: admin}, {user: ana, password: ana}] }
@@ -170,7 +171,7 @@ class RightsTest(Case):
 
 class NeighboursTest(Case):
     def test_a_stream_from_before_serves_its_own_node(self):
-        self.cluster = trio.Trio()
+        self.cluster = trio.Trio(settings="leat.cluster.member=broker")
         self.addCleanup(self.cluster.close)
         trio.show_on_failure(self, self.cluster)
         before = leatd.Server(nats=True, folder=self.cluster[3].folder).start()

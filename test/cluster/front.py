@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # lib/jetstream.py uses it if LEAT_TEST_CLUSTER is set, so that any JetStream test can run this way.
-from cluster import trio
+import trio
 
 FRONT = 3
 REGISTRY = "__leat_metadata"

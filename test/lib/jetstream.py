@@ -3,13 +3,14 @@
 #
 # If LEATD names a program called nats-server, the JetStream tests run against it. This verifies
 # their expectations on the original before they are applied to leatd.
+import importlib
 import json
 import os
 import re
+import sys
 import typing
 import uuid
 
-from cluster import front
 from lib import case
 from lib import leatd
 from lib import nats
@@ -225,7 +226,8 @@ def server(nats_config=None, **options):
     if nats_config:
         options["config"] = nats_config + (options.get("config") or "")
     if os.environ.get("LEAT_TEST_CLUSTER"):
-        return front.Front(options.get("config") or "")
+        sys.path.append(os.path.join(os.path.dirname(__file__), "..", "cluster"))
+        return importlib.import_module("front").Front(options.get("config") or "")
     return leatd.Server(nats=True, **options)
 
 
