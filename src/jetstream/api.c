@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 
+#include "jetstream/address/frame.h"
 #include "jetstream/api_call.h"
 #include "jetstream/listing.h"
 #include "jetstream/restore.h"
@@ -302,6 +303,13 @@ static bool is_from_system(const struct jetstream_request *request)
     return system.size > 0 && slice_equal(request->account->name, system);
 }
 
+/* The meta leader's own local streams do not exist for the clients of other nodes. */
+static bool names_local_stream(const struct jetstream_request *request)
+{
+    struct slice name = jetstream_frame_names(JETSTREAM_FRAME_API, request->subject).stream;
+    return name.data && jetstream_stream_find(request->account, name);
+}
+
 static void serve(struct jetstream_request *request)
 {
     size_t size = sizeof(PREFIX) - 1;
@@ -333,6 +341,13 @@ static void serve(struct jetstream_request *request)
     request->needs_newer_api = needs_newer_api(request);
     jetstream_api_fn of_meta =
         request->is_cluster && request->js->meta ? jetstream_api_call_handler(api->name) : NULL;
+    if (request->is_cluster && !request->js->is_home && !of_meta && names_local_stream(request)) {
+        if (api->type[0])
+            jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+        else
+            jetstream_api_no_responders(request);
+        return;
+    }
     (of_meta ? of_meta : api->serve)(request, slice_make(name.data + size, name.size - size));
 }
 
