@@ -197,7 +197,7 @@ enum err broker_mask_may_receive(const struct core *core, const struct broker_ca
 {
     uint8_t prefix[BROKER_ACCOUNT_PREFIX_SIZE_MAX], memory[BROKER_TOPIC_NAME_SIZE_MAX];
     const struct broker_topic *topic =
-        broker_topic_find_id((struct core *)(uintptr_t)core, BROKER_SCOPE_LOCAL, topic_id);
+        broker_topic_find_id((struct core *)(uintptr_t)core, BROKER_SCOPE_BOTH, topic_id);
     uint64_t own;
     if (!topic)
         return ERR_ACCESS;
