@@ -86,7 +86,8 @@ class PathTest(Case):
             message = importer.request("A.API.CONSUMER.MSG.NEXT.S.C", '{"batch":1}')
             self.assertEqual((message.subject, message.data), ("s.k", b"v"))
             self.assertEqual(importer.request(message.reply, "+ACK").status, "")
-        self.assertEqual(self.client(3, "a").must("CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"], 3)
+        info = self.client(3, "a").must("CONSUMER.INFO.S.C")
+        self.assertEqual(info["ack_floor"]["stream_seq"], 3)
         system = self.client(3, "sys")
         for page, key, value in (("JSZ", "messages", 3), ("HEALTHZ", "status", "ok")):
             sid = system.ask(f"$SYS.REQ.SERVER.PING.{page}")
@@ -180,15 +181,14 @@ class NeighboursTest(Case):
         self.assertEqual(before.stop(), 0)
         self.cluster.start()
         self.await_registry()
+        self.cluster.lead(3, placed.REGISTRY)
         own, other = self.client(3), self.client(1)
         self.assertEqual(own.request("old").json(), {"stream": "OLD", "seq": 1})
         self.assertEqual(own.must("STREAM.NAMES", {"subject": "old"})["streams"], ["OLD"])
         self.assert_error(other.api("STREAM.INFO.OLD"), 10059)
         self.assertEqual(other.request("old").status, "503")
-        other.must("STREAM.CREATE.OLD", {"name": "OLD", "subjects": ["old"], "num_replicas": 3})
-        self.assertEqual((own.store("old"), other.store("old")), (2, 1))
-        self.assertEqual([each.must("STREAM.INFO.OLD")["state"]["messages"] for each in (own, other)],
-                         [2, 1])
+        own.must("STREAM.CREATE.NEW", {"name": "NEW", "num_replicas": 3})
+        self.assertEqual((own.store("old"), own.store("NEW"), other.store("NEW")), (2, 1, 2))
 
     @unittest.skipUnless(NATS_SERVER, "LEAT_NATS_SERVER is not set")
     def test_the_clients_of_a_nats_server_member(self):

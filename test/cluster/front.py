@@ -1,4 +1,4 @@
-"""A cluster that stands in for one server: its clients use a node that leads nothing."""
+"""A cluster in place of one server, whose clients use a node that leads nothing."""
 # SPDX-License-Identifier: Apache-2.0
 #
 # lib/jetstream.py uses it if LEAT_TEST_CLUSTER is set, so that any JetStream test can run this way.
