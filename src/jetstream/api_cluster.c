@@ -19,7 +19,7 @@
 #include "jetstream/stream/reserved.h"
 #include "lib/bus/peers.h"
 
-#define CONFLICT_MS 1000
+#define CONFLICT_MS 2000
 
 /* --- checks ----------------------------------------------------------------------------------- */
 

@@ -275,6 +275,7 @@ class ApiTest(placed.Case):
         self.cluster.lead(1, "__stream.A.S")
         self.a.must("CONSUMER.INFO.S.D")
         self.cluster.kill(2)
+        self.cluster.settle()
         lost = self.system_events.take("STREAM.QUORUM_LOST.S")
         self.assertEqual({each["name"]: each["current"] for each in lost["replicas"]},
                          {"n1": True, "n2": False, "n3": False})
