@@ -27,6 +27,10 @@ EXTRA_PACKAGES = ["busybox-static", "base-files", "ca-certificates", "tzdata", "
                   "libc-bin"]
 COPIED = re.compile(r"usr/share/(common-licenses|zoneinfo(?!/right/|/posix/))/"
                     r"|usr/lib/terminfo/|usr/lib/locale/C\.utf8/LC_CTYPE")
+JAVA_PACKAGE = "openjdk-17-jre-headless"
+# The parts of Java that Kafka's controller does not load, and whose libraries the image lacks.
+JAVA_UNUSED = re.compile(r".*/(man|legal|docs|zero|bin/(?!java$)|lib/(ct|jexec|lib(awt|fontmanager"
+                         r"|instrument|j2|javajpeg|jsound|lcms|mlib)))|.*_nocoops\.jsa")
 AUTHORITIES = "usr/share/ca-certificates/mozilla/"
 TOOLS = """[ awk base64 basename cat chmod chown cp cut date dd df diff dirname du echo env expr
     false find grep gunzip gzip head hostname id kill less ln ls md5sum mkdir mktemp more mv nc
@@ -55,8 +59,8 @@ class Builder:
         self.options = options
         self.triplet = image_packages.TRIPLETS[architecture]
         self.folder = options.folder / architecture
-        packages = image_packages.download(
-            architecture, [*options.packages, *EXTRA_PACKAGES], self.folder / "apt")
+        names = [*options.packages, *EXTRA_PACKAGES, *([JAVA_PACKAGE] if options.jars else [])]
+        packages = image_packages.download(architecture, names, self.folder / "apt")
         self.sysroot = image_packages.Sysroot(self.folder / "root", packages)
         self.stage = self.folder / "stage"
         self.owners: set[str] = {"base-files"}
@@ -102,6 +106,8 @@ class Builder:
             if COPIED.match(path) and self.sysroot.resolve(path) in self.sysroot.owners:
                 self.copy(layer, path)
         self.authorities(layer)
+        if self.options.jars:
+            self.controller(layer)
         for owner in sorted(self.owners):
             text = self.sysroot.folder / self.sysroot.resolve(f"usr/share/doc/{owner}/copyright")
             layer.file(f"usr/share/doc/{owner}/copyright", text.read_bytes())
@@ -117,6 +123,25 @@ class Builder:
         layer.file("etc/ssl/certs/ca-certificates.crt",
                    b"".join((self.sysroot.folder / path).read_bytes() for path in paths))
         layer.link("usr/lib/ssl/cert.pem", "/etc/ssl/certs/ca-certificates.crt")
+
+    def controller(self, layer: Layer) -> None:
+        """Adds Debian's Java runtime and the jars of Kafka's controller."""
+        home = f"usr/lib/jvm/java-17-openjdk-{self.architecture}/"
+        paths = [path for path in sorted(self.sysroot.owners)
+                 if path.startswith(home) and not JAVA_UNUSED.match(path)
+                 and self.sysroot.resolve(path) in self.sysroot.owners]
+        programs = [self.sysroot.folder / path for path in paths
+                    if path.endswith((".so", "/java", "/jspawnhelper"))]
+        for path in paths:
+            self.copy(layer, path, 0o755 if self.sysroot.folder / path in programs else 0o644)
+        for path in self.sysroot.libraries(self.triplet, programs):
+            self.copy(layer, path, 0o755)
+        layer.link("usr/bin/java", f"/{home}bin/java")
+        for jar in sorted(self.options.jars.glob("*.jar")):
+            layer.file(f"usr/share/leat/controller/{jar.name}", jar.read_bytes())
+        for name in ("debian/controller/copyright", "controller-jars.txt"):
+            layer.file(f"usr/share/doc/leat-controller/{posixpath.basename(name)}",
+                       (ROOT / "etc" / name).read_bytes())
 
     def system(self, layer: Layer) -> None:
         layer.file("etc/passwd", b"root:x:0:0:root:/root:/bin/sh\n"
@@ -168,6 +193,8 @@ class Builder:
                     "referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl",
                     "referenceLocator":
                         f"pkg:deb/debian/{owner}@{version}?arch={self.architecture}"}]})
+        if self.options.jars:
+            packages += jar_materials()
         name = f"leat-{self.options.version}-{self.architecture}"
         return json.dumps({
             "spdxVersion": "SPDX-2.3", "dataLicense": "CC0-1.0", "SPDXID": "SPDXRef-DOCUMENT",
@@ -175,6 +202,16 @@ class Builder:
             "creationInfo": {"created": created(self.options.epoch),
                              "creators": ["Tool: image.py"]},
             "packages": packages, "documentDescribes": ["SPDXRef-leat"]}, indent=1).encode()
+
+
+def jar_materials() -> list[dict[str, Any]]:
+    text = (ROOT / "etc/controller-jars.txt").read_text(encoding="ascii")
+    return [{"SPDXID": "SPDXRef-" + name.replace("_", "-"), "name": name, "versionInfo": version,
+             "licenseDeclared": licence, "downloadLocation": "NOASSERTION", "filesAnalyzed": False,
+             "externalRefs": [{"referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl",
+                               "referenceLocator": f"pkg:maven/{group}/{name}@{version}"}]}
+            for group, name, version, licence in re.findall(
+                r"^([\w.-]+):(\S+):(\S+) \w+ (\S+)$", text, flags=re.MULTILINE)]
 
 
 def field(control: str, name: str) -> str:
@@ -213,6 +250,8 @@ def options_of(arguments: list[str]) -> argparse.Namespace:
                         help="where to work and write")
     parser.add_argument("--packages", required=True, type=str.split,
                         help="the Debian packages that a build of leatd and leat needs")
+    parser.add_argument("--jars", type=pathlib.Path,
+                        help="the jars of Kafka's controller, for the image leat:cluster")
     parser.add_argument("architectures", nargs="*", metavar="ARCHITECTURE",
                         help="amd64 or arm64; both unless told")
     options = parser.parse_args(arguments)
@@ -241,7 +280,7 @@ def main(arguments: list[str]) -> int:
         print(f"image: {error}", file=sys.stderr)
         return 1
     tag = options.version.replace("~", "-")
-    layout.finish("leat:latest", labels(options.version))
+    layout.finish("leat:cluster" if options.jars else "leat:latest", labels(options.version))
     for old in options.folder.glob("leat-*.tar"):
         old.unlink()
     archive = options.folder / f"leat-{tag}.tar"

@@ -106,7 +106,9 @@ class Sysroot:
         return str((self.folder / path).resolve().relative_to(self.folder.resolve()))
 
     def libraries(self, triplet: str, programs: list[pathlib.Path]) -> dict[str, str]:
-        """Returns the programs' shared libraries, as {lookup path: resolved file}."""
+        """Returns the programs' shared libraries, as {lookup path: resolved file}. Libraries
+        that are among the programs are left out."""
+        own = {program.name for program in programs}
         found: dict[str, str] = {}
         rest = list(programs)
         while rest:
@@ -114,7 +116,7 @@ class Sysroot:
             text = subprocess.run(["readelf", "--wide", "--dynamic", "--program-headers",
                                    str(program)], capture_output=True, text=True, check=True).stdout
             needed = [f"usr/lib/{triplet}/{name}"
-                      for name in re.findall(r"\(NEEDED\).*\[(.*)\]", text)]
+                      for name in re.findall(r"\(NEEDED\).*\[(.*)\]", text) if name not in own]
             needed += [merged(path) for path in re.findall(r"interpreter: (\S+)\]", text)]
             for path in needed:
                 if path not in found:

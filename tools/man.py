@@ -83,7 +83,8 @@ def page_leatd(version: str, program: str) -> Page:
     page = Page("leatd", 8, version, "server for Kafka and NATS clients over one log")
     page.section("SYNOPSIS")
     page.literal("leatd [OPTIONS]\nleatd nats-server [OPTIONS]\n"
-                 "leatd import DIR... [--data DIR]\nnats-server [OPTIONS]")
+                 "leatd import DIR... [--data DIR]\nleatd controller [--data DIR]\n"
+                 "nats-server [OPTIONS]")
     page.section("DESCRIPTION")
     page.text(
         "leatd serves Kafka clients as a Kafka broker and NATS clients as a NATS server. Both "

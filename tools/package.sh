@@ -1,17 +1,18 @@
 #!/bin/sh
-# Builds the Debian packages leat and leat-nats-server from a release build.
+# Builds the Debian packages leat, leat-nats-server and leat-controller from a release build.
 # SPDX-License-Identifier: Apache-2.0
 set -eu
 
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
-if [ $# -ne 2 ]; then
-    echo "usage: package.sh BUILD FOLDER    writes the packages of BUILD into FOLDER" >&2
+if [ $# -ne 2 ] && [ $# -ne 3 ]; then
+    echo "usage: package.sh BUILD FOLDER [JARS]    writes the packages of BUILD into FOLDER;" >&2
+    echo "                                         leat-controller only with its JARS" >&2
     exit 2
 fi
 build=$1
 mkdir -p "$2"
 folder=$(CDPATH='' cd -- "$2" && pwd)
-rm -f "$folder"/leat_*.deb "$folder"/leat-nats-server_*.deb
+rm -f "$folder"/leat_*.deb "$folder"/leat-nats-server_*.deb "$folder"/leat-controller_*.deb
 
 commit=$("$root/tools/commit.sh")
 export SOURCE_DATE_EPOCH="${commit% *}"
@@ -86,3 +87,14 @@ ln -s ../bin/leatd "$tree/usr/sbin/nats-server"
 ln -s leatd.8.gz "$tree/usr/share/man/man8/nats-server.8.gz"
 add_documents leat-nats-server
 pack leat-nats-server ""
+
+[ $# -eq 3 ] || exit 0
+tree="$stage/leat-controller"
+units="$tree/lib/systemd/system"
+install -D -m 0644 -t "$tree/usr/share/leat/controller" "$3"/*.jar
+install -D -m 0644 -t "$units" "$root/etc/leat-controller.service"
+install -D -m 0644 -t "$units/leat.service.d" "$root/etc/debian/controller/controller.conf"
+install -D -m 0755 -t "$tree/DEBIAN" "$root"/etc/debian/controller/p*
+add_documents leat-controller
+cp "$root/etc/debian/controller/copyright" "$root/etc/controller-jars.txt" "$documents"
+pack leat-controller ""

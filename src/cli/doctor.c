@@ -8,6 +8,7 @@
 #include "cli/client/advice.h"
 #include "cli/client/conn.h"
 #include "cli/client/error.h"
+#include "cli/client/http.h"
 #include "cli/client/nats.h"
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
@@ -32,6 +33,7 @@
 #define CERTIFICATE_MS     (14 * DAY_MS) /* one that ends by then is worth a warning */
 #define SECURITY_DISABLED  54
 #define ACL_ANY            1
+#define VOTERS_WANTED      3
 
 struct checkup {
     struct cli *cli;
@@ -424,6 +426,39 @@ static void check_masks(struct checkup *c)
         report(c, CLI_ADVICE_OK, "every mask is valid, and no masked user also has READ", NULL);
 }
 
+/* A node whose controllers Leat runs reports them on the HTTP port, and why it has no cluster. */
+static void check_voters(struct checkup *c)
+{
+    struct cli *cli = c->cli;
+    struct cli_http http;
+    struct slice body;
+    struct json_node *node;
+    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP") || cli_http_init(cli, &http) ||
+        cli_http_call(&http, "GET /clusterz", SLICE_NULL, &body) ||
+        json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &node) || !json_get(node, "voters"))
+        return;
+    const struct json_node *voters = json_get(node, "voters");
+    size_t findings = c->problems + c->warnings;
+    if (voters->count == 0)
+        report(c, CLI_ADVICE_PROBLEM,
+               cli_words(cli, "the node has no controllers: %s",
+                         cli_string(cli, json_get_string(node, "why"))),
+               "see the node's log, and controller/controller.log in the voters' data directories");
+    else if (voters->count < VOTERS_WANTED)
+        report(c, CLI_ADVICE_WARNING, "the controllers do not survive the failure of one of them",
+               "start another node, which becomes a voter");
+    for (const struct json_node *voter = voters->first; voter; voter = voter->next)
+        if (!json_is(json_get(voter, "current"), JSON_TRUE))
+            report(c, CLI_ADVICE_WARNING,
+                   cli_words(cli, "the controller at %s:%lld is down or behind",
+                             cli_string(cli, json_get_string(voter, "host")),
+                             (long long)json_get_int(voter, "port")),
+                   "see controller/controller.log in its data directory, and stop no other voter");
+    if (findings == c->problems + c->warnings)
+        report(c, CLI_ADVICE_OK, cli_words(cli, "all %u controllers are current", voters->count),
+               NULL);
+}
+
 /* What a server says must not steer the terminal. */
 static const char *shown(struct cli *cli, struct slice words)
 {
@@ -461,6 +496,9 @@ enum cli_exit cli_doctor_run(struct cli *cli)
 {
     struct checkup c = {.cli = cli, .list = cli_doc_list(cli)};
     enum cli_exit result = cli_cluster_open(cli);
+    check_voters(&c); /* a node without controllers may not serve Kafka clients */
+    if (result && c.problems + c.warnings > 0 && cli->format == CLI_FORMAT_TEXT)
+        print_text(&c);
     if (result)
         return result;
     if (!cli_ask_parse_address(slice_text(cli->cluster->bootstrap_name), "9092", &cli->arena,

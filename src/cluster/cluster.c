@@ -531,9 +531,29 @@ enum err cluster_open(const struct cluster_options *options, struct cluster **ou
         cluster_close(cluster);
         return err;
     }
-    core_task_post(cluster->core, &cluster->task);
+    if (options->controller_count > 0)
+        core_task_post(cluster->core, &cluster->task);
     *out = cluster;
     return ERR_OK;
+}
+
+void cluster_set_controllers(struct cluster *cluster, const char *cluster_id,
+                             const struct cluster_address *controllers, size_t count)
+{
+    struct cluster_quorum *quorum = &cluster->quorum;
+    if (quorum->bootstrap_count == 0 && !cluster->is_leaving) {
+        cluster->options.cluster_id = cluster_id;
+        cluster->why.text[0] = 0;
+        core_task_post(cluster->core, &cluster->task);
+    }
+    quorum->bootstrap = controllers;
+    quorum->bootstrap_count = count;
+    quorum->bootstrap_next %= count;
+}
+
+void cluster_set_why(struct cluster *cluster, const struct diag *why)
+{
+    cluster->why = *why;
 }
 
 static const struct cluster_image *metadata(const struct cluster *cluster)

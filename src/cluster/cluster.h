@@ -26,8 +26,9 @@ struct cluster_options {
     /* the id that the cluster must have. If NULL, the id stored in the data directory is used, or
      * else the id that the controllers report. */
     const char *cluster_id;
-    const char *rack;                          /* may be NULL */
-    const struct cluster_address *controllers; /* bootstrap addresses, at least one */
+    const char *rack; /* may be NULL */
+    const struct cluster_address
+        *controllers; /* bootstrap addresses; see cluster_set_controllers() */
     size_t controller_count;
     const struct cluster_endpoint *endpoints;
     size_t endpoint_count;
@@ -75,6 +76,12 @@ struct cluster_options {
  * a message if the data directory belongs to another node or cluster. */
 NODISCARD enum err cluster_open(const struct cluster_options *options, struct cluster **out,
                                 struct diag *diag);
+/* Core 0: replaces the bootstrap addresses. A cluster that was opened without any starts at the
+ * first call, and must then have this id. The arguments must outlive the cluster. */
+void cluster_set_controllers(struct cluster *cluster, const char *cluster_id,
+                             const struct cluster_address *controllers, size_t count);
+/* Core 0: reports why a cluster without controllers has not started. */
+void cluster_set_why(struct cluster *cluster, const struct diag *why);
 /* Performs a controlled shutdown, then closes all connections. Core 0 only. done is called once,
  * never synchronously. */
 void cluster_leave(struct cluster *cluster, void (*done)(void *arg), void *arg);

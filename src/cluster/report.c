@@ -4,6 +4,7 @@
 
 #include "cluster/replication/safe_stop.h"
 #include "cluster/state.h"
+#include "cluster/voters.h"
 #include "lib/json/json.h"
 
 static const char *state_name(const struct cluster *cluster)
@@ -156,6 +157,9 @@ static void add_stop(const struct cluster *cluster, const struct cluster_image *
 {
     struct cluster_safe_stop stop;
     cluster_safe_stop_check(image, cluster->options.node_id, cluster->options.in_sync_min, &stop);
+    if (!stop.why.text[0] && image && cluster->voters &&
+        cluster_voters_need(cluster->voters, cluster->options.node_id))
+        diag_set(&stop.why, "the controllers would have no majority without this node's");
     json_object(w, "stop");
     json_bool(w, "safe", !stop.why.text[0]);
     json_text(w, "why", stop.why.text);
@@ -233,6 +237,8 @@ static void report_write(const struct cluster *cluster, struct slice replicas, s
     json_bool(w, "disk_full",
               cluster_replication_is_disk_full(cluster_homes_at(cluster->options.homes, 0)));
     add_stop(cluster, image, w);
+    if (cluster->voters)
+        cluster_voters_report(cluster->voters, w);
     if (image) {
         json_int(w, "metadata_offset", cluster_observer_offset(cluster->observer));
         json_uint(w, "topic_count", cluster_image_count(image, CLUSTER_RECORD_TOPIC));

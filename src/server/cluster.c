@@ -45,7 +45,7 @@ enum err server_cluster_open(const struct server_options *options,
         .rack = wanted->rack,
         .controllers = wanted->controllers,
         .controller_count = wanted->controller_count,
-        .endpoints = wanted->endpoints,
+        .endpoints = parts->endpoints ? parts->endpoints : wanted->endpoints,
         .endpoint_count = wanted->endpoint_count,
         .offsets_topic = {options->settings->broker.offsets_topic_num_partitions,
                           (int16_t)or_default(wanted->offsets_replicas, REPLICAS), 0, false},
@@ -122,7 +122,9 @@ enum err server_cluster_mark(const struct server_options *options, bool is_open,
     struct os *os = options->os;
     bool is_member = options->settings->cluster.is_on, is_empty = true;
     struct text path;
-    if (!is_open && (!is_member || os->ops->mkdir(os, options->data_dir) < 0 ||
+    /* To a node that founds its cluster, the mark without cluster.setup means an earlier one. */
+    if (!is_open && (!is_member || options->settings->cluster.is_self_managed ||
+                     os->ops->mkdir(os, options->data_dir) < 0 ||
                      os->ops->list(os, options->data_dir, entry_found, &is_empty) < 0 || !is_empty))
         return ERR_OK; /* server_open() reports any problem with the directory */
     text_init(&path);

@@ -14,6 +14,7 @@ struct server_cluster_parts {
     struct kafka *kafka;
     struct broker *broker;
     struct cluster_homes *homes;
+    const struct cluster_endpoint *endpoints; /* NULL: those of the settings */
 };
 /* Leaves *out unchanged if the node is not configured as a cluster member. */
 NODISCARD enum err server_cluster_open(const struct server_options *options,

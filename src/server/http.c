@@ -30,7 +30,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .nats_asks_names = server_settings_nats_asks_names(settings),
         .has_kafka_names = settings->http_has_kafka_names,
         .has_nats = settings->has_nats,
-        .has_kafka = settings->kafka_listener_count > 0,
+        .has_kafka = server_settings_kafka_client_count(settings) > 0,
         .failure_delay_ms = failure_delay_ms(settings),
     };
     list_init(&http->login.waiting);

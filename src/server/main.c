@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "lib/conf/conf_file.h"
+#include "lib/os/command.h"
 #include "lib/os/exit.h"
 #include "nats/nats.h"
 #include "server/certs/tls_reload.h"
@@ -19,6 +20,7 @@
 #include "server/settings/cpus.h"
 #include "server/settings/settings_changes.h"
 #include "server/settings/settings_print.h"
+#include "server/setup/controller.h"
 #include "server/signal.h"
 #include "service/monitor/log_ring.h"
 
@@ -334,6 +336,7 @@ static int serve_from(struct program *program, struct os *os,
         .pid = (unsigned)getpid(),
         .started_ns = program->os->ops->mono_ns(program->os),
         .notify_socket = getenv("NOTIFY_SOCKET"),
+        .runs_controller = !server_controller_is_external(program->input.source),
         .say = say,
         .load = load,
         .loaded = loaded,
@@ -369,6 +372,19 @@ static int serve_from(struct program *program, struct os *os,
     os_exit_now(has_failed);
 }
 
+/* A node that is no voter needs Java too, because it may have to replace one. */
+static bool has_controller(const struct program *program, const struct server_settings *settings)
+{
+    struct server_controller_programs programs;
+    struct diag diag = {""};
+    if (!settings->cluster.is_self_managed || settings->act != SERVER_ACT_RUN ||
+        server_controller_is_external(program->input.source) ||
+        server_controller_find(program->input.source, &programs, &diag) == ERR_OK)
+        return true;
+    fprintf(stderr, "%s: %s\n", settings->is_nats_server ? "nats-server" : "leatd", diag.text);
+    return false;
+}
+
 static int serve(struct program *program, const struct server_settings *settings)
 {
     char data_dir[PATH_SIZE_MAX];
@@ -379,7 +395,7 @@ static int serve(struct program *program, const struct server_settings *settings
         log_warn(&program->logger, "server", "%s", notice);
     say_idle(program, settings);
     say_open(program, settings);
-    if (!find_data(program, settings, data_dir))
+    if (!has_controller(program, settings) || !find_data(program, settings, data_dir))
         return 1;
     struct server_private_os private_os;
     server_private_folder_os(program->os, &private_os);
@@ -480,6 +496,41 @@ static int import(struct program *program, int argc, char **argv)
     return status;
 }
 
+/* --- leatd controller --- */
+
+static const char controller_help[] =
+    "usage: leatd controller [--data DIR] [--parent PID]\n\n"
+    "Runs Apache Kafka's controller for a node whose leatd has LEAT_CONTROLLER=external. The "
+    "command\nwaits until the node is a voter, formats the metadata if necessary, and becomes "
+    "Java.\n\n"
+    "  --data DIR    the node's data directory (./leat-data)\n"
+    "  --parent PID  exit when the parent process, which must be PID, exits\n";
+
+static int controller(const struct conf_source *source, int argc, char **argv)
+{
+    char data[PATH_SIZE_MAX];
+    const char *named = "leat-data";
+    struct diag diag = {"the parent process has exited"};
+    int64_t parent = 0;
+    bool is_help = argc == 1 && strcmp(argv[0], "--help") == 0, is_valid = argc % 2 == 0;
+    for (int i = 0; is_valid && i < argc; i += 2) {
+        if (strcmp(argv[i], "--data") == 0)
+            named = argv[i + 1];
+        else
+            is_valid = strcmp(argv[i], "--parent") == 0 &&
+                       text_parse_i64(slice_text(argv[i + 1]), &parent) && parent > 0 &&
+                       parent <= INT_MAX;
+    }
+    if (!is_valid || !absolute(named, data)) {
+        fputs(controller_help, is_help ? stdout : stderr);
+        return is_help ? 0 : 2;
+    }
+    if (parent == 0 || os_command_follow((int)parent))
+        server_controller_run(source, data, &diag);
+    fprintf(stderr, "leatd: %s\n", diag.text);
+    return 1;
+}
+
 int main(int argc, char **argv)
 {
     struct program program = {.os = os_posix(), .pid = (unsigned)getpid()};
@@ -501,6 +552,8 @@ int main(int argc, char **argv)
     };
     struct conf_source source = conf_file_source(&program.source);
     program.input.source = &source;
+    if (argc > 1 && strcmp(argv[1], "controller") == 0)
+        return controller(&source, argc - 2, argv + 2);
     int status;
     enum err err = server_settings_load(&settings, &program.input, &diag);
     if (err == ERR_OK) {

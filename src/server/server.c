@@ -25,6 +25,7 @@
 #include "server/reload.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_jetstream.h"
+#include "server/setup/setup.h"
 #include "server/state.h"
 #include "server/stop.h"
 #include "service/monitor/system.h"
@@ -284,9 +285,33 @@ static enum err open_websocket(struct server *server, struct diag *diag)
     return err;
 }
 
+static enum err open_setup(struct server *server, struct diag *diag)
+{
+    const struct server_options *options = &server->options;
+    struct server_setup_options setup = {
+        .core = reactor_core(server->reactor, 0),
+        .settings = options->settings,
+        .data_dir = options->data_dir,
+        .pid = options->pid,
+        .runs_controller = options->runs_controller,
+    };
+    if (!options->settings->cluster.is_self_managed)
+        return ERR_OK;
+    return server_setup_open(&setup, &server->setup, diag);
+}
+
+static enum err start_setup(struct server *server, struct diag *diag)
+{
+    if (!server->setup)
+        return ERR_OK;
+    return server_setup_start(server->setup, server->cluster, nats_bus(server->nats)->peers, diag);
+}
+
 static enum err open_cluster(struct server *server, struct diag *diag)
 {
-    const struct server_cluster_parts parts = {server->kafka, server->broker, server->homes};
+    const struct server_cluster_parts parts = {server->kafka, server->broker, server->homes,
+                                               server->setup ? server_setup_endpoints(server->setup)
+                                                             : NULL};
     return server_cluster_open(&server->options, &parts, &server->cluster, diag);
 }
 
@@ -299,6 +324,7 @@ static enum err open_repair(struct server *server, struct diag *diag)
         .node_id = settings->broker.node_id,
         .settings = settings->cluster.repair,
         .unique_tag = settings->jetstream.unique_tag,
+        .runs_controllers = settings->cluster.is_self_managed,
         .is_read_only = settings->console_is_read_only,
     };
     if (!server->cluster || !settings->cluster.holds_partitions)
@@ -523,9 +549,9 @@ void server_reload(struct server *server, struct server_settings *take_settings)
 enum err server_open(const struct server_options *options, struct server **out, struct diag *diag)
 {
     static enum err (*const steps[])(struct server *, struct diag *) = {
-        open_reactor,   open_signals, open_store,   open_backup, open_broker,
-        open_secure,    open_kafka,   open_cluster, open_nats,   open_routes,
-        open_jetstream, open_http,    open_repair,  open_pages,  open_doors,
+        open_reactor, open_signals, open_store,   open_backup, open_broker, open_secure,
+        open_kafka,   open_setup,   open_cluster, open_nats,   open_routes, open_jetstream,
+        open_http,    open_repair,  open_pages,   start_setup, open_doors,
     };
     struct server *server = calloc(1, sizeof(*server));
     if (!server) {
@@ -584,6 +610,7 @@ bool server_close(struct server *server)
     if (server->has_files)
         server_nats_remove_files(&server->options);
     server_staple_close(&server->staples);
+    server_setup_stop(server->setup);
     if (!server_http_close(&server->http))
         return false;
     server_routes_close(&server->routes);
@@ -609,6 +636,7 @@ bool server_close(struct server *server)
     }
     if (server->reactor)
         reactor_close(server->reactor);
+    server_setup_close(server->setup);
     server_reload_close(&server->loading);
     server_tls_reload_deinit(&server->secure);
     server_sasl_close(&server->sasl);

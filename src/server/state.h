@@ -33,6 +33,7 @@ struct server {
     struct cluster *cluster;     /* NULL on a standalone server */
     struct cluster_homes *homes; /* also set after the node has left its cluster */
     struct repair *repair;       /* NULL unless the node holds cluster partitions */
+    struct server_setup *setup;  /* NULL unless Leat runs the controllers */
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */

@@ -6,6 +6,7 @@ include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
 
 leat_talk(NAME talk_cluster SCRIPT member.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_metadata SCRIPT metadata.py LABEL talk TIMEOUT 180)
+leat_talk(NAME talk_cluster_founding SCRIPT founding.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_start SCRIPT start.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_copies SCRIPT copies.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_leads SCRIPT leads.py LABEL talk TIMEOUT 180)

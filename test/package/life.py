@@ -17,6 +17,7 @@ import unittest
 import yaml
 
 sys.dont_write_bytecode = True
+import clustered
 import machine
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
@@ -402,6 +403,26 @@ class ImageTest(LifeTest):
                 "wget", "-qO-", f"http://127.0.0.1:8222/healthz{question}").stdout)
         self.host.run("nats-server", "-sl=ldm=/var/run/nats/nats.pid", user=USER)
         self.assertEqual(process.wait(DEADLINE_S), 0, lines)
+
+
+class ClusterTest(LifeTest):
+    """The package leat-controller and the image leat:cluster, whose jars need Maven."""
+
+    def setUp(self):
+        if not shutil.which("mvn"):
+            self.skipTest("the controller's jars are fetched with mvn")
+
+    def test_package(self):
+        run(files.clone / "dev", "package", "controller")
+        (package,) = (files.clone / "build/package").glob("leat-controller_*")
+        self.assertEqual(run("lintian", "--allow-root", "--fail-on=error,warning", package), "")
+        self.assertIn("usr/share/leat/controller/kafka_2.13-", run("dpkg-deb", "-c", package))
+
+    def test_image_with_the_compose_file(self):
+        run(files.clone / "dev", "image", "cluster", run("dpkg", "--print-architecture").strip())
+        root = FOLDER / "image-cluster"
+        clustered.unpack(files.clone / "build/image-cluster/oci", root)
+        clustered.check(self.machine(root), files.clone / "etc/compose-cluster.yaml")
 
 
 def main():

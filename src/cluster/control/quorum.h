@@ -20,7 +20,7 @@ struct cluster_security {
 
 struct cluster_quorum {
     const struct cluster_address *bootstrap; /* from the configuration; outlives the quorum */
-    size_t bootstrap_count;                  /* at least 1 */
+    size_t bootstrap_count;                  /* at least 1 before the first request */
     size_t bootstrap_next;
     struct cluster_security secure; /* applies to all controllers */
     struct cluster_address leader;

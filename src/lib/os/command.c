@@ -1,4 +1,4 @@
-// Runs another program and reads its output.
+// Runs other programs.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/os/command.h"
 
@@ -7,10 +7,16 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define EXIT_POLL_MS 10
+#define PATH_POLL_MS 500
 
 static int left_ms(uint64_t deadline_ns)
 {
@@ -19,7 +25,8 @@ static int left_ms(uint64_t deadline_ns)
 }
 
 /* The child does not inherit the signal mask, which blocks everything in a worker thread. */
-static int child_start(const char *const *arguments, int output_fd, pid_t *out_pid)
+static int child_start(const char *program, const char *const *arguments, int output_fd,
+                       short flags, pid_t *out_pid)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -30,12 +37,12 @@ static int child_start(const char *const *arguments, int output_fd, pid_t *out_p
     int error = posix_spawnattr_init(&attributes);
     if (error == 0) {
         (void)posix_spawnattr_setsigmask(&attributes, &none);
-        (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+        (void)posix_spawnattr_setflags(&attributes, (short)(POSIX_SPAWN_SETSIGMASK | flags));
         error = posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
         if (error == 0)
             error = posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);
         if (error == 0)
-            error = posix_spawnp(out_pid, arguments[0], &actions, &attributes,
+            error = posix_spawnp(out_pid, program, &actions, &attributes,
                                  (char *const *)(uintptr_t)arguments, environ);
         posix_spawnattr_destroy(&attributes);
     }
@@ -85,7 +92,7 @@ int os_command_run(const char *const *arguments, int timeout_ms, struct iovec *o
     pid_t pid = 0;
     if (pipe2(ends, O_CLOEXEC) != 0)
         return -errno;
-    int result = child_start(arguments, ends[1], &pid);
+    int result = child_start(arguments[0], arguments, ends[1], 0, &pid);
     close(ends[1]);
     if (result == 0) {
         result = output_read(ends[0], deadline_ns, out);
@@ -96,4 +103,70 @@ int os_command_run(const char *const *arguments, int timeout_ms, struct iovec *o
     }
     close(ends[0]);
     return result;
+}
+
+static bool is_executable(const char *path, char out[PATH_MAX])
+{
+    struct stat found;
+    return stat(path, &found) == 0 && S_ISREG(found.st_mode) && access(path, X_OK) == 0 &&
+           realpath(path, out);
+}
+
+bool os_command_find(const char *name, char out[PATH_MAX])
+{
+    if (strchr(name, '/'))
+        return is_executable(name, out);
+    for (const char *rest = getenv("PATH"); rest && *rest;) {
+        char path[PATH_MAX];
+        size_t size = strcspn(rest, ":");
+        if (snprintf(path, sizeof(path), "%.*s/%s", (int)size, rest, name) < PATH_MAX &&
+            is_executable(path, out))
+            return true;
+        rest += size + (rest[size] == ':');
+    }
+    return false;
+}
+
+int os_command_start_self(const char *const *arguments)
+{
+    pid_t pid = 0;
+    int error =
+        child_start("/proc/self/exe", arguments, STDERR_FILENO, POSIX_SPAWN_SETPGROUP, &pid);
+    return error < 0 ? error : pid;
+}
+
+int os_command_wait(int pid, int timeout_ms)
+{
+    return child_wait(pid, os_posix()->ops->mono_ns(os_posix()) + (uint64_t)timeout_ms * 1000000);
+}
+
+void os_command_stop(int pid, int timeout_ms)
+{
+    (void)kill(-pid, SIGTERM);
+    if (os_command_wait(pid, timeout_ms) == -ETIMEDOUT && kill(-pid, SIGKILL) == 0)
+        (void)waitpid(pid, NULL, 0);
+}
+
+bool os_command_follow(int parent)
+{
+    return prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent;
+}
+
+void os_command_await(const char *path)
+{
+    while (access(path, F_OK) != 0 && errno == ENOENT)
+        (void)poll(NULL, 0, PATH_POLL_MS);
+}
+
+int os_command_enter(const char *dir, const char *lock_file)
+{
+    (void)umask(S_IRWXG | S_IRWXO);
+    int fd = chdir(dir) == 0 ? open(lock_file, O_RDWR | O_CREAT, S_IRUSR | S_IWUSR) : -1;
+    return fd >= 0 && flock(fd, LOCK_EX) == 0 ? 0 : -errno;
+}
+
+int os_command_exec(const char *const *arguments)
+{
+    execv(arguments[0], (char *const *)(uintptr_t)arguments);
+    return -errno;
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/os/entry.h"
 
+#include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,4 +24,9 @@ bool os_entry_is_borrowed(struct os *os, const char *path)
 {
     struct stat found;
     return os == os_posix() && geteuid() == 0 && stat(path, &found) == 0 && found.st_uid != 0;
+}
+
+int os_entry_make_private(const char *dir)
+{
+    return chmod(dir, S_IRWXU) == 0 ? 0 : -errno;
 }

@@ -1,4 +1,4 @@
-// Facts about a directory entry that the os table does not report.
+// Properties of a directory entry that the os table does not cover.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -12,3 +12,7 @@ bool os_entry_is_special(struct os *os, const char *path);
 bool os_entry_is_same(struct os *os, const char *path, const char *other);
 /* Returns true if this process runs as root and the file belongs to another user. */
 bool os_entry_is_borrowed(struct os *os, const char *path);
+
+/* Removes all access of the group and of others to a directory of the real kernel. Returns 0 or a
+ * negative errno. */
+int os_entry_make_private(const char *dir);

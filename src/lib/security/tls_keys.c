@@ -258,3 +258,29 @@ void security_tls_keys_free(struct tls_keys *keys)
     sk_X509_pop_free(keys->certificates, X509_free);
     *keys = (struct tls_keys){NULL, NULL};
 }
+
+enum err security_tls_keys_export(const struct security_tls_key *from, bool wants_key,
+                                  struct text *out, struct diag *diag)
+{
+    struct tls_keys keys = {0};
+    char *data = NULL;
+    enum err err = security_tls_keys_read(from, wants_key, &keys, diag);
+    if (!err && keys.key && !EVP_PKEY_is_a(keys.key, "RSA") && !EVP_PKEY_is_a(keys.key, "EC")) {
+        diag_set(diag, "Kafka's controller needs an RSA or ECDSA key, and %s has another type",
+                 from->name);
+        err = ERR_UNSUPPORTED;
+    }
+    BIO *bio = err ? NULL : BIO_new(BIO_s_secmem());
+    bool is_written =
+        bio && (!keys.key || PEM_write_bio_PrivateKey(bio, keys.key, NULL, NULL, 0, NULL, NULL));
+    for (int i = 0; is_written && i < sk_X509_num(keys.certificates); i++)
+        is_written = PEM_write_bio_X509(bio, sk_X509_value(keys.certificates, i));
+    if (is_written) {
+        long size = BIO_get_mem_data(bio, &data);
+        text_add(out, slice_make(data, (size_t)size));
+    }
+    out->failed |= !is_written;
+    BIO_free(bio);
+    security_tls_keys_free(&keys);
+    return err;
+}

@@ -15,6 +15,7 @@
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_options.h"
 #include "server/settings/settings_providers.h"
+#include "server/settings/settings_setup.h"
 #include "server/settings/settings_topics.h"
 #include "server/settings/settings_unsupported.h"
 #include "server/settings/settings_variables.h"
@@ -184,9 +185,15 @@ static bool wants_keys(const struct server_settings *settings)
     return settings->tls && settings->nats->tls.verifies && !settings->nats->tls.is_optional;
 }
 
+size_t server_settings_kafka_client_count(const struct server_settings *settings)
+{
+    const struct server_settings_cluster *cluster = &settings->cluster;
+    return settings->kafka_listener_count - (cluster->is_self_managed && cluster->endpoints);
+}
+
 bool server_settings_kafka_is_open(const struct server_settings *settings)
 {
-    for (size_t i = 0; i < settings->kafka_listener_count; i++)
+    for (size_t i = 0; i < server_settings_kafka_client_count(settings); i++)
         if (!is_locked(&settings->kafka_listeners[i]))
             return true;
     return false;
@@ -194,7 +201,8 @@ bool server_settings_kafka_is_open(const struct server_settings *settings)
 
 bool server_settings_nats_asks_names(const struct server_settings *settings)
 {
-    return settings->has_nats ? !wants_keys(settings) : settings->kafka_listener_count == 0;
+    return settings->has_nats ? !wants_keys(settings)
+                              : server_settings_kafka_client_count(settings) == 0;
 }
 
 /* A lock on one door of two over the same log is none. */
@@ -322,6 +330,8 @@ static enum err finish(struct server_settings_load *load)
         err = server_settings_topics_add_initial(settings);
     if (!err)
         err = server_diagnostics_absorb(report, server_settings_topics_check(settings, diag), diag);
+    if (!err)
+        err = server_settings_setup_finish(settings, load->input->source, diag);
     return err;
 }
 
@@ -343,26 +353,38 @@ static enum err load_all(struct server_settings_load *load)
     return err ? err : finish(load);
 }
 
+/* The result of an earlier load of the same settings. */
+enum finding { FINDING_NONE, FINDING_OWN_DATA, FINDING_SELF_MANAGED };
+
 static enum err load_once(struct server_settings *settings,
-                          const struct server_settings_input *input, bool has_own_data,
+                          const struct server_settings_input *input, enum finding finding,
                           struct diag *diag)
 {
     struct server_settings_load load = {.settings = settings, .input = input, .diag = diag};
     diag->text[0] = 0;
     enum err err = init(settings, input, diag);
-    settings->cluster.has_own_data = has_own_data;
+    settings->cluster.has_own_data = finding == FINDING_OWN_DATA;
+    if (finding == FINDING_SELF_MANAGED)
+        server_settings_setup_begin(settings);
     return err ? err : server_diagnostics_absorb(&settings->report, load_all(&load), diag);
 }
 
 enum err server_settings_load(struct server_settings *settings,
                               const struct server_settings_input *input, struct diag *diag)
 {
-    enum err err = load_once(settings, input, false, diag);
+    enum err err = load_once(settings, input, FINDING_NONE, diag);
     /* The settings name the data folder, and its content decides what they mean. */
     if (!err && settings->cluster.is_implied &&
         server_settings_cluster_has_own_data(input->source, settings->data)) {
         server_settings_deinit(settings);
-        err = load_once(settings, input, true, diag);
+        err = load_once(settings, input, FINDING_OWN_DATA, diag);
+    } else if (!err && server_settings_setup_is_wanted(settings)) {
+        server_settings_deinit(settings);
+        err = load_once(settings, input, FINDING_SELF_MANAGED, diag);
+    }
+    if (!err && settings->cluster.own.recovers && !settings->cluster.is_self_managed) {
+        diag_set(diag, "--recover controller needs a configuration with cluster and jetstream");
+        err = ERR_INVALID;
     }
     if (!err && settings->encryption.previous.kind && !settings->encryption.key.kind)
         err = conf_complain(diag, &settings->encryption.previous.place,

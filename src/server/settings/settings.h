@@ -111,6 +111,18 @@ struct server_settings_cluster {
     size_t controller_count;
     struct cluster_endpoint *endpoints;
     size_t endpoint_count;
+    bool names_controllers; /* the settings have their addresses, whether or not they are used */
+    /* Leat runs the controllers; see settings_setup.c. There are then no controllers above, the
+     * last Kafka listener is for replication, and an endpoint may lack its host. */
+    bool is_self_managed;
+    struct {
+        const char *listen_host; /* NULL: every interface */
+        const char *host;        /* at which other nodes reach this one; NULL: not configured */
+        uint16_t port;
+        uint16_t advertised_port;
+        int replicas;  /* default.replication.factor */
+        bool recovers; /* --recover controller */
+    } own;             /* this node's controller, if is_self_managed */
 };
 
 /* Inputs from the environment of a Java broker. They are valid only while the settings load. */
@@ -245,6 +257,8 @@ struct server_settings_input {
 NODISCARD enum err server_settings_load(struct server_settings *settings,
                                         const struct server_settings_input *input,
                                         struct diag *diag);
+/* Returns the number of Kafka listeners that are meant for clients. They come first. */
+size_t server_settings_kafka_client_count(const struct server_settings *settings);
 /* Whether Kafka clients reach the data with neither a name nor a certificate. */
 bool server_settings_kafka_is_open(const struct server_settings *settings);
 /* Whether the users of NATS alone decide if those without a name do so there; false too where NATS

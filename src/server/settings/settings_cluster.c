@@ -60,6 +60,7 @@ static void member_imply(struct server_settings_cluster *cluster, const struct c
         has_controllers |=
             is_quorum(pair->key) && is_text(&pair->value) && pair->value.text.size > 0;
     }
+    cluster->names_controllers |= has_controllers;
     if (!has_controllers || !roles || !is_text(&roles->value) ||
         !slice_equal_text(server_settings_listeners_trim(roles->value.text), "broker"))
         return;
@@ -187,6 +188,7 @@ static enum err number_apply(struct server_settings_cluster *cluster, const stru
         {"leat.replica.stall.time.max.ms", &cluster->stall_ms, INT32_MAX},
         {"broker.heartbeat.interval.ms", &cluster->heartbeat_ms, INT32_MAX},
         {"broker.session.timeout.ms", &cluster->session_ms, INT32_MAX},
+        {"default.replication.factor", &cluster->own.replicas, INT16_MAX},
     };
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         int64_t number;
@@ -239,7 +241,7 @@ enum err server_settings_cluster_apply(struct server_settings *settings,
         return text_apply(&cluster->between, pair, diag);
     if (conf_key_equal(pair->key, "security.inter.broker.protocol"))
         return text_apply(&cluster->between_protocol, pair, diag);
-    if (conf_key_equal(pair->key, "default.replication.factor"))
+    if (conf_key_equal(pair->key, "default.replication.factor") && !cluster->is_self_managed)
         return server_settings_unsupported_apply(server_settings_unsupported_member(pair->key),
                                                  pair, "Kafka", &settings->report, diag);
     enum err err = repair_apply(cluster, pair, diag);
@@ -279,7 +281,7 @@ static enum err inter_broker_security(struct server_settings *settings,
     struct server_settings_cluster *cluster = &settings->cluster;
     const char *between = cluster->between ? cluster->between : "PLAINTEXT";
     enum err err = ERR_OK;
-    if (strcasecmp(between, listener->name) != 0)
+    if (cluster->is_self_managed || strcasecmp(between, listener->name) != 0)
         return ERR_OK;
     if (listener->tls)
         err = server_settings_security_outgoing(settings, listener->name, &cluster->between_tls,
@@ -291,10 +293,8 @@ static enum err inter_broker_security(struct server_settings *settings,
     return server_diagnostics_absorb(&settings->report, err, diag);
 }
 
-/* Returns the advertised host or, as in Kafka, the address that the listener is bound to. Returns
- * NULL for a wildcard address. */
-static const char *host_of(struct server_settings *settings,
-                           const struct server_kafka_listener *listener)
+const char *server_settings_cluster_host(struct server_settings *settings,
+                                         const struct server_kafka_listener *listener)
 {
     char text[INET6_ADDRSTRLEN] = "";
     const struct sockaddr_storage *socket = &listener->address.socket;
@@ -321,16 +321,16 @@ static void route_endpoint_add(struct server_settings *settings)
                         : server_address_port(&settings->nats_route.address.socket);
     if (!routes->is_on || port == 0 || cluster->endpoint_count == 0)
         return;
+    const char *host = cluster->is_self_managed ? cluster->own.host : cluster->endpoints[0].host;
     cluster->endpoints[cluster->endpoint_count++] = (struct cluster_endpoint){
         .name = SERVER_SETTINGS_ROUTE_LISTENER,
-        .host = routes->advertise_host.data ? (const char *)routes->advertise_host.data
-                                            : cluster->endpoints[0].host,
+        .host = routes->advertise_host.data ? (const char *)routes->advertise_host.data : host,
         .port = port,
     };
 }
 
 /* Other nodes connect to the registered endpoints, so each must have a host. */
-static enum err endpoints_fill(struct server_settings *settings, struct diag *diag)
+enum err server_settings_cluster_endpoints(struct server_settings *settings, struct diag *diag)
 {
     struct server_settings_cluster *cluster = &settings->cluster;
     bool has_between = !cluster->between;
@@ -348,10 +348,10 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
             cluster->between = listener->name;
             has_between = true;
         }
-        const char *host = host_of(settings, listener);
+        const char *host = server_settings_cluster_host(settings, listener);
         uint16_t port = listener->advertised_port ? listener->advertised_port
                                                   : server_address_port(&listener->address.socket);
-        if (!host || !host[0] || port == 0) {
+        if (((!host || !host[0]) && !cluster->is_self_managed) || port == 0) {
             diag_set(
                 &message,
                 "a cluster member must advertise its address: add %.80s to advertised.listeners",
@@ -376,7 +376,7 @@ static enum err endpoints_fill(struct server_settings *settings, struct diag *di
 enum err server_settings_cluster_finish(struct server_settings *settings, struct diag *diag)
 {
     struct server_settings_cluster *cluster = &settings->cluster;
-    if (!cluster->is_on)
+    if (!cluster->is_on || cluster->is_self_managed)
         return ERR_OK;
     if (cluster->controller_count == 0)
         reject(settings, "a member of a cluster needs controller.quorum.bootstrap.servers", diag);
@@ -387,5 +387,5 @@ enum err server_settings_cluster_finish(struct server_settings *settings, struct
     if (!cluster->between)
         cluster->between = cluster->between_protocol;
     enum err err = controller_security(settings, diag);
-    return err ? err : endpoints_fill(settings, diag);
+    return err ? err : server_settings_cluster_endpoints(settings, diag);
 }

@@ -18,3 +18,10 @@ NODISCARD enum err server_settings_cluster_apply(struct server_settings *setting
  * ERR_NO_MEMORY. */
 NODISCARD enum err server_settings_cluster_finish(struct server_settings *settings,
                                                   struct diag *diag);
+/* Returns the advertised host or, as in Kafka, the address that the listener is bound to. Returns
+ * NULL for a wildcard address. */
+const char *server_settings_cluster_host(struct server_settings *settings,
+                                         const struct server_kafka_listener *listener);
+/* Fills in an endpoint for each Kafka listener and for the routes. Errors as above. */
+NODISCARD enum err server_settings_cluster_endpoints(struct server_settings *settings,
+                                                     struct diag *diag);

@@ -101,7 +101,10 @@ static enum err set_recover(struct server_settings_load *load, struct slice valu
             load->settings->recover |= (unsigned)words[i].what;
             return ERR_OK;
         }
-    return complain(load, "the value must be journal, logs or catalogue");
+    if (!slice_equal_text(value, "controller"))
+        return complain(load, "the value must be journal, logs, catalogue or controller");
+    load->settings->cluster.own.recovers = true;
+    return ERR_OK;
 }
 
 static enum err set_decrypt(struct server_settings_load *load, struct slice value)
@@ -401,7 +404,8 @@ const char *server_settings_help(void)
 {
     return "usage: leatd [OPTIONS]\n       leatd nats-server [OPTIONS]   use nats-server's own "
            "options and files\n       leatd import DIR...           import the data of a stopped "
-           "Kafka broker\n\n  -c, --config FILE  read the configuration FILE\n      --kafka-config "
+           "Kafka broker\n       leatd controller [--data DIR] run the controller of a cluster "
+           "node\n\n  -c, --config FILE  read the configuration FILE\n      --kafka-config "
            "FILE  read Kafka's server.properties\n      --kafka-env    read KAFKA_... variables, "
            "as Kafka's container images do\n      --check [FILE] print every setting with its "
            "value and origin, and exit\n      --data DIR     store all logs in DIR (./leat-data)\n "
@@ -413,7 +417,8 @@ const char *server_settings_help(void)
            "part of the data directory is lost:\n                     journal: loses the last "
            "writes acknowledged before a kill\n                     logs: keeps the topics, "
            "without the records that were in logs/\n                     catalogue: keeps the "
-           "records, in topics named recovered-ID\n      --decrypt      convert the encrypted data "
+           "records, in topics named recovered-ID\n                     controller: uses a copy of "
+           "another node's cluster metadata\n      --decrypt      convert the encrypted data "
            "directory to a plain one, and exit\n  -v, --version      print the version and "
            "exit\n  -h, --help         print this help and exit\n\nADDR is address:port, "
            "[v6]:port, :port for every interface, or just a port.\nSIZE takes units: k = 1000, kib "

@@ -3,6 +3,7 @@
 #include "server/settings/tls.h"
 
 #include "lib/conf/conf_file.h"
+#include "lib/security/tls_keys.h"
 
 #define FILES_SIZE_MAX ((size_t)64 << 20) /* per listener */
 
@@ -147,6 +148,29 @@ enum err server_tls_open_from(const struct server_tls *tls, const struct conf_so
     if (err)
         diag_set(diag, "cannot load the TLS configuration '%s': %s", tls->name,
                  why.text[0] ? why.text : err_text(err));
+    return err;
+}
+
+enum err server_tls_export(const struct server_tls *tls, struct os *os, struct text *out_keys,
+                           struct text *out_trusted, struct diag *diag)
+{
+    struct conf_file file = {.os = os};
+    struct conf_source source = conf_file_source(&file);
+    struct security_tls_key key = {0}, trusted;
+    struct arena arena;
+    struct reader reader = {&source, &arena, diag};
+    if (tls->key_count == 0) {
+        diag_set(diag, "the TLS configuration '%s' has no certificate", tls->name);
+        return ERR_INVALID;
+    }
+    arena_init(&arena, FILES_SIZE_MAX);
+    enum err err = read_key(&reader, tls, tls->keys, &key);
+    err = err ? err : security_tls_keys_export(&key, true, out_keys, diag);
+    err = err ? err : read_key(&reader, tls, &tls->trusted, &trusted);
+    if (!err && trusted.certificates.data)
+        err = security_tls_keys_export(&trusted, false, out_trusted, diag);
+    wipe(tls->keys, &key);
+    arena_deinit(&arena);
     return err;
 }
 

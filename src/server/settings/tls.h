@@ -66,5 +66,10 @@ NODISCARD enum err server_tls_open(const struct server_tls *tls, struct os *os,
 NODISCARD enum err server_tls_open_from(const struct server_tls *tls,
                                         const struct conf_source *source, struct security_tls **out,
                                         struct diag *diag);
+/* Appends the first key with its certificates, and the trusted certificates, as PEM that Java
+ * reads. Errors as in server_tls_open(). */
+NODISCARD enum err server_tls_export(const struct server_tls *tls, struct os *os,
+                                     struct text *out_keys, struct text *out_trusted,
+                                     struct diag *diag);
 /* Returns a fingerprint that changes whenever one of the files changes. */
 uint64_t server_tls_stamp(const struct server_tls *tls, struct os *os);

@@ -1,0 +1,180 @@
+// Sends DescribeQuorum and RemoveRaftVoter to the active controller (KIP-853).
+// SPDX-License-Identifier: Apache-2.0
+#include "cluster/voters.h"
+
+#include <stdlib.h>
+
+#include "cluster/state.h"
+
+#define NS_PER_MS        UINT64_C(1000000)
+#define DESCRIBE_VERSION 2 /* the first with directories and addresses */
+#define REPORT_SESSIONS  2 /* an older report says nothing about the present */
+
+static int voter_compare(const void *a, const void *b)
+{
+    int32_t one = ((const struct cluster_voter *)a)->id;
+    int32_t two = ((const struct cluster_voter *)b)->id;
+    return (one > two) - (one < two);
+}
+
+static bool address_find(const struct kafka_describe_quorum_response *response,
+                         struct cluster_voter *voter)
+{
+    for (size_t i = 0; i < response->nodes_count; i++) {
+        const struct kafka_describe_quorum_response_node *node = &response->nodes[i];
+        if (node->node_id != voter->id || node->listeners_count == 0 ||
+            node->listeners->host.size == 0 || node->listeners->host.size > DNS_CACHE_HOST_SIZE_MAX)
+            continue;
+        memcpy(voter->address.host, node->listeners->host.data, node->listeners->host.size);
+        voter->address.port = node->listeners->port;
+        return true;
+    }
+    return false;
+}
+
+/* The times are those of the active controller, whose own entry has the time of the response. */
+static bool list_take(struct cluster_voters *voters,
+                      const struct kafka_describe_quorum_response *response)
+{
+    const struct kafka_describe_quorum_response_partition *partition = response->topics->partitions;
+    const struct kafka_describe_quorum_response_replica *replicas = partition->current_voters;
+    struct cluster_voter list[CLUSTER_VOTERS_MAX] = {0};
+    size_t count = partition->current_voters_count;
+    int64_t now_ms = 0, lag_max_ms = (int64_t)voters->cluster->options.session_ms / 2;
+    if (count == 0 || count > CLUSTER_VOTERS_MAX)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        now_ms = MAX(now_ms, replicas[i].last_caught_up_timestamp);
+    for (size_t i = 0; i < count; i++) {
+        list[i].id = replicas[i].replica_id;
+        list[i].directory = replicas[i].replica_directory_id;
+        list[i].is_current = replicas[i].last_caught_up_timestamp >= now_ms - lag_max_ms;
+        if (!address_find(response, &list[i]))
+            return false;
+    }
+    qsort(list, count, sizeof(*list), voter_compare);
+    memcpy(voters->list, list, sizeof(list));
+    voters->count = count;
+    voters->described_ns = core_now_ns(voters->cluster->core);
+    return true;
+}
+
+static void describe_done(struct cluster_client_request *pending, const void *message,
+                          const char *why)
+{
+    struct cluster_voters *voters = CONTAINER_OF(pending, struct cluster_voters, pending);
+    const struct kafka_describe_quorum_response *response = message;
+    voters->is_asking = false;
+    if (response && response->error_code == CLUSTER_CODE_NONE && response->topics_count == 1 &&
+        response->topics->partitions_count == 1 &&
+        response->topics->partitions->error_code == CLUSTER_CODE_NONE &&
+        list_take(voters, response))
+        voters->described(voters);
+}
+
+static void remove_done(struct cluster_client_request *pending, const void *message,
+                        const char *why)
+{
+    struct cluster_voters *voters = CONTAINER_OF(pending, struct cluster_voters, pending);
+    const struct kafka_remove_raft_voter_response *response = message;
+    voters->is_asking = false;
+    if (response && response->error_code == CLUSTER_CODE_NONE)
+        log_info(core_logger(voters->cluster->core), "cluster",
+                 "removed controller %d from the voters, because its node has left the cluster",
+                 voters->remove.voter_id);
+}
+
+static bool may_ask(const struct cluster_voters *voters)
+{
+    return !voters->is_asking && !voters->cluster->is_leaving &&
+           cluster_ops.metadata(voters->cluster);
+}
+
+static void ask(struct cluster_voters *voters, struct cluster_client_request request)
+{
+    voters->is_asking = true;
+    voters->pending = request;
+    cluster_client_send_controller(voters->cluster->client, &voters->pending);
+}
+
+void cluster_voters_attach(struct cluster_voters *voters, struct cluster *cluster)
+{
+    voters->cluster = cluster;
+    voters->topic = (struct kafka_describe_quorum_request_topic){
+        SLICE_LITERAL("__cluster_metadata"), &voters->partition, 1};
+    voters->describe = (struct kafka_describe_quorum_request){&voters->topic, 1};
+    cluster->voters = voters;
+}
+
+void cluster_voters_describe(struct cluster_voters *voters)
+{
+    if (may_ask(voters))
+        ask(voters,
+            (struct cluster_client_request){.request = &kafka_describe_quorum_request_codec,
+                                            .message = &voters->describe,
+                                            .response = &kafka_describe_quorum_response_codec,
+                                            .version_min = DESCRIBE_VERSION,
+                                            .done = describe_done});
+}
+
+void cluster_voters_remove(struct cluster_voters *voters, const struct cluster_voter *voter)
+{
+    if (!may_ask(voters))
+        return;
+    voters->remove = (struct kafka_remove_raft_voter_request){
+        slice_text(voters->cluster->identity.cluster_id), voter->id, voter->directory};
+    ask(voters, (struct cluster_client_request){.request = &kafka_remove_raft_voter_request_codec,
+                                                .message = &voters->remove,
+                                                .response = &kafka_remove_raft_voter_response_codec,
+                                                .done = remove_done});
+}
+
+bool cluster_voters_is_unregistered(const struct cluster_voters *voters,
+                                    const struct cluster_voter *voter)
+{
+    const struct cluster_image *image = cluster_ops.metadata(voters->cluster);
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    if (!image || voter->id < CLUSTER_VOTERS_ID_BASE ||
+        !cluster_lifecycle_is_in_image(voters->cluster->lifecycle, image))
+        return false;
+    arena_init(&arena, 0);
+    bool is_registered =
+        cluster_image_broker(image, voter->id - CLUSTER_VOTERS_ID_BASE, &arena, &broker);
+    arena_deinit(&arena);
+    return !is_registered;
+}
+
+static bool is_current(const struct cluster_voters *voters, const struct cluster_voter *voter)
+{
+    uint64_t age_ns = core_now_ns(voters->cluster->core) - voters->described_ns;
+    return voter->is_current &&
+           age_ns < REPORT_SESSIONS * voters->cluster->options.session_ms * NS_PER_MS;
+}
+
+bool cluster_voters_need(const struct cluster_voters *voters, int32_t node_id)
+{
+    size_t others = 0;
+    bool is_voter = voters->count == 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        bool is_own = voters->list[i].id == node_id + CLUSTER_VOTERS_ID_BASE;
+        is_voter |= is_own;
+        others += !is_own && is_current(voters, &voters->list[i]);
+    }
+    return is_voter && others <= voters->count / 2;
+}
+
+void cluster_voters_report(const struct cluster_voters *voters, struct json_writer *w)
+{
+    json_array(w, "voters");
+    for (size_t i = 0; i < voters->count; i++) {
+        const struct cluster_voter *voter = &voters->list[i];
+        json_object(w, NULL);
+        json_int(w, "id", voter->id);
+        json_text(w, "host", voter->address.host);
+        json_uint(w, "port", voter->address.port);
+        json_bool(w, "current", is_current(voters, voter));
+        json_end(w);
+    }
+    json_end(w);
+}

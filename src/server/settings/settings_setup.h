@@ -1,0 +1,21 @@
+// The settings that `cluster` and `jetstream` together imply: a member with its own controller.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "server/settings/settings.h"
+
+/* The principal of all nodes on the controller and replication ports, and the rule that maps a
+ * node's certificate to it. */
+#define SERVER_SETTINGS_SETUP_USER "__leat_node"
+#define SERVER_SETTINGS_SETUP_RULE "RULE:^.*$/" SERVER_SETTINGS_SETUP_USER "/"
+
+/* Returns true if the loaded settings ask for such a member. They must then be loaded again after
+ * server_settings_setup_begin(), because membership changes the meaning of Kafka's settings. */
+bool server_settings_setup_is_wanted(const struct server_settings *settings);
+/* Sets the defaults, before any setting is read. */
+void server_settings_setup_begin(struct server_settings *settings);
+/* Call last. Derives the node id, the listeners and their security. On ERR_INVALID, diag has file,
+ * line and message. */
+NODISCARD enum err server_settings_setup_finish(struct server_settings *settings,
+                                                const struct conf_source *source,
+                                                struct diag *diag);

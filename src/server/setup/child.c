@@ -1,0 +1,66 @@
+// Supervises `leatd controller`, with a growing pause between failed starts.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/setup/child.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "lib/os/command.h"
+#include "server/setup/files.h"
+
+#define NS_PER_MS    UINT64_C(1000000)
+#define PAUSE_MIN_MS 500u
+#define PAUSE_MAX_MS 30000u
+#define STABLE_MS    60000 /* a run of this length resets the pause */
+#define STOP_MS      15000
+
+static void restart_later(struct server_child *child)
+{
+    uint64_t now_ns = core_now_ns(child->core);
+    if (now_ns - child->started_ns >= STABLE_MS * NS_PER_MS)
+        child->pause_ms = 0;
+    child->pause_ms = MIN(MAX(2 * child->pause_ms, PAUSE_MIN_MS), PAUSE_MAX_MS);
+    child->restart_ns = now_ns + child->pause_ms * NS_PER_MS;
+    child->pid = 0;
+}
+
+static void start(struct server_child *child)
+{
+    char parent[16];
+    (void)snprintf(parent, sizeof(parent), "%u", child->parent);
+    const char *arguments[] = {"leatd",    "controller", "--data", child->data_dir,
+                               "--parent", parent,       NULL};
+    child->started_ns = core_now_ns(child->core);
+    child->pid = os_command_start_self(arguments);
+    if (child->pid > 0) {
+        log_info(core_logger(child->core), "setup", "started the controller pid=%d", child->pid);
+        return;
+    }
+    log_error(core_logger(child->core), "setup", "cannot start the controller: %s",
+              err_text(err_from_errno(-child->pid)));
+    restart_later(child);
+}
+
+void server_child_keep(struct server_child *child)
+{
+    if (child->pid == 0) {
+        if (core_now_ns(child->core) >= child->restart_ns)
+            start(child);
+        return;
+    }
+    int status = os_command_wait(child->pid, 0);
+    if (status == -ETIMEDOUT)
+        return;
+    restart_later(child);
+    log_error(core_logger(child->core), "setup",
+              "the controller exited with status %d, and is restarted in %u ms; see "
+              "%s/" SERVER_FILES_CONTROLLER "/controller.log",
+              status, child->pause_ms, child->data_dir);
+}
+
+void server_child_stop(struct server_child *child)
+{
+    if (child->pid > 0)
+        os_command_stop(child->pid, STOP_MS);
+    child->pid = 0;
+}

@@ -1,0 +1,22 @@
+// Runs the node's controller as a child process, and restarts it when it exits.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/reactor/reactor.h"
+
+/* The owner sets the first three fields, and zeroes the others. Core 0 only, because the child is
+ * killed when the thread that started it ends. */
+struct server_child {
+    struct core *core;
+    const char *data_dir;
+    unsigned parent; /* the id of this process */
+    int pid;         /* 0 if the child is not running */
+    uint64_t started_ns;
+    uint64_t restart_ns;
+    unsigned pause_ms;
+};
+
+/* Call periodically. Starts the child unless it runs or has exited a short time ago. */
+void server_child_keep(struct server_child *child);
+/* Stops the child, and blocks until it has exited. */
+void server_child_stop(struct server_child *child);

@@ -1,0 +1,169 @@
+// Formats and executes Apache Kafka's controller: the command `leatd controller`.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/setup/controller.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "lib/conf/conf_properties.h"
+#include "lib/os/command.h"
+#include "server/setup/files.h"
+#include "store/data_dir.h"
+
+#define PACKAGE_JARS      "/usr/share/leat/controller"
+#define METADATA_VERSION  "4.3" /* of a new cluster, also if the jars are newer */
+#define FORMAT_TIMEOUT_MS 600000
+#define OUTPUT_SIZE_MAX   65536
+#define PATH_SIZE         (PATH_MAX + 128)
+
+/* The heap starts small and grows on demand. Addresses change when containers restart. */
+#define JAVA(programs)                                                                             \
+    (programs)->java, "-Xms32m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",                    \
+        "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Dsun.net.inetaddr.ttl=2",             \
+        "-Dsun.net.inetaddr.negative.ttl=1", logging_option, "-cp", (programs)->class_path
+
+static const char logging_option[] = "-Dlog4j2.configurationFile=" SERVER_FILES_LOGGING;
+
+static const char *variable(const struct conf_source *source, const char *name)
+{
+    const char *value = source->env(source->arg, name);
+    return value && value[0] ? value : NULL;
+}
+
+bool server_controller_is_external(const struct conf_source *source)
+{
+    return slice_equal_text(slice_text(variable(source, "LEAT_CONTROLLER")), "external");
+}
+
+static void jar_found(void *arg, const char *name, bool is_directory)
+{
+    *(bool *)arg |= strncmp(name, "kafka_", strlen("kafka_")) == 0 && strstr(name, ".jar");
+}
+
+enum err server_controller_find(const struct conf_source *source,
+                                struct server_controller_programs *out, struct diag *diag)
+{
+    const char *home = variable(source, "JAVA_HOME"), *jars = variable(source, "LEAT_KAFKA_JARS");
+    char path[PATH_MAX];
+    bool has_jars = false;
+    jars = jars ? jars : PACKAGE_JARS;
+    (void)snprintf(path, sizeof(path), "%s%s", home ? home : "", home ? "/bin/java" : "java");
+    if (!os_command_find(path, out->java))
+        diag_set(diag,
+                 "a cluster with JetStream runs Apache Kafka's controller, but %.200s was not "
+                 "found: install the package leat-controller, or Java 17 or later "
+                 "(default-jre-headless)",
+                 path);
+    else if (!realpath(jars, path) ||
+             source->list(source->arg, path, jar_found, &has_jars) != ERR_OK || !has_jars ||
+             snprintf(out->class_path, PATH_MAX, "%s/*", path) >= PATH_MAX)
+        diag_set(diag,
+                 "a cluster with JetStream runs Apache Kafka's controller, but its jars are not in "
+                 "%.200s: install the package leat-controller, or name their directory in "
+                 "LEAT_KAFKA_JARS",
+                 jars);
+    else
+        return ERR_OK;
+    return ERR_NOT_FOUND;
+}
+
+static const char *path_of(const char *dir, const char *name, char out[PATH_SIZE])
+{
+    (void)snprintf(out, PATH_SIZE, "%s/%s", dir, name);
+    return out;
+}
+
+static enum err cluster_id_read(const struct conf_source *source, const char *dir,
+                                struct arena *arena, struct slice *out, struct diag *diag)
+{
+    char path[PATH_SIZE];
+    struct conf_text text = {.name = path_of(dir, SERVER_FILES_PROPERTIES, path)};
+    struct conf_properties properties;
+    conf_properties_init(&properties, arena);
+    enum err err = source->read(source->arg, path, arena, &text.bytes, diag);
+    err = err ? err : conf_properties_parse(&properties, &text, diag);
+    *out = conf_properties_get(&properties, SERVER_FILES_CLUSTER_ID);
+    conf_properties_deinit(&properties);
+    if (err || out->data)
+        return err;
+    diag_set(diag, "%s has no " SERVER_FILES_CLUSTER_ID ": restart leatd", path);
+    return ERR_CORRUPT;
+}
+
+/* Without the file of founders, the controller gets a new directory id and no vote, and asks the
+ * quorum to add it. Kafka writes meta.properties last, so an interrupted run is repeated. */
+static enum err format(const struct conf_source *source,
+                       const struct server_controller_programs *programs, const char *dir,
+                       struct arena *arena, struct diag *diag)
+{
+    char path[PATH_SIZE];
+    struct slice id, founders = SLICE_NULL;
+    struct iovec output = {arena_alloc(arena, OUTPUT_SIZE_MAX), OUTPUT_SIZE_MAX};
+    enum err err = output.iov_base ? cluster_id_read(source, dir, arena, &id, diag) : ERR_NO_MEMORY;
+    if (err)
+        return err;
+    path_of(dir, SERVER_FILES_FOUNDERS, path);
+    err = source->read(source->arg, path, arena, &founders, diag);
+    if (err && err != ERR_NOT_FOUND)
+        return err;
+    const char *voters = err ? NULL : (const char *)arena_copy(arena, founders).data;
+    if (!err && !voters)
+        return ERR_NO_MEMORY;
+    const char *arguments[] = {JAVA(programs),
+                               "kafka.tools.StorageTool",
+                               "format",
+                               "--config",
+                               SERVER_FILES_PROPERTIES,
+                               "--cluster-id",
+                               (const char *)id.data,
+                               "--release-version",
+                               METADATA_VERSION,
+                               voters ? "--initial-controllers" : "--no-initial-controllers",
+                               voters,
+                               NULL};
+    int status = os_command_run(arguments, FORMAT_TIMEOUT_MS, &output);
+    if (status < 0)
+        diag_set(diag, "cannot run %s: %s", programs->java, err_text(err_from_errno(-status)));
+    else if (status > 0)
+        diag_set(diag, "formatting %s/" SERVER_FILES_METADATA " failed with status %d: %.*s", dir,
+                 status, (int)output.iov_len, (const char *)output.iov_base);
+    return status == 0 ? ERR_OK : ERR_IO;
+}
+
+/* A voter that has run must never start again with an empty log and its old directory id. */
+static int founders_remove(struct os *os, const char *dir)
+{
+    char path[PATH_SIZE];
+    int error = data_dir_sync(os, dir);
+    error = error < 0 ? error : os->ops->unlink(os, path_of(dir, SERVER_FILES_FOUNDERS, path));
+    return error < 0 && error != -ENOENT ? error : data_dir_sync(os, dir);
+}
+
+void server_controller_run(const struct conf_source *source, const char *data_dir,
+                           struct diag *diag)
+{
+    struct os *os = os_posix();
+    struct server_controller_programs programs;
+    char dir[PATH_SIZE], path[PATH_SIZE];
+    struct os_stat found;
+    if (server_controller_find(source, &programs, diag) != ERR_OK)
+        return;
+    path_of(data_dir, SERVER_FILES_CONTROLLER, dir);
+    os_command_await(path_of(dir, SERVER_FILES_PROPERTIES, path));
+    int error = os_command_enter(dir, SERVER_FILES_LOCK);
+    if (!error &&
+        os->ops->stat(os, path_of(dir, SERVER_FILES_FORMATTED, path), &found) == -ENOENT) {
+        struct arena arena;
+        arena_init(&arena, 0);
+        diag_set(diag, "%s", err_text(ERR_NO_MEMORY));
+        enum err err = format(source, &programs, dir, &arena, diag);
+        arena_deinit(&arena);
+        if (err)
+            return;
+    }
+    const char *arguments[] = {JAVA(&programs), "kafka.Kafka", SERVER_FILES_PROPERTIES, NULL};
+    error = error ? error : founders_remove(os, dir);
+    error = error ? error : os_command_exec(arguments);
+    diag_set(diag, "cannot start the controller in %s: %s", dir, err_text(err_from_errno(-error)));
+}

@@ -1,0 +1,244 @@
+// Reads and atomically replaces cluster.setup and the files of the controller's directory.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/setup/files.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+
+#include "lib/base/data_format.h"
+#include "lib/conf/conf_file.h"
+#include "lib/os/entry.h"
+#include "server/setup/properties.h"
+#include "store/data_dir.h"
+#include "store/write_all.h"
+
+#define PATH_SIZE        (PATH_MAX + 128) /* the data directory and a name in it */
+#define IN_CONTROLLER(x) SERVER_FILES_CONTROLLER "/" x
+#define VOTE_FILE        IN_CONTROLLER(SERVER_FILES_METADATA "/__cluster_metadata-0/quorum-state")
+
+static const char *path_of(const struct server_files *files, const char *name, char out[PATH_SIZE])
+{
+    (void)snprintf(out, PATH_SIZE, "%s/%s", files->data_dir, name);
+    return out;
+}
+
+static bool exists(const struct server_files *files, const char *name)
+{
+    char path[PATH_SIZE];
+    struct os_stat found;
+    return files->os->ops->stat(files->os, path_of(files, name, path), &found) != -ENOENT;
+}
+
+/* Syncs the directory of a file that has changed, unless the change has failed with `error`. */
+static enum err change_finish(const struct server_files *files, const char *name, int error,
+                              struct diag *diag)
+{
+    char path[PATH_SIZE];
+    *strrchr(path_of(files, name, path), '/') = 0;
+    error = error < 0 ? error : data_dir_sync(files->os, path);
+    if (error >= 0)
+        return ERR_OK;
+    diag_set(diag, "cannot write %s/%s: %s", files->data_dir, name,
+             err_text(err_from_errno(-error)));
+    return err_from_errno(-error);
+}
+
+static enum err file_remove(const struct server_files *files, const char *name, struct diag *diag)
+{
+    char path[PATH_SIZE];
+    int error = files->os->ops->unlink(files->os, path_of(files, name, path));
+    return error == -ENOENT ? ERR_OK : change_finish(files, name, error, diag);
+}
+
+static int file_write(struct os *os, const char *path, const struct text *text)
+{
+    struct iovec part = {text->data, text->size};
+    int fd = os->ops->open(os, path, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
+    if (fd < 0)
+        return fd;
+    enum err err = write_all(os, fd, &part, 1, 0);
+    int error = err == ERR_DISK_FULL ? -ENOSPC : err ? -EIO : os->ops->fsync(os, fd);
+    (void)os->ops->close(os, fd);
+    return error;
+}
+
+/* Replaces a file with the text, and erases the text, which may be secret. */
+static enum err file_replace(const struct server_files *files, const char *name, struct text *text,
+                             struct diag *diag)
+{
+    char path[PATH_SIZE], fresh[PATH_SIZE + sizeof(".new")];
+    (void)snprintf(fresh, sizeof(fresh), "%s.new", path_of(files, name, path));
+    int error = text->failed ? -ENOMEM : file_write(files->os, fresh, text);
+    error = error < 0 ? error : files->os->ops->rename(files->os, fresh, path);
+    if (text->data)
+        explicit_bzero(text->data, text->size);
+    text_deinit(text);
+    text_init(text);
+    return change_finish(files, name, error, diag);
+}
+
+static enum err directory_make(const struct server_files *files, struct diag *diag)
+{
+    char path[PATH_SIZE];
+    int error = files->os->ops->mkdir(files->os, path_of(files, SERVER_FILES_CONTROLLER, path));
+    return change_finish(files, SERVER_FILES_CONTROLLER,
+                         error < 0 ? error : os_entry_make_private(path), diag);
+}
+
+enum err server_files_store(const struct server_files *files, const struct server_node *node,
+                            struct diag *diag)
+{
+    struct text text;
+    text_init(&text);
+    server_node_print(node, NULL, 0, &text);
+    text_add_text(&text, "\n");
+    return file_replace(files, SERVER_FILES_NODE, &text, diag);
+}
+
+enum err server_files_confirm(const struct server_files *files, const struct server_node *node,
+                              struct diag *diag)
+{
+    const struct cluster_voter *own = server_node_voter(node->id, node->voters, node->voter_count);
+    struct text text;
+    if (!own || !uuid_equal(&own->directory, &node->directory))
+        return file_remove(files, IN_CONTROLLER(SERVER_FILES_FOUNDERS), diag);
+    enum err err = directory_make(files, diag);
+    if (err)
+        return err;
+    text_init(&text);
+    server_properties_founders(node, &text);
+    return file_replace(files, IN_CONTROLLER(SERVER_FILES_FOUNDERS), &text, diag);
+}
+
+/* Converts the certificates for the controller. Without `writes`, this only checks them. */
+static enum err stores_write(const struct server_files *files, bool writes, struct diag *diag)
+{
+    const struct server_tls *tls = files->settings->cluster.controller_tls;
+    struct text keys, trusted;
+    text_init(&keys);
+    text_init(&trusted);
+    enum err err = server_tls_export(tls, files->os, &keys, &trusted, diag);
+    if (!err && writes)
+        err = file_replace(files, IN_CONTROLLER(SERVER_PROPERTIES_KEYS), &keys, diag);
+    if (!err && writes && (trusted.size > 0 || trusted.failed))
+        err = file_replace(files, IN_CONTROLLER(SERVER_PROPERTIES_TRUSTED), &trusted, diag);
+    if (keys.data)
+        explicit_bzero(keys.data, keys.size);
+    text_deinit(&keys);
+    text_deinit(&trusted);
+    return err;
+}
+
+enum err server_files_configure(const struct server_files *files, const struct server_node *node,
+                                bool is_voter, struct diag *diag)
+{
+    const struct server_tls *tls = files->settings->cluster.controller_tls;
+    struct text text;
+    if (!is_voter)
+        return file_remove(files, IN_CONTROLLER(SERVER_FILES_PROPERTIES), diag);
+    enum err err = directory_make(files, diag);
+    if (!err && tls)
+        err = stores_write(files, true, diag);
+    if (err)
+        return err;
+    text_init(&text);
+    server_properties_logging(&text);
+    err = file_replace(files, IN_CONTROLLER(SERVER_FILES_LOGGING), &text, diag);
+    if (err)
+        return err;
+    server_properties_controller(files->settings, node, &text);
+    return file_replace(files, IN_CONTROLLER(SERVER_FILES_PROPERTIES), &text, diag);
+}
+
+static enum err node_read(const struct server_files *files, struct server_node *out,
+                          struct diag *diag)
+{
+    char path[PATH_SIZE];
+    struct conf_file file = {.os = files->os};
+    struct conf_source source = conf_file_source(&file);
+    struct arena arena;
+    struct slice json;
+    arena_init(&arena, 0);
+    enum err err =
+        source.read(source.arg, path_of(files, SERVER_FILES_NODE, path), &arena, &json, diag);
+    if (!err && (err = server_node_parse(json, 0, out)) == ERR_INVALID)
+        diag_set(diag,
+                 "%s is damaged, or a later version wrote it: remove it, and the node asks its "
+                 "peers for the cluster",
+                 path);
+    arena_deinit(&arena);
+    return err;
+}
+
+/* Turns a copy of any voter's files into this node's. A copied vote would be that of the other. */
+static enum err recover(const struct server_files *files, struct server_node *node,
+                        struct diag *diag)
+{
+    int32_t id = files->settings->broker.node_id;
+    const struct cluster_voter *own = server_node_voter(id, node->voters, node->voter_count);
+    struct text text;
+    if (!own || !exists(files, IN_CONTROLLER(SERVER_FILES_FORMATTED))) {
+        diag_set(diag,
+                 "--recover controller needs a copy of " SERVER_FILES_NODE
+                 " and " IN_CONTROLLER(SERVER_FILES_METADATA) " in %s, from a cluster in which "
+                                                              "node %d is a voter",
+                 files->data_dir, id);
+        return ERR_INVALID;
+    }
+    node->id = id;
+    node->address = own->address;
+    enum err err = file_remove(files, VOTE_FILE, diag);
+    if (err)
+        return err;
+    text_init(&text);
+    server_properties_identity(node, own, &text);
+    return file_replace(files, IN_CONTROLLER(SERVER_FILES_FORMATTED), &text, diag);
+}
+
+static enum err owner_check(const struct server_files *files, const struct server_node *node,
+                            const char *required, struct diag *diag)
+{
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(&node->cluster, id);
+    if (required && strcmp(required, id) != 0)
+        diag_set(diag, "%s/" SERVER_FILES_NODE " names the cluster %s, but this node belongs to %s",
+                 files->data_dir, id, required);
+    else if (node->id != files->settings->broker.node_id)
+        diag_set(diag,
+                 "%s/" SERVER_FILES_NODE " belongs to node %d, but this is node %d: if it is a "
+                 "copy from which you restore the controller, start once with --recover controller",
+                 files->data_dir, node->id, files->settings->broker.node_id);
+    else
+        return ERR_OK;
+    return ERR_INVALID;
+}
+
+enum err server_files_open(const struct server_files *files, const char *required,
+                           struct server_node *out, struct diag *diag)
+{
+    const struct server_settings *settings = files->settings;
+    struct server_node node = {0};
+    uint8_t random[sizeof(node.directory.bytes)];
+    bool is_new = !exists(files, SERVER_FILES_NODE);
+    enum err err = settings->cluster.controller_tls ? stores_write(files, false, diag) : ERR_OK;
+    if (!err && !is_new)
+        err = node_read(files, &node, diag);
+    if (is_new) {
+        files->os->ops->random(files->os, random, sizeof(random));
+        node.directory = uuid_from_random(random);
+        node.was_member =
+            exists(files, DATA_MEMBER_FILE) || exists(files, IN_CONTROLLER(SERVER_FILES_METADATA));
+    }
+    if (!err && settings->cluster.own.recovers)
+        err = recover(files, &node, diag);
+    if (!err && server_node_has_cluster(&node))
+        err = owner_check(files, &node, required, diag);
+    node.id = settings->broker.node_id;
+    node.address.port = settings->cluster.own.advertised_port;
+    if (!err && (is_new || settings->cluster.own.recovers))
+        err = server_files_store(files, &node, diag);
+    if (!err)
+        *out = node;
+    return err;
+}

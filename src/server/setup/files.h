@@ -1,0 +1,40 @@
+// The files in which a node keeps its cluster and its controller's configuration.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "server/settings/settings.h"
+#include "server/setup/node.h"
+
+#define SERVER_FILES_NODE       "cluster.setup"     /* see node.h */
+#define SERVER_FILES_CONTROLLER "controller"        /* a private directory with the following */
+#define SERVER_FILES_PROPERTIES "server.properties" /* exists only if the controller should run */
+#define SERVER_FILES_LOGGING    "log4j2.properties"
+#define SERVER_FILES_FOUNDERS   "founders" /* the first voters; removed before the first start */
+#define SERVER_FILES_METADATA   "metadata" /* Kafka's log directory */
+#define SERVER_FILES_LOCK       "lock"
+#define SERVER_FILES_FORMATTED  SERVER_FILES_METADATA "/meta.properties"
+#define SERVER_FILES_CLUSTER_ID "leat.cluster.id" /* a key in the properties, for formatting */
+
+struct server_files {
+    struct os *os;
+    const char *data_dir;
+    const struct server_settings *settings;
+};
+
+/* All functions block, may run on any thread, and describe a failure in diag. Their writes are
+ * durable when they return. */
+
+/* Reads the node, or creates it. `required` is the cluster id that the data directory or the
+ * settings demand, or NULL. With --recover controller, it takes over the files of another node. */
+NODISCARD enum err server_files_open(const struct server_files *files, const char *required,
+                                     struct server_node *out, struct diag *diag);
+NODISCARD enum err server_files_store(const struct server_files *files,
+                                      const struct server_node *node, struct diag *diag);
+/* Call before a confirmation is stored, with the node as it was before. Allows the controller to be
+ * formatted as one of the first voters, if it is one. */
+NODISCARD enum err server_files_confirm(const struct server_files *files,
+                                        const struct server_node *node, struct diag *diag);
+/* Writes the configuration of the node's controller, or removes it if !is_voter. */
+NODISCARD enum err server_files_configure(const struct server_files *files,
+                                          const struct server_node *node, bool is_voter,
+                                          struct diag *diag);

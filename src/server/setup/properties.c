@@ -1,0 +1,159 @@
+// Writes the settings of Kafka's controller in Java's Properties syntax.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/setup/properties.h"
+
+#include "server/settings/settings_setup.h"
+#include "server/setup/files.h"
+
+static void add_address(struct text *out, const char *host, uint16_t port)
+{
+    text_add_format(out, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+}
+
+static void add_uuid(struct text *out, const char *before, const struct uuid *uuid)
+{
+    char text[UUID_TEXT_SIZE + 1];
+    uuid_to_text(uuid, text);
+    text_add_format(out, "%s%s", before, text);
+}
+
+/* Java reads the file as ISO 8859-1, and expects other characters as escaped UTF-16. */
+static void add_escaped(struct text *out, struct slice value)
+{
+    for (size_t at = 0; at < value.size;) {
+        int32_t point = text_utf8_next(value, &at);
+        if (point > 0xffff)
+            text_add_format(out, "\\u%04x\\u%04x", 0xd7c0 + (point >> 10),
+                            0xdc00 + (point & 0x3ff));
+        else if (point < ' ' || point > '~' || point == '\\')
+            text_add_format(out, "\\u%04x", point < 0 ? 0xfffd : point);
+        else
+            text_add_format(out, "%c", point);
+    }
+}
+
+static void add_listeners(const struct server_settings_cluster *cluster,
+                          const struct server_node *node, struct text *out)
+{
+    static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
+    text_add_text(out, "controller.listener.names=CONTROLLER\nlisteners=CONTROLLER://");
+    add_address(out, cluster->own.listen_host ? cluster->own.listen_host : "", cluster->own.port);
+    text_add_text(out, "\nadvertised.listeners=CONTROLLER://");
+    add_address(out, node->address.host, node->address.port);
+    text_add_format(out, "\nlistener.security.protocol.map=CONTROLLER:%s\n",
+                    protocols[!!cluster->controller_tls + 2 * !!cluster->controller_login]);
+    text_add_text(out, "controller.quorum.bootstrap.servers=");
+    for (size_t i = 0; i < node->voter_count; i++) {
+        text_add_text(out, i > 0 ? "," : "");
+        add_address(out, node->voters[i].address.host, node->voters[i].address.port);
+    }
+    text_add_text(out, "\n");
+}
+
+static void add_tls(const struct server_tls *tls, struct text *out)
+{
+    text_add_text(out, "ssl.keystore.type=PEM\nssl.keystore.location=" SERVER_PROPERTIES_KEYS
+                       "\nlistener.name.controller.ssl.client.auth=required\n"
+                       "ssl.principal.mapping.rules=" SERVER_SETTINGS_SETUP_RULE "\n");
+    if (tls->trusted.certificates_file || tls->trusted.certificates)
+        text_add_text(out, "ssl.truststore.type=PEM\n"
+                           "ssl.truststore.location=" SERVER_PROPERTIES_TRUSTED "\n");
+    if (tls->version_min == SECURITY_TLS_1_3)
+        text_add_text(out, "ssl.enabled.protocols=TLSv1.3\n");
+}
+
+static void add_login(const struct cluster_login *login, struct text *out)
+{
+    const char *password = (const char *)login->password.data;
+    text_add_format(out,
+                    "sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.controller.protocol=PLAIN\n"
+                    "listener.name.controller.plain.sasl.jaas.config="
+                    "org.apache.kafka.common.security.plain.PlainLoginModule required "
+                    "username=\"" SERVER_SETTINGS_SETUP_USER "\" password=\"%s\" "
+                    "user_" SERVER_SETTINGS_SETUP_USER "=\"%s\";\n",
+                    password, password);
+}
+
+/* The controller authorizes the requests that brokers forward for their clients. */
+static void add_authorizer(const struct broker_authorizer_options *authorizer, struct text *out)
+{
+    text_add_format(out,
+                    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+                    "\nallow.everyone.if.no.acl.found=%s\nsuper.users=",
+                    authorizer->allows_without ? "true" : "false");
+    for (size_t i = 0; i < authorizer->super_user_count; i++) {
+        text_add_text(out, i > 0 ? ";" : "");
+        add_escaped(out, authorizer->super_users[i]);
+    }
+    text_add_text(out, "\n");
+}
+
+void server_properties_controller(const struct server_settings *settings,
+                                  const struct server_node *node, struct text *out)
+{
+    const struct server_settings_cluster *cluster = &settings->cluster;
+    const struct {
+        const char *name;
+        int value;
+    } numbers[] = {
+        {"node.id", node->id + CLUSTER_VOTERS_ID_BASE},
+        {"broker.session.timeout.ms", cluster->session_ms},
+        {"broker.heartbeat.interval.ms", cluster->heartbeat_ms},
+        {"controller.quorum.fetch.timeout.ms", MAX(cluster->session_ms / 2, 1000)},
+        {"controller.quorum.election.timeout.ms", MAX(cluster->session_ms / 4, 500)},
+        {"controller.quorum.election.backoff.max.ms", MAX(cluster->session_ms / 4, 500)},
+        {"default.replication.factor", cluster->own.replicas},
+        {"min.insync.replicas", cluster->in_sync_min},
+        {"num.partitions", settings->broker.num_partitions},
+    };
+    add_uuid(out, "# leatd replaces this file at each start.\n" SERVER_FILES_CLUSTER_ID "=",
+             &node->cluster);
+    text_add_format(out,
+                    "\nprocess.roles=controller\nlog.dirs=" SERVER_FILES_METADATA "\n"
+                    "controller.quorum.auto.join.enable=true\nauto.leader.rebalance.enable=false\n"
+                    "delete.topic.enable=%s\n",
+                    settings->broker.delete_topic_enable ? "true" : "false");
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        text_add_format(out, "%s=%d\n", numbers[i].name, numbers[i].value);
+    add_listeners(cluster, node, out);
+    if (cluster->controller_tls)
+        add_tls(cluster->controller_tls, out);
+    if (cluster->controller_login)
+        add_login(cluster->controller_login, out);
+    if (settings->authorizer)
+        add_authorizer(settings->authorizer, out);
+}
+
+void server_properties_logging(struct text *out)
+{
+    text_add_text(out, "appender.file.type=RollingFile\n"
+                       "appender.file.name=file\n"
+                       "appender.file.fileName=controller.log\n"
+                       "appender.file.filePattern=controller.log.%i\n"
+                       "appender.file.layout.type=PatternLayout\n"
+                       "appender.file.layout.pattern=%d{ISO8601} %p %c{1}: %m%n\n"
+                       "appender.file.policy.type=SizeBasedTriggeringPolicy\n"
+                       "appender.file.policy.size=10MB\n"
+                       "appender.file.strategy.type=DefaultRolloverStrategy\n"
+                       "appender.file.strategy.max=3\n"
+                       "rootLogger.level=INFO\n"
+                       "rootLogger.appenderRef.file.ref=file\n");
+}
+
+void server_properties_founders(const struct server_node *node, struct text *out)
+{
+    for (size_t i = 0; i < node->voter_count; i++) {
+        const struct cluster_voter *voter = &node->voters[i];
+        text_add_format(out, "%s%d@", i > 0 ? "," : "", voter->id);
+        add_address(out, voter->address.host, voter->address.port);
+        add_uuid(out, ":", &voter->directory);
+    }
+}
+
+void server_properties_identity(const struct server_node *node, const struct cluster_voter *voter,
+                                struct text *out)
+{
+    add_uuid(out, "version=1\ncluster.id=", &node->cluster);
+    add_uuid(out, "\ndirectory.id=", &voter->directory);
+    text_add_format(out, "\nnode.id=%d\n", voter->id);
+}

@@ -1,0 +1,439 @@
+// Applies the founding rules to the peers, stores each step, and follows the voters afterwards.
+// SPDX-License-Identifier: Apache-2.0
+#include "server/setup/setup.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+
+#include "cluster/control/identity.h"
+#include "server/setup/child.h"
+#include "server/setup/files.h"
+#include "server/setup/founding.h"
+
+#define NS_PER_MS     UINT64_C(1000000)
+#define TICK_MAX_MS   1000
+#define SETTLE_TICKS  2 /* for nodes that are not in the routes to connect */
+#define WARN_TICKS    5
+#define VACANCY_TICKS 10 /* longer than a controller takes to replace its own entry */
+
+/* A new state on its way to the disk. */
+struct change {
+    struct core_work work;
+    enum server_founding_step step; /* SERVER_FOUNDING_WAIT for a confirmed node */
+    struct server_node before;
+    struct server_node after;
+    bool is_voter;
+    enum err err;
+    struct diag diag;
+};
+
+struct server_setup {
+    struct server_setup_options options;
+    struct server_files files;
+    struct cluster *cluster;
+    struct bus_peers *peers; /* NULL before the start and after the stop */
+    struct bus_peer_listener listener;
+    struct core_timer timer;
+    struct core_task task;
+    struct server_node node; /* as stored, except for the host of a node that is not running */
+    struct cluster_identity identity;
+    const char *required; /* as in struct server_founding_view */
+    struct cluster_endpoint endpoints[SERVER_SETTINGS_LISTENERS_MAX + 1];
+    char host[SERVER_NODE_HOST_SIZE]; /* of the endpoints that have none in the settings */
+    char cluster_id[UUID_TEXT_SIZE + 1];
+    struct cluster_address controllers[CLUSTER_VOTERS_MAX];
+    struct cluster_voters voters;
+    struct server_child child;
+    struct change change;
+    struct diag why;        /* the last reason to wait */
+    unsigned waiting_ticks; /* for that reason */
+    unsigned calm_ticks;    /* since a peer came or went */
+    unsigned vacant_ticks;  /* reports in a row with too few voters */
+    unsigned orphan_ticks;  /* reports in a row with a voter whose node has left */
+    bool is_changing;
+    bool has_failed; /* the last change did, and is repeated after a tick */
+    bool is_running; /* the cluster knows its controllers */
+    bool is_voter;   /* this node's controller is configured */
+};
+
+static struct logger *logger_of(const struct server_setup *setup)
+{
+    return core_logger(setup->options.core);
+}
+
+static bool is_listed(const struct server_node *node)
+{
+    return server_node_voter(node->id, node->voters, node->voter_count) != NULL;
+}
+
+/* --- the view --------------------------------------------------------------------------------- */
+
+/* An announcement that this version cannot read prevents a founding. */
+static void peer_read(const struct server_setup *setup, const struct bus_peer *peer,
+                      struct server_node *out)
+{
+    if (server_node_parse(peer->info, setup->node.id, out) != ERR_OK)
+        *out = (struct server_node){.id = peer->node_id, .was_member = true};
+    out->name = peer->name;
+    out->route_host = peer->route_host;
+}
+
+/* Returns false if out of memory. The caller frees out->peers. */
+static bool view_take(struct server_setup *setup, struct server_founding_view *out)
+{
+    struct bus_peers *bus = setup->peers;
+    struct os *os = setup->files.os;
+    uint8_t random[sizeof(out->fresh.bytes)];
+    size_t count = 0, position = 0;
+    while (bus->ops->next(bus, &position))
+        count++;
+    struct server_node *peers = calloc(count + 1, sizeof(*peers));
+    if (!peers)
+        return false;
+    count = position = 0;
+    for (const struct bus_peer *peer; (peer = bus->ops->next(bus, &position));)
+        if (peer->info.size > 0)
+            peer_read(setup, peer, &peers[count++]);
+    os->ops->random(os, random, sizeof(random));
+    *out = (struct server_founding_view){.self = &setup->node,
+                                         .peers = peers,
+                                         .peer_count = count,
+                                         .missing_count = bus->ops->missing_count(bus),
+                                         .is_settled = setup->calm_ticks >= SETTLE_TICKS,
+                                         .required = setup->required,
+                                         .fresh = uuid_from_random(random)};
+    return true;
+}
+
+static void announce(struct server_setup *setup, const struct server_founding_view *view)
+{
+    struct bus_peers *bus = setup->peers;
+    struct text text;
+    text_init(&text);
+    server_node_print(&setup->node, view->peers, view->peer_count, &text);
+    if (!text.failed && !slice_equal(text_slice(&text), bus->ops->self(bus)->info))
+        (void)bus->ops->set_info(bus, text_slice(&text)); /* the next tick tries again */
+    text_deinit(&text);
+}
+
+static bool is_name(const char *host)
+{
+    struct in_addr address;
+    return host[0] && !strchr(host, ':') && inet_pton(AF_INET, host, &address) != 1;
+}
+
+/* Finds the host at which other nodes reach this one. A name survives a change of address and
+ * matches a certificate, so it is preferred and kept. Returns false if the host is not known. */
+static bool host_update(struct server_setup *setup, const struct server_founding_view *view)
+{
+    struct bus_peers *bus = setup->peers;
+    char *host = setup->node.address.host;
+    if (server_node_host_set(host, slice_text(setup->options.settings->cluster.own.host)) ||
+        server_node_host_set(host, bus->ops->self(bus)->route_host) || is_name(host))
+        return true;
+    for (size_t i = 0; i < view->peer_count; i++)
+        if (server_node_host_set(host, slice_text(view->peers[i].lists_us)))
+            return true;
+    size_t position = 0;
+    for (const struct bus_peer *peer; (peer = bus->ops->next(bus, &position));)
+        if (server_node_host_set(host, peer->local_host))
+            return true;
+    return false;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+static enum err change_write(const struct server_files *files, struct change *change)
+{
+    enum err err = ERR_OK;
+    if (change->step == SERVER_FOUNDING_CONFIRM)
+        err = server_files_confirm(files, &change->before, &change->diag);
+    err = err ? err : server_files_store(files, &change->after, &change->diag);
+    if (!err && change->step == SERVER_FOUNDING_WAIT)
+        err = server_files_configure(files, &change->after, change->is_voter, &change->diag);
+    return err;
+}
+
+static void change_run(struct core_work *work)
+{
+    struct server_setup *setup = CONTAINER_OF(work, struct server_setup, change.work);
+    setup->change.err = change_write(&setup->files, &setup->change);
+}
+
+/* Gives the cluster its controllers, which starts it the first time. */
+static void run(struct server_setup *setup)
+{
+    const struct server_node *node = &setup->node;
+    memcpy(setup->host, node->address.host, sizeof(setup->host));
+    uuid_to_text(&node->cluster, setup->cluster_id);
+    for (size_t i = 0; i < node->voter_count; i++)
+        setup->controllers[i] = node->voters[i].address;
+    if (!setup->is_running)
+        log_info(logger_of(setup), "setup", "node %d at %s belongs to the cluster %s, as a %s",
+                 node->id, setup->host, setup->cluster_id,
+                 setup->is_voter ? "broker and voter" : "broker only");
+    setup->is_running = true;
+    cluster_set_controllers(setup->cluster, setup->cluster_id, setup->controllers,
+                            node->voter_count);
+}
+
+static void wait_for(struct server_setup *setup, const struct diag *why)
+{
+    if (strcmp(why->text, setup->why.text) != 0)
+        setup->waiting_ticks = 0;
+    setup->why = *why;
+    if (!setup->is_running)
+        cluster_set_why(setup->cluster, why);
+}
+
+static void change_done(struct core *core, struct core_work *work)
+{
+    struct server_setup *setup = CONTAINER_OF(work, struct server_setup, change.work);
+    const struct change *change = &setup->change;
+    setup->is_changing = false;
+    setup->has_failed = change->err != ERR_OK;
+    if (!setup->peers)
+        return;
+    wait_for(setup, &change->diag);
+    /* A confirmed node continues with its old files, so that a full disk does not stop it. */
+    if (change->err && change->step != SERVER_FOUNDING_WAIT)
+        return;
+    setup->node = change->after;
+    if (change->step == SERVER_FOUNDING_PROPOSE)
+        log_info(logger_of(setup), "setup", "proposed a new cluster to the other nodes");
+    if (change->step == SERVER_FOUNDING_WAIT) {
+        setup->is_voter = change->is_voter;
+        run(setup);
+    }
+    core_task_post(core, &setup->task);
+}
+
+static void change_start(struct server_setup *setup, enum server_founding_step step,
+                         const struct server_node *after, bool is_voter)
+{
+    setup->change = (struct change){.work = {.run = change_run, .done = change_done},
+                                    .step = step,
+                                    .before = setup->node,
+                                    .after = *after,
+                                    .is_voter = is_voter};
+    setup->is_changing = true;
+    core_work_submit(setup->options.core, CORE_LANE_BULK, &setup->change.work);
+}
+
+/* --- founding and joining --------------------------------------------------------------------- */
+
+static void advance(struct server_setup *setup, const struct server_founding_view *view)
+{
+    struct server_node *node = &setup->node, next;
+    struct diag why = {"waiting for a route to another node"};
+    bool has_host = host_update(setup, view);
+    if (server_node_is_confirmed(node)) {
+        if (has_host)
+            change_start(setup, SERVER_FOUNDING_WAIT, node, is_listed(node));
+        else
+            wait_for(setup, &why);
+        return;
+    }
+    node->choice = server_founding_choice(view, &why);
+    enum server_founding_step step = server_founding_next(view, &next, &why);
+    if (step == SERVER_FOUNDING_WAIT)
+        wait_for(setup, &why);
+    else
+        change_start(setup, step, &next, false);
+}
+
+static void task_run(struct core *core, struct core_task *task)
+{
+    struct server_setup *setup = CONTAINER_OF(task, struct server_setup, task);
+    struct server_founding_view view;
+    if (setup->is_voter && setup->options.runs_controller)
+        server_child_keep(&setup->child);
+    if (!view_take(setup, &view))
+        return;
+    if (!setup->is_running && !setup->is_changing && !setup->has_failed)
+        advance(setup, &view);
+    announce(setup, &view);
+    free((void *)view.peers);
+}
+
+static void stranger_check(const struct server_setup *setup, const struct bus_peer *peer)
+{
+    struct server_node other;
+    peer_read(setup, peer, &other);
+    if (server_node_is_confirmed(&setup->node) && server_node_is_confirmed(&other) &&
+        !uuid_equal(&other.cluster, &setup->node.cluster))
+        log_error(logger_of(setup), "setup",
+                  "the server %.*s belongs to another cluster: correct the routes, or empty the "
+                  "data directory of the node that should join",
+                  (int)peer->name.size, (const char *)peer->name.data);
+}
+
+static void peer_changed(struct bus_peer_listener *listener, const struct bus_peer *peer,
+                         enum bus_peer_event event)
+{
+    struct server_setup *setup = CONTAINER_OF(listener, struct server_setup, listener);
+    if (event != BUS_PEER_CHANGED)
+        setup->calm_ticks = 0;
+    if (event != BUS_PEER_DOWN && peer->info.size > 0)
+        stranger_check(setup, peer);
+    core_task_post(setup->options.core, &setup->task);
+}
+
+/* --- the voters ------------------------------------------------------------------------------- */
+
+static bool is_same_voter(const struct cluster_voter *a, const struct cluster_voter *b)
+{
+    return a->id == b->id && uuid_equal(&a->directory, &b->directory) &&
+           a->address.port == b->address.port && strcmp(a->address.host, b->address.host) == 0;
+}
+
+/* A voter is removed when its broker has been unregistered and its server is gone. */
+static void orphan_remove(struct server_setup *setup)
+{
+    struct cluster_voters *voters = &setup->voters;
+    for (size_t i = 0; i < voters->count; i++) {
+        const struct cluster_voter *voter = &voters->list[i];
+        if (!cluster_voters_is_unregistered(voters, voter) ||
+            setup->peers->ops->find(setup->peers, voter->id - CLUSTER_VOTERS_ID_BASE))
+            continue;
+        if (++setup->orphan_ticks >= VACANCY_TICKS)
+            cluster_voters_remove(voters, voter);
+        return;
+    }
+    setup->orphan_ticks = 0;
+}
+
+static bool fills_vacancy(struct server_setup *setup)
+{
+    struct server_founding_view view;
+    setup->vacant_ticks = setup->voters.count < CLUSTER_VOTERS_WANTED ? setup->vacant_ticks + 1 : 0;
+    if (setup->is_voter || setup->vacant_ticks < VACANCY_TICKS || !view_take(setup, &view))
+        return false;
+    bool is_successor = server_founding_is_successor(&view);
+    free((void *)view.peers);
+    if (is_successor)
+        log_info(logger_of(setup), "setup", "a voter is missing, so this node runs a controller");
+    return is_successor;
+}
+
+static void voters_described(struct cluster_voters *voters)
+{
+    struct server_setup *setup = CONTAINER_OF(voters, struct server_setup, voters);
+    struct server_node next = setup->node;
+    if (!setup->peers || setup->is_changing)
+        return;
+    orphan_remove(setup);
+    bool is_same = next.voter_count == voters->count;
+    for (size_t i = 0; i < voters->count; i++) {
+        is_same &= is_same_voter(&next.voters[i], &voters->list[i]);
+        next.voters[i] = voters->list[i];
+    }
+    next.voter_count = voters->count;
+    bool is_voter = fills_vacancy(setup) || setup->is_voter || is_listed(&next);
+    if (!is_same || is_voter != setup->is_voter || setup->has_failed)
+        change_start(setup, SERVER_FOUNDING_WAIT, &next, is_voter);
+}
+
+/* --- the lifecycle ---------------------------------------------------------------------------- */
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct server_setup *setup = CONTAINER_OF(timer, struct server_setup, timer);
+    int tick_ms = MIN(setup->options.settings->cluster.session_ms / 2 + 1, TICK_MAX_MS);
+    core_timer_set(core, timer, core_now_ns(core) + (uint64_t)tick_ms * NS_PER_MS);
+    setup->calm_ticks = MIN(setup->calm_ticks + 1, (unsigned)SETTLE_TICKS);
+    setup->has_failed &= setup->is_running;
+    if (setup->why.text[0] && ++setup->waiting_ticks == WARN_TICKS)
+        log_warn(logger_of(setup), "setup", "%s%s",
+                 setup->is_running ? "" : "the cluster is not ready: ", setup->why.text);
+    if (setup->is_running)
+        cluster_voters_describe(&setup->voters);
+    core_task_post(core, &setup->task);
+}
+
+enum err server_setup_open(const struct server_setup_options *options, struct server_setup **out,
+                           struct diag *diag)
+{
+    const struct server_settings_cluster *wanted = &options->settings->cluster;
+    struct server_setup *setup = calloc(1, sizeof(*setup));
+    if (!setup) {
+        diag_set(diag, "%s", err_text(ERR_NO_MEMORY));
+        return ERR_NO_MEMORY;
+    }
+    setup->options = *options;
+    setup->files =
+        (struct server_files){core_os(options->core), options->data_dir, options->settings};
+    enum err err =
+        cluster_identity_read(setup->files.os, options->data_dir, &setup->identity, diag);
+    setup->required = err ? wanted->id : setup->identity.cluster_id;
+    if (!err || err == ERR_NOT_FOUND)
+        err = server_files_open(&setup->files, setup->required, &setup->node, diag);
+    if (err) {
+        free(setup);
+        return err;
+    }
+    setup->node.was_member |= setup->required != NULL;
+    setup->node.name = options->settings->nats->server_name;
+    for (size_t i = 0; i < wanted->endpoint_count; i++) {
+        setup->endpoints[i] = wanted->endpoints[i];
+        if (!setup->endpoints[i].host)
+            setup->endpoints[i].host = setup->host;
+    }
+    setup->child = (struct server_child){
+        .core = options->core, .data_dir = options->data_dir, .parent = options->pid};
+    setup->voters.described = voters_described;
+    setup->listener.changed = peer_changed;
+    core_timer_init(&setup->timer, timer_run);
+    core_task_init(&setup->task, task_run);
+    *out = setup;
+    return ERR_OK;
+}
+
+const struct cluster_endpoint *server_setup_endpoints(const struct server_setup *setup)
+{
+    return setup->endpoints;
+}
+
+enum err server_setup_start(struct server_setup *setup, struct cluster *cluster,
+                            struct bus_peers *peers, struct diag *diag)
+{
+    struct server_founding_view view;
+    setup->cluster = cluster;
+    setup->peers = peers;
+    cluster_voters_attach(&setup->voters, cluster);
+    peers->ops->listen(peers, &setup->listener);
+    core_timer_set(setup->options.core, &setup->timer, 0);
+    if (view_take(setup, &view)) {
+        announce(setup, &view);
+        free((void *)view.peers);
+    }
+    /* Peers would take a node without an announcement for one that has no part in the cluster. */
+    if (peers->ops->self(peers)->info.size == 0) {
+        diag_set(diag, "cannot start: %s", err_text(ERR_NO_MEMORY));
+        return ERR_NO_MEMORY;
+    }
+    /* A controller's service may start as soon as the server is ready, and needs today's files. */
+    if (!server_node_is_confirmed(&setup->node))
+        return ERR_OK;
+    (void)server_node_host_set(setup->node.address.host,
+                               slice_text(setup->options.settings->cluster.own.host));
+    enum err err =
+        server_files_configure(&setup->files, &setup->node, is_listed(&setup->node), diag);
+    return err == ERR_DISK_FULL ? ERR_OK : err;
+}
+
+void server_setup_stop(struct server_setup *setup)
+{
+    if (!setup || !setup->peers)
+        return;
+    setup->peers->ops->unlisten(setup->peers, &setup->listener);
+    setup->peers = NULL;
+    core_timer_cancel(setup->options.core, &setup->timer);
+    core_task_cancel(&setup->task);
+    server_child_stop(&setup->child);
+}
+
+void server_setup_close(struct server_setup *setup)
+{
+    free(setup);
+}

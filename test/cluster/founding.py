@@ -1,0 +1,344 @@
+"""Tests how nodes found and join a cluster and run their controllers, with a script as Java."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+
+from lib import api
+from lib import controller
+from lib import founders
+from lib import jetstream
+from lib import kraft
+from lib import leatd
+from lib import pki
+
+# It runs in DATA/controller, and records its calls beside the data directory.
+JAVA = """#!/bin/sh
+echo "$$ $*" >>../../java.log
+case "$*" in
+*StorageTool*)
+    [ ! -e ../../format-fails ] || exit 3
+    mkdir -p metadata && echo "$*" >metadata/meta.properties ;;
+*) exec sleep 1000 ;;
+esac
+"""
+QUICK = "broker.session.timeout.ms: 200\nbroker.heartbeat.interval.ms: 50\n"
+ID_BASE = 1_000_000
+
+
+def calls(node, word):
+    """Returns the process ids and command lines of the node's Java programs that have the word."""
+    log = node.folder / "java.log"
+    return [line for line in (log.read_text() if log.exists() else "").splitlines() if word in line]
+
+
+def properties(node):
+    lines = (node.controller / "server.properties").read_text().splitlines()
+    return dict(line.split("=", 1) for line in lines if not line.startswith("#"))
+
+
+def is_running(pid):
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+class FakeJavaCase(founders.Case):
+
+    def setUp(self):
+        self.home = pathlib.Path(tempfile.mkdtemp(prefix="leat-java-"))
+        self.addCleanup(shutil.rmtree, self.home)
+        (self.home / "bin").mkdir()
+        (self.home / "bin/java").write_text(JAVA)
+        (self.home / "bin/java").chmod(0o755)
+        (self.home / "kafka_2.13-4.3.0.jar").touch()
+
+    def nodes(self, count=3, kafka="", more="", **options):
+        """Returns nodes that list the first three."""
+        nodes = [self.node(f"n{i + 1}") for i in range(count)]
+        for node in nodes:
+            node.variables = {"JAVA_HOME": self.home, "LEAT_KAFKA_JARS": self.home}
+            node.configure(nodes[:3], more=f"kafka {{\n{QUICK}{kafka}\n}}\n{more}", **options)
+        return nodes
+
+    def found(self, nodes):
+        """Starts the nodes, and returns the cluster's id when their controllers run."""
+        for node in nodes:
+            if not node.is_alive():
+                node.start()
+        for node in nodes:
+            self.until(lambda node=node: calls(node, "kafka.Kafka"), node.report)
+        (cluster,) = {node.confirmed() for node in nodes}
+        return cluster
+
+
+class FoundingTest(FakeJavaCase):
+
+    def test_three_files_found_one_cluster_and_a_fourth_joins(self):
+        *nodes, fourth = self.nodes(4)
+        nodes[2].start()
+        nodes[0].start()
+        self.until_why(nodes[0], "1 of the configured routes has not answered")
+        with jetstream.Client(nodes[0].nats_port) as one, \
+                jetstream.Client(nodes[2].nats_port) as two:
+            one.subscribe("early")
+            self.until(lambda: two.publish("early", "core NATS works") or one.settle())
+        self.assertFalse(calls(nodes[0], "") or nodes[0].controller.exists())
+
+        cluster = self.found(nodes)
+        voters = ",".join("{id}@{host}:{port}:{directory}".format(**each)
+                          for each in nodes[0].stored()["voters"])
+        for node in nodes:
+            (call,) = calls(node, "StorageTool")
+            self.assertIn(f"--cluster-id {cluster} ", call)
+            self.assertTrue(call.endswith(f"--initial-controllers {voters}"), call)
+            self.assertIn(f"{node.report()['node_id'] + ID_BASE}@127.0.0.1:{node.route_port + 1}:",
+                          voters)
+            self.assertFalse((node.controller / "founders").exists())
+
+        fourth.start()
+        self.until(lambda: f"{cluster}, as a broker only" in fourth.tail())
+        self.assertFalse(calls(fourth, "") or fourth.controller.exists())
+
+    def test_emptied_disks_never_found_again(self):
+        nodes = self.nodes()
+        cluster = self.found(nodes)
+        nodes[2].kill()
+        for node in nodes[:2]:
+            node.wipe()
+            (node.folder / "java.log").unlink()
+            node.start()
+        self.until_why(nodes[0], "1 of the configured routes has not answered")
+        self.assertEqual(self.found(nodes), cluster)
+        for node in nodes[:2]:
+            self.assertIn("--no-initial-controllers", calls(node, "StorageTool")[0])
+
+        # Controllers that have lost their metadata get no vote, so they cannot elect an empty log.
+        for node in nodes:
+            node.kill()
+            shutil.rmtree(node.controller)
+            (node.folder / "java.log").unlink()
+        self.assertEqual(self.found(nodes), cluster)
+        for node in nodes:
+            self.assertIn("--no-initial-controllers", calls(node, "StorageTool")[0])
+
+        # This is what a restore from leat backup leaves.
+        for node in nodes:
+            node.kill()
+            shutil.rmtree(node.controller)
+            (node.data / "cluster.setup").unlink()
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            self.until_why(node, "belongs to an existing cluster")
+
+    def test_a_founder_continues_after_crashes(self):
+        nodes = self.nodes()
+        founder = nodes[0]
+        (founder.folder / "format-fails").touch()
+        for node in nodes:
+            node.start()
+        self.until(lambda: "cluster" in founder.stored())
+        cluster = founder.stored()["cluster"]
+        founder.restart(kill=True)
+        self.until(lambda: "failed with status 3" in founder.tail())
+        founder.kill()
+        (founder.folder / "format-fails").unlink()
+        self.assertEqual(self.found(nodes), cluster)
+        self.assertIn("--initial-controllers", calls(founder, "StorageTool")[-1])
+
+    def test_nodes_on_every_interface_find_their_hosts(self):
+        """n1 and n2 are listed by a name, and n3 is not listed."""
+        nodes = self.nodes()
+        for node, routes in zip(nodes, (nodes[:2], nodes[:1], nodes[:1])):
+            node.route_host = "0.0.0.0"
+            node.configure(routes, more=f"kafka {{ {QUICK} }}", url="nats://localhost")
+        self.found(nodes)
+        self.assertEqual([each["host"] for each in nodes[0].stored()["voters"]],
+                         ["localhost", "localhost", "127.0.0.1"])
+        self.assertEqual(properties(nodes[0])["listeners"],
+                         f"CONTROLLER://:{nodes[0].route_port + 1}")
+
+    def test_the_child_is_restarted_and_ends_with_its_parent(self):
+        nodes = self.nodes()
+        self.found(nodes)
+        os.kill(nodes[0].children()[0], signal.SIGKILL)
+        self.until(lambda: len(calls(nodes[0], "kafka.Kafka")) == 2 == len(nodes[0].children()))
+        self.assertIn("the controller exited with status 137", nodes[0].tail())
+        self.assertEqual(len(calls(nodes[0], "StorageTool")), 1)
+        self.assertTrue(is_running(nodes[0].children()[-1]))
+        self.assertEqual(nodes[0].stop(), 0)
+        self.assertFalse(is_running(nodes[0].children()[-1]))
+        nodes[1].kill()
+        self.until(lambda: not is_running(nodes[1].children()[-1]))
+
+    def test_a_service_manager_runs_the_controller(self):
+        nodes = self.nodes()
+        service = subprocess.Popen([leatd.BINARY, "controller", "--data", nodes[1].data],
+                                   env={**os.environ, **nodes[1].variables})
+        self.addCleanup(service.wait)
+        self.addCleanup(service.kill)
+        nodes[1].variables = {"LEAT_CONTROLLER": "external"}
+        self.found(nodes)
+        self.assertEqual(nodes[1].children(), [])
+        self.assertEqual(int(calls(nodes[1], "kafka.Kafka")[0].split()[0]), service.pid)
+
+    def test_secrets_are_private(self):
+        authority = pki.Authority(self.home)
+        authority.sign("node")
+        pki.openssl("ec", "-in", "node.key", "-out", "old.key", folder=self.home)
+        nodes = self.nodes(
+            kafka='authorizer.class.name: "org.apache.kafka.metadata.authorizer.StandardAuthorizer"'
+                  '\nsuper.users: "User:zoë"', url="nats://route:s3cret@127.0.0.1",
+            cluster=f'authorization {{ user: route, password: s3cret }}\ntls {{ cert_file: '
+                    f'"{self.home}/node.crt", key_file: "{self.home}/old.key", '
+                    f'ca_file: "{authority.certificate}" }}')
+        self.found(nodes)
+        node, found = nodes[0], properties(nodes[0])
+        self.assertEqual(found["listener.security.protocol.map"], "CONTROLLER:SASL_SSL")
+        self.assertEqual(found["listener.name.controller.ssl.client.auth"], "required")
+        self.assertEqual(found["super.users"], "User:zo\\u00eb;User:__leat_node")
+        self.assertIn("BEGIN PRIVATE KEY", (node.controller / "keystore.pem").read_text())
+        self.assertEqual(node.controller.stat().st_mode & 0o777, 0o700)
+        secret = re.search(r'password="(\S+)"', str(found))[1]
+        public = str((calls(node, ""), node.lines, node.stored(), node.report()))
+        self.assertNotIn(secret, public)
+        self.assertNotIn("s3cret", public + str(found))
+
+    def test_a_copy_restores_a_controller(self):
+        nodes = self.nodes()
+        cluster = self.found(nodes)
+        lost, own = nodes[1], nodes[1].stored()["voters"][1]
+        lost.wipe()
+        shutil.copytree(nodes[0].controller / "metadata", lost.controller / "metadata")
+        shutil.copy(nodes[0].data / "cluster.setup", lost.data)
+        with self.assertRaisesRegex(leatd.ServerError, "start once with --recover controller"):
+            lost.start()
+        lost.args = ["--recover", "controller"]
+        lost.start()
+        self.until(lambda: len(calls(lost, "kafka.Kafka")) == 2)
+        self.assertEqual(len(calls(lost, "StorageTool")), 1)
+        self.assertEqual((lost.controller / "metadata/meta.properties").read_text(),
+                         f"version=1\ncluster.id={cluster}\ndirectory.id={own['directory']}\n"
+                         f"node.id={own['id']}\n")
+
+
+class SettingsTest(FakeJavaCase):
+
+    def refused(self, node, message):
+        with self.assertRaisesRegex(leatd.ServerError, message):
+            node.start()
+        node.lines.clear()
+
+    def test_without_java_or_jars(self):
+        (node,) = self.nodes(1)
+        node.variables = {"JAVA_HOME": "", "PATH": self.home, "LEAT_KAFKA_JARS": self.home}
+        self.refused(node, "java was not found: install the package leat-controller")
+        node.variables = {"JAVA_HOME": self.home, "LEAT_KAFKA_JARS": self.home / "bin"}
+        self.refused(node, "jars are not in .*/bin: install the package leat-controller")
+        self.assertFalse(node.data.exists())
+        node.configure([node], more="kafka { leat.cluster.member: no }")
+        node.start()
+        self.assertFalse((node.data / "cluster.setup").exists())
+
+    def test_refusals(self):
+        (node,) = self.nodes(1)
+        good = node.config
+        for old, new, message in (
+                ("server_name: n1", "", "requires `server_name`"),
+                (f":{node.route_port}\n", ":65534\n", "uses the next two ports"),
+                (QUICK, "node.id: 1000000", "node.id must be from 1 to 999999"),
+                (QUICK, "broker.session.timeout.ms: 300", "at most half of"),
+                (QUICK, "inter.broker.listener.name: X", "remove the inter-broker settings"),
+                (QUICK, 'authorizer.class.name: "kafka.security.authorizer.AclAuthorizer"',
+                 "the nodes must authenticate")):
+            node.config = good.replace(old, new)
+            self.refused(node, message)
+        node.config = good
+        node.start().stop()
+        (node.data / "cluster.setup").write_text('{"version":1,')
+        self.refused(node, "cluster.setup is damaged")
+
+    def test_implied_settings_of_leat_conf(self):
+        (node,) = self.nodes(1, more='server_tags: ["ssd", "az:west"]')
+        path = node.folder / "leat.conf"
+        path.write_text(node.config.replace("jetstream {", 'jetstream { unique_tag: "az:",'))
+        code, output = leatd.run(["--check", str(path)])
+        self.assertEqual(code, 0, output)
+        for line in (r"node\.id\W+\d{4,6}\b", r"broker\.rack\W+az:west",
+                     f"REPLICATION://127.0.0.1:{node.route_port + 2}"):
+            self.assertRegex(output, line)
+        path.write_text(re.sub(r"jetstream \{.*", "", node.config.replace(QUICK, "")))
+        self.assertNotIn("REPLICATION", leatd.run(["--check", str(path)])[1])
+
+
+class Quorum(kraft.Controller):
+    """A mock controller that reports its voters, and removes them on request."""
+    VERSIONS = {**kraft.Controller.VERSIONS, "DescribeQuorum": (0, 2), "RemoveRaftVoter": (0, 0)}
+    voters, behind = (), ()
+
+    def on_describequorum(self, _):
+        return {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"current_voters": [
+            {"replica_id": each, "replica_directory_id": each.to_bytes(16),
+             "last_caught_up_timestamp": 1 if each in self.behind else 10**9}
+            for each in self.voters]}]}],
+            "nodes": [{"node_id": each, "listeners": [
+                {"name": "CONTROLLER", "host": "127.0.0.1", "port": self.port}]}
+                for each in self.voters]}
+
+    def on_removeraftvoter(self, request):
+        assert request["voter_directory_id"] == request["voter_id"].to_bytes(16), request
+        self.voters = kraft.without(self.voters, [request["voter_id"]])
+        return {}
+
+
+class VotersTest(FakeJavaCase):
+
+    def test_a_broker_replaces_the_voter_of_a_removed_server(self):
+        quorum = Quorum()
+        self.addCleanup(quorum.close)
+        quorum.voters = [ID_BASE + 1, ID_BASE + 2, ID_BASE + 3]
+        nodes = self.nodes(5)
+        for number, node in enumerate(nodes, 1):
+            node.config = node.config.replace(QUICK, f"{QUICK}node.id: {number}")
+            node.data.mkdir()
+            (node.data / "cluster.setup").write_text(json.dumps({
+                "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,
+                "voters": [{"id": each, "host": "127.0.0.1", "port": quorum.port,
+                            "directory": base64.urlsafe_b64encode(each.to_bytes(16)).decode()[:22]}
+                           for each in quorum.voters]}))
+            node.start()
+        self.until(lambda: len(quorum.brokers) == 5 and nodes[0].report()["stop"]["safe"])
+        self.until(lambda: len(nodes[0].report()["brokers"]) == 5)
+        self.assertEqual(nodes[0].report()["brokers"][4]["listeners"],
+                         {"REPLICATION": ["127.0.0.1", nodes[4].route_port + 2],
+                          "NATS_ROUTE": ["127.0.0.1", nodes[4].route_port]})
+
+        nodes[2].kill()
+        quorum.fence(3)
+        quorum.behind = [ID_BASE + 3]
+        self.until(lambda: not nodes[0].report()["voters"][2]["current"])
+        self.assertFalse(nodes[0].report()["stop"]["safe"])
+        self.assertEqual(len(quorum.voters), 3)
+
+        with contextlib.closing(api.Client(quorum.port)) as client:
+            client.ask("UnregisterBroker", 0, broker_id=3)
+        self.until(lambda: calls(nodes[3], "kafka.Kafka"), lambda: quorum.voters)
+        self.assertEqual(quorum.voters, [ID_BASE + 1, ID_BASE + 2])
+        self.assertIn("--no-initial-controllers", calls(nodes[3], "StorageTool")[0])
+        quorum.voters = [*quorum.voters, ID_BASE + 4]
+        self.until(lambda: [each["id"] for each in nodes[4].stored()["voters"]] == quorum.voters)
+        self.assertEqual(calls(nodes[4], ""), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
