@@ -103,6 +103,7 @@ class RepairCase(unittest.TestCase):
     def wait_for_registry(self):
         count = min(len(self.cluster.running()), 5)
         self.until(lambda: len(self.cluster.partition(REGISTRY).isr) == count)
+        self.cluster.settle()
 
     def throttles(self):
         with self.cluster.controller.changed:
