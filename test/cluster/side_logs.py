@@ -41,7 +41,8 @@ class SideLogTest(placed.Case):
                            produced["responses"][0]["partition_responses"],
                            deleted["topics"][0]["partitions"]):
             self.assertIn(partitions[0]["error_code"], REFUSALS, partitions)
-        (found,) = ask("DescribeLogDirs", 4, topics=[{"topic": "S", "partitions": [0, SIDE]}])["results"]
+        (found,) = ask("DescribeLogDirs", 4,
+                       topics=[{"topic": "S", "partitions": [0, SIDE]}])["results"]
         self.assertEqual([part["partition_index"] for topic in found["topics"]
                           for part in topic["partitions"]], [0])
 
