@@ -99,6 +99,7 @@ struct controller {
     struct model_partition partitions[PARTITIONS_MAX]; /* of all topics */
     int32_t partition_count;
     struct arena names;
+    int64_t producer_id_next;
     unsigned session_ms;    /* set before controller_open(); 0: SESSION_MS */
     bool is_empty;          /* the same; the cluster starts without the topic TOPIC_NAME */
     unsigned unclean_count; /* unclean elections */
@@ -428,7 +429,7 @@ static inline int16_t on_registration(struct controller *c,
 {
     int32_t id = request->broker_id;
     struct model_broker *broker = &c->brokers[id];
-    ENSURE(c->host.world, id >= 1 && id <= BROKERS && request->listeners_count == 1);
+    ENSURE(c->host.world, id >= 1 && id <= BROKERS && request->listeners_count > 0);
     bool is_same = uuid_equal(&broker->incarnation, &request->incarnation_id);
     if (broker->is_known && !is_same && broker->has_session)
         return CLUSTER_CODE_DUPLICATE_REGISTRATION;

@@ -155,6 +155,7 @@ static inline void on_versions(struct link *link, const struct wire_kafka_frame 
         {KAFKA_API_ASSIGN_REPLICAS_TO_DIRS, 0, 0},
         {KAFKA_API_FETCH_SNAPSHOT, 0, 1},
         {KAFKA_API_CREATE_TOPICS, 7, 7},
+        {KAFKA_API_ALLOCATE_PRODUCER_IDS, 0, 0},
         {KAFKA_API_DELETE_TOPICS, 6, 6},
         {KAFKA_API_INCREMENTAL_ALTER_CONFIGS, 0, 1},
         {KAFKA_API_ALTER_PARTITION_REASSIGNMENTS, 0, 1},
@@ -208,6 +209,9 @@ static inline void link_administer(struct link *link, const struct wire_kafka_fr
         return;
     case KAFKA_API_ALTER_PARTITION_REASSIGNMENTS:
         ADMINISTER(alter_partition_reassignments);
+        return;
+    case KAFKA_API_ALLOCATE_PRODUCER_IDS:
+        ADMINISTER(allocate_producer_ids);
         return;
     case KAFKA_API_ELECT_LEADERS:
         ADMINISTER(elect_leaders);

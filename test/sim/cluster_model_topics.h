@@ -6,6 +6,7 @@
 #pragma once
 
 #include "lib/base/text.h"
+#include "lib/wire/kafka_allocate_producer_ids.h"
 #include "lib/wire/kafka_alter_partition_reassignments.h"
 #include "lib/wire/kafka_create_topics.h"
 #include "lib/wire/kafka_delete_topics.h"
@@ -177,6 +178,16 @@ static inline void on_alter_partition_reassignments(
     response->responses_count = 1;
     *response->responses = (struct kafka_alter_partition_reassignments_response_topic){
         .name = asked->name, .partitions = answer, .partitions_count = 1};
+}
+
+static inline void
+on_allocate_producer_ids(struct controller *c,
+                         const struct kafka_allocate_producer_ids_request *request,
+                         struct kafka_allocate_producer_ids_response *response, struct arena *arena)
+{
+    response->producer_id_len = 1000;
+    response->producer_id_start = c->producer_id_next;
+    c->producer_id_next += response->producer_id_len;
 }
 
 /* Makes the broker the leader if it is in sync. Returns whether it leads. */
