@@ -24,6 +24,8 @@ leat_talk(NAME talk_cluster_address SCRIPT address.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_tenants SCRIPT tenants.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_meta_api SCRIPT meta_api.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_meta_faults SCRIPT meta_faults.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_cluster_mirrors SCRIPT mirrors.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_cluster_stream_queries SCRIPT stream_queries.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")

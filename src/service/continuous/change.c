@@ -132,9 +132,8 @@ enum err continuous_change_check_shared(struct continuous_change *change,
         return ERR_OK;
     return continuous_change_fail(
         change, ERR_INVALID,
-        "%s exists only on this node, because streams, buckets and local topics are not "
-        "replicated. A query can run on any node of the cluster, so it must use the cluster's "
-        "topics.",
+        "%s exists only on this node. A query can run on any node of the cluster, so it must use "
+        "the cluster's topics and streams.",
         topic->name);
 }
 

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/table.h"
 #include "service/continuous/task.h"
 #include "service/query/skim.h"
 
@@ -191,10 +192,12 @@ static enum err topic_adopt(struct continuous_shared *shared, const struct broke
 static void read_run(struct core *core, struct core_timer *timer)
 {
     struct continuous_shared *shared = CONTAINER_OF(timer, struct continuous_shared, timer);
-    const struct broker_topic *topic = continuous_shared_topic(shared);
+    /* Until the registry is loaded, a stream would be taken for an ordinary topic. */
+    bool is_known = broker_cluster_is_known(core) && broker_table_has_shared(core);
+    const struct broker_topic *topic = is_known ? continuous_shared_topic(shared) : NULL;
     if (!topic) { /* the topic listener requests a sync when it appears */
         shared->sync_begun = shared->sync_wanted;
-        sync_end(shared, broker_cluster_is_known(core) ? ERR_OK : ERR_AGAIN);
+        sync_end(shared, is_known ? ERR_OK : ERR_AGAIN);
         if (shared->continuous->load_err || shared->proposal.is_waiting)
             read_in(shared, POLL_NS);
         continuous_propose_resume(shared);

@@ -1,0 +1,96 @@
+"""Mirrors and sources between replicated streams, whose leaders change."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import unittest
+
+import trio
+
+from lib import copies
+from lib import jetstream
+
+
+class Case(unittest.TestCase):
+    config = ""
+
+    def setUp(self):
+        self.cluster = trio.start(self, cores=2, config=self.config)
+
+    def client(self, **options):
+        """Connects to the last running node, once the cluster has a meta leader."""
+        client = self.enterContext(contextlib.closing(jetstream.Client(
+            self.cluster.running()[-1].nats_port, timeout_s=trio.WAIT_S, **options)))
+        trio.until(lambda: "error" not in client.api("INFO"))
+        return client
+
+    def create(self, name, leader, **config):
+        self.client().must(f"STREAM.CREATE.{name}", {"name": name, "num_replicas": 3, **config})
+        self.cluster.lead(leader, name)
+
+    def publish(self, subject, texts):
+        client = self.client()
+        for text in texts:
+            trio.until(lambda t=text: b'"seq"' in (
+                data := client.request(subject, t, [("Nats-Msg-Id", t)]).data)
+                       and b'"error"' not in data)
+
+
+class ExternalTest(copies.External, Case):
+    config = copies.ACCOUNTS
+
+    def user(self, name):
+        return self.client(**{"user": name, "pass": name})
+
+
+class FailoverTest(Case):
+    def test_no_gap_and_no_duplicate_when_either_end_is_killed(self):
+        self.create("O", 1, subjects=["o"])
+        self.create("M", 2, mirror={"name": "O"})
+        self.create("S", 3, sources=[{"name": "O"}], duplicate_window=0)
+        texts = []
+        for victim in ("O", "M", "S"):
+            more = [f"{victim}{i}" for i in range(20)]
+            self.publish("o", more[:10])
+            node = self.cluster.leader(victim)
+            self.cluster.kill(node)
+            self.publish("o", more[10:])
+            self.cluster.restart(node)
+            self.cluster.wait_in_sync()
+            texts += more
+        client = self.client()
+        for name in ("M", "S"):
+            copies.wait_for(client, name, last_seq=len(texts))
+            self.assertEqual(copies.contents(client, name), dict(enumerate(texts, 1)))
+        self.assertEqual(copies.info(client, "M")["mirror"]["lag"], 0)
+
+    def test_an_origin_keeps_what_a_copy_has_not_committed(self):
+        for retention in ("workqueue", "interest"):
+            origin, copy = retention.upper(), f"{retention.upper()}_COPY"
+            self.create(origin, 1, subjects=[retention], retention=retention)
+            self.create(copy, 2, sources=[{"name": origin}], max_msgs=2, discard="new")
+            self.publish(retention, "abcd")
+            copies.wait_for(self.client(), origin, first_seq=3, messages=2)
+            self.cluster.kill(1)
+            client = self.client()
+            copies.wait_for(client, origin, first_seq=3, messages=2)
+            trio.until(lambda c=client, name=copy: c.api(f"STREAM.PURGE.{name}").get("success"))
+            copies.wait_for(client, origin, messages=0)
+            self.assertEqual(copies.contents(client, copy), {3: "c", 4: "d"})
+            self.cluster.restart(1)
+            self.cluster.wait_in_sync()
+
+    def test_an_origin_may_come_late_and_again_but_not_in_a_cycle(self):
+        self.create("S", 1, sources=[{"name": "O"}])
+        client = self.client()
+        trio.until(lambda: copies.info(client, "S").get("sources", [{}])[0].get("error"))
+        self.assertIn("cycle", client.api("STREAM.CREATE.O", {
+            "name": "O", "sources": [{"name": "S"}]})["error"]["description"])
+        for count, text in enumerate(("first", "second"), 1):
+            self.create("O", 2, subjects=["o"])
+            self.publish("o", [text])
+            copies.wait_for(client, "S", messages=count)
+            client.must("STREAM.DELETE.O")
+        self.assertEqual(copies.contents(client, "S"), {1: "first", 2: "second"})
+
+
+if __name__ == "__main__":
+    unittest.main()

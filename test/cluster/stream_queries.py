@@ -1,0 +1,73 @@
+"""Continuous queries read and write replicated streams, also of an account."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import contextlib
+import http.client
+import json
+import unittest
+
+import trio
+
+from lib import copies
+from lib import jetstream
+
+CONFIG = """accounts { SHOP { jetstream: enabled, users: [ { user: alice, password: a } ] } }
+authorization { users: [ { user: gus, password: g } ] }
+kafka { anonymous: true }
+"""
+SETTINGS = "transaction.state.log.num.partitions=1"
+
+
+class StreamQueriesTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = trio.start(self, cores=2, config=CONFIG, settings=SETTINGS)
+
+    def sql(self, user, query):
+        login = base64.b64encode(f"{user}:{user[0]}".encode()).decode()
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.cluster.running()[0].http_port, timeout=trio.WAIT_S)) as web:
+            web.request("POST", "/api/v1/sql", json.dumps({"sql": query}),
+                        {"Authorization": f"Basic {login}", "Content-Type": "application/json"})
+            response = web.getresponse()
+            return response.status, response.read()
+
+    def client(self, user):
+        client = self.enterContext(contextlib.closing(jetstream.Client(
+            self.cluster.running()[-1].nats_port, timeout_s=trio.WAIT_S,
+            **{"user": user, "pass": user[0]})))
+        trio.until(lambda: "error" not in client.api("INFO"))
+        return client
+
+    def copy_across_failovers(self, user, victims):
+        for name in ("SRC", "DST"):
+            self.client(user).must(f"STREAM.CREATE.{name}", {
+                "name": name, "subjects": [f"{name.lower()}.>"], "num_replicas": 3})
+        texts = []
+        for victim in (None, *victims):
+            if victim:
+                self.cluster.kill(victim)
+            client = self.client(user)
+            for text in [f'{{"n":{len(texts) + i}}}' for i in range(5)]:
+                trio.until(lambda c=client, t=text: b'"seq"' in (
+                    data := c.request("src.x", t, [("Nats-Msg-Id", t)]).data)
+                           and b'"error"' not in data)
+                texts.append(text)
+            if victim:
+                self.cluster.restart(victim)
+                self.cluster.wait_in_sync()
+            else:
+                statement = "CREATE SINK copying INTO DST AS SELECT n FROM SRC"
+                trio.until(lambda s=statement: self.sql(user, s)[0] == 200,
+                           lambda s=statement: self.sql(user, s))
+        copies.wait_for(self.client(user), "DST", messages=len(texts))
+        self.assertEqual(copies.contents(self.client(user), "DST"), dict(enumerate(texts, 1)))
+
+    def test_each_row_is_written_once_while_every_node_fails_in_turn(self):
+        self.copy_across_failovers("gus", (1, 2, 3))
+
+    def test_the_query_of_an_account(self):
+        self.copy_across_failovers("alice", (1,))
+
+
+if __name__ == "__main__":
+    unittest.main()
