@@ -116,19 +116,19 @@ static void poll_serve(struct jetstream_question *question)
         return;
     }
     struct jetstream_source *source = feed->source;
-    feed_answer(feed, ERR_MOVED); /* it is from the destination's previous leader */
     jetstream_source_describe(source, &start);
-    bool is_known =
-        poll.next_seq > 0 && !memcmp(poll.identity, start.identity, sizeof(poll.identity));
+    bool is_same = memcmp(poll.identity, start.identity, sizeof(poll.identity)) == 0;
+    bool is_read = is_same && poll.next_seq > 0;
+    source->kept_seq = MAX(source->kept_seq, is_same ? poll.kept_seq : 0);
+    jetstream_source_release(source);
     jetstream_feed_frame_write_head(
-        &start, is_known ? jetstream_filter_count(source->filter, poll.next_seq) : 0,
+        &start, is_read ? jetstream_filter_count(source->filter, poll.next_seq) : 0,
         &question->out);
-    if (!is_known) {
+    if (!is_read) {
         jetstream_ask_answer(question, ERR_OK);
         return;
     }
-    source->kept_seq = MAX(source->kept_seq, poll.kept_seq);
-    jetstream_source_release(source);
+    feed_answer(feed, ERR_MOVED); /* it is from the destination's previous leader */
     bool is_brief =
         poll.is_brief && source->origin->config->retention != JETSTREAM_RETENTION_LIMITS;
     feed->question = question;

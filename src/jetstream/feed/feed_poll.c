@@ -107,9 +107,8 @@ static void poller_returns(struct core *core, struct core_message *message)
 }
 
 /* Returns ERR_AGAIN once the poll is on its way. */
-static enum err poll_send(struct poller *poller)
+static enum err poll_send(struct poller *poller, const struct jetstream_source *source)
 {
-    const struct jetstream_source *source = poller->source;
     const struct jetstream_stream *stream = source->stream;
     struct text key = {0};
     if (!source->origin_account)
@@ -123,7 +122,7 @@ static enum err poll_send(struct poller *poller)
     jetstream_entry_key(stream->account->name, stream->name, &key);
     poller->account_size = source->origin_account->name.size;
     poller->rest = SLICE_NULL;
-    poller->poll.next_seq = source->next_seq;
+    poller->poll.next_seq = poller->source ? source->next_seq : 0;
     poller->poll.kept_seq = source->next_seq > 0 ? jetstream_source_kept_seq(source) : 0;
     poller->poll.stream = text_slice(&key);
     poller->poll.source = text_slice(&source->key);
@@ -138,17 +137,39 @@ static enum err poll_send(struct poller *poller)
     return ERR_AGAIN;
 }
 
-static enum err source_start(struct jetstream_source *source, struct jetstream_source_start *out)
+static struct poller *poller_new(const struct jetstream *js, struct jetstream_source *source)
 {
-    struct jetstream *js = source->account->js;
-    struct poller *poller = source->feed;
-    if (!poller && (poller = source->feed = calloc(1, sizeof(*poller))))
+    struct poller *poller = malloc(sizeof(*poller));
+    if (poller)
         *poller = (struct poller){
             .feeds = jetstream_feed_ref(js->feeds), .source = source, .home = core_id(js->core)};
+    return poller;
+}
+
+/* The report has its own poller, whose answer is discarded. */
+static void source_report(struct jetstream_source *source)
+{
+    struct poller *reader = source->feed;
+    uint64_t kept_seq = jetstream_source_kept_seq(source);
+    struct poller *poller =
+        kept_seq > reader->poll.kept_seq ? poller_new(source->account->js, NULL) : NULL;
+    if (!poller)
+        return;
+    reader->poll.kept_seq = kept_seq;
+    poller->poll = reader->poll;
+    if (poll_send(poller, source) != ERR_AGAIN)
+        poller_free(poller);
+}
+
+static enum err source_start(struct jetstream_source *source, struct jetstream_source_start *out)
+{
+    if (!source->feed)
+        source->feed = poller_new(source->account->js, source);
+    struct poller *poller = source->feed;
     if (!poller || poller->is_away)
         return poller ? ERR_AGAIN : ERR_NO_MEMORY;
     if (!poller->has_answer)
-        return poll_send(poller);
+        return poll_send(poller, source);
     poller->has_answer = false;
     poller->rest = SLICE_NULL;
     if (poller->err)
@@ -185,7 +206,7 @@ static enum err source_next(struct jetstream_source *source, uint64_t *out_seq,
     *out_seq = 0;
     poller->poll.is_brief = source->position ? source->position->copy_count > 0
                                              : stream->durable_seq + 1 < stream->next_seq;
-    return poll_send(poller);
+    return poll_send(poller, source);
 }
 
 static void source_stop(struct jetstream_source *source)
@@ -198,4 +219,4 @@ static void source_stop(struct jetstream_source *source)
 }
 
 const struct jetstream_source_ops jetstream_feed_poll_ops = {
-    .start = source_start, .next = source_next, .stop = source_stop};
+    .start = source_start, .next = source_next, .report = source_report, .stop = source_stop};

@@ -92,6 +92,13 @@ void jetstream_source_release(struct jetstream_source *source)
     source->released_seq = MAX(last, source->released_seq);
 }
 
+static void kept_report(struct jetstream_source *source)
+{
+    jetstream_source_release(source);
+    if (source->feed && source->next_seq > 0 && (source->is_blocked || source->err))
+        source->account->js->feed_ops->report(source);
+}
+
 /* --- copying ---------------------------------------------------------------------------------- */
 
 static bool is_attached(const struct jetstream_source *source)
@@ -333,6 +340,8 @@ static void source_run(struct core *core, struct core_task *task)
         retry_later(source, err);
     else if (list_empty(&source->wait.node) && !source->feed) /* otherwise a read is pending */
         source->failures = 0;
+    if (source->feed)
+        kept_report(source);
     jetstream_account_count(source->stream);
     if (!jetstream_source_is_remote(source))
         source->polled_ns = jetstream_state_now_ns(source->stream->js);
@@ -614,7 +623,7 @@ void jetstream_source_notify(struct jetstream_stream *stream)
         wake(follower_at(node));
     jetstream_source_position_durable(stream);
     list_for_each (node, &stream->sources)
-        jetstream_source_release(source_at(node));
+        kept_report(source_at(node));
 }
 
 void jetstream_source_resume(struct jetstream_stream *stream)

@@ -59,6 +59,8 @@ struct jetstream_source_ops {
      * ERR_FENCED if the origin is no longer the stream that start has described. */
     enum err (*next)(struct jetstream_source *source, uint64_t *out_seq,
                      struct jetstream_read_result *out);
+    /* Tells the origin which copies are committed. A source that reads does that anyway. */
+    void (*report)(struct jetstream_source *source);
     /* Frees source->feed. */
     void (*stop)(struct jetstream_source *source);
 };
