@@ -1,0 +1,317 @@
+#!/usr/bin/env python3
+"""Core NATS in clusters of Leat nodes and nats-servers."""
+# SPDX-License-Identifier: Apache-2.0
+#
+# LEAT_ROUTE_KILLS is how often test_kills kills each of its four servers; the default is 1.
+import collections
+import json
+import os
+import signal
+import tempfile
+import time
+import unittest
+
+from lib import pki
+from lib import routes
+from lib.routes import meet, until
+
+ACCOUNTS = """
+accounts {
+  A { users: [{user: a, password: a}], exports: [{stream: "news.>"}, {service: "help.*"}] }
+  B { users: [{user: b, password: b}]
+      imports: [{stream: {account: A, subject: "news.>"}, prefix: in}
+                {service: {account: A, subject: "help.*"}}] }
+  SYS { users: [{user: sys, password: sys}] }
+}
+system_account: SYS
+"""
+# The bcrypt hash of "s3cr3t!".
+HASH = "$2a$04$abcdefghijklmnopqrstuuX.puQ0.3yJfaGNmWHm9L1wX2vQGTcRa"
+
+
+def payloads(messages):
+    return [message[2] for message in messages]
+
+
+class Delivery(routes.Case):
+    def test_each_subscription_and_group_gets_each_message_once(self):
+        nodes = self.cluster("LLN")
+        plain = [self.client(node) for node in nodes]
+        members = [self.client(node) for node in (*nodes, nodes[0], nodes[0])]
+        for client in plain:
+            client.subscribe("a.*")
+            client.subscribe("a.>")
+        for client in members:
+            client.subscribe("a.b", "workers")
+        sent = [b"%d" % number for number in range(600)] + [b"x" * 200000]
+        for node in nodes:
+            publisher = self.client(node)
+            inboxes = [meet(publisher, client) for client in plain + members]
+            for payload in sent:
+                publisher.publish("a.b", payload)
+            got = [payloads(inbox()) for inbox in inboxes]
+            for each in got[:3]:
+                self.assertEqual(each, [payload for payload in sent for _ in "12"])
+            self.assertCountEqual(sum(got[3:], []), sent)
+            for each in got[3:]:  # 120 are expected, with a deviation of 10
+                self.assertTrue(50 < len(each) < 190, [len(each) for each in got[3:]])
+
+    def test_interest_precedes_the_request_and_ends_with_the_server(self):
+        one, two = self.cluster("LL")
+        requester, service = self.client(one), self.client(two)
+        service.subscribe("echo")
+        meet(requester, service)
+        for number in range(200):
+            requester.send(b"SUB in.%d s%d\r\nUNSUB s%d 1\r\nPUB echo in.%d 0\r\n\r\n"
+                           % ((number,) * 4))
+            service.publish(service.next()[1], b"%d" % number)
+            self.assertEqual(requester.next(), (f"in.{number}", "", b"%d" % number))
+        two.kill()
+        until(lambda: not one.peers(), "the route stays")
+        requester.subscribe("last")
+        requester.publish("echo", reply="last")
+        self.assertIn(b"NATS/1.0 503", requester.next()[2])
+
+    def test_a_subject_with_a_carriage_return_leaves_the_routes_open(self):
+        one, two, other = self.cluster("LLN")
+        publisher, subscribers = self.client(one), [self.client(two), self.client(other)]
+        for subscriber in subscribers:
+            subscriber.subscribe("odd.*")
+        inboxes = [meet(publisher, subscriber) for subscriber in subscribers]
+        publisher.publish("odd.a\rb", b"1")
+        self.assertEqual([payloads(inbox()) for inbox in inboxes], [[b"1"], []])
+
+    def test_accounts_and_imports(self):
+        nodes = self.cluster("LLN", ACCOUNTS)
+        readers = [self.client(node, "b") for node in nodes]
+        members = [self.client(node, "b") for node in nodes]
+        for reader, member in zip(readers, members):
+            reader.subscribe("in.*.x")
+            reader.subscribe("private")
+            member.subscribe("in.news.x", "g")
+        for client in readers + members:
+            client.flush()
+        for client in readers + members:
+            client.subscribe("in.news.probe")
+        for node in nodes:
+            publisher, inboxes = self.client(node, "a"), readers + members
+            for client in inboxes:
+                def is_known(client=client, publisher=publisher, probe=node.name.encode()):
+                    publisher.publish("news.probe", probe)
+                    return probe in client.flush()
+                until(is_known, "the import does not spread")
+            publisher.publish("private", b"secret")
+            for number in range(40):
+                publisher.publish("news.x", b"%d" % number)
+            publisher.publish("news.probe", b"end")
+            got = []
+            for client in inboxes:
+                messages = iter(client.next, ("in.news.probe", "", b"end"))
+                got.append(sorted(each[2] for each in messages if each[0] != "in.news.probe"))
+            expected = sorted(b"%d" % number for number in range(40))
+            self.assertEqual(got[:3], [expected] * 3, node.name)
+            self.assertEqual(sorted(sum(got[3:], [])), expected, node.name)
+
+    def test_imported_services(self):
+        nodes = self.cluster("LLN", ACCOUNTS)
+        for index, at in enumerate(nodes):
+            service = self.client(at, "a")
+            service.subscribe(f"help.{index}")
+            for node in nodes:
+                meet(self.client(node, "a"), service)
+                requester = self.client(node, "b")
+                requester.subscribe("answer")
+                requester.publish(f"help.{index}", b"?", "answer")
+                service.publish(service.next()[1], b"!")
+                self.assertEqual(requester.next(), ("answer", "", b"!"))
+                requester.close()
+
+    def test_every_server_answers_the_system_account(self):
+        nodes = self.cluster("LLN", ACCOUNTS)
+        for node in nodes:
+            client = self.client(node, "sys")
+            for other in nodes:
+                meet(client, self.client(other, "sys"))
+            client.subscribe(f"list.{node.name}")
+            client.publish("$SYS.REQ.SERVER.PING", reply=f"list.{node.name}")
+            replies = [json.loads(client.next()[2]) for _ in nodes]
+            self.assertCountEqual([(each["server"]["name"], each["server"]["cluster"])
+                                   for each in replies], [(each.name, "K") for each in nodes])
+        varz = nodes[0].get("/varz")
+        self.assertEqual((varz["cluster"]["name"], varz["remotes"]), ("K", 2))
+
+    def test_a_trace_has_an_event_from_each_server(self):
+        one, two = self.cluster("LL")
+        publisher, subscriber = self.client(one), self.client(two)
+        subscriber.subscribe("traced")
+        inbox = meet(publisher, subscriber)
+        publisher.subscribe("events")
+        header = b"NATS/1.0\r\nNats-Trace-Dest: events\r\nNats-Trace-Only: true\r\n\r\n"
+        publisher.send(b"HPUB traced %d %d\r\n%s\r\n" % (len(header), len(header), header))
+        events = {each["server"]["name"]: each
+                  for each in (json.loads(publisher.next()[2]) for _ in "12")}
+        self.assertEqual(events[one.name]["hops"], 1)
+        self.assertEqual(events[one.name]["events"][1]["name"], two.name)
+        self.assertEqual(events[two.name]["request"]["header"]["Nats-Trace-Hop"], ["1"])
+        self.assertEqual(events[two.name]["events"][1]["sub"], "traced")
+        self.assertEqual(inbox(), [])
+
+    def test_mappings_of_one_cluster(self):
+        node, = self.cluster("L", """mappings {
+            here: [{dest: mine, weight: 100%, cluster: K}, {dest: general, weight: 100%}]
+            there: [{dest: theirs, weight: 100%, cluster: Z}, {dest: general, weight: 100%}] }""")
+        client = self.client(node)
+        client.subscribe("*")
+        client.publish("here")
+        client.publish("there")
+        self.assertEqual([client.next()[0], client.next()[0]], ["mine", "general"])
+
+    def test_permissions_of_routes(self):
+        one, two = self.node(), self.node()
+        one.configure(cluster='permissions { import {deny: "in.no"}, export {deny: "out.no"} }')
+        two.configure([one])
+        routes.wait_mesh([one.start(), two.start()])
+        inside, outside = self.client(one), self.client(two)
+        for publisher, subscriber, start in ((outside, inside, "in"), (inside, outside, "out")):
+            subscriber.subscribe(f"{start}.*")
+            inbox = meet(publisher, subscriber)
+            publisher.publish(f"{start}.no")
+            publisher.publish(f"{start}.yes")
+            self.assertEqual(inbox(), [(f"{start}.yes", "", b"")])
+
+
+class Membership(routes.Case):
+    def test_clients_learn_the_addresses_and_lame_duck_removes_one(self):
+        one, two = self.cluster("LL", "lame_duck_grace_period: 20s")
+        client = self.client(one)
+        self.assertEqual(client.info["cluster"], "K")
+        self.assertCountEqual(client.info["connect_urls"], [one.url, two.url])
+        self.client(two)
+        two.process.send_signal(signal.SIGUSR2)
+
+        def urls():
+            line = client.line()
+            return line.startswith(b"INFO ") and json.loads(line[5:])["connect_urls"]
+        until(lambda: urls() == [one.url], "the address stays")
+
+    def test_tls_and_passwords(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        pki.Authority(folder).sign("node")
+        tls = (f'tls {{ cert_file: "{folder}/node.crt", key_file: "{folder}/node.key"\n'
+               f'ca_file: "{folder}/ca.crt", timeout: 60 }}\n')
+        block = tls + f'authorization {{ user: r, password: "{HASH}", timeout: 60 }}'
+        nodes = self.cluster("LLN", cluster=block, login="r:s3cr3t%21@")
+        for options, words in (({"cluster": tls, "login": "r:wrong@"}, "Authorization Violation"),
+                               ({"login": "r:s3cr3t%21@"}, "TLS failed")):
+            stranger = self.node()
+            stranger.configure(nodes[:1], **options)
+            stranger.start()
+            until(lambda words=words: words in nodes[0].log(), words)
+            self.assertEqual(len(nodes[0].peers()), 2)
+            stranger.kill()
+
+    def test_reload_adds_a_route_and_an_account(self):
+        one, two = self.node(), self.node()
+        late = ACCOUNTS.replace("SYS {", "LATE { users: [{user: late, password: late}] }\nSYS {")
+        one.configure(config=ACCOUNTS)
+        two.configure(config=late)
+        one.start()
+        subscriber = self.client(two.start(), "late")
+        subscriber.subscribe("early")
+        one.configure([two], ACCOUNTS)
+        one.process.send_signal(signal.SIGHUP)
+        until(lambda: "early" in str(one.get("/routez?subs=1")), "no route")
+        one.configure([two], late)
+        one.process.send_signal(signal.SIGHUP)
+        until(lambda: "LATE" in one.get("/accountz")["accounts"], "no reload")
+        self.client(one, "late").publish("early", b"1")
+        self.assertEqual(subscriber.next(), ("early", "", b"1"))
+
+    def test_kills(self):
+        nodes = [self.node(is_leat=kind == "L") for kind in "LNLN"]
+        for node in nodes:
+            node.configure(nodes)
+            node.start()
+        clients, seen = {}, collections.Counter()
+
+        def connect(node):
+            clients[node] = _, plain, member = [self.client(node) for _ in range(3)]
+            plain.subscribe("load")
+            member.subscribe("load", "g")
+
+        def publish(senders):
+            sent = [(node, b"%d" % next(routes.serial)) for _ in range(50) for node in senders]
+            for node, payload in sent:
+                clients[node][0].publish("load", payload)
+            return [payload for _, payload in sent]
+
+        def settle():
+            """Counts the messages until every publisher's marker has reached every subscriber."""
+            marker = f"marker.{next(routes.serial)}"
+            for node, (_, plain, member) in clients.items():
+                for key, client in ((node.name, plain), ("group", member)):
+                    client.subscribe(f"{marker}.*")
+                    missing = {f"{marker}.{each.name}" for each in nodes}
+
+                    def has_all(client=client, key=key, missing=missing):
+                        for each in nodes:
+                            clients[each][0].publish(f"{marker}.{each.name}")
+                        client.publish(f"{marker}.own-{id(client)}")
+                        for subject, _, payload in client.until(f"{marker}.own-{id(client)}"):
+                            missing.discard(subject)
+                            seen[key, payload] += subject == "load"
+                        return not missing
+                    until(has_all, "the cluster does not heal")
+
+        for node in nodes:
+            connect(node)
+        settle()
+        for victim in nodes * int(os.environ.get("LEAT_ROUTE_KILLS", "1")):
+            others = [node for node in nodes if node is not victim]
+            during = publish(others)
+            victim.kill()
+            for client in clients[victim]:
+                client.close()
+            during += publish(others)
+            connect(victim.start())
+            publish(nodes)
+            settle()
+            after = publish(nodes)
+            settle()
+            self.assertEqual(max(seen.values()), 1)
+            self.assertTrue(all(seen[node.name, each] for node in others for each in during))
+            for key in ("group", *(node.name for node in nodes)):
+                self.assertTrue(all(seen[key, each] for each in after), key)
+
+
+class LeastLoaded(routes.Case):
+    def test_a_silent_member_gets_little_and_returns(self):
+        for kinds, at in (("L", 0), ("LL", 1)):
+            nodes = self.cluster(kinds, "queue_groups { balance: least_loaded }")
+            requester = self.client(nodes[0])
+            good, bad = self.client(nodes[0]), self.client(nodes[at])
+            for client in (good, bad):
+                client.subscribe("work", "g")
+            inboxes = {client: meet(requester, client) for client in (good, bad)}
+            requester.subscribe("reply.*")
+
+            def run(count, workers, requester=requester, inboxes=inboxes):
+                shares = collections.Counter()
+                for _ in range(count):
+                    requester.publish("work", reply=f"reply.{next(routes.serial)}")
+                    for client, inbox in inboxes.items():
+                        for _, reply, _ in inbox():
+                            shares[client] += 1
+                            if client in workers:
+                                client.publish(reply)
+                                requester.next()
+                return shares
+            started = time.monotonic()
+            shares = run(200, [good])
+            self.assertLessEqual(shares[bad], 2 + time.monotonic() - started)
+            until(lambda run=run, both=(good, bad): run(1, both)[both[1]], "no probe")
+            self.assertGreater(run(200, [good, bad])[bad], 50)
+
+
+if __name__ == "__main__":
+    unittest.main()
