@@ -4,12 +4,14 @@
 # Nothing is pinned, and both servers may use every CPU. A fifth of the load runs first as a
 # warm-up. The rate is the one that the tool reports. CPU is the server's, from the tool's start to
 # its exit.
+import contextlib
 import csv
 import json
 import os
 import pathlib
 import re
 import shutil
+import socket
 import subprocess
 import time
 from typing import Any
@@ -50,11 +52,11 @@ def fetch_tools(build: pathlib.Path) -> bool:
 class Tool:
     """The nats tool, directed at the server under test whatever the user's context says."""
 
-    def __init__(self, bench: Any) -> None:
-        self.bench = bench
+    def __init__(self, bench: Any, port: int = 0) -> None:
+        self.bench, self.port = bench, port or bench.nats_port
         unset = [f"--unset={name}" for name in os.environ if name.startswith("NATS_")]
         self.command = ["env", *unset, str(tool_path(bench.arguments.build)), "--no-context",
-                        "--server", f"127.0.0.1:{bench.nats_port}"]
+                        "--server", f"127.0.0.1:{self.port}"]
 
     def run(self, *arguments: str) -> str:
         try:
@@ -176,6 +178,134 @@ class Request(Load):
         super().prepare(tool, count)
 
 
+class Routed:
+    """A load on `nodes` servers with routes between them. The CPU time is that of all servers."""
+
+    metrics = METRICS
+    nodes = 2
+    leat_config = ""
+
+    def __init__(self, count: int) -> None:
+        self.count = count
+
+    def start(self, bench: Any, side: str, ports: list[int]) -> list[Any]:
+        """ports has those for clients, then those for routes."""
+        servers = []
+        for node in range(self.nodes):
+            file = bench.folder / f"routed-{node}.conf"
+            cluster = (f"cluster {{ name: bench, listen: 127.0.0.1:{ports[self.nodes + node]}\n"
+                       f'routes: ["nats://127.0.0.1:{ports[self.nodes]}"] }}\n')
+            file.write_text(f"listen: 127.0.0.1:{ports[node]}\n{cluster if self.nodes > 1 else ''}"
+                            f"{self.leat_config if side == 'leatd' else ''}\n")
+            command = ([bench.leatd_path, "nats-server", "-sd", bench.folder / f"data/{node}"]
+                       if side == "leatd" else [nats.peer_path(bench.arguments.build)])
+            servers.append(bench.launch([*command, "-c", file], pinned=False))
+        nats.await_info(bench, servers[0])
+        return servers
+
+    def serve(self, tool: Tool, *arguments: str) -> Any:
+        return tool.bench.launch([*tool.command, "bench", *arguments, "--no-progress"],
+                                 pinned=False)
+
+    def run(self, first: Tool, last: Tool, count: int) -> float:
+        raise NotImplementedError
+
+    def measure(self, bench: Any) -> dict[str, dict[str, float]]:
+        out = {}
+        count = max(round(self.count * bench.arguments.scale), 1000)
+        ports = [bench.nats_port, *spare_ports(2 * self.nodes - 1)]
+        for side in jetstream.servers(bench, False):
+            bench.fresh_data()
+            servers = self.start(bench, side, ports)
+            first, last = Tool(bench), Tool(bench, ports[self.nodes - 1])
+            self.prepare(first, last)
+            self.run(first, last, count // WARM_PART)
+            before_s = sum(server.cpu_s() for server in servers)
+            rate = self.run(first, last, count)
+            used_s = sum(server.cpu_s() for server in servers) - before_s
+            out[side] = {"records": count, "records_s": rate, "cpu_s_m": used_s / count * 1e6}
+            for each in reversed(list(bench.servers)):
+                each.stop()
+        return out
+
+    def prepare(self, first: Tool, last: Tool) -> None:
+        """Waits until a service on the last server answers on the first."""
+        until_s = time.monotonic() + READY_S
+        while not is_listening(last.port):
+            if time.monotonic() > until_s:
+                raise first.bench.failed("a server does not listen")
+        self.serve(last, "service", "serve", "bench")
+        while first.run("request", "--raw", "bench", "").strip() != "ok":
+            if time.monotonic() > until_s:
+                raise first.bench.failed("nats bench service serve does not respond")
+
+
+class RoutedRequest(Routed):
+    """Each request and each response crosses the route."""
+
+    def run(self, first: Tool, last: Tool, count: int) -> float:
+        return first.load("service request bench --clients 16", count)
+
+
+class RoutedPublish(Routed):
+    """The subscriber on the other server must receive every message."""
+
+    def run(self, first: Tool, last: Tool, count: int) -> float:
+        subscriber = self.serve(last, "sub", "flow", "--msgs", str(count + 1))
+        # The first probe that meets the subscriber is its one additional message.
+        until_s = time.monotonic() + READY_S
+        while not has_subscriber(first.bench.nats_port, "flow"):
+            if time.monotonic() > until_s:
+                raise first.bench.failed("nats bench sub does not subscribe")
+        rate = first.load("pub flow", count)
+        try:
+            first.expect("exit status of the subscriber", subscriber.process.wait(READY_S), 0)
+        except subprocess.TimeoutExpired as error:
+            raise first.bench.failed("the subscriber has missed messages") from error
+        return rate
+
+
+class SlowWorker(Routed):
+    """Three workers take 1 ms for a request, and one takes 20 ms."""
+
+    nodes = 1
+    leat_config = "queue_groups { balance: least_loaded }"
+
+    def prepare(self, first: Tool, last: Tool) -> None:
+        for sleep in ("20ms", "1ms", "1ms", "1ms"):
+            self.serve(last, "service", "serve", "bench", "--sleep", sleep)
+        until_s = time.monotonic() + READY_S
+        while first.run("request", "--raw", "--replies", "0", "--timeout", "1s", "$SRV.PING",
+                        "").count("ping_response") < 4:
+            if time.monotonic() > until_s:
+                raise first.bench.failed("the workers do not respond")
+
+    def run(self, first: Tool, last: Tool, count: int) -> float:
+        return first.load("service request bench --clients 16", count)
+
+
+def spare_ports(count: int) -> list[int]:
+    with contextlib.ExitStack() as stack:
+        probes = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [probe.getsockname()[1] for probe in probes]
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def has_subscriber(port: int, subject: str) -> bool:
+    """Sends one empty request, and returns whether the server had a subscriber for it."""
+    with socket.create_connection(("127.0.0.1", port), timeout=READY_S) as probe:
+        probe.sendall(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n'
+                      b"SUB probe 1\r\nPUB %s probe 0\r\n\r\nPING\r\n" % subject.encode())
+        for line in probe.makefile("rb"):
+            if line.startswith((b"HMSG", b"PONG")):
+                return line.startswith(b"PONG")
+    return False
+
+
 ROWS = {
     "natsbench-async": ("js pub async, one subject", Publish(ASYNC, 500_000)),
     "natsbench-async-subjects": ("js pub async, 100,000 subjects", Publish(
@@ -191,4 +321,8 @@ ROWS = {
     "natsbench-request-1": ("service request, 1 client", Request("service request bench", 15_000)),
     "natsbench-request-16": ("service request, 16 clients",
                              Request("service request bench --clients 16", 80_000)),
+    "natsbench-route": ("pub and sub across a route", RoutedPublish(3_000_000)),
+    "natsbench-route-request": ("service request across a route, 16 clients",
+                                RoutedRequest(80_000)),
+    "natsbench-slow-worker": ("service request, 1 of 4 workers 20 times slower", SlowWorker(4000)),
 }

@@ -3,6 +3,7 @@
 #include "nats/mapping.h"
 
 #include "lib/base/subject.h"
+#include "nats/peers.h"
 #include "nats/trace.h"
 
 /* Removes a prefix from *text. Returns false if it does not match or nothing follows it. */
@@ -18,10 +19,12 @@ bool nats_mapping_find(struct nats_core *home, const struct nats_mapping *list,
                        struct slice subject, struct text *out)
 {
     struct slice domain = home->nats->options.domain;
+    struct slice cluster = home->peers ? home->peers->bus.cluster_name : SLICE_NULL;
     struct slice rest = subject;
     if (!domain.data || !skip(&rest, SLICE_LITERAL("$JS.")) || !skip(&rest, domain) ||
         !skip(&rest, SLICE_LITERAL(".API.")))
-        return list && nats_mapping_table_apply(list, subject, core_random(home->core), out);
+        return list &&
+               nats_mapping_table_apply(list, cluster, subject, core_random(home->core), out);
     struct slice key = rest;
     if (!skip(&key, SLICE_LITERAL("$KV.")) && !skip(&key, SLICE_LITERAL("$OBJ.")))
         text_add_text(out, "$JS.API.");

@@ -4,6 +4,7 @@
 #
 # LEAT_ROUTE_KILLS is how often test_kills kills each of its four servers; the default is 1.
 import collections
+import itertools
 import json
 import os
 import signal
@@ -11,9 +12,14 @@ import tempfile
 import time
 import unittest
 
+import callout
+
+from lib import leatd
 from lib import pki
 from lib import routes
-from lib.routes import meet, until
+from lib import websocket
+from lib.routes import meet
+from lib.routes import until
 
 ACCOUNTS = """
 accounts {
@@ -52,7 +58,7 @@ class Delivery(routes.Case):
             got = [payloads(inbox()) for inbox in inboxes]
             for each in got[:3]:
                 self.assertEqual(each, [payload for payload in sent for _ in "12"])
-            self.assertCountEqual(sum(got[3:], []), sent)
+            self.assertCountEqual(itertools.chain(*got[3:]), sent)
             for each in got[3:]:  # 120 are expected, with a deviation of 10
                 self.assertTrue(50 < len(each) < 190, [len(each) for each in got[3:]])
 
@@ -96,9 +102,9 @@ class Delivery(routes.Case):
         for node in nodes:
             publisher, inboxes = self.client(node, "a"), readers + members
             for client in inboxes:
-                def is_known(client=client, publisher=publisher, probe=node.name.encode()):
-                    publisher.publish("news.probe", probe)
-                    return probe in client.flush()
+                def is_known(client=client, publisher=publisher, probe=node.name):
+                    publisher.publish("news.probe", probe.encode())
+                    return probe.encode() in client.flush()
                 until(is_known, "the import does not spread")
             publisher.publish("private", b"secret")
             for number in range(40):
@@ -110,7 +116,7 @@ class Delivery(routes.Case):
                 got.append(sorted(each[2] for each in messages if each[0] != "in.news.probe"))
             expected = sorted(b"%d" % number for number in range(40))
             self.assertEqual(got[:3], [expected] * 3, node.name)
-            self.assertEqual(sorted(sum(got[3:], [])), expected, node.name)
+            self.assertEqual(sorted(itertools.chain(*got[3:])), expected, node.name)
 
     def test_imported_services(self):
         nodes = self.cluster("LLN", ACCOUNTS)
@@ -193,6 +199,28 @@ class Membership(routes.Case):
             line = client.line()
             return line.startswith(b"INFO ") and json.loads(line[5:])["connect_urls"]
         until(lambda: urls() == [one.url], "the address stays")
+
+    def test_websocket_clients_get_messages_and_their_own_addresses(self):
+        ports = [leatd.free_port(), leatd.free_port()]
+        one, two = self.cluster("LL", lambda at: f"websocket {{ port: {ports[at]}, no_tls: true }}")
+        publisher = self.client(two)
+        with websocket.Client(ports[0], routes.TIMEOUT_S) as client:
+            self.assertCountEqual(client.info()["connect_urls"],
+                                  [f"127.0.0.1:{port}" for port in ports])
+            client.send(b'CONNECT {"verbose":false}\r\nSUB web 1\r\nPING\r\n')
+            client.until_pong()
+            meet(publisher, self.client(one))
+            publisher.publish("web", b"hi")
+            self.assertIn(b"MSG web 1 2", iter(client.line, None))
+
+    def test_a_callout_service_on_another_server(self):
+        one, two = self.cluster("LL", callout.CONFIG % (60, ""))
+        service = callout.Service(
+            routes.Client(two.port, routes.TIMEOUT_S, **{"user": "service", "pass": "s"}),
+            callout.admit)
+        self.addCleanup(service.close)
+        self.client(one, "guest")
+        self.assertEqual(service.requests[0]["nats"]["server_id"]["name"], one.name)
 
     def test_tls_and_passwords(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

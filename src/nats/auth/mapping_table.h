@@ -10,6 +10,7 @@
 struct nats_mapping_target {
     struct slice subject; /* in the syntax of subject_transform_make() */
     int64_t weight;       /* percent of the messages */
+    struct slice cluster; /* a cluster that has targets uses only these; empty: any other */
 };
 
 /* Appends a mapping that sends each message to one of the targets. If the weights add up to less
@@ -21,5 +22,5 @@ NODISCARD enum err nats_mapping_table_add(struct nats_config *config, struct nat
                                           struct diag *diag);
 /* Appends the mapped subject, or nothing if the message is to be dropped. Returns false if no
  * mapping matches. */
-bool nats_mapping_table_apply(const struct nats_mapping *list, struct slice subject,
-                              uint64_t random, struct text *out);
+bool nats_mapping_table_apply(const struct nats_mapping *list, struct slice cluster,
+                              struct slice subject, uint64_t random, struct text *out);

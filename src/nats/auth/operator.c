@@ -95,12 +95,12 @@ static enum err add_mappings(struct nats_config *config, struct nats_account *ac
         struct diag why = {0};
         for (const struct json_node *to = at->first; to; to = to->next) {
             int64_t weight = json_get_int(to, "weight");
-            if (json_get_string(to, "cluster").size > 0)
-                continue; /* cluster-scoped; this server is not in a NATS cluster */
             if (count == TARGETS_MAX)
                 return nats_claims_error(diag, jwt, "a mapping has too many destinations");
-            targets[count++] = (struct nats_mapping_target){
-                .subject = json_get_string(to, "subject"), .weight = weight ? weight : 100};
+            targets[count++] =
+                (struct nats_mapping_target){.subject = json_get_string(to, "subject"),
+                                             .weight = weight ? weight : 100,
+                                             .cluster = json_get_string(to, "cluster")};
         }
         enum err err = nats_mapping_table_add(config, &account->mappings, at->key, targets, &why);
         if (err)

@@ -58,9 +58,14 @@ static enum err read_target(struct reading *reading, const struct conf_value *va
         return conf_complain(reading->diag, &value->place, "Missing %s for mapping destination",
                              subject ? "weight" : "subject");
     enum err err = read_weight(reading, weight, &percent);
-    if (err || conf_get(value, "cluster"))
-        return err; /* a per-cluster destination; this server is not in a NATS cluster */
-    return add_target(reading, subject, percent);
+    if (!err)
+        err = add_target(reading, subject, percent);
+    const struct conf_value *cluster = conf_get(value, "cluster");
+    if (err || !cluster)
+        return err;
+    struct slice name = arena_copy(&reading->config->arena, cluster->text);
+    reading->targets[reading->count - 1].cluster = name;
+    return name.size == cluster->text.size ? ERR_OK : ERR_NO_MEMORY;
 }
 
 static enum err read_mapping(struct reading *reading, const struct conf_pair *pair,

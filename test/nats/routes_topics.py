@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""Topics, ACLs and moving connections in a NATS cluster."""
+# SPDX-License-Identifier: Apache-2.0
+import itertools
+import json
+import threading
+import unittest
+import urllib.request
+
+from cluster import trio
+from lib import routes
+from lib.routes import meet
+from lib.routes import until
+
+BOUND = """leat_view: kafka
+kafka { topics { orders { partitions: 1, nats.subjects: "orders.*" } } }
+"""
+AUTHORIZER = """authorization { users: [{user: boss, password: boss}, {user: eve, password: eve}] }
+kafka { authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+        super.users: "User:boss" }
+"""
+
+
+class Topics(routes.Case):
+    def test_a_bound_subject_is_stored_and_delivered_once(self):
+        nodes = self.cluster("LLN", lambda index: BOUND if index == 0 else "")
+        subscribers = [self.client(node) for node in nodes]
+        for subscriber in subscribers:
+            subscriber.subscribe("orders.*")
+        for offset, node in enumerate(nodes):
+            publisher = self.client(node)
+            inboxes = [meet(publisher, subscriber) for subscriber in subscribers]
+            publisher.subscribe(f"ack.{offset}")
+            publisher.publish("orders.a", b"1", f"ack.{offset}")
+            self.assertEqual(json.loads(publisher.next()[2])["offset"], offset)
+            self.assertEqual([len(inbox()) for inbox in inboxes], [1, 1, 1])
+        producer = self.client(nodes[0])
+        meet(producer, subscribers[0])
+        for payload in (b"2", b"3"):
+            header = b"NATS/1.0\r\nLeat-Key: orders.b\r\n\r\n"
+            producer.send(b"HPUB kafka.orders %d %d\r\n%s\r\n"
+                          % (len(header), len(header) + 1, header + payload))
+        for subscriber in subscribers:
+            self.assertEqual([subscriber.next()[2][-1:] for _ in "23"], [b"2", b"3"])
+
+    def test_acls_of_a_local_topic_hold_on_other_servers(self):
+        nodes = self.cluster("LLN", lambda index: BOUND + AUTHORIZER if index == 0 else "")
+        boss = self.client(nodes[0], "boss")
+        reader = self.client(nodes[0], "boss")
+        reader.subscribe("orders.*")
+        for offset, node in enumerate(nodes[1:]):
+            stranger = self.client(node)
+            stranger.subscribe("orders.*")
+            to_reader = meet(stranger, reader)
+            stranger.publish("orders.forged", b"1")
+            self.assertEqual(to_reader(), [])
+            to_stranger = meet(boss, stranger)
+            boss.subscribe(f"ack.{offset}")
+            boss.publish("orders.secret", b"2", f"ack.{offset}")
+            self.assertEqual(json.loads(boss.next()[2])["offset"], offset)
+            self.assertEqual(to_stranger(), [])
+            self.assertEqual(reader.next()[0], "orders.secret")
+
+    def test_the_view_of_a_cluster_topic_reaches_a_queue_group_once(self):
+        cluster = trio.start(self, jetstream=False, cluster="routes: []")  # found by registration
+        cluster.create_topic("events", [[2, 3]])
+        plain = [self.client(node) for node in cluster]
+        members = [self.client(node) for node in cluster]
+        for client, member in zip(plain, members):
+            client.subscribe("kafka.events.*")
+            member.subscribe("kafka.events.*", "g")
+            client.flush()
+        producer = self.client(cluster[1])
+        inboxes = [meet(producer, member) for member in members]
+        sent = [b"%02d" % number for number in range(60)]
+        for payload in sent:
+            producer.publish("kafka.events", payload)
+        for client in plain:
+            self.assertEqual([client.next()[2][-2:] for _ in sent], sent)
+        got = [[message[2][-2:] for message in inbox()] for inbox in inboxes]
+        self.assertEqual(sorted(itertools.chain(*got)), sent)
+        self.assertTrue(all(got), got)
+
+    def test_order_holds_while_connections_move_between_cores(self):
+        one, two = self.cluster("LL")
+        subscriber, publishers = self.client(two), [self.client(one) for _ in range(4)]
+        subscriber.subscribe("count.*")
+        for publisher in publishers:
+            publisher.subscribe("unused")
+            meet(publisher, subscriber)
+        is_over, totals = threading.Event(), {}
+
+        def has_moved():
+            with urllib.request.urlopen(f"http://127.0.0.1:{one.http_port}/metrics") as page:
+                return b"\nleat_connections_moved_total 0\n" not in page.read()
+
+        def publish(index):
+            number, left = 0, 50
+            while left > 0:
+                publishers[index].send(b"PUB noise 0\r\n\r\n" * 3000)
+                padding = b" " * (number % 2 * 2000)
+                publishers[index].publish(f"count.{index}", b"%d" % number + padding)
+                number, left = number + 1, left - is_over.is_set()
+            totals[f"count.{index}"] = number
+        threads = [threading.Thread(target=publish, args=(index,)) for index in range(4)]
+        for thread in threads:
+            thread.start()
+        try:
+            until(has_moved, "no connection moves")
+        finally:
+            is_over.set()
+            for thread in threads:
+                thread.join()
+        expected = dict.fromkeys(totals, 0)
+        for _ in range(sum(totals.values())):
+            subject, _, payload = subscriber.next()
+            self.assertEqual(int(payload), expected[subject])
+            expected[subject] += 1
+
+
+if __name__ == "__main__":
+    unittest.main()
