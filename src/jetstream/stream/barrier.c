@@ -110,7 +110,6 @@ static void recover(struct jetstream_stream *stream)
              "stream has enough replicas again account=%.*s stream=%.*s",
              (int)stream->account->name.size, (const char *)stream->account->name.data,
              (int)stream->name.size, (const char *)stream->name.data);
-    jetstream_limits_watch(stream);
     jetstream_publish_resume(stream);
     jetstream_stream_resume(stream);
     jetstream_cut_writer_poll(stream);
@@ -150,7 +149,7 @@ static void round_end(struct jetstream_stream *stream, enum err err)
         (void)round_request(stream);
     if (!err)
         complete(stream, ERR_OK);
-    if (err == ERR_TIMEOUT || !list_empty(&barrier->deliveries))
+    if (err || !list_empty(&barrier->deliveries))
         jetstream_barrier_watch(stream);
 }
 

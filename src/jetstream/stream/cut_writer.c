@@ -234,6 +234,11 @@ static void failed(struct jetstream_stream *stream, enum err err)
     writer->part = 0;
     core_timer_set(core, &writer->retry, core_now_ns(core) + RETRY_NS);
     jetstream_barrier_fail(stream, err);
+    if (writer->is_publish_blocked || !jetstream_cut_writer_admits(stream)) {
+        writer->is_publish_blocked = false;
+        jetstream_publish_decline_all(stream);
+        jetstream_stream_resume(stream);
+    }
 }
 
 static uint32_t part_count(const struct jetstream_cut_writer *writer)

@@ -332,10 +332,13 @@ void jetstream_limits_watch(struct jetstream_stream *stream)
 static void expiry_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_stream *stream = CONTAINER_OF(timer, struct jetstream_stream, expiry);
-    if (stream->stage != JETSTREAM_STAGE_OPEN ||
-        (stream->replica && stream->replica->barrier.is_stalled))
+    if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
-    if (expire(stream, core_wall_ms(core)))
+    /* A delete marker that cannot be appended now would be lost with the leader. */
+    if (stream->replica &&
+        (stream->replica->barrier.is_stalled || !jetstream_cut_writer_admits(stream)))
+        core_timer_set(core, timer, core_now_ns(core) + FLUSH_DELAY_NS);
+    else if (expire(stream, core_wall_ms(core)))
         jetstream_limits_watch(stream);
     else
         core_timer_set(core, timer, core_now_ns(core));
@@ -395,10 +398,15 @@ static void flush_end(struct jetstream_flush *flush, enum err err)
     }
 }
 
+static bool will_flush_again(const struct jetstream_stream *stream)
+{
+    return stream->stage == JETSTREAM_STAGE_OPEN || (stream->replica && stream->replica->slot);
+}
+
 static void trim_done(struct broker_call *call)
 {
     struct jetstream_flush *flush = CONTAINER_OF(call, struct jetstream_flush, trim.call);
-    if (call->err && jetstream_stream_is_running(flush->stream)) {
+    if (call->err && will_flush_again(flush->stream)) {
         flush->stream->deletes.trimmed_seq = 0; /* the next flush retries */
         schedule_flush(flush->stream);
     }
@@ -409,7 +417,7 @@ static void trim_done(struct broker_call *call)
 static void holes_end(struct jetstream_flush *flush, enum err err)
 {
     struct jetstream_stream *stream = flush->stream;
-    for (size_t i = 0; err && i < flush->count && jetstream_stream_is_running(stream); i++)
+    for (size_t i = 0; err && i < flush->count && will_flush_again(stream); i++)
         jetstream_limits_queue_delete(stream, (uint64_t)flush->offsets[i] + 1);
     flush_end(flush, err);
 }

@@ -308,8 +308,10 @@ void jetstream_state_store_acked(struct jetstream_dispatcher *dispatcher, struct
     const struct jetstream_stream_config *config = dispatcher->stream->config;
     /* For a consumer without a stored record, the ack is durable only once the message's removal
      * is. */
-    if (!is_stored(dispatcher) && config->retention != JETSTREAM_RETENTION_LIMITS &&
-        is_durable(dispatcher->stream))
+    bool is_removal = !is_stored(dispatcher) && config->retention != JETSTREAM_RETENTION_LIMITS;
+    if (is_removal && dispatcher->stream->replica)
+        jetstream_barrier_commit(dispatcher->stream, reply_to_ack, acked);
+    else if (is_removal && config->storage == JETSTREAM_STORAGE_FILE)
         jetstream_limits_flush(dispatcher->stream, reply_to_ack, acked);
     else
         jetstream_state_store_write(dispatcher, reply_to_ack, acked);

@@ -1,0 +1,290 @@
+"""Replicated streams across changes of their leader: what is answered is never undone."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import pathlib
+import shutil
+import time
+import unittest
+
+import placed
+import trio
+
+from lib import batch
+
+OFFLINE = 10118
+WRONG_LAST_SEQUENCE = 10071
+NO_MESSAGE = 10037
+SECOND_NS = 10**9
+
+
+def code_of(answer):
+    return answer.get("error", {}).get("err_code")
+
+
+class Case(placed.Case):
+    def create(self, name, leader=1, **config):
+        """Creates a stream on <name>.>, and returns a client of its leader."""
+        config = {"subjects": [f"{name}.>"], "num_replicas": 3, **config}
+        self.assertNotIn("error", self.client().create(name, **config))
+        self.cluster.wait_in_sync(name)
+        return self.move(name, leader)
+
+    def move(self, name, node):
+        """Changes the leader without a last cut, and returns a client of the new one."""
+        self.cluster.lead(node, name)
+        return self.reach(name)
+
+    def reach(self, name):
+        leader = self.cluster.leader(name)
+        client = self.client(leader)
+        trio.until(lambda: client.api(f"STREAM.INFO.{name}").get("cluster", {}).get("leader")
+                   == leader.name)
+        return client
+
+    def consume(self, client, stream, name, **config):
+        client.must(f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": {
+            "durable_name": name, "ack_policy": "explicit", **config}})
+
+    def fill(self, client, messages):
+        for start in range(0, len(messages), 2000):
+            for answer in client.burst(messages[start:start + 2000]):
+                self.assertNotIn(b"error", answer)
+
+    def state(self, client, name):
+        return client.must(f"STREAM.INFO.{name}",
+                           {"deleted_details": True, "subjects_filter": ">"})["state"]
+
+    def last(self, client, name, subject):
+        answer = client.api(f"STREAM.MSG.GET.{name}", {"last_by_subj": subject})
+        return code_of(answer) or base64.b64decode(answer["message"]["data"])
+
+    def produce(self, node, name, records):
+        data = batch.build(records, int(time.time() * 1000))
+        topics = [{"name": name, "partition_data": [{"index": 0, "records": data}]}]
+        answer = placed.kafka(self.cluster[node], "Produce", 9, acks=-1, timeout_ms=30000,
+                              topic_data=topics)
+        return answer["responses"][0]["partition_responses"][0]
+
+    def fetch(self, node, name, offset=0):
+        """Returns the offsets that a Kafka consumer reads."""
+        part = placed.kafka(self.cluster[node], "Fetch", 12, session_epoch=-1, topics=[
+            {"topic": name, "partitions": [
+                {"partition": 0, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}]
+            )["responses"][0]["partitions"][0]
+        batches = list(batch.split(part["records"] or b""))
+        if not batches:
+            return []
+        found = [record[0] for each in batches for record in each.records() if record[0] >= offset]
+        return found + self.fetch(node, name, batches[-1].offset + batches[-1].last_delta + 1)
+
+    def await_offsets(self, node, name, offsets):
+        trio.until(lambda: self.fetch(node, name, offsets[0]) == offsets,
+                   lambda: (self.fetch(node, name, offsets[0]), offsets))
+
+    def copy(self, node, name):
+        """Returns /clusterz's description of the node's replica."""
+        report = self.cluster[node].report("?topics=1")
+        (topic,) = (each["id"] for each in report["topics"] if each["name"] == name)
+        return next(each for each in report["copies"] if each["topic"] == topic)
+
+    def assert_no_repairs(self):
+        for node in self.cluster:
+            log = pathlib.Path(node.log).read_text(encoding="utf-8")
+            for text in ("differs from", "copied again", "cannot be repaired", "is unusable"):
+                self.assertNotIn(text, log)
+
+
+class LeaderChangeTest(Case):
+    """These tests share a cluster, and stop no node."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = trio.start_for_class(cls)
+
+    def setUp(self):
+        trio.show_on_failure(self, self.cluster)
+        self.await_registry()
+        self.addCleanup(self.assert_no_repairs)
+
+    def test_every_follower_has_the_index_of_the_leader(self):
+        client = self.create("SAME", max_msgs_per_subject=3, max_msgs=40, allow_rollup_hdrs=True)
+        for turn, node in enumerate((2, 3, 1, 3)):
+            self.fill(client, [(f"SAME.{i * i % 23}.{i % 2}", "x" * i,
+                                [("Nats-Rollup", "sub")] * (i % 11 == 0)) for i in range(90)])
+            last = self.state(client, "SAME")["last_seq"]
+            client.must("STREAM.MSG.DELETE.SAME", {"seq": last})
+            client.must("STREAM.PURGE.SAME", {"filter": f"SAME.{turn + 1}.*"})
+            self.assertEqual(self.produce(self.cluster.leader("SAME"), "SAME",
+                                          [(b"SAME.k", b"v", ())] * 5)["error_code"], 0)
+            state = self.state(client, "SAME")
+            self.assertEqual(state["subjects"]["SAME.k"], 3)
+            client = self.move("SAME", node)
+            self.assertEqual(self.state(client, "SAME"), state)
+            live = set(range(state["first_seq"], state["last_seq"] + 1)) - set(state["deleted"])
+            self.await_offsets(node, "SAME", [seq - 1 for seq in sorted(live)])
+
+    def test_double_acks_and_consumers_survive(self):
+        client = self.create("WORK", retention="workqueue", storage="memory")
+        self.consume(client, "WORK", "GONE")
+        client.must("CONSUMER.DELETE.WORK.GONE")
+        self.consume(client, "WORK", "C", ack_wait=3600 * SECOND_NS)
+        self.fill(client, [("WORK.a", str(i), ()) for i in range(1, 7)])
+        got, _ = client.pull("WORK", "C", 4)
+        for message in got[1:3]:
+            self.assertEqual(client.request(message.reply, "+ACK").status, "")
+        waiting = client.ask("$JS.API.CONSUMER.MSG.NEXT.WORK.C", '{"batch":3}')
+        self.assertEqual([client.next(waiting).data for _ in range(2)], [b"5", b"6"])
+        client.must("CONSUMER.INFO.WORK.C")
+        successor = self.move("WORK", 2)
+        self.assertEqual(client.next(waiting).status, "409 Leadership Change")
+        self.assertEqual(successor.must("CONSUMER.NAMES.WORK")["consumers"], ["C"])
+        self.assertEqual(self.state(successor, "WORK")["deleted"], [2, 3])
+        self.assertEqual(successor.must("CONSUMER.INFO.WORK.C")["num_ack_pending"], 4)
+        successor.request(got[3].reply, "-NAK")
+        self.assertEqual([each.data for each in successor.pull("WORK", "C", 5)[0]], [b"4"])
+
+    def test_ids_outlive_their_messages_and_the_leader(self):
+        client = self.create("IDS", first_seq=100)
+        self.fill(client, [("IDS.a", "", [("Nats-Msg-Id", i)]) for i in range(3)])
+        client.must("STREAM.PURGE.IDS")
+        client.request("IDS.a", "", [("Nats-Msg-Id", "late")])
+        client = self.move("IDS", 3)
+        for name, seq in ((1, 101), ("late", 103)):
+            answer = client.request("IDS.a", "", [("Nats-Msg-Id", name)]).json()
+            self.assertEqual((answer["seq"], answer.get("duplicate")), (seq, True))
+        client.must("STREAM.PURGE.IDS", {"seq": 500})
+        client = self.move("IDS", 2)
+        self.assertEqual(client.store("IDS.a"), 500)
+
+    def test_timers_and_the_configuration_move_with_the_leader(self):
+        config = {"subjects": ["TTL.>"], "num_replicas": 3}
+        client = self.create("TTL")
+        self.fill(client, [("TTL.old", "v", ()), ("TTL.old", "w", ())])
+        self.assertNotIn("error", client.update(
+            "TTL", max_msgs_per_subject=1, allow_msg_ttl=True,
+            subject_delete_marker_ttl=3600 * SECOND_NS, **config))
+        client.request("TTL.brief", "v", [("Nats-TTL", "1")])
+        client = self.move("TTL", 2)
+        trio.until(lambda: self.state(client, "TTL").get("deleted") == [3]
+                   and self.state(client, "TTL")["last_seq"] == 4)
+        state = self.state(client, "TTL")
+        self.assertEqual((state["first_seq"], state["messages"]), (2, 2))
+        self.assertEqual(self.state(self.move("TTL", 3), "TTL"), state)
+
+    def test_delete_records_is_a_purge(self):
+        client = self.create("TRIM")
+        self.fill(client, [("TRIM.a", "v", ())] * 5)
+        answer = placed.kafka(self.cluster[1], "DeleteRecords", 2, timeout_ms=30000, topics=[
+            {"name": "TRIM", "partitions": [{"partition_index": 0, "offset": 3}]}])
+        part = answer["topics"][0]["partitions"][0]
+        self.assertEqual((part["error_code"], part["low_watermark"]), (0, 3))
+        self.assertEqual(self.state(self.move("TRIM", 2), "TRIM")["first_seq"], 4)
+
+    def test_a_step_down_keeps_consumers_in_memory(self):
+        client = self.create("STEP")
+        client.must("CONSUMER.CREATE.STEP.W", {"stream_name": "STEP", "config": {
+            "name": "W", "mem_storage": True, "num_replicas": 1,
+            "inactive_threshold": 3600 * SECOND_NS}})
+        client.must("STREAM.LEADER.STEPDOWN.STEP", {"placement": {"preferred": "n2"}})
+        trio.until(lambda: self.cluster.leader("STEP").id == 2)
+        self.reach("STEP").must("CONSUMER.INFO.STEP.W")
+        self.assertEqual(self.move("STEP", 3).must("CONSUMER.NAMES.STEP")["consumers"], [])
+
+
+class FaultTest(Case):
+    def test_what_a_deposed_leader_has_not_committed_has_no_effect(self):
+        self.start()
+        client = self.create("KV", max_msgs_per_subject=1)
+        self.consume(client, "KV", "C")
+        self.fill(client, [("KV.first", "1", ()), ("KV.k", "old", ())])
+        self.state(client, "KV")
+        # The followers stay in sync but receive nothing. The put evicts the key's old value.
+        for node in (2, 3):
+            self.cluster.kill(node, fence=False)
+        end = self.copy(1, "KV")["end"]
+        asked = [client.ask("KV.k", "lost"), client.ask("KV.x", "lost"),
+                 client.ask("$JS.API.STREAM.MSG.DELETE.KV", '{"seq":1}'),
+                 client.ask("$JS.API.STREAM.MSG.GET.KV", '{"last_by_subj":"KV.none"}')]
+        self.assertEqual([code_of(client.next(sid).json()) for sid in asked],
+                         [placed.UNAVAILABLE] * 4)
+        self.assertEqual(self.copy(1, "KV")["end"], end + 2)
+        self.assertEqual(client.request("KV.k", "refused").status, "503")
+        self.assertEqual(client.request("$JS.API.CONSUMER.MSG.NEXT.KV.C").status, "503")
+        self.cluster.freeze(1)
+        self.cluster.start()
+        client = self.reach("KV")
+        self.assertEqual(client.store("KV.new", "3"), 3)
+        self.cluster.thaw(1)
+        self.cluster.wait_in_sync()
+        client = self.move("KV", 1)
+        self.assertEqual([self.last(client, "KV", f"KV.{key}") for key in ("first", "k", "x")],
+                         [b"1", b"old", NO_MESSAGE])
+        self.assertEqual(self.fetch(1, "KV"), [0, 1, 2])
+        self.assertEqual([each.data for each in client.pull("KV", "C", 9)[0]], [b"1", b"old", b"3"])
+        self.assert_no_repairs()
+
+    def test_a_leader_that_is_behind_or_deposed_gives_no_stale_answer(self):
+        self.start()
+        stale = self.create("CAS", max_msgs_per_subject=1, allow_direct=True)
+        create = [("Nats-Expected-Last-Subject-Sequence", 0)]
+        self.assertEqual(stale.request("CAS.k", "1", create).json()["seq"], 1)
+        self.cluster.controller.deafen(1)
+        self.cluster.lead(2, "CAS")
+        client = self.client(2)
+        self.assertEqual(self.last(client, "CAS", "CAS.k"), b"1")
+        self.assertEqual(code_of(client.request("CAS.k", "2", create).json()), WRONG_LAST_SEQUENCE)
+        client.store("CAS.k", "2")
+        # Node 1 still takes itself for the leader.
+        asked = [stale.ask("$JS.API.DIRECT.GET.CAS.CAS.k"), stale.ask("CAS.k", "3", create),
+                 stale.ask("$JS.API.STREAM.INFO.CAS")]
+        for answer in map(stale.next, asked):
+            self.assertTrue(answer.status == "503" or code_of(answer.json()) == placed.UNAVAILABLE,
+                            answer)
+
+    def test_replicas_start_from_checkpoints_and_full_cuts(self):
+        self.start()
+        client = self.create("BIG", max_msgs_per_subject=2)
+        self.consume(client, "BIG", "C")
+        # The ids fill the side log, so that a full cut replaces its beginning.
+        self.fill(client, [(f"BIG.{i % 7000 if i % 3 else -i - 1}", "", [("Nats-Msg-Id", f"{i:060}")])
+                           for i in range(24000)])
+        client.must("STREAM.MSG.DELETE.BIG", {"seq": 1})
+        client.must("STREAM.MSG.DELETE.BIG", {"seq": 24000})
+        trio.until(lambda: self.copy(2, "BIG")["side"]["start"] > 0, lambda: self.copy(2, "BIG"))
+        trio.until(lambda: all(list(pathlib.Path(node.data).glob("indexes/*"))
+                               for node in self.cluster))
+        client.must("STREAM.MSG.DELETE.BIG", {"seq": 4})
+        state = self.state(client, "BIG")
+        self.cluster.wipe(3)
+        self.cluster.restart(2, kill=True)
+        self.cluster.start_node(3)
+        self.cluster.wait_in_sync()
+        for node in (2, 3, 1):
+            client = self.move("BIG", node)
+            self.assertEqual(self.state(client, "BIG"), state)
+            answer = client.request("BIG.a", "", [("Nats-Msg-Id", f"{3:060}")]).json()
+            self.assertEqual((answer["seq"], answer.get("duplicate")), (4, True))
+        self.assert_no_repairs()
+
+    def test_a_stream_without_its_side_log_waits_for_an_operator(self):
+        self.start()
+        self.client().create("ONE", subjects=["ONE.>"], retention="interest")
+        client, node = self.reach("ONE"), self.cluster.leader("ONE")
+        self.consume(client, "ONE", "C")
+        client.store("ONE.a")
+        self.cluster.stop(node)
+        shutil.rmtree(node.data)
+        self.cluster.start_node(node)
+        self.cluster.ask("ElectLeaders", election_type=1,
+                         topic_partitions=[{"topic": "ONE", "partitions": [0]}])
+        client = self.client(node)
+        self.assert_error(client.api("STREAM.INFO.ONE"), OFFLINE)
+        self.assertIn("error", client.request("ONE.a").json())
+        client.must("STREAM.CONFIRM.ONE")
+        self.assertEqual(self.state(client, "ONE")["consumer_count"], 0)
+        self.cluster.restart(node)
+        self.assertEqual(self.reach("ONE").store("ONE.a"), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
