@@ -224,7 +224,8 @@ class FaultTest(Case):
         self.assert_no_repairs()
 
     def test_a_leader_that_is_behind_or_deposed_gives_no_stale_answer(self):
-        self.start()
+        # Node 2 has to drop node 1 from the ISR, which never learns that it is a follower.
+        self.start(settings=lambda node: "leat.replica.stall.time.max.ms=500" * (node == 2))
         stale = self.create("CAS", max_msgs_per_subject=1, allow_direct=True)
         create = [("Nats-Expected-Last-Subject-Sequence", 0)]
         self.assertEqual(stale.request("CAS.k", "1", create).json()["seq"], 1)
