@@ -336,6 +336,19 @@ static void on_stop(void *arg, const char *why)
     fence(cluster);
 }
 
+/* Records, before the first side log is created, that the directory may have some. */
+static enum err identity_mark(struct cluster *cluster, struct diag *diag)
+{
+    if (cluster->identity.has_side_logs || !cluster->options.has_side_logs)
+        return ERR_OK;
+    cluster->identity.has_side_logs = true;
+    enum err err = cluster_identity_write(core_os(cluster->core), cluster->options.data_dir,
+                                          &cluster->identity);
+    if (err)
+        diag_set(diag, "cannot write cluster.properties: %s", err_text(err));
+    return err;
+}
+
 /* Reads the data directory's identity, or generates a directory id if it has none. */
 static enum err identity_open(struct cluster *cluster, struct diag *diag)
 {
@@ -352,6 +365,7 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
         os->ops->random(os, random, sizeof(random));
         identity->directory_id = uuid_from_random(random);
         identity->node_id = options->node_id;
+        identity->has_side_logs = options->has_side_logs;
         return ERR_OK;
     }
     if (err)
@@ -363,7 +377,7 @@ static enum err identity_open(struct cluster *cluster, struct diag *diag)
         diag_set(diag, "the data directory belongs to the cluster %s, but cluster.id is %s",
                  identity->cluster_id, options->cluster_id);
     else
-        return ERR_OK;
+        return identity_mark(cluster, diag);
     return ERR_INVALID;
 }
 

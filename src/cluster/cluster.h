@@ -26,7 +26,8 @@ struct cluster_options {
     /* the id that the cluster must have. If NULL, the id stored in the data directory is used, or
      * else the id that the controllers report. */
     const char *cluster_id;
-    const char *rack; /* may be NULL */
+    const char *rack;   /* may be NULL */
+    bool has_side_logs; /* the node runs clustered JetStream */
     const struct cluster_address
         *controllers; /* bootstrap addresses; see cluster_set_controllers() */
     size_t controller_count;

@@ -305,6 +305,39 @@ static void consumers_are_stored(struct jetstream *js)
     jetstream_source_position_store_all(js, positions_are_stored);
 }
 
+static void all_handed_over(struct jetstream *js)
+{
+    js->handed_over(js->handed_over_arg);
+}
+
+/* After an error, the next leader continues from an earlier cut, as after a crash. */
+static void stream_handed_over(void *arg, enum err err)
+{
+    struct jetstream *home = arg;
+    if (--home->hand_overs_left == 0)
+        all_handed_over(home);
+}
+
+void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    js->handed_over = done;
+    js->handed_over_arg = arg;
+    if (js->node && !js->is_home) {
+        jetstream_node_each(js, jetstream_hand_over, all_handed_over);
+        return;
+    }
+    js->hand_overs_left = 1;
+    struct jetstream_account *account = js->is_home ? jetstream_account_after(js, NULL) : NULL;
+    for (; account; account = jetstream_account_after(js, account)) {
+        struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+        for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+            js->hand_overs_left++;
+            jetstream_replica_hand_over(js, &stream->topic->id, stream_handed_over, js);
+        }
+    }
+    stream_handed_over(js, ERR_OK);
+}
+
 void jetstream_notify_shutdown(struct jetstream *js)
 {
     if (js->node && !js->is_home)

@@ -8,6 +8,9 @@ struct jetstream;
 
 /* Call on core 0, after broker_open() and before the reactor runs. */
 NODISCARD enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out);
+/* Commits a last cut of each cluster stream that this node leads, and then calls done, possibly
+ * inside the call. Call on core 0, before the node gives up its leaderships. */
+void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg);
 /* Reports the shutdown to waiting pull requests. Call on core 0 before connections are closed. */
 void jetstream_notify_shutdown(struct jetstream *js);
 /* Makes the state of consumers durable, rejects later work, and then calls done. Call on core 0,

@@ -43,6 +43,8 @@ enum err server_cluster_open(const struct server_options *options,
         .node_id = options->settings->broker.node_id,
         .cluster_id = wanted->id,
         .rack = wanted->rack,
+        .has_side_logs =
+            options->settings->nats->cluster.is_on && options->settings->jetstream.is_on,
         .controllers = wanted->controllers,
         .controller_count = wanted->controller_count,
         .endpoints = parts->endpoints ? parts->endpoints : wanted->endpoints,

@@ -73,6 +73,12 @@ static void clients_leave(void *arg)
     conn_shutdown_all(server->reactor, SERVER_DRAIN_MS, conns_are_closed, server);
 }
 
+static void cluster_leaves(void *arg)
+{
+    struct server *server = arg;
+    server_cluster_leave(server->cluster, clients_leave, server);
+}
+
 void server_stop(struct server *server)
 {
     if (server->draining)
@@ -81,7 +87,10 @@ void server_stop(struct server *server)
              server->options.settings->is_nats_server ? "Initiating Shutdown..." : "draining");
     server_notify(&server->options, "STOPPING=1");
     server->draining = server->sending_away = true;
-    server_cluster_leave(server->cluster, clients_leave, server);
+    if (server->jetstream)
+        jetstream_hand_over(server->jetstream, cluster_leaves, server);
+    else
+        cluster_leaves(server);
 }
 
 static void nats_is_gone(void *arg)

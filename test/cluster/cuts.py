@@ -3,6 +3,7 @@
 import base64
 import pathlib
 import shutil
+import struct
 import time
 import unittest
 
@@ -86,6 +87,21 @@ class Case(placed.Case):
         report = self.cluster[node].report("?topics=1")
         (topic,) = (each["id"] for each in report["topics"] if each["name"] == name)
         return next(each for each in report["copies"] if each["topic"] == topic)
+
+    def restart_with_cut(self, node, name, position, change):
+        """Adds `change` to one byte of the last cut in the node's side log."""
+        node = self.cluster[node]
+        side = self.copy(self.cluster.leader(name), name)["side"]
+        trio.until(lambda: self.copy(node, name)["side"]["end"] >= side["end"])
+        folder = pathlib.Path(node.data, "logs", f"{self.copy(node, name)['topic']}-{1 << 30}")
+        self.cluster.stop(node)
+        (segment,) = folder.glob("*.log")
+        *earlier, last = batch.split(segment.read_bytes())
+        data = bytearray(last.data)
+        data[data.rindex(next(last.records())[2]) + position] += change
+        struct.pack_into(">I", data, 17, batch.crc32c(data[21:]))
+        segment.write_bytes(b"".join(each.data for each in earlier) + data)
+        self.cluster.start_node(node)
 
     def assert_no_repairs(self):
         for node in self.cluster:
@@ -247,8 +263,8 @@ class FaultTest(Case):
         client = self.create("BIG", max_msgs_per_subject=2)
         self.consume(client, "BIG", "C")
         # The ids fill the side log, so that a full cut replaces its beginning.
-        self.fill(client, [(f"BIG.{i % 7000 if i % 3 else -i - 1}", "", [("Nats-Msg-Id", f"{i:060}")])
-                           for i in range(24000)])
+        self.fill(client, [(f"BIG.{i % 7000 if i % 3 else -i - 1}", "",
+                            [("Nats-Msg-Id", f"{i:060}")]) for i in range(24000)])
         client.must("STREAM.MSG.DELETE.BIG", {"seq": 1})
         client.must("STREAM.MSG.DELETE.BIG", {"seq": 24000})
         trio.until(lambda: self.copy(2, "BIG")["side"]["start"] > 0, lambda: self.copy(2, "BIG"))
@@ -285,6 +301,39 @@ class FaultTest(Case):
         self.assertEqual(self.state(client, "ONE")["consumer_count"], 0)
         self.cluster.restart(node)
         self.assertEqual(self.reach("ONE").store("ONE.a"), 1)
+
+    def test_a_replica_that_differs_or_cannot_read_its_cuts_does_not_serve(self):
+        self.start()
+        client = self.create("ODD")
+        self.fill(client, [("ODD.a", "v", ())] * 3)
+        client.must("STREAM.MSG.DELETE.ODD", {"seq": 2})
+        state = self.state(client, "ODD")
+        self.restart_with_cut(2, "ODD", 15, 1)  # the number of messages in its head
+        self.cluster.lead(2, "ODD")
+        trio.until(lambda: "copied again" in pathlib.Path(self.cluster[2].log).read_text("utf-8"))
+        trio.until(lambda: self.cluster.leader("ODD").id != 2)
+        self.assertEqual(self.state(self.reach("ODD"), "ODD"), state)
+        self.assertEqual(self.state(self.move("ODD", 2), "ODD"), state)
+        self.restart_with_cut(3, "ODD", 1, 1)  # the version of its first record
+        self.cluster.lead(3, "ODD")
+        for request in ("INFO", "CONFIRM"):
+            self.assert_error(self.client(3).api(f"STREAM.{request}.ODD"), OFFLINE)
+        self.assertEqual(self.state(self.move("ODD", 1), "ODD"), state)
+
+    def test_an_orderly_stop_keeps_plain_acks_and_marks_the_directory(self):
+        self.start()
+        client = self.create("STOP")
+        client.must("CONSUMER.CREATE.STOP.W", {"stream_name": "STOP", "config": {
+            "name": "W", "mem_storage": True, "ack_policy": "explicit",
+            "inactive_threshold": 3600 * SECOND_NS}})
+        client.store("STOP.a")
+        client.publish(client.pull("STOP", "W", 1, 60)[0][0].reply, "+ACK")
+        trio.until(lambda: client.must("CONSUMER.INFO.STOP.W")["num_ack_pending"] == 0)
+        self.cluster.stop(1)
+        info = self.reach("STOP").must("CONSUMER.INFO.STOP.W")
+        self.assertEqual(info["ack_floor"]["stream_seq"], 1)
+        identity = pathlib.Path(self.cluster[1].data, "cluster.properties")
+        self.assertIn("version=2", identity.read_text("ascii"))
 
 
 if __name__ == "__main__":

@@ -35,7 +35,9 @@ static bool parse(struct slice file, struct cluster_identity *out)
 {
     struct slice id = value_of(file, "cluster.id");
     int64_t node_id;
-    if (!slice_equal_text(value_of(file, "version"), "1") || id.size == 0 ||
+    struct slice version = value_of(file, "version");
+    out->has_side_logs = slice_equal_text(version, "2");
+    if (!(out->has_side_logs || slice_equal_text(version, "1")) || id.size == 0 ||
         id.size > CLUSTER_ID_SIZE_MAX || !text_parse_i64(value_of(file, "node.id"), &node_id) ||
         node_id < 0 || node_id > INT32_MAX ||
         !uuid_from_text(value_of(file, "directory.id"), &out->directory_id))
@@ -94,9 +96,9 @@ enum err cluster_identity_write(struct os *os, const char *data_dir,
     path_of(data_dir, "", path);
     path_of(data_dir, ".new", fresh);
     uuid_to_text(&identity->directory_id, directory_id);
-    int size =
-        snprintf(bytes, sizeof(bytes), "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
-                 identity->cluster_id, identity->node_id, directory_id);
+    int size = snprintf(
+        bytes, sizeof(bytes), "version=%d\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
+        identity->has_side_logs ? 2 : 1, identity->cluster_id, identity->node_id, directory_id);
     enum err err = file_write(os, fresh, slice_make(bytes, (size_t)size));
     if (err)
         return err;

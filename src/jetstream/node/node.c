@@ -63,11 +63,10 @@ static void drain_arrives(struct core *core, struct core_message *message)
     home->js->node->drain(home->js, home_is_drained, home);
 }
 
-void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
-                          void (*done)(struct jetstream *js))
+void jetstream_node_each(struct jetstream *js, jetstream_node_drain_fn drain,
+                         void (*done)(struct jetstream *js))
 {
     struct jetstream_node *node = js->node;
-    jetstream_ask_drain(node);
     node->drain = drain;
     node->drained = done;
     node->drains_left = node->home_count;
@@ -75,6 +74,13 @@ void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
         node->homes[i].drain.run = drain_arrives;
         core_send(js->core, i, &node->homes[i].drain);
     }
+}
+
+void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
+                          void (*done)(struct jetstream *js))
+{
+    jetstream_ask_drain(js->node);
+    jetstream_node_each(js, drain, done);
 }
 
 void jetstream_node_close(struct jetstream *js)

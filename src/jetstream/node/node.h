@@ -16,6 +16,9 @@ void jetstream_node_add_home(struct jetstream *js, struct jetstream *home);
 void jetstream_node_notify(struct jetstream *js, void (*notify)(struct jetstream *home));
 /* Drains a home, and then calls done on the home's core. */
 typedef void (*jetstream_node_drain_fn)(struct jetstream *home, void (*done)(void *arg), void *arg);
+/* Core 0. Calls drain for each home, and then done with the main struct. One call at a time. */
+void jetstream_node_each(struct jetstream *js, jetstream_node_drain_fn drain,
+                         void (*done)(struct jetstream *js));
 /* Core 0. Completes the questions that wait for answers and refuses later ones, drains all homes,
  * and then calls done with the main struct. */
 void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,

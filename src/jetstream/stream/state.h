@@ -121,6 +121,9 @@ struct jetstream {
     void (*holds_released)(struct jetstream *js); /* NULL unless draining */
     void (*drained)(void *arg);
     void *drained_arg;
+    void (*handed_over)(void *arg); /* jetstream_hand_over() */
+    void *handed_over_arg;
+    size_t hand_overs_left;
     void (*saved)(struct jetstream *js); /* called when the final checkpoints are written */
     size_t saves_left;
     struct list restores;  /* restore.c */
