@@ -1,4 +1,4 @@
-"""Replicated streams across changes of their leader: what is answered is never undone."""
+"""Replicated streams across changes of their leader: no response is ever undone."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import pathlib
