@@ -6,6 +6,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -96,10 +97,14 @@ class Node:
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen([*command, "-c", "nats.conf"], cwd=self.folder,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        until(lambda: self.process.poll() is not None or self.get("/routez"), "no start")
+        until(lambda: self.process.poll() is not None or self.is_listening(), "no start")
         if self.process.poll() is not None:
             raise AssertionError(self.log())
         return self
+
+    def is_listening(self):
+        with socket.socket() as probe:
+            return self.get("/routez") and probe.connect_ex(("127.0.0.1", self.port)) == 0
 
     def get(self, path):
         try:

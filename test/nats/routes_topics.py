@@ -4,6 +4,7 @@
 import itertools
 import json
 import threading
+import time
 import unittest
 import urllib.request
 
@@ -19,6 +20,11 @@ AUTHORIZER = """authorization { users: [{user: boss, password: boss}, {user: eve
 kafka { authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
         super.users: "User:boss" }
 """
+
+
+def has_moved(node):
+    with urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/metrics") as page:
+        return b"\nleat_connections_moved_total 0\n" not in page.read()
 
 
 class Topics(routes.Case):
@@ -90,10 +96,6 @@ class Topics(routes.Case):
             meet(publisher, subscriber)
         is_over, totals = threading.Event(), {}
 
-        def has_moved():
-            with urllib.request.urlopen(f"http://127.0.0.1:{one.http_port}/metrics") as page:
-                return b"\nleat_connections_moved_total 0\n" not in page.read()
-
         def publish(index):
             number, left = 0, 50
             while left > 0:
@@ -106,7 +108,7 @@ class Topics(routes.Case):
         for thread in threads:
             thread.start()
         try:
-            until(has_moved, "no connection moves")
+            until(lambda: has_moved(one), "no connection moves")
         finally:
             is_over.set()
             for thread in threads:
@@ -116,6 +118,32 @@ class Topics(routes.Case):
             subject, _, payload = subscriber.next()
             self.assertEqual(int(payload), expected[subject])
             expected[subject] += 1
+
+    def test_least_loaded_sees_the_members_on_other_cores(self):
+        one, two = self.cluster("LL", "queue_groups { balance: least_loaded }")
+        members = [self.client(two) for _ in range(3)]
+
+        def make_noise():
+            for member in members:
+                member.send(b"PUB noise 0\r\n\r\n" * 100000)
+            return has_moved(two)
+        until(make_noise, "no connection moves")
+        for index, silent in enumerate(members):
+            requester = self.client(one)
+            requester.subscribe(f"reply.{index}.*")
+            for member in members:
+                member.subscribe(f"work.{index}", "g")
+            inboxes = {member: meet(requester, member) for member in members}
+            started, ignored = time.monotonic(), 0
+            for number in range(60):
+                requester.publish(f"work.{index}", reply=f"reply.{index}.{number}")
+                (member, reply), = [(member, message[1]) for member, inbox in inboxes.items()
+                                    for message in inbox()]
+                ignored += member is silent
+                if member is not silent:
+                    member.publish(reply)
+                    requester.next()
+            self.assertLessEqual(ignored, 3 + time.monotonic() - started)
 
 
 if __name__ == "__main__":
