@@ -132,7 +132,9 @@ static bool has_room(const struct candidate *candidate,
     int64_t max = config->storage == JETSTREAM_STORAGE_MEMORY ? node->memory_size_max
                                                               : node->storage_size_max;
     uint64_t taken = MAX(candidate->reserved, candidate->used);
-    return max < 0 || config->max_bytes <= 0 ||
+    if (config->max_bytes <= 0)
+        return max != 0;
+    return max < 0 ||
            (taken <= (uint64_t)max && (uint64_t)config->max_bytes <= (uint64_t)max - taken);
 }
 
