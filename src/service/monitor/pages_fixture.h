@@ -5,6 +5,7 @@
 #include "broker/broker_fixture.h"
 #include "jetstream/report.h"
 #include "service/monitor/pages.h"
+#include "service/repair/repair.h"
 
 /* What stands behind the pages here, and what they answered. */
 struct behind {
@@ -21,6 +22,10 @@ struct admin_call {
 };
 
 void store_commit_times(const struct store *store, struct histogram *out)
+{
+}
+
+void repair_report_metrics(const struct repair *repair, struct text *out)
 {
 }
 
