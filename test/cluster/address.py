@@ -201,7 +201,13 @@ class NeighboursTest(Case):
                                   if word != "-js"]
         self.addCleanup(member.close)
         member.start()
-        with placed.Client(member.nats_port) as client:
+        with placed.Client(member.nats_port, timeout_s=trio.WAIT_S) as client:
+            # Any node may respond, so each must have a route and know the client's inboxes.
+            client.subscribe(f"{client.inbox}.>")
+            for node in self.cluster:
+                probe, name = self.client(node), node.name.encode()
+                trio.until(lambda probe=probe, name=name: probe.publish(f"{client.inbox}.p", name)
+                           or name in [each.data for each in client.settle()])
             self.assertEqual([client.store("s.k") for _ in range(9)], list(range(1, 10)))
             for prefix in ("$JS.API", "$JS.hub.API"):
                 trio.until(lambda prefix=prefix: not client.request(f"{prefix}.INFO").status)
