@@ -92,6 +92,7 @@ class FoundingTest(FakeJavaCase):
                 jetstream.Client(nodes[2].nats_port) as two:
             one.subscribe("early")
             self.until(lambda: two.publish("early", "core NATS works") or one.settle())
+            self.assertEqual(two.api("STREAM.NAMES")["error"]["err_code"], 10008)
         self.assertFalse(calls(nodes[0], "") or nodes[0].controller.exists())
 
         cluster = self.found(nodes)
@@ -249,6 +250,15 @@ class SettingsTest(FakeJavaCase):
         node.configure([node], more="kafka { leat.cluster.member: no }")
         node.start()
         self.assertFalse((node.data / "cluster.setup").exists())
+
+    @unittest.skipUnless(os.environ.get("LEAT"), "this build has no leat")
+    def test_doctor_names_the_reason_to_wait(self):
+        node = self.nodes()[0].start()
+        self.until_why(node, "routes")
+        done = subprocess.run([os.environ["LEAT"], "doctor", "-b", node.address, "--http",
+                               f"127.0.0.1:{node.http_port}"], capture_output=True, text=True,
+                              check=False, timeout=self.timeout_s)
+        self.assertRegex(done.stdout, "problem .* of the configured routes have not answered")
 
     def test_refusals(self):
         (node,) = self.nodes(1)

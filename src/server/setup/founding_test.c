@@ -228,15 +228,13 @@ static void fault(struct world *world, bool has_seed)
     size_t i = draw(world, world->count), k = draw(world, world->count), kind = draw(world, 500);
     if (kind < 2 && !(has_seed && i == world->count - 1))
         wipe(world, i);
-    else if (kind < 5)
-        crash(world, i);
-    else if (kind < 12)
+    else if (kind < 9)
         world->is_linked[i][k] = world->is_linked[k][i] = false;
     else if (kind < 120 && !world->is_linked[i][k])
         connect_nodes(world, i, k);
     else if (kind < 320)
         world->seen[i][k] = world->disks[k];
-    else if (step(world, i) != SERVER_FOUNDING_WAIT && draw(world, 3) == 0)
+    else if (kind < 323 || (step(world, i) != SERVER_FOUNDING_WAIT && draw(world, 3) == 0))
         crash(world, i);
 }
 
