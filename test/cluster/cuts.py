@@ -159,6 +159,14 @@ class LeaderChangeTest(Case):
         successor.request(got[3].reply, "-NAK")
         self.assertEqual([each.data for each in successor.pull("WORK", "C", 5)[0]], [b"4"])
 
+    def test_a_message_without_interest_does_not_come_back(self):
+        client = self.create("CARE", retention="interest")
+        self.consume(client, "CARE", "C", filter_subject="CARE.wanted")
+        self.fill(client, [(f"CARE.{name}", "v", ()) for name in ("wanted", "other") * 2])
+        state = self.state(client, "CARE")
+        self.assertEqual(state["deleted"], [2, 4])
+        self.assertEqual(self.state(self.move("CARE", 2), "CARE"), state)
+
     def test_ids_outlive_their_messages_and_the_leader(self):
         client = self.create("IDS", first_seq=100)
         self.fill(client, [("IDS.a", "", [("Nats-Msg-Id", i)]) for i in range(3)])

@@ -4,6 +4,7 @@
 
 #include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/limits.h"
+#include "jetstream/stream/replica_state.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/endian.h"
 
@@ -86,6 +87,18 @@ void jetstream_retention_scan_hold(struct jetstream_stream *stream, uint64_t las
     jetstream_state_store_put(stream, &record, done, arg);
 }
 
+/* The cuts have every removal that a client has seen, except those of later messages without
+ * interest. A new leader therefore serves without waiting for the rest of the scan. */
+static void scan_after_cut(struct jetstream_stream *stream)
+{
+    uint64_t seq = stream->replica->last_seq;
+    while (stream->config->retention == JETSTREAM_RETENTION_INTEREST &&
+           (seq = jetstream_index_next(stream->index, seq + 1)) > 0)
+        if (jetstream_retention_scan_is_due(stream, seq))
+            (void)jetstream_limits_remove(stream, seq);
+    stream->scan.gate = 1;
+}
+
 void jetstream_retention_scan_open(struct jetstream_stream *stream)
 {
     struct slice held =
@@ -94,6 +107,8 @@ void jetstream_retention_scan_open(struct jetstream_stream *stream)
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
     stream->scan.gate = state.messages > ALL_AT_FIRST ? first_needed(stream) : UINT64_MAX;
+    if (stream->replica && !stream->replica->writer.needs_full)
+        scan_after_cut(stream);
     jetstream_retention_scan_start(stream);
 }
 
