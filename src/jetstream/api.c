@@ -89,6 +89,17 @@ void jetstream_api_restored(struct jetstream_account *account, const struct bus_
         request->is_restored = true;
 }
 
+bool jetstream_api_relay(struct jetstream_account *account, const struct bus_message *message,
+                         struct jetstream_question *question)
+{
+    struct jetstream_request *request = enqueue(account, message);
+    if (!request)
+        return false;
+    request->is_cluster = true;
+    request->question = question;
+    return true;
+}
+
 /* --- responses -------------------------------------------------------------------------------- */
 
 void jetstream_api_drop(struct jetstream_request *request)
@@ -155,6 +166,10 @@ static void send_now(struct jetstream_request *request)
                                             .origin = request->origin};
     if (request->reply.data && !request->out.failed)
         (void)bus->ops->publish(bus, &outbound);
+    if (request->question) {
+        text_add(&request->question->out, text_slice(&request->out));
+        jetstream_ask_answer(request->question, request->out.failed ? ERR_NO_MEMORY : ERR_OK);
+    }
     if (strcmp(request->type, "stream_msg_get_response") != 0) /* as in nats-server */
         jetstream_transfer_audit(request);
     bus->ops->flush(bus);

@@ -30,7 +30,7 @@ jetstream_api_fn jetstream_api_call_handler(const char *name)
         {"STREAM.DELETE.", jetstream_api_cluster_delete},
         {"STREAM.NAMES", jetstream_api_cluster_list_names},
         {"STREAM.LIST", jetstream_api_cluster_list_streams},
-        {"STREAM.RESTORE.", unsupported},
+        {"STREAM.RESTORE.", jetstream_api_cluster_restore},
         {"STREAM.CANCEL_MOVE.", jetstream_api_cluster_cancel_move},
         {"STREAM.LEADER.STEPDOWN.", jetstream_api_peer_step_down_stream},
         {"STREAM.PEER.REMOVE.", jetstream_api_peer_remove},

@@ -27,6 +27,7 @@ struct jetstream_call {
     struct jetstream_stream_config *config; /* freed with the call */
     struct uuid topic_id;
     uint64_t version;
+    uint64_t started_ns;
     bool is_checked; /* the other nodes have been consulted */
     void *state;     /* in the request's arena */
     jetstream_call_fn then;
@@ -96,6 +97,7 @@ void jetstream_api_call_send_admin(struct jetstream_call *call, jetstream_call_f
 /* --- handlers --------------------------------------------------------------------------------- */
 
 void jetstream_api_cluster_create(struct jetstream_request *request, struct slice rest);
+void jetstream_api_cluster_restore(struct jetstream_request *request, struct slice rest);
 void jetstream_api_cluster_update(struct jetstream_request *request, struct slice rest);
 void jetstream_api_cluster_cancel_move(struct jetstream_request *request, struct slice rest);
 void jetstream_api_cluster_delete(struct jetstream_request *request, struct slice rest);

@@ -8,10 +8,12 @@
 #include "broker/topic_name.h"
 #include "cluster/metadata/image.h"
 #include "jetstream/api_call.h"
+#include "jetstream/gocompat/json_read.h"
 #include "jetstream/meta/home.h"
 #include "jetstream/meta/local.h"
 #include "jetstream/meta/orphans.h"
 #include "jetstream/meta/placement.h"
+#include "jetstream/restore.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/admission.h"
 #include "jetstream/stream/adopt.h"
@@ -20,6 +22,8 @@
 #include "lib/bus/peers.h"
 
 #define CONFLICT_MS 2000
+#define CLEANUP_NS                                                                                 \
+    UINT64_C(3000000000) /* how long a restore waits for a failed one to be deleted */
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
@@ -83,8 +87,11 @@ static struct slice encode_config(struct jetstream_call *call, struct slice topi
         (void)jetstream_reserved_bind(call->config, &subjects);
     struct broker_setting_change change = {.value = slice_or_empty(text_slice(&subjects))};
     enum err err = broker_binding_change(&binding, &change, &diag);
+    const struct broker_topic *local = /* that of a stream which is joining */
+        request->question ? broker_topic_find(request->js->core, BROKER_SCOPE_LOCAL, topic) : NULL;
     if (!err)
-        err = broker_binding_check(request->js->core, &(struct uuid){{0}}, binding, &diag);
+        err = broker_binding_check(request->js->core, local ? &local->id : &(struct uuid){{0}},
+                                   binding, &diag);
     if (!err && json.size > BROKER_STREAM_CONFIG_SIZE_MAX + subjects.size) {
         diag_set(&diag, "the configuration of the stream is longer than %d bytes",
                  BROKER_STREAM_CONFIG_SIZE_MAX);
@@ -310,7 +317,8 @@ static void decide_creation(struct jetstream_call *call)
         return;
     if (row ? row->stream.entry->state == JETSTREAM_ENTRY_DELETING : awaits_node(call->meta))
         jetstream_api_call_wait(call, jetstream_api_call_decide_again);
-    else if (row && !jetstream_stream_config_equal(row->stream.entry->config, call->config))
+    else if (row && (row->stream.entry->restore_seq > 0 ||
+                     !jetstream_stream_config_equal(row->stream.entry->config, call->config)))
         jetstream_api_call_refuse_with(call, JETSTREAM_ERROR_STREAM_NAME_EXIST);
     else if (row)
         await_ready(call);
@@ -329,6 +337,104 @@ void jetstream_api_cluster_create(struct jetstream_request *request, struct slic
         return;
     call->failure = JETSTREAM_ERROR_STREAM_CREATE;
     jetstream_api_call_decide(call, decide_creation);
+}
+
+/* --- STREAM.RESTORE --------------------------------------------------------------------------- */
+
+static void start_upload(struct jetstream_call *call);
+
+/* The stream's leader has responded to the client; this response only reaches the audit. */
+static void upload_started(struct jetstream_call *call)
+{
+    if (call->err) {
+        jetstream_api_call_wait(call, start_upload);
+        return;
+    }
+    struct jetstream_request *request = jetstream_api_call_end(call);
+    request->reply = SLICE_NULL;
+    json_raw(jetstream_api_begin(request), NULL, text_slice(&call->answer));
+    jetstream_api_send(request);
+}
+
+static void start_upload(struct jetstream_call *call)
+{
+    const struct jetstream_row *row = jetstream_api_call_row(call);
+    struct text body = {0};
+    if (!row || row->stream.entry->restore_seq == 0) {
+        jetstream_api_call_refuse_with(call, JETSTREAM_ERROR_STREAM_NOT_FOUND);
+        return;
+    }
+    jetstream_restore_cluster_question(call->request, &body);
+    struct jetstream_ask ask = jetstream_home_ask(row, JETSTREAM_RESTORE_BEGIN, text_slice(&body));
+    jetstream_api_call_ask(call, &ask, NULL, upload_started);
+    text_deinit(&body);
+}
+
+/* The configuration of a joining stream comes from its node, and keeps its stored members. */
+static bool read_restored_config(struct jetstream_call *call)
+{
+    struct jetstream_request *request = call->request;
+    struct slice json = jetstream_json_member(request->body, "config");
+    struct jetstream_stream_limits limits = jetstream_admission_limits(request, json);
+    jetstream_stream_config_free(call->config);
+    call->config = NULL;
+    if (json.data)
+        call->config = request->question ? jetstream_stream_config_restore(json)
+                                         : jetstream_stream_config_read(json, call->name,
+                                                                        JETSTREAM_STREAM_RESTORE,
+                                                                        &limits, &call->error);
+    if (call->config && request->question)
+        request->run_as = arena_copy(&request->arena, call->config->run_as);
+    if (!call->config && !call->error.error)
+        jetstream_api_error_set(&call->error, JETSTREAM_ERROR_BAD_REQUEST);
+    return call->config != NULL;
+}
+
+static void commit_restore(struct jetstream_call *call, struct jetstream_entry *entry)
+{
+    const struct jetstream_request *request = call->request;
+    struct jetstream_placement placement = {.config = call->config};
+    if (broker_topic_find(request->js->core, BROKER_SCOPE_CLUSTER, entry->topic))
+        jetstream_api_error_format(&call->error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                                   "a topic with this name exists");
+    if (call->error.error ||
+        !jetstream_placement_fill(call->meta->directory, &placement, &call->error)) {
+        jetstream_api_call_refuse(call);
+        return;
+    }
+    entry->desired = placement.nodes;
+    entry->restore_seq = MAX(jetstream_restore_state_seq(request->body, "first_seq"), UINT64_C(1));
+    if (request->question)
+        entry->created_ns = (int64_t)jetstream_json_number(request->body, "created");
+    jetstream_api_call_write(call, entry, start_upload);
+}
+
+static void decide_restore(struct jetstream_call *call)
+{
+    const struct jetstream_row *row = jetstream_api_call_row(call);
+    bool may_vanish = row && row->stream.entry->state != JETSTREAM_ENTRY_READY &&
+                      core_now_ns(call->meta->js->core) < call->started_ns + CLEANUP_NS;
+    struct jetstream_entry entry;
+    if (row ? may_vanish : awaits_node(call->meta))
+        jetstream_api_call_wait(call, jetstream_api_call_decide_again);
+    else if (row)
+        jetstream_api_call_refuse_with(call, JETSTREAM_ERROR_STREAM_NAME_EXIST_RESTORE_FAILED);
+    else if (!read_restored_config(call) || !admit_creation(call, &entry))
+        jetstream_api_call_refuse(call);
+    else if (!call->is_checked && !call->request->question)
+        check_local_streams(call, jetstream_api_call_decide_again);
+    else
+        commit_restore(call, &entry);
+}
+
+void jetstream_api_cluster_restore(struct jetstream_request *request, struct slice rest)
+{
+    struct jetstream_call *call = jetstream_api_call_new(request, rest);
+    if (!call)
+        return;
+    call->failure = JETSTREAM_ERROR_STREAM_CREATE;
+    call->started_ns = core_now_ns(request->js->core);
+    jetstream_api_call_decide(call, decide_restore);
 }
 
 /* --- STREAM.UPDATE, STREAM.CANCEL_MOVE -------------------------------------------------------- */

@@ -197,6 +197,7 @@ static const struct jetstream_upcall_ops upcalls = {
     .restore_attach = jetstream_restore_attach,
     .restore_first_offset = jetstream_restore_first_offset,
     .restore_detach = jetstream_restore_detach,
+    .restore_ready = jetstream_restore_ready,
     .cluster_config = cluster_config,
     .cluster_overlaps = cluster_overlaps,
     .cluster_write = jetstream_home_write_cluster,
@@ -219,6 +220,7 @@ static struct jetstream *state_new(const struct jetstream_options *options, stru
     list_init(&js->requests);
     list_init(&js->restores);
     list_init(&js->snapshots);
+    list_init(&js->joins);
     list_init(&js->windows);
     list_init(&js->orphans);
     list_init(&js->externals);
@@ -273,6 +275,7 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     if (!err)
         err = jetstream_account_open(js);
     if (!err && is_clustered) {
+        jetstream_restore_cluster_open(js);
         jetstream_survey_open(js);
         err = jetstream_address_open(js);
     }

@@ -7,16 +7,17 @@
 
 #include "jetstream/api.h"
 #include "jetstream/gocompat/json_read.h"
+#include "jetstream/meta/home.h"
 #include "jetstream/restore_state.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/drain.h"
+#include "jetstream/stream/replica_state.h"
 #include "jetstream/stream/retention_scan.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 
 #define BATCH_MAX   ((size_t)80 << 20)
-#define TIMEOUT_NS  UINT64_C(30000000000)
 #define WAITING_MAX ((size_t)256 << 20) /* bytes of queued chunks */
 
 struct chunk {
@@ -87,6 +88,8 @@ static void restore_free(struct jetstream_restore *restore)
     }
     while ((node = list_first(&restore->consumers)))
         consumer_free(LIST_ENTRY(node, struct restore_consumer, node));
+    if (restore->piece)
+        jetstream_ask_answer(restore->piece, ERR_CANCELLED);
     jetstream_transfer_end(&restore->transfer, NULL);
     js->bus->ops->unsubscribe(js->bus, &restore->service);
     core_task_cancel(&restore->task);
@@ -128,8 +131,7 @@ static void delete_stream(struct jetstream_restore *restore)
     broker_topic_delete(restore->js->core, &deletion->delete);
 }
 
-/* Fails the restore. The client is notified once the stream is deleted. */
-static void fail(struct jetstream_restore *restore, const char *description)
+void jetstream_restore_fail(struct jetstream_restore *restore, const char *description)
 {
     if (restore->is_over)
         return;
@@ -137,13 +139,21 @@ static void fail(struct jetstream_restore *restore, const char *description)
     (void)snprintf(restore->description, sizeof(restore->description), "%s", description);
     log_warn(core_logger(restore->js->core), "jetstream", "restore failed stream=%.*s: %s",
              (int)restore->name.size, (const char *)restore->name.data, description);
-    delete_stream(restore);
+    if (!restore->js->is_home) {
+        delete_stream(restore);
+        return;
+    }
+    if (restore->stream->replica->restore_seq > 0 && restore->stream->replica->writer.captured == 0)
+        jetstream_home_abandon(restore->stream);
+    core_task_post(restore->js->core, &restore->task); /* frees it */
 }
 
 static void timed_out(struct core *core, struct core_timer *timer)
 {
-    fail(CONTAINER_OF(timer, struct jetstream_restore, timer),
-         "timed out waiting for data from the client");
+    struct jetstream_restore *restore = CONTAINER_OF(timer, struct jetstream_restore, timer);
+    jetstream_restore_fail(restore, restore->is_stored
+                                        ? "the cluster has not confirmed the stream in time"
+                                        : "timed out waiting for data from the client");
 }
 
 void jetstream_restore_detach(struct jetstream_stream *stream)
@@ -153,29 +163,32 @@ void jetstream_restore_detach(struct jetstream_stream *stream)
         struct jetstream_restore *restore = LIST_ENTRY(node, struct jetstream_restore, node);
         if (restore->stream != stream)
             continue;
+        if (js->is_home && !restore->is_over)
+            (void)snprintf(restore->description, sizeof(restore->description),
+                           "the stream was deleted or has lost its leader");
         restore->is_over = true;
         if (restore->calls_in_flight == 0)
             restore_free(restore);
     }
 }
 
-/* Called when a broker call completes. Returns false if the restore is over; it may have been
- * freed. */
-static bool call_ended(struct jetstream_restore *restore, enum err err, const char *what)
+bool jetstream_restore_call_ended(struct jetstream_restore *restore, enum err err, const char *what)
 {
     struct jetstream *js = restore->js;
     restore->calls_in_flight--;
     if (err && !restore->is_over)
-        fail(restore, what);
+        jetstream_restore_fail(restore, what);
     bool is_running = !restore->is_over;
     if (!is_running && restore->calls_in_flight == 0 &&
         (!restore->stream || restore->stream->stage == JETSTREAM_STAGE_CLOSED))
         restore_free(restore);
+    else if (!is_running && js->is_home)
+        core_task_post(js->core, &restore->task);
     jetstream_drain_release(js);
     return is_running;
 }
 
-static void call_started(struct jetstream_restore *restore)
+void jetstream_restore_call_started(struct jetstream_restore *restore)
 {
     restore->calls_in_flight++;
     jetstream_drain_hold(restore->js);
@@ -187,7 +200,8 @@ static void appended(struct broker_call *call)
 {
     struct jetstream_restore *restore = CONTAINER_OF(call, struct jetstream_restore, append.call);
     buf_unref(restore->append.batch.buf);
-    if (call_ended(restore, call->err, call->diag.text[0] ? call->diag.text : err_text(call->err)))
+    if (jetstream_restore_call_ended(restore, call->err,
+                                     call->diag.text[0] ? call->diag.text : err_text(call->err)))
         step(restore);
 }
 
@@ -206,8 +220,9 @@ static enum err append(struct jetstream_restore *restore, struct slice bytes, ui
         .is_from_hook = true,
         .is_delivered = true,
         .is_placed = true,
+        .wait_ns = JETSTREAM_RESTORE_TIMEOUT_NS,
     };
-    call_started(restore);
+    jetstream_restore_call_started(restore);
     broker_append(core, restore->stream->topic, 0, &restore->append);
     return ERR_OK;
 }
@@ -228,14 +243,10 @@ static enum err flush(struct jetstream_restore *restore)
 
 /* --- completion ------------------------------------------------------------------------------- */
 
-/* Opens the restored stream, and sends the client the response of a STREAM.CREATE. */
-static void complete(struct jetstream_restore *restore)
+void jetstream_restore_respond(struct jetstream_restore *restore)
 {
-    struct jetstream_stream *stream = restore->stream;
     struct chunk *last = LIST_ENTRY(restore->chunks.next, struct chunk, node);
     struct text text;
-    restore->is_over = true;
-    stream->hook_set.next = (int64_t)MAX(restore->next_seq, restore->last_seq + 1) - 1;
     text_init(&text);
     text_add_text(&text, "$JS.API.STREAM.CREATE.");
     text_add(&text, restore->name);
@@ -255,9 +266,21 @@ static void complete(struct jetstream_restore *restore)
         buf_unref(buf);
     }
     text_deinit(&text);
-    jetstream_stream_ref(stream);
-    jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_CREATED);
     restore_free(restore);
+}
+
+/* Opens the restored stream. A cluster stream is reported when it is ready on all nodes. */
+static void complete(struct jetstream_restore *restore)
+{
+    struct jetstream_stream *stream = jetstream_stream_ref(restore->stream);
+    stream->hook_set.next = (int64_t)MAX(restore->next_seq, restore->last_seq + 1) - 1;
+    restore->is_stored = true;
+    if (stream->replica) {
+        stream->replica->restore_seq = 0;
+    } else {
+        jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_CREATED);
+        jetstream_restore_respond(restore);
+    }
     jetstream_stream_load(stream);
     jetstream_stream_unref(stream);
 }
@@ -265,7 +288,7 @@ static void complete(struct jetstream_restore *restore)
 static void mark_erased(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
-    if (call_ended(restore, err, err_text(err)))
+    if (jetstream_restore_call_ended(restore, err, err_text(err)))
         complete(restore);
 }
 
@@ -273,8 +296,9 @@ static void consumer_is_kept(void *arg, enum err err)
 {
     struct jetstream_restore *restore = arg;
     restore->is_held = true;
-    if (call_ended(restore, err, err_text(err)))
-        step(restore);
+    if (jetstream_restore_call_ended(restore, err,
+                                     err_text(err))) /* it may be called inside the put */
+        core_task_post(restore->js->core, &restore->task);
 }
 
 static void keep_consumer(struct jetstream_restore *restore, struct restore_consumer *consumer)
@@ -284,7 +308,7 @@ static void keep_consumer(struct jetstream_restore *restore, struct restore_cons
                                             .state = text_slice(&consumer->state),
                                             .is_for_opening = true,
                                             .is_transient = consumer->is_transient};
-    call_started(restore);
+    jetstream_restore_call_started(restore);
     jetstream_state_store_put(restore->stream, &record, consumer_is_kept, restore);
     consumer_free(consumer);
 }
@@ -292,7 +316,7 @@ static void keep_consumer(struct jetstream_restore *restore, struct restore_cons
 static void punched(struct broker_call *call)
 {
     struct jetstream_restore *restore = CONTAINER_OF(call, struct jetstream_restore, punch.call);
-    if (call_ended(restore, call->err, err_text(call->err)))
+    if (jetstream_restore_call_ended(restore, call->err, err_text(call->err)))
         step(restore);
 }
 
@@ -319,25 +343,26 @@ static void finish(struct jetstream_restore *restore)
     if (err == ERR_NOT_FOUND && restore->next_seq <= restore->last_seq)
         err = pad(restore);
     if (err && err != ERR_NOT_FOUND)
-        fail(restore, restore->has_end ? err_text(err) : "the backup was truncated");
+        jetstream_restore_fail(restore,
+                               restore->has_end ? err_text(err) : "the backup was truncated");
     if (err != ERR_NOT_FOUND)
         return;
     if (restore->deleted_count > 0) {
         restore->punch = (struct broker_punch){
             .call.done = punched, .offsets = restore->deleted, .count = restore->deleted_count};
         restore->deleted_count = 0;
-        call_started(restore);
+        jetstream_restore_call_started(restore);
         broker_punch(core, broker_partition_at(restore->stream->topic, 0), &restore->punch);
     } else if (!list_empty(&restore->consumers)) {
         keep_consumer(restore, LIST_ENTRY(restore->consumers.next, struct restore_consumer, node));
     } else if (!restore->is_held &&
                restore->stream->config->retention == JETSTREAM_RETENTION_INTEREST) {
-        call_started(restore);
+        jetstream_restore_call_started(restore);
         jetstream_retention_scan_hold(restore->stream, restore->next_seq - 1, consumer_is_kept,
                                       restore);
     } else {
         struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK)};
-        call_started(restore);
+        jetstream_restore_call_started(restore);
         jetstream_state_store_put(restore->stream, &mark, mark_erased, restore);
     }
 }
@@ -380,7 +405,7 @@ static enum err take_items(struct jetstream_restore *restore)
 static void step(struct jetstream_restore *restore)
 {
     enum err err = ERR_OK;
-    while (restore->calls_in_flight == 0 && !restore->is_over) {
+    while (restore->calls_in_flight == 0 && !restore->is_over && !restore->is_stored) {
         struct list *node = list_first(&restore->chunks);
         struct chunk *chunk = node ? LIST_ENTRY(node, struct chunk, node) : NULL;
         err = take_items(restore);
@@ -401,12 +426,17 @@ static void step(struct jetstream_restore *restore)
         chunk->is_added = true;
     }
     if (err && err != ERR_AGAIN && err != ERR_BUSY)
-        fail(restore, err == ERR_CORRUPT ? "the backup is damaged" : err_text(err));
+        jetstream_restore_fail(restore,
+                               err == ERR_CORRUPT ? "the backup is damaged" : err_text(err));
 }
 
 static void run(struct core *core, struct core_task *task)
 {
-    step(CONTAINER_OF(task, struct jetstream_restore, task));
+    struct jetstream_restore *restore = CONTAINER_OF(task, struct jetstream_restore, task);
+    if (!restore->is_over)
+        step(restore);
+    else if (restore->js->is_home && restore->calls_in_flight == 0)
+        restore_free(restore);
 }
 
 static bool receive(struct bus_service *service, struct bus_message *message)
@@ -427,22 +457,24 @@ static bool receive(struct bus_service *service, struct bus_message *message)
     restore->waiting += chunk->bytes.size;
     restore->transfer.size_bytes += chunk->bytes.size;
     if (restore->waiting > WAITING_MAX) {
-        fail(restore, "the client does not wait for acknowledgements");
+        jetstream_restore_fail(restore, "the client does not wait for acknowledgements");
         return true;
     }
-    core_timer_set(core, &restore->timer, core_now_ns(core) + TIMEOUT_NS);
+    core_timer_set(core, &restore->timer, core_now_ns(core) + JETSTREAM_RESTORE_TIMEOUT_NS);
     core_task_post(core, &restore->task);
     return true;
 }
 
 /* --- starting a restore ----------------------------------------------------------------------- */
 
-static struct jetstream_restore *restore_of(const struct jetstream_stream *stream)
+struct jetstream_restore *jetstream_restore_of(const struct jetstream_stream *stream)
 {
     struct jetstream *js = stream->js;
     list_for_each (node, &js->restores) {
         struct jetstream_restore *restore = LIST_ENTRY(node, struct jetstream_restore, node);
-        if (restore->account == stream->account && slice_equal(restore->name, stream->name))
+        if (stream->replica
+                ? restore->stream == stream
+                : restore->account == stream->account && slice_equal(restore->name, stream->name))
             return restore;
     }
     return NULL;
@@ -450,7 +482,9 @@ static struct jetstream_restore *restore_of(const struct jetstream_stream *strea
 
 int64_t jetstream_restore_first_offset(const struct jetstream_stream *stream)
 {
-    const struct jetstream_restore *restore = restore_of(stream);
+    const struct jetstream_restore *restore = jetstream_restore_of(stream);
+    if (stream->replica)
+        return (int64_t)MAX(stream->replica->restore_seq, UINT64_C(1)) - 1;
     return restore ? (int64_t)restore->first_seq - 1 : 0;
 }
 
@@ -469,11 +503,11 @@ static void begin(struct jetstream_restore *restore)
     request->restore = NULL;
     if (!err)
         err = js->bus->ops->subscribe(js->bus, text_slice(&restore->subject), &restore->service);
-    if (!call_ended(restore, err, err_text(err))) {
+    if (!jetstream_restore_call_ended(restore, err, err_text(err))) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return;
     }
-    core_timer_set(js->core, &restore->timer, core_now_ns(js->core) + TIMEOUT_NS);
+    core_timer_set(js->core, &restore->timer, core_now_ns(js->core) + JETSTREAM_RESTORE_TIMEOUT_NS);
     jetstream_transfer_begin(&restore->transfer, "restore", request, restore->name);
     jetstream_transfer_announce(&restore->transfer, SLICE_NULL);
     json_string(jetstream_api_begin(request), "deliver_subject", text_slice(&restore->subject));
@@ -499,34 +533,40 @@ void jetstream_restore_refused(struct jetstream_restore *restore)
 
 bool jetstream_restore_attach(struct jetstream_stream *stream)
 {
-    struct jetstream_restore *restore = restore_of(stream);
+    struct jetstream_restore *restore = jetstream_restore_of(stream);
+    if (stream->replica)
+        return jetstream_restore_cluster_attach(stream);
     if (!restore || restore->stream)
         return false;
     restore->stream = jetstream_stream_ref(stream);
     struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK),
                                           .config = SLICE_LITERAL("{}"),
                                           .state = SLICE_LITERAL("")};
-    call_started(restore);
+    jetstream_restore_call_started(restore);
     jetstream_state_store_put(stream, &mark, mark_written, restore);
     return true;
 }
 
-static struct jetstream_restore *restore_new(struct jetstream_request *request, struct slice name)
+uint64_t jetstream_restore_state_seq(struct slice body, const char *name)
 {
-    struct jetstream *js = request->js;
+    return MIN(jetstream_json_number(jetstream_json_member(body, "state"), name),
+               (uint64_t)INT64_MAX / 2);
+}
+
+struct jetstream_restore *jetstream_restore_new(struct jetstream_account *account,
+                                                struct slice name, uint64_t first_seq)
+{
+    struct jetstream *js = account->js;
     struct jetstream_restore *restore = calloc(1, sizeof(*restore));
     if (!restore)
         return NULL;
-    struct slice state = jetstream_json_member(request->body, "state");
     restore->js = js;
-    restore->account = request->account;
-    restore->request = request;
-    restore->first_seq =
-        MIN(MAX(jetstream_json_number(state, "first_seq"), 1), (uint64_t)INT64_MAX / 2);
-    restore->last_seq = MIN(jetstream_json_number(state, "last_seq"), (uint64_t)INT64_MAX / 2);
-    restore->next_seq = restore->first_seq;
+    restore->account = account;
+    restore->first_seq = restore->next_seq = MAX(first_seq, UINT64_C(1));
     restore->service =
-        (struct bus_service){.account = request->account->number, .receive = receive};
+        (struct bus_service){.account = account->number,
+                             .receive = receive,
+                             .reach = js->is_home ? BUS_REACH_CLUSTER : BUS_REACH_NODE};
     text_add_text(&restore->subject, "$JS.SNAPSHOT.RESTORE.");
     size_t prefix = restore->subject.size;
     text_add(&restore->subject, name);
@@ -567,9 +607,13 @@ void jetstream_restore_handle(struct jetstream_request *request, struct slice re
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return;
     }
-    request->restore = restore_new(request, rest);
-    if (request->restore)
-        jetstream_api_stream_create_topic(request, rest, config);
-    else
+    request->restore = jetstream_restore_new(
+        request->account, rest, jetstream_restore_state_seq(request->body, "first_seq"));
+    if (!request->restore) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
+        return;
+    }
+    request->restore->request = request;
+    request->restore->last_seq = jetstream_restore_state_seq(request->body, "last_seq");
+    jetstream_api_stream_create_topic(request, rest, config);
 }

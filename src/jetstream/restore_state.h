@@ -4,9 +4,12 @@
 
 #include "jetstream/backup.h"
 #include "jetstream/gocompat/s2.h"
+#include "jetstream/node/ask.h"
 #include "jetstream/stream/gap_batch.h"
 #include "jetstream/stream/state.h"
 #include "jetstream/transfer.h"
+
+#define JETSTREAM_RESTORE_TIMEOUT_NS UINT64_C(30000000000)
 
 struct restore_consumer {
     struct list node;
@@ -51,7 +54,30 @@ struct jetstream_restore {
     bool has_end;          /* the backup's end entry was read */
     bool is_over;          /* failed or completed */
     char description[128]; /* reason for the failure */
+    bool is_stored;        /* only the response is left */
+    /* In a cluster: */
+    bool has_begun;                   /* a client or a joining node has claimed it */
+    struct jetstream_question *piece; /* the joining node's batches that are being appended */
+    struct core_message message;      /* to core 0 and back, for sync */
+    struct jetstream_ask sync;
 };
+
+/* Returns NULL if out of memory. */
+struct jetstream_restore *jetstream_restore_new(struct jetstream_account *account,
+                                                struct slice name, uint64_t first_seq);
+/* Returns NULL if the stream is not being restored. */
+struct jetstream_restore *jetstream_restore_of(const struct jetstream_stream *stream);
+/* Fails the restore, which is freed later. */
+void jetstream_restore_fail(struct jetstream_restore *restore, const char *description);
+/* These enclose a call that keeps the restore alive. The second fails the restore on an error, and
+ * returns false if the restore is over; it may have been freed. */
+void jetstream_restore_call_started(struct jetstream_restore *restore);
+bool jetstream_restore_call_ended(struct jetstream_restore *restore, enum err err,
+                                  const char *what);
+/* Sends the client the response of a STREAM.CREATE, and frees the restore. */
+void jetstream_restore_respond(struct jetstream_restore *restore);
+/* jetstream_restore_attach() for a cluster stream. */
+bool jetstream_restore_cluster_attach(struct jetstream_stream *stream);
 
 /* Adds a message, deletion or consumer of the backup to the restore. After ERR_BUSY, the item must
  * be passed again once the collected records are in the log. */

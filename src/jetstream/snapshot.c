@@ -238,7 +238,7 @@ static void step(struct snapshot *snapshot)
         if (err == ERR_AGAIN)
             return; /* resumed when the read completes */
         if (err) {
-            finish(snapshot, "NATS/1.0 500 out of memory\r\n\r\n");
+            finish(snapshot, "NATS/1.0 500 cannot read the stream\r\n\r\n");
             return;
         }
         size_t left = packed->size - snapshot->packed_sent;
@@ -251,7 +251,9 @@ static void step(struct snapshot *snapshot)
             return;
         }
         if (!is_whole) {
-            finish(snapshot, snapshot->chunks > 0 ? "NATS/1.0 204\r\n\r\n" : NULL);
+            finish(snapshot, snapshot->chunks > 0 || snapshot->stream->replica
+                                 ? "NATS/1.0 204\r\n\r\n"
+                                 : NULL);
             return;
         }
         snapshot->chunks++;
@@ -325,8 +327,13 @@ static struct snapshot *snapshot_new(struct jetstream_stream *stream,
     snapshot->chunk_size = (size_t)chunk;
     snapshot->chunks_max = (uint64_t)(window / chunk);
     snapshot->next_seq = state.first_seq;
-    snapshot->last_seq = MIN(state.last_seq, stream->durable_seq);
-    snapshot->acks = (struct bus_service){.account = stream->account->number, .receive = receive};
+    /* A cluster stream responds when all that it has now is committed. */
+    snapshot->last_seq =
+        stream->replica ? state.last_seq : MIN(state.last_seq, stream->durable_seq);
+    snapshot->acks =
+        (struct bus_service){.account = stream->account->number,
+                             .receive = receive,
+                             .reach = stream->replica ? BUS_REACH_CLUSTER : BUS_REACH_NODE};
     snapshot->wait.ready = message_ready;
     list_init(&snapshot->wait.node);
     core_task_init(&snapshot->task, run);

@@ -27,6 +27,7 @@ leat_talk(NAME talk_cluster_meta_api SCRIPT meta_api.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_meta_faults SCRIPT meta_faults.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_mirrors SCRIPT mirrors.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_stream_queries SCRIPT stream_queries.py LABEL talk TIMEOUT 300)
+leat_talk(NAME talk_cluster_backups SCRIPT backups.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")

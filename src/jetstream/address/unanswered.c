@@ -8,6 +8,7 @@
 
 #include "jetstream/address/state.h"
 #include "jetstream/config/request.h"
+#include "lib/base/subject.h"
 
 #define MS              JETSTREAM_ADDRESS_NS_PER_MS
 #define COUNT_MAX       131072
@@ -17,6 +18,7 @@
 #define FORGET_NS       (10000 * MS) /* some requests have no response, or their client has left */
 #define PING_TIMEOUT_MS 3000
 #define PULL_PREFIX     JETSTREAM_FRAME_API_ROOT "CONSUMER.MSG.NEXT."
+#define BACKUP_PREFIX   JETSTREAM_FRAME_API_ROOT "STREAM.SNAPSHOT."
 #define STATUS_AT       (sizeof("NATS/1.0 ") - 1)
 
 /* The requests with one reply subject. Clients use one subject for several pull requests. */
@@ -27,6 +29,7 @@ struct request {
     uint32_t account;
     enum jetstream_frame_kind kind;
     bool is_pull;
+    bool is_backup; /* reply is the deliver subject of a backup, which ends with a status */
     bool is_lost;
     uint32_t count;         /* requests */
     uint64_t messages_left; /* that the pull requests ask for */
@@ -100,16 +103,45 @@ static bool expects_response(const struct jetstream_target *target,
              memcmp(reply.data + reply.size - fast.size, fast.data, fast.size) == 0);
 }
 
-static void add_pull(struct request *request, const struct bus_message *message, uint64_t now_ns)
+static struct slice body_of(const struct bus_message *message)
 {
     struct slice payload = buf_range_slice(message->payload);
-    struct slice body =
-        slice_make(payload.data + message->header_size, payload.size - message->header_size);
+    return slice_make(payload.data + message->header_size, payload.size - message->header_size);
+}
+
+static void add_backup(const struct jetstream_target *target, const struct bus_message *message,
+                       uint64_t now_ns)
+{
+    struct jetstream_request_snapshot params;
+    struct jetstream_api_error api_error;
+    struct arena arena;
+    arena_init(&arena, 0);
+    struct request *request = NULL;
+    if (jetstream_request_snapshot(body_of(message), &arena, &params, &api_error) &&
+        subject_is_literal(params.deliver_subject) &&
+        !map_get(&target->address->unanswered.by_reply, params.deliver_subject))
+        request =
+            request_new(target->address, &(struct bus_message){.account = message->account,
+                                                               .subject = message->subject,
+                                                               .reply = params.deliver_subject});
+    arena_deinit(&arena);
+    if (!request)
+        return;
+    request->topic_id = target->topic_id;
+    request->leader = target->leader;
+    request->is_backup = true;
+    request->count = 1;
+    request->ping_ns = now_ns + JETSTREAM_ADDRESS_WAIT_MS * MS; /* the client may subscribe late */
+    request->forget_ns = UINT64_MAX;
+}
+
+static void add_pull(struct request *request, const struct bus_message *message, uint64_t now_ns)
+{
     struct jetstream_request_pull pull;
     struct arena arena;
     struct diag diag;
     arena_init(&arena, 0);
-    if (!jetstream_request_pull(body, &arena, &pull, &diag))
+    if (!jetstream_request_pull(body_of(message), &arena, &pull, &diag))
         pull = (struct jetstream_request_pull){.no_wait = true};
     arena_deinit(&arena);
     uint64_t end_ns = pull.no_wait ? now_ns + JETSTREAM_ADDRESS_WAIT_MS * MS : UINT64_MAX;
@@ -145,6 +177,9 @@ void jetstream_unanswered_add(const struct jetstream_target *target,
         add_pull(request, message, now_ns);
     else
         request->forget_ns = now_ns + FORGET_NS;
+    if (item->frame.kind == JETSTREAM_FRAME_API &&
+        has_prefix(message->subject, SLICE_LITERAL(BACKUP_PREFIX)))
+        add_backup(target, message, now_ns);
     if (!core_timer_is_set(&unanswered->timer))
         core_timer_set(address->core, &unanswered->timer, now_ns + SWEEP_NS);
 }
@@ -161,6 +196,8 @@ static void arrived(struct bus_observer *observer, uint32_t account, struct slic
     bool has_status = header.size > STATUS_AT && header.data[STATUS_AT - 1] == ' ';
     if (request->is_pull && has_status && header.data[STATUS_AT] == '1')
         return; /* a heartbeat */
+    if (request->is_backup && !has_status)
+        return;
     if (request->is_pull && !has_status ? --request->messages_left == 0 : --request->count == 0)
         request_free(address_of(unanswered), request);
 }
@@ -176,6 +213,9 @@ static void respond(struct jetstream_address *address, const struct request *req
         .account = request->account, .to = request->reply, .is_last = true};
     if (request->is_pull) {
         outbound.header = SLICE_LITERAL("NATS/1.0 409 Leadership Change\r\n\r\n");
+        (void)js->bus->ops->publish(js->bus, &outbound);
+    } else if (request->is_backup) {
+        outbound.header = SLICE_LITERAL("NATS/1.0 500 the stream has lost its leader\r\n\r\n");
         (void)js->bus->ops->publish(js->bus, &outbound);
     } else if (request->kind == JETSTREAM_FRAME_PUBLISH) {
         /* The message may have been stored, and clients repeat a publish after status 503. */

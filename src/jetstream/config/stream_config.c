@@ -181,8 +181,9 @@ static const struct jetstream_json_field fields[] = {
     FIELD("leat_mandate", TEXT, "string", AT(config.run_as), OMITS_ZERO),
     FIELD("leat_rollup_after", UINT, "uint64", AT(config.rollup_after_seq), OMITS_ZERO),
     FIELD("leat_ttl_after", UINT, "uint64", AT(config.ttl_after_seq), OMITS_ZERO),
+    FIELD("leat_identity", UINT, "uint64", AT(config.identity), OMITS_ZERO),
 };
-#define HIDDEN_FIELDS 3 /* the last ones, which are only stored */
+#define HIDDEN_FIELDS 4 /* the last ones, which are only stored */
 static const struct jetstream_json_object request = {
     .go_name = "StreamConfigRequest",
     .embedded = "StreamConfig",

@@ -77,6 +77,8 @@ struct jetstream_stream_config {
      * was an ordinary header, and must remain one when the log is read again. */
     uint64_t rollup_after_seq;
     uint64_t ttl_after_seq; /* the same for allow_ttl and Nats-TTL */
+    /* The identity (source_position.h) that the stream had before it joined a cluster; else 0. */
+    uint64_t identity;
 };
 
 /* Server and account limits; 0 and -1 mean no limit. */

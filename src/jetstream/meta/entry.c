@@ -17,9 +17,9 @@ static const char *const states[] = {
     [JETSTREAM_ENTRY_READY] = "ready",
     [JETSTREAM_ENTRY_DELETING] = "deleting",
 };
-static const char *const known[] = {"format",  "state",    "account", "name",
-                                    "topic",   "topic_id", "created", "version",
-                                    "desired", "origin",   "config",  "origin_config"};
+static const char *const known[] = {"format",   "state",         "account", "name",    "topic",
+                                    "topic_id", "created",       "version", "desired", "origin",
+                                    "config",   "origin_config", "restore"};
 
 void jetstream_entry_key(struct slice account, struct slice name, struct text *out)
 {
@@ -74,6 +74,7 @@ static enum err read_members(const struct json_node *root, struct jetstream_entr
     entry->state = (enum jetstream_entry_state)state;
     entry->created_ns = json_get_int(root, "created");
     entry->version = (uint64_t)json_get_int(root, "version");
+    entry->restore_seq = (uint64_t)MAX(json_get_int(root, "restore"), INT64_C(0));
     entry->config_json = object_of(entry->json, "config");
     entry->origin_json = object_of(entry->json, "origin_config");
     if (state == COUNT_OF(states) || !entry->config_json.data ||
@@ -196,6 +197,8 @@ void jetstream_entry_write(const struct jetstream_entry *entry, struct text *out
         json_text(w, "topic_id", id);
     json_int(w, "created", entry->created_ns);
     json_uint(w, "version", entry->version);
+    if (entry->restore_seq > 0 && entry->state == JETSTREAM_ENTRY_CREATING)
+        json_uint(w, "restore", entry->restore_seq);
     write_nodes(w, "desired", &entry->desired);
     write_nodes(w, "origin", &entry->origin);
     json_raw(w, "config", entry->config_json);

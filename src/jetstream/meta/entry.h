@@ -28,7 +28,8 @@ struct jetstream_entry {
     struct slice topic;   /* the stored name of the stream's topic */
     struct uuid topic_id; /* zero until the topic is known */
     int64_t created_ns;
-    uint64_t version; /* of the configuration; starts at 1 */
+    uint64_t restore_seq; /* the first sequence of the restore that fills the stream; else 0 */
+    uint64_t version;     /* of the configuration; starts at 1 */
     /* The complete configuration with its subjects and run-as identity, in the form that
      * jetstream_stream_config_restore() reads, and the result of that function. */
     struct slice config_json;

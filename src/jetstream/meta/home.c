@@ -11,6 +11,7 @@
 #include "jetstream/stream/admission.h"
 #include "jetstream/stream/info.h"
 #include "jetstream/stream/replica.h"
+#include "jetstream/stream/replica_state.h"
 
 #define WAIT_MS 1000 /* a question waits between once and twice this long for its stream */
 #define ASK_MS  4000
@@ -205,6 +206,7 @@ static void apply_definition(struct note *note)
         .config = entry->config_json,
         .created_ns = entry->created_ns,
         .is_new = entry->state == JETSTREAM_ENTRY_CREATING,
+        .restore_seq = entry->restore_seq,
     };
     if (known) {
         jetstream_entry_unref(known->entry);
@@ -277,7 +279,12 @@ struct jetstream_ask jetstream_home_ask(const struct jetstream_row *row, const c
 static bool answer_info(struct jetstream_meta_home *home, struct jetstream_question *question)
 {
     const struct known *known = known_find(home, &question->topic_id);
+    const struct jetstream_stream *led = jetstream_replica_stream(home->js, &question->topic_id);
     uint64_t version;
+    if (led && led->replica->is_abandoned) {
+        jetstream_ask_answer(question, ERR_CANCELLED);
+        return true;
+    }
     const struct jetstream_stream *stream =
         text_parse_u64(question->body, &version) && known && known->entry
             ? serving(home, &question->topic_id, MAX(version, UINT64_C(1)))
@@ -299,6 +306,12 @@ static void answer_waiting(struct jetstream_meta_home *home, const struct uuid *
         list_remove(node);
         free(waiting);
     }
+}
+
+void jetstream_home_abandon(struct jetstream_stream *stream)
+{
+    stream->replica->is_abandoned = true;
+    answer_waiting(home_of(stream->js), &stream->topic->id);
 }
 
 static void expire_waiting(struct core *core, struct core_timer *timer)

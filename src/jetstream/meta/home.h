@@ -7,7 +7,8 @@
 /* The questions to a stream's leader. A node that does not serve the stream answers ERR_MOVED. */
 
 /* Waits briefly until the stream has committed the version of its configuration that the body has
- * in decimal. The answer has the members of the response to a creation. */
+ * in decimal. The answer has the members of the response to a creation. ERR_CANCELLED means that
+ * the restore of the stream has failed. */
 #define JETSTREAM_HOME_INFO "meta.info"
 /* Whether the consumers allow the configuration in the body. The answer is empty, or the reason. */
 #define JETSTREAM_HOME_SUITS "meta.suits"
@@ -38,5 +39,7 @@ struct jetstream_ask jetstream_home_ask(const struct jetstream_row *row, const c
 /* Writes the member "cluster" of the stream's info, or of that of one of its consumers. */
 void jetstream_home_write_cluster(struct json_writer *w, const struct jetstream_stream *stream,
                                   bool is_consumer);
+/* Lets the meta leader delete a stream whose restore has failed. */
+void jetstream_home_abandon(struct jetstream_stream *stream);
 /* Publishes LEADER_ELECTED for a new consumer of a replicated stream. */
 void jetstream_home_advise_consumer(const struct jetstream_dispatcher *dispatcher);

@@ -34,7 +34,8 @@ struct step {
     struct cluster_admin admin;
     struct cluster_removal removal;
     struct jetstream_poll poll;
-    bool is_open; /* the stream's leader has committed its first cut */
+    bool is_open;      /* the stream's leader has committed its first cut */
+    bool is_abandoned; /* its restore has failed */
     bool has_advisory;
     enum jetstream_advisory advisory; /* sent after a successful write */
 };
@@ -267,16 +268,19 @@ static void create_topic(struct step *step)
 
 static void open_answered(struct jetstream_poll *poll, const struct jetstream_answer *answer)
 {
-    CONTAINER_OF(poll, struct step, poll)->is_open = answer->err == ERR_OK;
+    struct step *step = CONTAINER_OF(poll, struct step, poll);
+    step->is_open = answer->err == ERR_OK;
+    step->is_abandoned = answer->err == ERR_CANCELLED && step->entry->restore_seq > 0;
 }
 
 static void open_done(struct jetstream_poll *poll)
 {
     struct step *step = CONTAINER_OF(poll, struct step, poll);
     struct jetstream_entry entry = *step->entry;
-    entry.state = JETSTREAM_ENTRY_READY;
-    step_advise(step, JETSTREAM_ADVISORY_CREATED);
+    entry.state = step->is_open ? JETSTREAM_ENTRY_READY : JETSTREAM_ENTRY_DELETING;
     if (step->is_open)
+        step_advise(step, JETSTREAM_ADVISORY_CREATED);
+    if (step->is_open || step->is_abandoned)
         step_write(step, &entry);
     else
         step_end(step);

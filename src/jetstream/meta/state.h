@@ -55,7 +55,7 @@ struct jetstream_meta {
     struct cluster *cluster;
     struct jetstream_directory_listener listener;
     struct jetstream_meta_home *homes; /* one for each core: home.c */
-    struct jetstream_responder responders[12];
+    struct jetstream_responder responders[16];
     size_t responder_count;
     struct core_timer tick;
     uint64_t term;     /* the last term that was seen; 0 unless this node is the meta leader */

@@ -38,7 +38,7 @@ static uint64_t schedule(struct jetstream_stream *stream, uint64_t delay_ns)
 {
     struct jetstream_cut_writer *writer = &stream->replica->writer;
     uint64_t due_ns = core_now_ns(stream->js->core) + delay_ns;
-    if (!is_writing(stream))
+    if (!is_writing(stream) || stream->replica->restore_seq > 0)
         return 0;
     if (!core_timer_is_set(&writer->timer) || due_ns < writer->due_ns) {
         writer->due_ns = due_ns;
@@ -207,6 +207,8 @@ static void committed(struct jetstream_stream *stream)
     jetstream_limits_commit(stream, stream->deletes.captured, writer->head.first_seq);
     if (writer->is_urgent)
         (void)jetstream_cut_writer_hurry(stream);
+    if (replica->restore_seq > 0)
+        jetstream_replica_restart(stream); /* its successor applies the imported cut */
     if (stream->stage != JETSTREAM_STAGE_OPEN)
         return;
     if (was_blocked || writer->config_cut == replica->number)
@@ -300,7 +302,8 @@ void jetstream_cut_writer_poll(struct jetstream_stream *stream)
     size_t size;
     if (writer->captured == replica->number || writer->is_appending ||
         writer->head.last_seq > stream->durable_seq || replica->barrier.is_stalled ||
-        core_timer_is_set(&writer->retry) || stream->stage != JETSTREAM_STAGE_OPEN)
+        core_timer_is_set(&writer->retry) ||
+        (stream->stage != JETSTREAM_STAGE_OPEN && replica->restore_seq == 0))
         return;
     struct buf *buf = part_build(stream, &size);
     if (!buf) {
@@ -365,6 +368,17 @@ static void writer_run(struct core *core, struct core_task *task)
     writer->part = 0;
     jetstream_barrier_watch(stream);
     jetstream_cut_writer_poll(stream);
+}
+
+bool jetstream_cut_writer_import(struct jetstream_stream *stream, struct slice cut)
+{
+    struct jetstream_cut_writer *writer = &stream->replica->writer;
+    text_add(&writer->body, cut);
+    if (writer->body.failed)
+        return false;
+    writer->captured++;
+    jetstream_cut_writer_poll(stream);
+    return true;
 }
 
 void jetstream_cut_writer_init(struct jetstream_stream *stream)

@@ -42,6 +42,11 @@ void jetstream_cut_writer_hand_over(struct jetstream_stream *stream);
 /* Ends the hand-over after a while, unless the stream is closed first. */
 void jetstream_cut_writer_hand_over_end(struct jetstream_stream *stream);
 
+/* Appends a full cut from a joining node, as the first of a stream that waits for a restore.
+ * Its messages must be committed. The stream restarts afterwards. Returns false if out of memory.
+ */
+NODISCARD bool jetstream_cut_writer_import(struct jetstream_stream *stream, struct slice cut);
+
 /* Call when messages are committed, and when the stream is no longer stalled. */
 void jetstream_cut_writer_poll(struct jetstream_stream *stream);
 void jetstream_cut_writer_init(struct jetstream_stream *stream);

@@ -41,6 +41,7 @@ struct jetstream_slot {
     uint64_t version; /* of the definition; 0 if there is none */
     struct text config;
     int64_t created_ns;
+    uint64_t restore_seq;
     bool is_new;
     bool is_deleted;
     bool wants_rebuild; /* the next stream ignores the checkpoint */
@@ -244,6 +245,8 @@ static bool apply_definition(struct jetstream_slot *slot)
             before->allow_rollup ? before->rollup_after_seq : stream->next_seq - 1;
     if (is_update && config->allow_ttl)
         config->ttl_after_seq = before->allow_ttl ? before->ttl_after_seq : stream->next_seq - 1;
+    if (is_update)
+        config->identity = before->identity;
     stream->replica->version = slot->version;
     stream->created_ns = is_update ? stream->created_ns : slot->created_ns;
     jetstream_stream_reconfigure(stream, stream->topic, config);
@@ -345,6 +348,7 @@ static void take_over(struct jetstream_slot *slot)
         jetstream_follow_wake_after(stream, RETRY_NS);
         return;
     }
+    replica->restore_seq = replica->number == 0 && slot->is_new ? slot->restore_seq : 0;
     bool is_lost = replica->follow.has_gap || (replica->number == 0 && !slot->is_new);
     if (!is_lost && !replica->follow.is_unsupported) {
         lead(stream);
@@ -535,7 +539,10 @@ enum err jetstream_replica_define(struct jetstream *js,
     if (!slot || !broker_stream_claim(js->core, &definition->topic_id))
         return ERR_NO_MEMORY;
     enum err err = slot_define(slot, definition);
+    if (slot->is_new && !definition->is_new && slot->stream)
+        js->upcalls->restore_ready(slot->stream);
     slot->is_new = definition->is_new;
+    slot->restore_seq = definition->restore_seq;
     slot->is_deleted = false;
     if (!slot->stream)
         slot_later(slot, 0);

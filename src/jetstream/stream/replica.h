@@ -33,6 +33,8 @@ struct jetstream_definition {
      * false before the creation is confirmed to a client: without it, a stream whose side log is
      * empty stays offline until STREAM.CONFIRM. */
     bool is_new;
+    /* With is_new: the first sequence of the restore that must fill the stream; 0 if none does. */
+    uint64_t restore_seq;
 };
 
 /* Events of all replicas of one struct jetstream. Each callback may be NULL. A callback must not

@@ -96,7 +96,9 @@ struct jetstream_replica {
     bool ignores_checkpoint;
     bool awaits_confirmation;
     bool is_confirmed;
-    uint64_t version; /* of stream->config; 0 until a cut or the leader has set it */
+    uint64_t restore_seq; /* as in the definition, while the leader waits for a restore; else 0 */
+    bool is_abandoned;    /* that restore has failed, so the stream never opens */
+    uint64_t version;     /* of stream->config; 0 until a cut or the leader has set it */
     /* The last committed cut that is applied: */
     uint64_t number; /* 0 if there is none */
     uint64_t last_seq;

@@ -8,6 +8,7 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/base62.h"
+#include "lib/base/endian.h"
 #include "lib/wire/nats_headers.h"
 
 #define NAME "*sources" /* not a valid consumer name */
@@ -20,6 +21,10 @@ static struct jetstream_source_position *position_at(struct list *node)
 void jetstream_source_position_identify(const struct jetstream_stream *stream,
                                         char out[JETSTREAM_IDENTITY_SIZE])
 {
+    if (stream->config->identity) {
+        be64_put((uint8_t *)out, stream->config->identity);
+        return;
+    }
     for (size_t i = 0; i < JETSTREAM_IDENTITY_SIZE; i++) {
         const uint8_t *bytes = stream->topic->id.bytes;
         out[i] = base62_digit(bytes[i] ^ bytes[i + JETSTREAM_IDENTITY_SIZE]);

@@ -26,6 +26,7 @@ struct jetstream_dispatcher;
 struct jetstream_checkpoint;
 struct jetstream_node;
 struct jetstream_address;
+struct jetstream_question;
 
 /* A NATS account, which has its own streams. */
 struct jetstream_account {
@@ -72,10 +73,11 @@ struct jetstream_upcall_ops {
     /* Sends an error response and frees the request. */
     void (*api_refuse)(struct jetstream_request *request,
                        const struct jetstream_api_error *api_error);
-    /* These three are described in jetstream/restore.h. */
+    /* These four are described in jetstream/restore.h. */
     bool (*restore_attach)(struct jetstream_stream *stream);
     int64_t (*restore_first_offset)(const struct jetstream_stream *stream);
     void (*restore_detach)(struct jetstream_stream *stream);
+    void (*restore_ready)(struct jetstream_stream *stream);
     /* For the main struct in a cluster: these two consult the directory. */
     const struct jetstream_stream_config *(*cluster_config)(const struct jetstream_account *account,
                                                             struct slice name);
@@ -128,6 +130,7 @@ struct jetstream {
     size_t saves_left;
     struct list restores;  /* restore.c */
     struct list snapshots; /* snapshot.c */
+    struct list joins;     /* join.c */
     struct list windows;   /* read.c */
     struct list orphans;   /* struct jetstream_source whose origin does not exist */
     struct list externals; /* struct jetstream_source whose origin is in another account */
@@ -173,21 +176,22 @@ struct jetstream_request {
     const char *type;         /* response type; empty if the response is not JSON */
     uint64_t omitted_seq; /* a get of the next message has skipped the messages up to this one */
     bool is_counted;
-    bool is_cluster;                   /* it is not for the local streams of a cluster member */
-    bool is_unavailable;               /* there is no leader for it */
-    bool needs_newer_api;              /* the client requires a newer server */
-    struct jetstream_direct *direct;   /* state of a DIRECT.GET with several responses */
-    struct jetstream_restore *restore; /* a restore that waits for its topic */
-    struct jetstream_purge *purge;     /* a purge in progress */
-    struct jetstream_listing *listing; /* a subject listing in progress */
-    struct slice created;              /* name of the consumer that it created */
-    bool is_silent;                    /* do not send status 503 (no responders) */
-    bool is_restored;                  /* STREAM.CREATE: only reports a restored stream */
-    bool is_settled;                   /* jetstream_limits_settle() has finished, */
-    enum err settle_err;               /* with this result */
-    bool is_done;                      /* the operation is complete; only respond */
-    struct text out;                   /* the response */
-    struct json_writer writer;         /* appends to out */
+    bool is_cluster;                     /* it is not for the local streams of a cluster member */
+    bool is_unavailable;                 /* there is no leader for it */
+    bool needs_newer_api;                /* the client requires a newer server */
+    struct jetstream_direct *direct;     /* state of a DIRECT.GET with several responses */
+    struct jetstream_restore *restore;   /* a restore that waits for its topic */
+    struct jetstream_purge *purge;       /* a purge in progress */
+    struct jetstream_listing *listing;   /* a subject listing in progress */
+    struct jetstream_question *question; /* of a joining node, which gets the response */
+    struct slice created;                /* name of the consumer that it created */
+    bool is_silent;                      /* do not send status 503 (no responders) */
+    bool is_restored;                    /* STREAM.CREATE: only reports a restored stream */
+    bool is_settled;                     /* jetstream_limits_settle() has finished, */
+    enum err settle_err;                 /* with this result */
+    bool is_done;                        /* the operation is complete; only respond */
+    struct text out;                     /* the response */
+    struct json_writer writer;           /* appends to out */
     struct arena arena;
     struct jetstream_stream
         *stream; /* a reference: the cluster stream that it has entered, or NULL */
