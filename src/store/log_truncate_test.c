@@ -261,6 +261,23 @@ static void a_log_begins_anywhere(void **state)
     log_fixture_free(f);
 }
 
+/* Records that are deleted while only the journal has them never get a directory. */
+static void a_log_without_a_directory_begins_anywhere(void **state)
+{
+    struct log_fixture *f = opened();
+    put_at(f, 0, 0);
+    store_log_start_set(f->logs[0], 2, truncated, f);
+    assert_int_equal(wait_done(f), ERR_OK);
+    log_fixture_close(f);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    store_log_restart(f->logs[0], 1000, truncated, f);
+    assert_int_equal(wait_done(f), ERR_OK);
+    put_at(f, 1000, 0);
+    again(f);
+    assert_int_equal(header_at(f, 1000).record_count, 2);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +289,7 @@ int main(void)
         cmocka_unit_test(epochs_go_back),
         cmocka_unit_test(transactions_are_open_again),
         cmocka_unit_test(a_log_begins_anywhere),
+        cmocka_unit_test(a_log_without_a_directory_begins_anywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 // nothing older matters.
 #include "store/rewind.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -276,10 +277,13 @@ static enum err replay(struct rewind *rewind, uint32_t last)
     return err;
 }
 
+/* A log has no directory if its records were deleted before they left the journal. */
 static enum err names_sync(const struct rewind *rewind)
 {
     struct os *os = rewind->os;
     int fd = os->ops->open(os, rewind->dir, OS_OPEN_READ | OS_OPEN_DIRECTORY);
+    if (fd == -ENOENT)
+        return ERR_OK;
     int error = fd < 0 ? fd : os->ops->fsync(os, fd);
     if (fd >= 0)
         os->ops->close(os, fd);
