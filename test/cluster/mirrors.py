@@ -3,6 +3,8 @@
 import contextlib
 import unittest
 
+import meta_faults
+import placed
 import trio
 
 from lib import copies
@@ -77,6 +79,27 @@ class FailoverTest(Case):
             self.assertEqual(copies.contents(client, copy), {3: "c", 4: "d"})
             self.cluster.restart(1)
             self.cluster.wait_in_sync()
+
+    def test_an_origin_does_not_open_before_its_node_knows_the_mirrors(self):
+        self.create("O", 1, subjects=["o"], retention="interest")
+        self.create("M", 2, mirror={"name": "O"})
+        self.create("PLAIN", 1)
+        client = self.client()
+        for name, config in (("O", {"subjects": ["o"], "retention": "interest"}), ("PLAIN", {}),
+                             ("M", {"mirror": {"name": "O"}})):
+            client.must(f"STREAM.UPDATE.{name}", {"name": name, "num_replicas": 1, **config})
+            trio.until(lambda name=name: len(self.cluster.partition(name).replicas) == 1)
+        self.cluster.lead(3, placed.REGISTRY)
+        self.cluster.stop(2)
+        self.publish("o", "abc")
+        self.cluster.stop(1)
+        self.cluster.freeze(3, fence=False)
+        node = self.cluster.start_node(1)
+        trio.until(lambda: meta_faults.produce(node, "PLAIN", b"k", b"v") == 0)
+        self.cluster.thaw(3)
+        self.cluster.start()
+        copies.wait_for(self.client(), "O", messages=0)
+        self.assertEqual(copies.contents(self.client(), "M"), {1: "a", 2: "b", 3: "c"})
 
     def test_an_origin_may_come_late_and_again_but_not_in_a_cycle(self):
         self.create("S", 1, sources=[{"name": "O"}])

@@ -48,6 +48,7 @@ struct note {
     void (*apply)(struct note *note);
     const struct jetstream_entry *entry;
     struct jetstream_nodes *nodes;
+    bool is_loaded; /* the earlier notes cover the whole directory */
     struct text text;
 };
 
@@ -224,6 +225,8 @@ static void apply_nodes(struct note *note)
 {
     jetstream_nodes_unref(note->home->nodes);
     note->home->nodes = jetstream_nodes_ref(note->nodes);
+    if (note->is_loaded)
+        jetstream_replica_loaded(note->home->js);
 }
 
 static void apply_loss(struct note *note)
@@ -251,7 +254,9 @@ void jetstream_home_set_nodes(struct jetstream_meta *meta)
 {
     for (unsigned i = 0; i < jetstream_node_home_count(meta->js); i++)
         note_send(meta, jetstream_node_home_at(meta->js, i),
-                  &(struct note){.apply = apply_nodes, .nodes = meta->directory->nodes});
+                  &(struct note){.apply = apply_nodes,
+                                 .nodes = meta->directory->nodes,
+                                 .is_loaded = meta->directory->is_loaded});
 }
 
 void jetstream_home_advise_lost(struct jetstream_meta *meta, const struct jetstream_row *row)

@@ -28,6 +28,7 @@ struct jetstream_replicas {
     struct broker_stream_listener terms;
     struct map slots;      /* by topic id */
     struct list listeners; /* struct jetstream_replica_listener */
+    bool is_loaded;        /* jetstream_replica_loaded() has been called */
 };
 
 /* The part of a replica that outlives its streams. */
@@ -342,6 +343,8 @@ static void take_over(struct jetstream_slot *slot)
         broker_topic_find_id(stream->js->core, BROKER_SCOPE_CLUSTER, &slot->topic_id);
     if (replica->version == 0 && slot->version == 0)
         return; /* the definition will wake it */
+    if (!slot->replicas->is_loaded && stream->config->retention != JETSTREAM_RETENTION_LIMITS)
+        return; /* it would remove messages that an unknown mirror or source needs */
     if (!topic || broker_partition_at(topic, 0) != slot->term->logs[BROKER_STREAM_MESSAGES] ||
         (replica->version == 0 && !apply_definition(slot)) ||
         !jetstream_stream_list(stream, topic)) {
@@ -567,6 +570,17 @@ void jetstream_replica_remove(struct jetstream *js, const struct uuid *topic_id,
         stream_close(slot, true);
     }
     slot_later(slot, 0);
+}
+
+void jetstream_replica_loaded(struct jetstream *js)
+{
+    struct jetstream_slot *slot;
+    if (js->replicas->is_loaded)
+        return;
+    js->replicas->is_loaded = true;
+    for (size_t at = 0; (slot = map_next(&js->replicas->slots, &at));)
+        if (slot->stream)
+            jetstream_follow_wake(slot->stream);
 }
 
 struct jetstream_stream *jetstream_replica_stream(const struct jetstream *js,

@@ -65,6 +65,9 @@ NODISCARD enum err jetstream_replica_define(struct jetstream *js,
  * closed: waiting pull requests get "409 Consumer Deleted", and the checkpoint is removed.
  * An unknown id has no effect. */
 void jetstream_replica_remove(struct jetstream *js, const struct uuid *topic_id, bool is_deleted);
+/* Declares that this core knows all streams of the registry, with their mirrors and sources. Until
+ * then, no stream with interest or work queue retention opens. */
+void jetstream_replica_loaded(struct jetstream *js);
 
 /* Returns the stream if this node leads it, even if it has not opened yet, and otherwise NULL. */
 struct jetstream_stream *jetstream_replica_stream(const struct jetstream *js,
