@@ -209,6 +209,36 @@ static void another_log_of_the_same_key(void **state)
     log_fixture_free(f);
 }
 
+static unsigned error_count;
+
+static void error_counted(struct logger *logger, struct slice line)
+{
+    error_count++;
+}
+
+/* Without its checkpoint, the entries of a log that began above LSN 1 seem to have a gap. */
+static void its_journal_entries_are_not_reported_as_lost(void **state)
+{
+    struct log_fixture *f = log_fixture_new(1);
+    const struct store_log_key key = log_fixture_key(0);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    store_log_begin(f->logs[0], 1, begun, f);
+    while (f->done_count < 1)
+        log_fixture_turns(f, 1);
+    put_all(f);
+    store_log_delete(f->logs[0], deleted, f);
+    while (f->done_count < 2 || store_log_is_leaving(f->store, &key))
+        log_fixture_turns(f, 1);
+    log_fixture_close(f);
+    os_fake_kill(f->fake);
+    f->logger = (struct logger){LOG_ERROR, error_counted, log_fixture_now};
+    f->options.logger = &f->logger;
+    f->log_count = 0;
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    assert_int_equal(error_count, 0);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,6 +247,7 @@ int main(void)
         cmocka_unit_test(a_stop_does_not_wait_for_folders),
         cmocka_unit_test(the_catalogue_fails),
         cmocka_unit_test(another_log_of_the_same_key),
+        cmocka_unit_test(its_journal_entries_are_not_reported_as_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
