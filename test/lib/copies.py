@@ -77,3 +77,19 @@ class External:
             self.assertTrue(case.eventually(lambda c=client: "error" in info(c, "M")["mirror"],
                                             WAIT_S))
             self.assertEqual(contents(client, "M"), {})
+
+    def test_a_new_work_queue_keeps_the_messages_that_its_old_mirror_skips(self):
+        client = self.user("a")
+        queue = {"name": "Q", "subjects": ["q"], "retention": "workqueue"}
+        client.must("STREAM.CREATE.Q", queue)
+        client.must("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "Q"}})
+        for text in "ab":
+            client.request("q", text)
+        wait_for(client, "Q", messages=0)
+        client.must("STREAM.DELETE.Q")
+        client.must("STREAM.CREATE.Q", queue)
+        for text in "xyz":
+            client.request("q", text)
+        wait_for(client, "Q", messages=2)
+        self.assertEqual(contents(client, "Q"), {1: "x", 2: "y"})
+        self.assertEqual(contents(client, "M"), {1: "a", 2: "b", 3: "z"})

@@ -119,7 +119,10 @@ static void poll_serve(struct jetstream_question *question)
     jetstream_source_describe(source, &start);
     bool is_same = memcmp(poll.identity, start.identity, sizeof(poll.identity)) == 0;
     bool is_read = is_same && poll.next_seq > 0;
-    source->kept_seq = MAX(source->kept_seq, is_same ? poll.kept_seq : 0);
+    if (is_same && poll.kept_seq > source->kept_seq) {
+        source->kept_seq = poll.kept_seq;
+        source->skipped_seq = poll.skipped_seq;
+    }
     jetstream_source_release(source);
     jetstream_feed_frame_write_head(
         &start, is_read ? jetstream_filter_count(source->filter, poll.next_seq) : 0,

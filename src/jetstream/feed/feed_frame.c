@@ -44,6 +44,7 @@ void jetstream_feed_frame_write_poll(const struct jetstream_feed_poll *poll, str
     text_add(out, slice_make(poll->identity, sizeof(poll->identity)));
     put_u64(out, poll->next_seq);
     put_u64(out, poll->kept_seq);
+    put_u64(out, poll->skipped_seq);
     put_flag(out, poll->is_brief);
     put_string(out, poll->stream);
     put_string(out, poll->source);
@@ -55,6 +56,7 @@ bool jetstream_feed_frame_read_poll(struct slice bytes, struct jetstream_feed_po
     take_identity(&r, out->identity);
     out->next_seq = (uint64_t)form_take_i64(&r);
     out->kept_seq = (uint64_t)form_take_i64(&r);
+    out->skipped_seq = (uint64_t)form_take_i64(&r);
     out->is_brief = form_take_i8(&r) != 0;
     out->stream = take_string(&r);
     out->source = take_string(&r);

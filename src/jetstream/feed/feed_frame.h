@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Integers are big-endian. A string is a u32 size and its bytes.
-//   poll     identity, u64 next_seq, u64 kept_seq, u8 is_brief, string stream, string source
+//   poll     identity, u64 next_seq, u64 kept_seq, u64 skipped_seq, u8 is_brief, string stream,
+//            string source
 //   answer   identity, u8 is_restored, u64 first_seq, u64 lag, then the messages
 //   message  u64 seq, i64 time in ms, string subject, string header, string payload
 #pragma once
@@ -13,6 +14,7 @@ struct jetstream_feed_poll {
     char identity[JETSTREAM_IDENTITY_SIZE]; /* of the origin to which the sequences refer */
     uint64_t next_seq;                      /* 0 asks for no messages */
     uint64_t kept_seq;
+    uint64_t skipped_seq;
     bool is_brief;       /* kept_seq will soon advance, so the origin must not wait long */
     struct slice stream; /* the destination's key in the registry */
     struct slice source; /* jetstream_source_config_key() */

@@ -124,6 +124,7 @@ static enum err poll_send(struct poller *poller, const struct jetstream_source *
     poller->rest = SLICE_NULL;
     poller->poll.next_seq = poller->source ? source->next_seq : 0;
     poller->poll.kept_seq = source->next_seq > 0 ? jetstream_source_kept_seq(source) : 0;
+    poller->poll.skipped_seq = source->skipped_seq;
     poller->poll.stream = text_slice(&key);
     poller->poll.source = text_slice(&source->key);
     jetstream_feed_frame_write_poll(&poller->poll, &poller->question);

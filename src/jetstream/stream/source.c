@@ -42,7 +42,7 @@ uint64_t jetstream_source_kept_seq(const struct jetstream_source *source)
     if (source->stream->stage != JETSTREAM_STAGE_OPEN)
         return 0;
     if (source->is_mirror)
-        return source->stream->durable_seq;
+        return source->next_seq > 0 ? source->stream->durable_seq : 0;
     return source->position ? source->position->kept_seq : 0;
 }
 
@@ -72,7 +72,8 @@ bool jetstream_source_any_needs(const struct jetstream_stream *stream, uint64_t 
     struct jetstream_message message;
     for (const struct list *node = stream->followers.next; node != &stream->followers;
          node = node->next)
-        if (seq > jetstream_source_kept_seq(follower_at(node)) &&
+        if ((seq > jetstream_source_kept_seq(follower_at(node)) ||
+             seq <= follower_at(node)->skipped_seq) &&
             jetstream_index_get(stream->index, seq, &message) &&
             has_interest(follower_at(node), message.subject))
             return true;
@@ -132,22 +133,41 @@ void jetstream_source_describe(const struct jetstream_source *source,
     jetstream_source_position_identify(source->origin, out->identity);
 }
 
-static enum err begin_mirror(struct jetstream_source *source, uint64_t first)
-{
-    source->next_seq = source->stream->next_seq;
-    if (source->next_seq > 1)
-        return ERR_OK;
-    enum err err = first > 1 ? jetstream_source_batch_skip_to(source->stream, first) : ERR_OK;
-    source->next_seq = err ? 0 : first;
-    return err;
-}
-
 /* Whether the stored position belongs to an earlier stream of the same name. A stream restored from
  * a backup has messages older than its creation, and counts as the same stream. */
 static bool is_new(const struct jetstream_source_start *start, const char *before)
 {
     return before[0] && memcmp(before, start->identity, JETSTREAM_IDENTITY_SIZE) != 0 &&
            !start->is_restored;
+}
+
+static void origin_stored(void *arg, enum err err)
+{
+}
+
+/* A mirror continues after its last sequence, also with a new origin. Its position records up to
+ * which sequence it has skipped the messages of that origin. If the record is lost, the next start
+ * finds the origin new again, and only skips more. */
+static enum err begin_mirror(struct jetstream_source *source,
+                             const struct jetstream_source_start *start)
+{
+    struct jetstream_stream *stream = source->stream;
+    struct jetstream_source_position *position =
+        jetstream_source_position_get(stream, SLICE_LITERAL("*mirror"));
+    if (!position)
+        return ERR_NO_MEMORY;
+    if (is_new(start, position->identity))
+        position->seq = position->kept_seq = stream->next_seq - 1;
+    if (memcmp(position->identity, start->identity, sizeof(start->identity)) != 0) {
+        memcpy(position->identity, start->identity, sizeof(start->identity));
+        stream->positions_version++;
+        jetstream_source_position_store(stream, origin_stored, NULL);
+    }
+    source->skipped_seq = position->seq;
+    bool must_skip = stream->next_seq == 1 && start->first_seq > 1;
+    enum err err = must_skip ? jetstream_source_batch_skip_to(stream, start->first_seq) : ERR_OK;
+    source->next_seq = err ? 0 : must_skip ? start->first_seq : stream->next_seq;
+    return err;
 }
 
 static enum err begin(struct jetstream_source *source)
@@ -159,7 +179,7 @@ static enum err begin(struct jetstream_source *source)
     else
         jetstream_source_describe(source, &start);
     if (err || source->is_mirror)
-        return err ? err : begin_mirror(source, start.first_seq);
+        return err ? err : begin_mirror(source, &start);
     struct jetstream_source_position *position =
         jetstream_source_position_get(source->stream, text_slice(&source->key));
     if (!position)
@@ -317,7 +337,6 @@ static void source_run(struct core *core, struct core_task *task)
     source->is_blocked = !has_room(source->stream);
     if (!is_attached(source) || source->is_blocked)
         return;
-    jetstream_source_release(source);
     enum err err = may_copy(source) ? ERR_OK : ERR_ACCESS;
     if (!err && source->next_seq == 0)
         err = begin(source);
@@ -340,8 +359,7 @@ static void source_run(struct core *core, struct core_task *task)
         retry_later(source, err);
     else if (list_empty(&source->wait.node) && !source->feed) /* otherwise a read is pending */
         source->failures = 0;
-    if (source->feed)
-        kept_report(source);
+    kept_report(source);
     jetstream_account_count(source->stream);
     if (!jetstream_source_is_remote(source))
         source->polled_ns = jetstream_state_now_ns(source->stream->js);
@@ -409,7 +427,7 @@ static void detach(struct jetstream_source *source)
     jetstream_filter_free(source->filter);
     source->filter = NULL;
     source->next_seq = 0;
-    source->released_seq = source->kept_seq = 0;
+    source->released_seq = source->kept_seq = source->skipped_seq = 0;
 }
 
 static void set_origin(struct jetstream_source *source, struct jetstream_stream *origin)

@@ -29,8 +29,9 @@ struct jetstream_source {
     struct jetstream_account *origin_account; /* NULL if no import leads to the origin */
     struct jetstream_stream *stream;          /* the destination */
     bool is_mirror;
-    void *feed;        /* the state of jetstream/feed, or NULL */
-    uint64_t kept_seq; /* at the origin: the last sequence of which a copy is committed */
+    void *feed;           /* the state of jetstream/feed, or NULL */
+    uint64_t skipped_seq; /* a mirror will never copy the messages up to here */
+    uint64_t kept_seq;    /* at the origin: the last sequence of which a copy is committed */
     struct jetstream_stream *origin;              /* NULL if no stream has that name */
     const struct jetstream_source_config *config; /* in stream->config */
     struct text key;                              /* jetstream_source_config_key() */
