@@ -6,6 +6,7 @@
 // 2. creates the topic through a controller, with its only replicas on that node;
 // 3. commits the groups' offsets in the cluster, and requests the other replicas;
 // 4. has the node copy the records.
+// The node does all that for a stream, except for the offsets.
 // Each step is idempotent, so an interrupted command can be run again.
 #include "cli/join.h"
 
@@ -82,8 +83,8 @@ static enum cli_exit node_step(struct joining *joining, const char *what,
                                const struct cli_join_topic *topic, struct slice *out,
                                const char **why)
 {
-    const char *path = cli_words(joining->cli, "/api/v1/cluster/join/%s?topic=%s", what,
-                                 cli_string(joining->cli, topic->name));
+    const char *path = cli_words(joining->cli, "/api/v1/cluster/join/%s?topic=%s&replicas=%" PRId64,
+                                 what, cli_string(joining->cli, topic->name), topic->replicas);
     return node_request(joining, path, out, why);
 }
 
@@ -203,6 +204,10 @@ static enum cli_exit topics_validate(struct joining *joining)
             refuse(topic, "taken", "the cluster already has a topic with this name");
         else if (topic->bytes > plan->free_bytes - DISK_SPARE && plan->free_bytes > 0)
             refuse(topic, "refused", "not enough disk space for a copy of the topic");
+        if (topic->is_stream) {
+            topic->left_out_count = 0; /* these settings are its configuration */
+            continue;
+        }
         has_begun |= !topic->why && topic->exists && joining->replicas < 0;
         if (topic->why || topic->exists)
             continue;
@@ -226,7 +231,8 @@ static enum cli_exit topics_validate(struct joining *joining)
         for (size_t i = 0; i < plan->topic_count; i++)
             if (slice_equal(plan->topics[i].name, outcome->name))
                 apply_validation(joining, &plan->topics[i], outcome);
-            else if (slice_equal_text(outcome->name, PROBE_TOPIC) && plan->topics[i].exists)
+            else if (slice_equal_text(outcome->name, PROBE_TOPIC) && plan->topics[i].exists &&
+                     !plan->topics[i].is_stream)
                 plan->topics[i].replicas = replicas_of(joining, outcome);
     }
     return result;
@@ -319,7 +325,7 @@ static bool move(struct joining *joining, struct cli_join_topic *topic)
     struct cli *cli = joining->cli;
     int64_t until_ms = cli_conn_now_ms() + cli->timeout_ms;
     struct slice json;
-    while (!node_step(joining, "move", topic, &json, &topic->why)) {
+    while (!node_step(joining, topic->is_stream ? "stream" : "move", topic, &json, &topic->why)) {
         struct slice state = cli_http_json_member(cli, json, "state");
         if (slice_equal_text(state, "moved"))
             return true;
@@ -337,10 +343,12 @@ static bool move(struct joining *joining, struct cli_join_topic *topic)
 static void join(struct joining *joining, struct cli_join_topic *topic)
 {
     struct slice json;
-    bool is_fine = !node_step(joining, "announce", topic, &json, &topic->why) &&
-                   (topic->exists || create_here(joining, topic)) &&
-                   cli_join_offsets(joining->cli, &joining->plan, topic) &&
-                   assign_replicas(joining, topic) && move(joining, topic);
+    bool is_fine = topic->is_stream ? move(joining, topic) &&
+                                          cli_join_offsets(joining->cli, &joining->plan, topic)
+                                    : !node_step(joining, "announce", topic, &json, &topic->why) &&
+                                          (topic->exists || create_here(joining, topic)) &&
+                                          cli_join_offsets(joining->cli, &joining->plan, topic) &&
+                                          assign_replicas(joining, topic) && move(joining, topic);
     topic->state = is_fine ? "joined" : "failed";
     joining->joined += is_fine;
     joining->failed += !is_fine;
@@ -390,6 +398,11 @@ static enum cli_exit replicas_parse(struct joining *joining)
 static enum cli_exit node_find(struct joining *joining)
 {
     struct cli *cli = joining->cli;
+    bool needs_kafka = joining->plan.offset_count > 0;
+    for (size_t i = 0; i < joining->plan.topic_count; i++)
+        needs_kafka |= !joining->plan.topics[i].is_stream;
+    if (!needs_kafka && joining->plan.topic_count > 0)
+        return CLI_OK; /* a cluster for NATS alone has no Kafka listener */
     enum cli_exit result = cli_cluster_open(cli);
     for (size_t i = 0; !result && i < cli->cluster->node_count; i++)
         if (cli->cluster->nodes[i].id == joining->plan.node)

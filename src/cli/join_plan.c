@@ -49,6 +49,7 @@ static const struct member topic_members[] = {
     MEMBER(cli_join_topic, "records", NUMBER, records),
     MEMBER(cli_join_topic, "bytes", NUMBER, bytes),
     MEMBER(cli_join_topic, "is_there", FLAG, exists),
+    MEMBER(cli_join_topic, "is_stream", FLAG, is_stream),
     MEMBER(cli_join_topic, "is_taken", FLAG, is_taken),
     MEMBER(cli_join_topic, "stays", TEXT, stay_reason),
     LIST_OF(cli_join_topic, "settings", settings, setting_count, &setting),

@@ -14,6 +14,7 @@ struct cli_join_topic {
     int64_t partitions;
     int64_t records;
     int64_t bytes;
+    bool is_stream;
     bool exists;              /* the cluster has a topic with this name */
     bool is_taken;            /* the cluster's topic with this name is a different topic */
     struct slice stay_reason; /* reason why the topic cannot join; empty if it can */

@@ -8,6 +8,7 @@
 #include "jetstream/address/address.h"
 #include "jetstream/api.h"
 #include "jetstream/feed/feed.h"
+#include "jetstream/join.h"
 #include "jetstream/meta/home.h"
 #include "jetstream/meta/meta.h"
 #include "jetstream/node/ask.h"
@@ -385,6 +386,7 @@ void jetstream_close(struct jetstream *js)
         jetstream_close(jetstream_node_home_at(js, i));
     list_remove(&js->topics.node);
     jetstream_snapshot_close(js);
+    jetstream_join_close(js);
     jetstream_replica_close(js);
     jetstream_account_close(js);
     while ((node = list_first(&js->requests)))

@@ -7,6 +7,7 @@
 
 #include "jetstream/api.h"
 #include "jetstream/gocompat/json_read.h"
+#include "jetstream/join.h"
 #include "jetstream/meta/home.h"
 #include "jetstream/restore_state.h"
 #include "jetstream/stream/account.h"
@@ -537,7 +538,7 @@ bool jetstream_restore_attach(struct jetstream_stream *stream)
     if (stream->replica)
         return jetstream_restore_cluster_attach(stream);
     if (!restore || restore->stream)
-        return false;
+        return jetstream_join_hold(stream);
     restore->stream = jetstream_stream_ref(stream);
     struct jetstream_state_record mark = {.name = SLICE_LITERAL(JETSTREAM_RESTORE_MARK),
                                           .config = SLICE_LITERAL("{}"),

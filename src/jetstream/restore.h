@@ -16,8 +16,8 @@
 
 struct jetstream_restore;
 
-/* Called when a stream has its partition. Returns true if a restore takes over; otherwise the
- * caller opens the stream. */
+/* Called when a stream has its partition. Returns true if a restore or a join takes over; otherwise
+ * the caller opens the stream. */
 bool jetstream_restore_attach(struct jetstream_stream *stream);
 /* Returns the first log offset of a stream that is being restored, or 0 for any other stream. */
 int64_t jetstream_restore_first_offset(const struct jetstream_stream *stream);

@@ -210,8 +210,10 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
 static enum err open_join(struct server_http *http, const struct monitor_pages_options *pages,
                           struct diag *diag)
 {
-    const struct join_options options = {
-        .reactor = pages->reactor, .broker = pages->broker, .cluster = pages->cluster};
+    const struct join_options options = {.reactor = pages->reactor,
+                                         .broker = pages->broker,
+                                         .cluster = pages->cluster,
+                                         .jetstream = pages->jetstream};
     enum err err = join_open(&options, &http->join);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));

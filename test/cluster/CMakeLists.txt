@@ -31,6 +31,8 @@ leat_talk(NAME talk_cluster_backups SCRIPT backups.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
   leat_talk(NAME talk_cluster_joins SCRIPT joins.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")
+  leat_talk(NAME talk_cluster_stream_joins SCRIPT stream_joins.py LABEL talk TIMEOUT 300
+            ENV "LEAT=$<TARGET_FILE:leat>")
   leat_talk(NAME talk_cluster_replication SCRIPT replication.py LABEL talk TIMEOUT 180
             ENV "LEAT=$<TARGET_FILE:leat>")
   leat_talk(NAME talk_cluster_repair SCRIPT repair.py LABEL talk TIMEOUT 300

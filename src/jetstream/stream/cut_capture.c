@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "jetstream/stream/retention_scan.h"
 #include "jetstream/stream/source_position.h"
 #include "jetstream/stream/state_store.h"
 
@@ -120,16 +121,11 @@ static void add_states(struct jetstream_stream *stream, bool is_full, struct tex
     text_deinit(&value);
 }
 
-bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full)
+static struct jetstream_cut_head head_of(const struct jetstream_stream *stream, bool is_full)
 {
-    struct jetstream_replica *replica = stream->replica;
-    struct jetstream_cut_writer *writer = &replica->writer;
-    struct text *out = &writer->body;
-    struct jetstream_cut_list removed = {.out = out};
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
-    writer->version = replica->version;
-    writer->head = (struct jetstream_cut_head){
+    return (struct jetstream_cut_head){
         .is_full = is_full,
         .last_seq = state.last_seq,
         .first_seq = state.first_seq,
@@ -138,6 +134,16 @@ bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full)
         .bytes = state.bytes,
         .last_id = last_id_of(stream, state.last_seq),
     };
+}
+
+bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full)
+{
+    struct jetstream_replica *replica = stream->replica;
+    struct jetstream_cut_writer *writer = &replica->writer;
+    struct text *out = &writer->body;
+    struct jetstream_cut_list removed = {.out = out};
+    writer->version = replica->version;
+    writer->head = head_of(stream, is_full);
     text_clear(out);
     jetstream_cut_write_head(out, &writer->head);
     writer->head.last_id = SLICE_NULL;
@@ -146,11 +152,49 @@ bool jetstream_cut_capture(struct jetstream_stream *stream, bool is_full)
     if (is_full)
         jetstream_index_each_gap(stream->index, add_gap, &removed);
     else
-        add_new_holes(stream, state.first_seq, &removed);
+        add_new_holes(stream, writer->head.first_seq, &removed);
     jetstream_cut_list_end(&removed);
     stream->deletes.captured = stream->deletes.count;
     add_ids(stream, is_full ? 0 : replica->last_seq + 1, out);
     out->failed |= !jetstream_source_position_cut(stream);
     add_states(stream, is_full, out);
     return !out->failed;
+}
+
+/* Adds a record of the state store that has no dispatcher, unless its state is empty. */
+static void add_plain(const char *name, struct slice state, struct text *out)
+{
+    struct text value = {0};
+    jetstream_state_store_encode_plain(state, &value);
+    if (state.size > 0)
+        add_record(out, slice_text(name), text_slice(&value));
+    out->failed |= value.failed;
+    text_deinit(&value);
+}
+
+void jetstream_cut_capture_local(struct jetstream_stream *stream, struct slice config,
+                                 struct text *out)
+{
+    struct jetstream_cut_head head = head_of(stream, true);
+    struct jetstream_cut_list removed = {.out = out};
+    struct text value = {0};
+    jetstream_cut_write_head(out, &head);
+    jetstream_cut_write_config(out, &(struct jetstream_cut_config){1, stream->created_ns, config});
+    jetstream_index_each_gap(stream->index, add_gap, &removed);
+    jetstream_cut_list_end(&removed);
+    add_ids(stream, 0, out);
+    if (!list_empty(&stream->positions))
+        jetstream_source_position_write(stream, &value);
+    add_plain(JETSTREAM_SOURCE_POSITION_RECORD, text_slice(&value), out);
+    add_plain(JETSTREAM_RETENTION_SCAN_RECORD,
+              jetstream_state_store_get(stream, SLICE_LITERAL(JETSTREAM_RETENTION_SCAN_RECORD)),
+              out);
+    const struct jetstream_dispatcher *at = jetstream_dispatcher_after(stream, SLICE_NULL);
+    for (; at && !value.failed; at = jetstream_dispatcher_next(at)) {
+        text_clear(&value);
+        jetstream_state_store_encode(at, &value);
+        add_record(out, at->name, text_slice(&value));
+    }
+    out->failed |= value.failed;
+    text_deinit(&value);
 }

@@ -11,8 +11,6 @@
 #include "lib/base/endian.h"
 #include "lib/wire/nats_headers.h"
 
-#define NAME "*sources" /* not a valid consumer name */
-
 static struct jetstream_source_position *position_at(struct list *node)
 {
     return LIST_ENTRY(node, struct jetstream_source_position, node);
@@ -150,7 +148,8 @@ void jetstream_source_position_read(struct jetstream_stream *stream, struct slic
 
 void jetstream_source_position_load(struct jetstream_stream *stream)
 {
-    jetstream_source_position_read(stream, jetstream_state_store_get(stream, SLICE_LITERAL(NAME)));
+    jetstream_source_position_read(
+        stream, jetstream_state_store_get(stream, SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD)));
 }
 
 /* A pending write of the record. */
@@ -204,7 +203,7 @@ bool jetstream_source_position_cut(struct jetstream_stream *stream)
     text_add_format(&state, "%" PRIu64 "\n", stream->next_seq - 1);
     list_for_each (node, &stream->positions)
         add_position(position_at(node), position_at(node)->seq, &state);
-    struct jetstream_state_record record = {.name = SLICE_LITERAL(NAME),
+    struct jetstream_state_record record = {.name = SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD),
                                             .config = SLICE_LITERAL("{}"),
                                             .state = text_slice(&state),
                                             .is_in_capture = true};
@@ -232,8 +231,9 @@ void jetstream_source_position_store(struct jetstream_stream *stream, jetstream_
     list_for_each (node, &stream->positions)
         if (position_at(node)->copy_count > 0)
             storing->version = 0; /* some copies are not durable yet: store again later */
-    struct jetstream_state_record record = {
-        .name = SLICE_LITERAL(NAME), .config = SLICE_LITERAL("{}"), .state = text_slice(&state)};
+    struct jetstream_state_record record = {.name = SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD),
+                                            .config = SLICE_LITERAL("{}"),
+                                            .state = text_slice(&state)};
     if (state.failed)
         stored(storing, ERR_NO_MEMORY);
     else
@@ -294,7 +294,8 @@ static void erased(void *arg, enum err err)
 
 void jetstream_source_position_close(struct jetstream_stream *stream)
 {
-    struct jetstream_state_record record = {.name = SLICE_LITERAL(NAME)};
+    struct jetstream_state_record record = {.name =
+                                                SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_RECORD)};
     struct list *node;
     if (stream->is_deleted && !list_empty(&stream->positions))
         jetstream_state_store_put(stream, &record, erased, NULL);

@@ -11,6 +11,8 @@
 #include "jetstream/stream/state.h"
 #include "jetstream/stream/state_store.h"
 
+#define JETSTREAM_SOURCE_POSITION_RECORD "*sources" /* not a valid consumer name */
+
 #define JETSTREAM_IDENTITY_SIZE 8
 #define JETSTREAM_COPIES_MAX    32
 

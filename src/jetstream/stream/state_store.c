@@ -187,6 +187,12 @@ void jetstream_state_store_encode(const struct jetstream_dispatcher *dispatcher,
     jetstream_consumer_encode(dispatcher->consumer, out);
 }
 
+void jetstream_state_store_encode_plain(struct slice state, struct text *out)
+{
+    add_head(0, 0, out);
+    text_add(out, state);
+}
+
 /* Returns NULL if out of memory. */
 static struct jetstream_state_write *write_new_named(const struct jetstream_stream *stream,
                                                      struct slice name)

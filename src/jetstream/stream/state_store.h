@@ -57,6 +57,8 @@ struct slice jetstream_state_store_get(const struct jetstream_stream *stream, st
 
 /* Appends the value of the consumer's record. */
 void jetstream_state_store_encode(const struct jetstream_dispatcher *dispatcher, struct text *out);
+/* Appends the value of a record that is not a consumer. */
+void jetstream_state_store_encode_plain(struct slice state, struct text *out);
 /* Keeps a record in memory, or drops it if value is null. May fail with ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_state_store_remember(const struct jetstream_stream *stream,
                                                   struct slice name, struct slice value);

@@ -7,19 +7,21 @@
 #include "broker/retire.h"
 #include "broker/stream_config.h"
 #include "broker/tenant.h"
+#include "jetstream/join.h"
 #include "lib/json/json.h"
 #include "service/join/state.h"
 
-#define NAME_SIZE_MAX 1024 /* limit on a URL-encoded topic name */
+#define STREAM_REPLICAS_MAX 5
+#define NAME_SIZE_MAX       1024 /* limit on a URL-encoded topic name */
 
 const struct cluster_image *join_image(const struct join *join)
 {
     return cluster_ops.metadata(join->options.cluster);
 }
 
-const char *join_obstacle(const struct broker_topic *topic)
+const char *join_obstacle(const struct join *join, const struct broker_topic *topic)
 {
-    return topic->stream_config ? "it is a JetStream stream"
+    return topic->stream_config ? jetstream_join_obstacle(join->options.jetstream, topic)
            : broker_topic_name_is_hidden(topic->name)
                ? "it belongs to an account other than $G, or is visible only to NATS"
            : topic->binding ? "it is bound to subjects (nats.subjects)"
@@ -92,15 +94,17 @@ static struct slice name_of(struct slice query, uint8_t *memory)
 
 /* Returns NULL after sending an error response. */
 static const struct broker_topic *find_topic(const struct join *join, struct slice name,
-                                             struct admin_call *call)
+                                             bool is_stream, struct admin_call *call)
 {
     const struct broker_topic *topic = broker_topic_find(join->core, BROKER_SCOPE_LOCAL, name);
     if (!topic || topic->internal) {
         admin_refuse(call, 404, "The node has no local topic with this name.");
         return NULL;
     }
-    const char *obstacle = join_obstacle(topic);
-    if (!obstacle && !join_may_fill(join, topic))
+    const char *obstacle = join_obstacle(join, topic);
+    if (!obstacle && is_stream != (topic->stream_config != NULL))
+        obstacle = is_stream ? "it is not a JetStream stream" : "it is a JetStream stream";
+    if (!obstacle && !is_stream && !join_may_fill(join, topic))
         obstacle = "the cluster has a topic of this name";
     if (!obstacle)
         return topic;
@@ -121,7 +125,7 @@ static void announce(void *arg, struct slice query, struct admin_call *call)
     struct join *join = arg;
     uint8_t memory[NAME_SIZE_MAX];
     const struct broker_topic *topic =
-        is_admitted(join, call) ? find_topic(join, name_of(query, memory), call) : NULL;
+        is_admitted(join, call) ? find_topic(join, name_of(query, memory), false, call) : NULL;
     if (!topic)
         return;
     if (!cluster_joining_expect(join->joining, &topic->id, topic->name, join_image(join))) {
@@ -132,7 +136,7 @@ static void announce(void *arg, struct slice query, struct admin_call *call)
     admin_answer(call, 200, SLICE_LITERAL("{}\n"));
 }
 
-static void move(void *arg, struct slice query, struct admin_call *call)
+static void send_progress(struct admin_call *call, struct join_progress progress)
 {
     static const char *const names[] = {[JOIN_WAITS] = "waits",
                                         [JOIN_COPIES] = "copies",
@@ -140,19 +144,7 @@ static void move(void *arg, struct slice query, struct admin_call *call)
                                         [JOIN_HAS_FAILED] = "failed"};
     static const struct admin_act act = {
         .operation = "alter", .resource = "topic", .name = "topic"};
-    struct join *join = arg;
-    struct join_progress progress;
     struct text text;
-    uint8_t memory[NAME_SIZE_MAX];
-    struct slice name = name_of(query, memory);
-    if (!is_admitted(join, call))
-        return;
-    if (!join_topic_progress(join, name, &progress)) {
-        const struct broker_topic *topic = find_topic(join, name, call);
-        if (!topic)
-            return;
-        join_topic_move(join, topic, &progress);
-    }
     if (progress.state == JOIN_HAS_FAILED) {
         admin_refuse(call, 409, progress.error_text);
         return;
@@ -171,7 +163,55 @@ static void move(void *arg, struct slice query, struct admin_call *call)
     text_deinit(&text);
 }
 
-/* Every handler decides from the state of the replicas, which is on their home cores. */
+static void move(void *arg, struct slice query, struct admin_call *call)
+{
+    struct join *join = arg;
+    struct join_progress progress;
+    uint8_t memory[NAME_SIZE_MAX];
+    struct slice name = name_of(query, memory);
+    if (!is_admitted(join, call))
+        return;
+    if (!join_topic_progress(join, name, &progress)) {
+        const struct broker_topic *topic = find_topic(join, name, false, call);
+        if (!topic)
+            return;
+        join_topic_move(join, topic, &progress);
+    }
+    send_progress(call, progress);
+}
+
+static void move_stream(void *arg, struct slice query, struct admin_call *call)
+{
+    struct join *join = arg;
+    struct jetstream_join_progress progress = {.is_over = false};
+    uint8_t memory[NAME_SIZE_MAX];
+    struct slice name = name_of(query, memory), text;
+    int64_t replicas = 1;
+    if (!is_admitted(join, call))
+        return;
+    if (admin_http_query(query, "replicas", &text) &&
+        (!text_parse_i64(text, &replicas) || replicas < 1 || replicas > STREAM_REPLICAS_MAX)) {
+        admin_refuse(call, 400, "a stream has 1 to 5 replicas");
+        return;
+    }
+    if (!jetstream_join_progress(join->options.jetstream, name, &progress)) {
+        const struct broker_topic *topic = find_topic(join, name, true, call);
+        if (!topic)
+            return;
+        progress = (struct jetstream_join_progress){.is_over = false};
+        if (!jetstream_join_start(join->options.jetstream, topic, replicas)) {
+            admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
+            return;
+        }
+    }
+    send_progress(call, (struct join_progress){.state = !progress.is_over          ? JOIN_COPIES
+                                                        : progress.failure.text[0] ? JOIN_HAS_FAILED
+                                                                                   : JOIN_HAS_MOVED,
+                                               .bytes = progress.bytes,
+                                               .error_text = progress.failure.text});
+}
+
+/* A topic's handler decides from the state of the replicas, which is on their home cores. */
 
 static void plan_survey(void *arg, struct slice query, struct admin_call *call)
 {
@@ -203,7 +243,8 @@ static void pages_init(struct join *join)
         unsigned method;
     } all[] = {{"/api/v1/cluster/join", plan_survey, ADMIN_GET | ADMIN_POST},
                {"/api/v1/cluster/join/announce", announce_survey, ADMIN_POST},
-               {"/api/v1/cluster/join/move", move_survey, ADMIN_POST}};
+               {"/api/v1/cluster/join/move", move_survey, ADMIN_POST},
+               {"/api/v1/cluster/join/stream", move_stream, ADMIN_POST}};
     _Static_assert(COUNT_OF(all) == COUNT_OF(((struct join *)NULL)->page), "one page a path");
     for (size_t i = 0; i < COUNT_OF(all); i++)
         join->page[i] = (struct admin_page){

@@ -7,12 +7,14 @@
 
 struct join;
 struct broker;
+struct jetstream;
 
 struct join_options {
     struct reactor *reactor;
     struct broker *broker;
     /* must be able to lead partitions; the cluster and the broker outlive the join */
     struct cluster *cluster;
+    struct jetstream *jetstream; /* NULL if it is off */
 };
 
 /* Call before the reactor runs and clients connect. */

@@ -111,7 +111,7 @@ static void topic_add(struct plan *plan)
     const struct broker_topic *topic = plan->topic;
     const struct join *join = plan->join;
     const struct cluster_image *image = join_image(join);
-    const char *obstacle = join_obstacle(topic);
+    const char *obstacle = join_obstacle(join, topic);
     struct uuid id;
     bool is_there = image && cluster_image_topic(image, topic->name, &id);
     struct json_writer *w = &plan->writer;
@@ -121,7 +121,9 @@ static void topic_add(struct plan *plan)
     json_int(w, "records", plan->records);
     json_uint(w, "bytes", plan->bytes);
     json_bool(w, "is_there", is_there);
-    json_bool(w, "is_taken", is_there && !obstacle && !join_may_fill(join, topic));
+    json_bool(w, "is_taken",
+              is_there && !obstacle && !topic->stream_config && !join_may_fill(join, topic));
+    json_bool(w, "is_stream", topic->stream_config != NULL);
     json_text(w, "stays", obstacle);
     settings_add(plan, "settings", true);
     settings_add(plan, "left_out", false);

@@ -21,7 +21,7 @@ struct join {
     struct core_task task;                  /* finds the next topic to delete */
     _Atomic bool is_stopping;
     struct admin_pages pages;
-    struct admin_page page[3];
+    struct admin_page page[4];
 };
 
 /* Returns NULL if the metadata is not loaded yet. */
@@ -29,7 +29,7 @@ const struct cluster_image *join_image(const struct join *join);
 /* Whether the cluster topic of this name is absent, or is empty and in sync only on this node. */
 bool join_may_fill(const struct join *join, const struct broker_topic *from);
 /* Returns the reason why a topic must stay local, or NULL if it can join. */
-const char *join_obstacle(const struct broker_topic *topic);
+const char *join_obstacle(const struct join *join, const struct broker_topic *topic);
 
 /* --- survey.c --- */
 

@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""leat cluster join moves the streams of a former single server into its cluster."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import subprocess
+import unittest
+
+import placed
+import trio
+
+from lib import leatd
+from upgrade import make
+from upgrade import streams
+
+SAMPLE = "1f8cfcc7-streams-killed"
+ACCOUNTS = """accounts {
+  SHOP { jetstream: enabled, users: [{user: shop, password: shop}] }
+}
+kafka { anonymous: true }"""
+
+
+def without(seen, *names):
+    if isinstance(seen, dict):
+        return {key: without(value, *names) for key, value in seen.items() if key not in names}
+    return [without(each, *names) for each in seen] if isinstance(seen, list) else seen
+
+
+class Joins(placed.Case):
+    maxDiff = None
+
+    def grow(self, fill, config=""):
+        """Lets fill() write the data of a single server, which then becomes node 1 of three."""
+        self.cluster = trio.Trio(config=config, settings="leat.cluster.member=broker")
+        self.addCleanup(self.cluster.close)
+        trio.show_on_failure(self, self.cluster)
+        single = leatd.Server(config=f"jetstream {{}}\n{config}", nats=True)
+        with contextlib.closing(single):
+            fill(single)
+            if single.is_alive():
+                single.stop()
+            single.data.rename(self.cluster[1].data)
+        self.cluster.start()
+        self.await_registry()
+
+    def join(self, *args, code=0):
+        done = subprocess.run([os.environ["LEAT"], "cluster", "join", "--yes", "--format", "json",
+                               "-b", self.cluster[1].address,
+                               "--http", f"127.0.0.1:{self.cluster[1].http_port}", *args],
+                              capture_output=True, text=True, timeout=5 * trio.WAIT_S, check=False)
+        self.assertEqual(done.returncode, code, done)
+        return {each["topic"]: each for each in json.loads(done.stdout)}
+
+    def post(self, topic):
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.cluster[1].http_port, timeout=trio.WAIT_S)) as connection:
+            connection.request("POST", f"/api/v1/cluster/join/stream?topic={topic}&replicas=3")
+            response = connection.getresponse()
+            return json.loads(response.read())
+
+    def local_topics(self):
+        return [each["topic"] for each in self.cluster[1].get("/api/v1/cluster/join")["topics"]]
+
+    @staticmethod
+    def fill_orders(single):
+        with contextlib.closing(placed.Client(single.start().nats_port)) as client:
+            client.create("A")
+            for number in range(5):
+                client.request("A", str(number), [("Nats-Msg-Id", str(number))])
+            client.must("STREAM.MSG.DELETE.A", {"seq": 2})
+            streams.consume(client, "A", "half", streams.CONSUMERS["half"], 3)
+
+    def check_orders(self, node, last_seq):
+        client = self.client(node)
+        state = client.must("STREAM.INFO.A")["state"]
+        self.assertEqual((state["messages"], state["last_seq"]), (last_seq - 1, last_seq))
+        self.assertEqual(client.must("CONSUMER.INFO.A.half")["num_ack_pending"], 1)
+        self.assertTrue(client.request("A", "x", [("Nats-Msg-Id", "4")]).json()["duplicate"])
+
+    def test_the_data_of_a_release_joins_whole(self):
+        expected = json.loads((pathlib.Path(make.__file__).parent / f"{SAMPLE}.json").read_text())
+        self.grow(lambda single: make.unpack(single, SAMPLE))
+        created = self.client().must("STREAM.INFO.limits")["created"]
+        self.assertEqual({each["state"] for each in self.join("--replicas", "3").values()},
+                         {"joined"})
+        self.assertEqual(self.local_topics(), [])
+        self.cluster.wipe(1)
+        self.assertEqual(without(streams.see_by(self.client(2)), "num_replicas", "cluster"),
+                         without(expected, "num_replicas", "cluster"))
+        client = self.client(3)
+        self.assertEqual(client.must("STREAM.INFO.limits")["created"], created)
+        answer = client.request("limits.x", "", [("Nats-Msg-Id", "11990")])
+        self.assertTrue(answer.json()["duplicate"])
+
+    def test_sources_of_an_account_copy_nothing_twice_and_streams_scale(self):
+        def last_seq(client):
+            return client.must("STREAM.INFO.ALL")["state"]["last_seq"]
+
+        def fill(single):
+            with contextlib.closing(placed.Client(
+                    single.start().nats_port, **{"user": "shop", "pass": "shop"})) as client:
+                client.create("ONE")
+                client.create("ALL", sources=[{"name": "ONE"}])
+                for _ in range(3):
+                    client.store("ONE")
+                trio.until(lambda: last_seq(client) == 3)
+                client.must("STREAM.PURGE.ALL")  # only the stored position is left
+        self.grow(fill, ACCOUNTS)
+        self.assertEqual([each["replicas"] for each in self.join().values()], [1, 1])
+        client = self.client(2, "shop")
+        self.assertNotIn("error", client.update("ONE", num_replicas=3))
+        client.settled("ONE", lambda names: len(names) == 3)
+        self.cluster.restart(1)
+        self.cluster.restart(2)
+        client = self.client(3, "shop")
+        self.assertEqual(client.store("ONE", b"new"), 4)
+        trio.until(lambda: last_seq(client) >= 4)
+        header = client.must("STREAM.MSG.GET.ALL", {"seq": 4})["message"]
+        self.assertEqual((header["data"], last_seq(client)), ("bmV3", 4))
+
+    def test_a_taken_name_leaves_the_local_stream_in_service(self):
+        self.grow(self.fill_orders)
+        self.cluster.kill(1)
+        self.assertNotIn("error", self.client(2).create("A", subjects=["other"]))
+        self.cluster.start_node(1)
+        self.assertIn("already in use", self.join(code=1)["A"]["why"])
+        self.assertEqual(self.client().store("A"), 6)
+        self.check_orders(1, 6)
+
+    def test_the_node_is_killed_before_the_copy(self):
+        self.grow(self.fill_orders)
+        cluster = self.cluster
+        cluster.lead(2, placed.REGISTRY)
+        cluster.controller.before["CreateTopics"] = lambda request: cluster[1].kill() and None
+        self.post("A")
+        cluster.partition("A")
+        del cluster.controller.before["CreateTopics"]
+        cluster.controller.fence(1)
+        cluster.start_node(1)
+        self.assertEqual(self.client().store("A"), 6)
+        self.client(2).must("STREAM.DELETE.A")
+        self.join("--replicas", "3")
+        self.check_orders(3, 6)
+
+    def test_the_node_is_killed_after_it_has_sent_everything(self):
+        self.grow(self.fill_orders)
+        cluster = self.cluster
+        cluster.lead(2, placed.REGISTRY)
+        client = self.client(3)
+        events = client.subscribe("$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.A")
+        client.flush()
+        self.post("A")
+        client.next(events)  # the first cut is committed
+        cluster.kill(1)
+        self.assertEqual(client.store("A"), 6)
+        cluster.start_node(1)
+        trio.until(lambda: not self.local_topics())
+        self.check_orders(1, 6)
+
+    def test_the_new_leader_is_killed_during_the_copy(self):
+        def fill(single):
+            self.fill_orders(single)
+            with contextlib.closing(placed.Client(single.nats_port)) as client:
+                for _ in range(20):
+                    client.store("A", bytes(900_000))
+        self.grow(fill)
+        cluster = self.cluster
+        self.assertNotIn("error", self.client().create("BUSY"))  # node 1 is no longer preferred
+        trio.until(lambda: self.post("A")["bytes"] > 0)
+        victim = cluster.leader("A")
+        cluster.restart(victim, kill=True)
+        cluster.wait_in_sync()
+        trio.until(lambda: self.post("A") and not self.local_topics())
+        self.check_orders(1, 25)
+
+
+if __name__ == "__main__":
+    unittest.main()
