@@ -70,7 +70,8 @@ enum err server_controller_find(const struct conf_source *source,
 
 static const char *path_of(const char *dir, const char *name, char out[PATH_SIZE])
 {
-    (void)snprintf(out, PATH_SIZE, "%s/%s", dir, name);
+    if (snprintf(out, PATH_SIZE, "%s/%s", dir, name) >= PATH_SIZE)
+        out[0] = 0; /* no file has this name, so the caller reports an error */
     return out;
 }
 
