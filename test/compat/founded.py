@@ -40,7 +40,7 @@ class Publisher(threading.Thread):
         self.nodes, self.count, self.is_over = nodes, 0, threading.Event()
 
     def publish(self, client):
-        while not self.is_over.wait(0.02) and "seq" in client.request(
+        while not self.is_over.wait(0.02) and "error" not in client.request(
                 "events", str(self.count), [("Nats-Msg-Id", self.count)]).json():
             self.count += 1
 
