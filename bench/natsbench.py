@@ -12,6 +12,7 @@ import pathlib
 import re
 import shutil
 import socket
+import statistics
 import subprocess
 import time
 from typing import Any
@@ -69,8 +70,8 @@ class Tool:
             raise self.bench.failed(f"nats {' '.join(arguments)}: {done.stderr.strip()[-300:]}")
         return done.stdout
 
-    def api(self, subject: str) -> dict[str, Any]:
-        response = json.loads(self.run("request", "--raw", f"$JS.API.{subject}", ""))
+    def api(self, subject: str, body: str = "") -> dict[str, Any]:
+        response = json.loads(self.run("request", "--raw", f"$JS.API.{subject}", body))
         if "error" in response:
             raise self.bench.failed(f"{subject}: {response['error']}")
         return response
@@ -109,11 +110,14 @@ class Load:
     def verify(self, tool: Tool, count: int) -> None:
         """Compares the server's state after the measurement with the load."""
 
+    def commands(self, bench: Any) -> dict[str, list[Any]]:
+        return {side: command for side, (command, _) in
+                jetstream.servers(bench, self.has_sync, len(bench.all_cpus)).items()}
+
     def measure(self, bench: Any) -> dict[str, dict[str, float]]:
         out = {}
         count = max(round(self.count * bench.arguments.scale), 1000)
-        for side, (command, _) in jetstream.servers(bench, self.has_sync,
-                                                    len(bench.all_cpus)).items():
+        for side, command in self.commands(bench).items():
             bench.fresh_data()
             server = bench.launch(command, pinned=False)
             nats.await_info(bench, server)
@@ -141,6 +145,23 @@ class Publish(Load):
         state = tool.api(f"STREAM.INFO.{STREAM}")["state"]
         tool.expect("messages in the stream", state["messages"], count + count // WARM_PART)
         tool.expect("subjects in the stream", state["num_subjects"], min(count, self.subjects))
+
+
+class Baseline(Publish):
+    """Runs beside the leatd that --baseline names, whose file name becomes that of its side."""
+
+    def commands(self, bench: Any) -> dict[str, list[Any]]:
+        command, baseline = super().commands(bench)["leatd"], bench.arguments.baseline
+        if not baseline:
+            raise bench.failed("this row needs --baseline")
+        side = "baseline" if baseline.name == "leatd" else baseline.name
+        return {side: [baseline, *command[1:]], "leatd": command}
+
+    def measure(self, bench: Any) -> dict[str, dict[str, float]]:
+        """Returns each side's median of five turns, because small differences matter here."""
+        turns = [Publish.measure(self, bench) for _ in range(5)]
+        return {side: {key: statistics.median(turn[side][key] for turn in turns) for key in found}
+                for side, found in turns[0].items()}
 
 
 class Put(Load):
@@ -321,6 +342,7 @@ ROWS = {
     "natsbench-request-1": ("service request, 1 client", Request("service request bench", 15_000)),
     "natsbench-request-16": ("service request, 16 clients",
                              Request("service request bench --clients 16", 80_000)),
+    "natsbench-baseline": ("js pub async, one node", Baseline(ASYNC, 300_000)),
     "natsbench-route": ("pub and sub across a route", RoutedPublish(3_000_000)),
     "natsbench-route-request": ("service request across a route, 16 clients",
                                 RoutedRequest(80_000)),

@@ -10,6 +10,7 @@ import re
 import sys
 from collections.abc import Iterator
 from collections.abc import Sequence
+from typing import Any
 
 sys.dont_write_bytecode = True
 import results
@@ -17,6 +18,7 @@ from results import Pair
 from results import Run
 
 RATE, CPU = "records_s", "cpu_s_m"  # CPU seconds per million messages are microseconds per message
+OWN_CPU = "own_cpu_s_m"  # without the controllers
 HEADLINE = ("natsbench-", "perf-")
 PEERS = ("kafka", "nats-server")  # with their defaults
 # The row and part of each ratio in the project's README.
@@ -29,6 +31,16 @@ WIN_COLOR, LOSS_COLOR = "#0072b2", "#d55e00"
 
 class Refused(Exception):
     """The input cannot be published."""
+
+
+def group_of(runs: Sequence[Run], is_cluster: bool) -> list[Run]:
+    """Returns the runs that have rows of the NATS cluster, or other rows, reduced to those."""
+    def chosen(rows: dict[str, Any]) -> dict[str, Any]:
+        return {name: row for name, row in rows.items()
+                if name.startswith(results.CLUSTER_ROWS) == is_cluster}
+
+    return [{**run, "failures": chosen(run["failures"]), "rows": chosen(run["rows"])}
+            for run in runs if chosen(run["rows"])]
 
 
 def rows_of(runs: Sequence[Run]) -> list[Pair]:
@@ -44,7 +56,8 @@ def rows_of(runs: Sequence[Run]) -> list[Pair]:
 
 
 def label(pair: Pair) -> str:
-    name = pair.row["text"] if pair.name.startswith(HEADLINE) else f"`{pair.name}`"
+    has_text = pair.name.startswith((*HEADLINE, "replicated-"))
+    name = pair.row["text"] if has_text else f"`{pair.name}`"
     if pair.name.startswith("natsbench-"):
         name = f"nats bench {name}"
     return f"{name}: {pair.part}" if pair.part else name
@@ -71,6 +84,16 @@ def ratio_cell(pair: Pair, key: str) -> str:
     return f"**{pair.ratio(key):.2f}**" if is_loss(pair, key) else f"{pair.ratio(key):.2f}"
 
 
+def cells(pair: Pair, key: str) -> list[str]:
+    """Returns both figures and their ratio. Leat's CPU without controllers is in parentheses."""
+    mine, other = pair.medians(key)
+    found = [figure(mine), figure(other), ratio_cell(pair, key)]
+    if key == CPU and pair.ratio(OWN_CPU):
+        found[0] += f" ({figure(pair.medians(OWN_CPU)[0])})"
+        found[2] += f" ({pair.ratio(OWN_CPU):.2f})"
+    return found
+
+
 def is_per_message(pair: Pair) -> bool:
     keys = [metric[0] for metric in pair.row["metrics"]]
     return RATE in keys and bool(pair.ratio(RATE) and pair.ratio(CPU))
@@ -85,20 +108,23 @@ def conditions(runs: Sequence[Run]) -> list[str]:
                       *warnings])]
 
 
+def figures(pair: Pair) -> list[tuple[str, ...]]:
+    """Returns the unit, both values and the ratio of each figure. Latencies under full load are
+    omitted."""
+    return [(unit, mine, other, ratio)
+            for _, _, unit, _, other, mine, ratio, _ in results.lines_of(pair)
+            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None]
+
+
 def table(pairs: Sequence[Pair]) -> list[str]:
     """Returns the rows with a rate and a cost per message, then every figure of the other rows."""
     lines = results.markdown(
         ["load", "beside", "Leat, msg/s", "other, msg/s", "rate ratio", "Leat, µs CPU",
          "other, µs CPU", "CPU ratio"], 2,
-        [[label(pair), peer(pair),
-          *(cell for key in (RATE, CPU)
-            for cell in (*map(figure, pair.medians(key)), ratio_cell(pair, key)))]
+        [[label(pair), peer(pair), *cells(pair, RATE), *cells(pair, CPU)]
          for pair in pairs if is_per_message(pair)])
-    rest = [[label(pair), peer(pair) or "-", unit, mine, other, ratio]
-            for pair in pairs if not is_per_message(pair)
-            for _, _, unit, _, other, mine, ratio, _ in results.lines_of(pair)
-            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None
-            or len(pair.row["metrics"]) == 1]
+    rest = [[label(pair), peer(pair) or "-", *map("<br>".join, zip(*figures(pair)))]
+            for pair in pairs if not is_per_message(pair) and figures(pair)]
     if rest:
         lines += ["", *results.markdown(["load", "beside", "figure", "Leat", "other", "ratio"], 3,
                                         rest)]
@@ -106,12 +132,16 @@ def table(pairs: Sequence[Pair]) -> list[str]:
 
 
 def losses(pairs: Sequence[Pair]) -> list[str]:
-    lines = []
+    """Returns one item for each row with a loss."""
+    rows: dict[str, list[str]] = {}
     for pair in filter(is_per_message, pairs):
         found = [f"{pair.ratio(key):.2f} times the {name}"
                  for key, name in ((RATE, "rate"), (CPU, "CPU")) if is_loss(pair, key)]
         if found:
-            lines.append(f"- {label(pair)}: {' and '.join(found)} of {peer(pair)}.")
+            row = rows.setdefault(pair.name, [])
+            name = pair.part if row and pair.part else label(pair)
+            row.append(f"{name}: {' and '.join(found)} of {peer(pair)}")
+    lines = [f"- {'; '.join(row)}." for row in rows.values()]
     return lines or ["Leat loses no comparison of rate or CPU per message in the table."]
 
 
@@ -173,29 +203,33 @@ def fill(path: pathlib.Path, blocks: dict[str, list[str]]) -> str:
     return content
 
 
-def generate(root: pathlib.Path, runs: Sequence[Run]) -> dict[pathlib.Path, str]:
-    """Returns the content that each file must have."""
-    pairs = rows_of(runs)
+def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict[pathlib.Path, str]:
+    """Returns the content that each file must have. A group without new rows keeps its old ones."""
+    single, cluster = (group_of(new, each) or group_of(old, each) for each in (False, True))
+    pairs, cluster_pairs = rows_of(single), rows_of(cluster)
+    blocks = {name: [*conditions(runs), "", *table(found)] for name, runs, found in
+              (("figures", single, pairs), ("cluster", cluster, cluster_pairs)) if runs}
     report, front = root / "bench/README.md", root / "README.md"
-    return {root / "bench/results.json": json.dumps(runs, indent=1) + "\n",
+    return {root / "bench/results.json": json.dumps([*single, *cluster], indent=1) + "\n",
             root / "bench/chart.svg": chart(pairs),
-            report: fill(report, {"figures": [*conditions(runs), "", *table(pairs)],
-                                  "losses": losses(pairs)}),
+            report: fill(report, {**blocks, "losses": losses([*pairs, *cluster_pairs])}),
             front: fill(front, {"ratios": summary(pairs)})}
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("runs", nargs="*", type=pathlib.Path,
-                        help="files from `bench/run --json`, which replace bench/results.json")
+                        help="files from `bench/run --json`, which replace the rows of "
+                        "nats-cluster, the other rows, or both in bench/results.json")
     parser.add_argument("--check", action="store_true",
                         help="write nothing, and fail if a file is out of date")
     parser.add_argument("--root", type=pathlib.Path, default=results.ROOT, help="the repository")
     arguments = parser.parse_args()
+    saved = arguments.root / "bench/results.json"
     try:
-        runs = [json.loads(path.read_text()) for path in arguments.runs] or json.loads(
-            (arguments.root / "bench/results.json").read_text())
-        files = generate(arguments.root, runs)
+        new = [json.loads(path.read_text()) for path in arguments.runs]
+        old = json.loads(saved.read_text()) if saved.exists() or not new else []
+        files = generate(arguments.root, new, old)
     except (OSError, json.JSONDecodeError, Refused) as error:
         sys.exit(f"report: {error}")
     stale = [path for path, content in files.items()

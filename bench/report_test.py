@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -90,6 +91,18 @@ class ReportTest(unittest.TestCase):
         self.readme.write_text(markers("figures"))
         self.assertIn("lacks the lines", self.publish(good).stderr)
         self.assertFalse((self.root / "bench/results.json").exists())
+
+    def test_each_group_has_its_own_commit(self) -> None:
+        self.readme.write_text(markers("figures", "cluster", "losses"))
+        both = {side: {**found, "own_cpu_s_m": found["cpu_s_m"] - (side == "leatd")}
+                for side, found in sides(500, 3).items()}
+        self.publish(run_of("a", sides(1, 1)))
+        self.publish(run_of("replicated-loads", both, commit="def"))
+        self.publish(run_of("a", sides(1, 1), commit="ghi"))
+        content = self.readme.read_text()
+        self.assertEqual(re.findall(r"Commit `(\w+)`", content), ["ghi", "def"])
+        self.assertIn("| **0.50** | 3.00 (2.00) | 10.0 | 0.30 (0.20) |", content)
+        self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
 
     def test_a_later_run_replaces_a_failed_row(self) -> None:
         failed = run_of("a", failures={"a": "timed out"})

@@ -18,6 +18,9 @@ Run = dict[str, Any]
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 HEAD = ["row", "part", "unit", "beside", "its value", "leatd", "leatd / it", "leatd's range"]
 QUIET_CPUS_MAX = 0.25
+# The prefixes of the rows of `nats-cluster`, which have their own tables and commit in the report.
+CLUSTER_ROWS = ("natsbench-route", "natsbench-slow-worker", "natsbench-baseline", "replicated-",
+                "cluster-repair")
 
 
 @dataclasses.dataclass
