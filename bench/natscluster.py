@@ -33,7 +33,7 @@ Found = TypeVar("Found")
 Sides = dict[str, dict[str, float]]
 
 SIDES = ("nats-server", "leatd")
-WAIT_S = 120
+WAIT_S = 180
 PROBE_S = 0.005  # between the publishes whose acknowledgements are timed
 CONTROLLER_ID_BASE = 1_000_000
 CONFIG = """server_name: n{node}

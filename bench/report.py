@@ -99,13 +99,13 @@ def is_per_message(pair: Pair) -> bool:
     return RATE in keys and bool(pair.ratio(RATE) and pair.ratio(CPU))
 
 
-def conditions(runs: Sequence[Run]) -> list[str]:
+def conditions(runs: Sequence[Run]) -> str:
     versions = dict.fromkeys(version for run in runs for version in run["versions"])
     repeats = " or ".join(str(count) for count in sorted({run["repeat"] for run in runs}))
     warnings = dict.fromkeys(warning for run in runs for warning in run["warnings"])
-    return [f"Commit `{runs[0]['commit']}`, measured on {runs[-1]['date']}: {runs[0]['machine']}.",
-            " ".join([f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.",
-                      *warnings])]
+    return " ".join([
+        f"Commit `{runs[0]['commit']}`, measured on {runs[-1]['date']}: {runs[0]['machine']}.",
+        f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.", *warnings])
 
 
 def figures(pair: Pair) -> list[tuple[str, ...]]:
@@ -207,7 +207,7 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
     """Returns the content that each file must have. A group without new rows keeps its old ones."""
     single, cluster = (group_of(new, each) or group_of(old, each) for each in (False, True))
     pairs, cluster_pairs = rows_of(single), rows_of(cluster)
-    blocks = {name: [*conditions(runs), "", *table(found)] for name, runs, found in
+    blocks = {name: [conditions(runs), "", *table(found)] for name, runs, found in
               (("figures", single, pairs), ("cluster", cluster, cluster_pairs)) if runs}
     report, front = root / "bench/README.md", root / "README.md"
     return {root / "bench/results.json": json.dumps([*single, *cluster], indent=1) + "\n",
