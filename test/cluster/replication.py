@@ -34,6 +34,7 @@ class SessionLeader(leader.Leader):
         self.session_id, self.session_epoch = 0, 0
         self.requests = []  # (epoch, partitions named, partitions forgotten)
         self.only = None    # the only partition with records, or None for all
+        self.holds = False  # whether a Fetch waits until another one opens a new session
         super().__init__()
 
     def on_fetch(self, request):
@@ -54,6 +55,10 @@ class SessionLeader(leader.Leader):
             del self.session[key]
             self.told.pop(key, None)
         self.changed.notify_all()
+        if self.holds:
+            self.holds, held = False, self.session_id
+            self.changed.wait_for(lambda: self.session_id != held, 60 * leatd.SLOWER)
+            return {"error_code": 70}
         self.changed.wait_for(self.news, min(request["max_wait_ms"] / 1000, 0.05))
         news = self.news()
         self.told.update({key: self.marks(answer) for key, answer in news.items()})
@@ -497,6 +502,18 @@ class FollowerSessionTest(Case):
         self.leader.write(b"b")
         self.leader.wait(lambda it: it.session.get(busy, {}).get("fetch_offset") == 2
                          and len(it.session) == WIDE - 1 and it.session_id == 2)
+
+    def test_an_election_does_not_wait_for_the_fetch_of_other_partitions(self):
+        self.lead()
+        self.leader.only = (ASSIGNED, 0)
+        self.add_wide(1, 7)
+        self.leader.wait(lambda it: len(it.session) == WIDE)
+        with self.leader.changed:
+            self.leader.holds, self.leader.epoch = True, 1
+        self.leader.wait(lambda it: not it.holds)
+        self.change(leader=1)
+        self.leader.wait(lambda it: (ASSIGNED, 0) in it.session)
+        self.assertNotIn("cannot fetch", "".join(self.member.lines))  # as after a timeout
 
 
 class LeaderSessionTest(Case):

@@ -13,6 +13,9 @@
 // In a session (KIP-227) a Fetch lists only the partitions whose position has changed, and the
 // response only those with new data. A round examines only the partitions that are due, so idle
 // partitions cost nothing. If the leader opens no session, all partitions are due in every round.
+//
+// A new leader commits nothing until its followers fetch from it. A Fetch that is waiting there for
+// other partitions is therefore abandoned after an election.
 #include "cluster/replication/fetcher.h"
 
 #include <stdio.h>
@@ -22,6 +25,7 @@
 #include "cluster/replication/throttle.h"
 
 #define FETCH_WAIT_MS      500
+#define OVERDUE_MS         20 /* a Fetch that finds records returns sooner */
 #define FETCH_SIZE_MAX     (10 << 20)
 #define PARTITION_SIZE_MAX (4 << 20)  /* a lagging replica syncs once per this many bytes */
 #define FULL_SIZE_MAX      (64 << 10) /* of a stream while the disk is full */
@@ -361,6 +365,9 @@ static void timer_run(struct core *core, struct core_timer *timer)
     struct cluster_request outgoing = {.timeout_ms = REQUEST_TIMEOUT_MS, .arg = session};
     struct cluster_replica *lost = NULL;
     struct cluster_address address;
+    if (session->is_overdue && cluster_channel_is_busy(session->channel))
+        cluster_channel_abort(session->channel, "it leads another partition now");
+    session->is_overdue = false;
     if (!cluster_fetcher_is_free(session))
         return;
     arena_reset(&session->arena);
@@ -381,6 +388,7 @@ static void timer_run(struct core *core, struct core_timer *timer)
     if (!lost && !fetch_request(session, count, &outgoing))
         return;
     session->is_busy = true;
+    session->sent_ns = core_now_ns(core);
     cluster_channel_send(session->channel, &address, &outgoing);
 }
 
@@ -437,12 +445,28 @@ static struct cluster_fetch_session *session_get(struct cluster_fetcher *fetcher
     return session;
 }
 
+/* New partitions can wait, because reopening the session costs time for each of its partitions. */
+static void overdue_check(struct cluster_fetch_session *session,
+                          const struct cluster_replica *replica)
+{
+    const struct fetch_partition *part = cluster_fetcher_part_due(session, &replica->key);
+    uint64_t retry_ns = UINT64_MAX;
+    if (!session->is_busy || part->is_in_session || replica->leader_epoch == 0 ||
+        !is_ready(session, replica, &retry_ns))
+        return;
+    session->is_overdue = true;
+    core_timer_set(session->all->options.home->core, &session->timer,
+                   session->sent_ns + OVERDUE_MS * FETCHER_NS_PER_MS);
+}
+
 void cluster_fetcher_touch(struct cluster_fetcher *fetcher, const struct cluster_replica *replica)
 {
     if (replica->leader >= 0 && replica->leader != fetcher->options.node_id) {
         struct cluster_fetch_session *session = session_get(fetcher, replica->leader);
         if (!session || !part_add(session, &replica->key))
             cluster_replicas_recheck(fetcher->options.home->replicas);
+        else
+            overdue_check(session, replica);
     }
     for (struct cluster_fetch_session *each = fetcher->first; each; each = each->next)
         if (cluster_fetcher_part_due(each, &replica->key) && cluster_fetcher_is_free(each))

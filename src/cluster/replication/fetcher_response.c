@@ -466,7 +466,7 @@ void cluster_fetcher_fetched(void *arg, const void *message, const char *why)
     const struct kafka_fetch_response *response = message;
     struct logger *logger = core_logger(session->all->options.home->core);
     session->is_ahead = false;
-    if (is_session_lost(session, response)) {
+    if (is_session_lost(session, response) || (!response && session->is_overdue)) {
         cluster_fetcher_session_end(session);
         round_end(session, 0);
         return;

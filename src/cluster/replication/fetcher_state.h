@@ -48,6 +48,8 @@ struct cluster_fetch_session {
     unsigned in_flight;    /* pending appends and truncations */
     size_t unsynced_bytes; /* size of the pending appends */
     size_t rounds;
+    uint64_t sent_ns; /* of the last request */
+    bool is_overdue;  /* that request lacks a replica whose leader has just been elected */
     bool is_busy;     /* a request is in flight or being processed */
     bool is_ahead;    /* a replica in the last response lags and fetches ahead */
     bool is_failing;  /* a fetch failure has been logged */
