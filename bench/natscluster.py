@@ -120,7 +120,7 @@ class Trio(cluster.Cluster):
         self.until("a new stream", lambda: self.tool().api(f"STREAM.CREATE.{stream}", config))
 
     def make_partitions(self, name: str, count: int) -> None:
-        """Creates a topic, and waits until every leader has heard from all of its followers."""
+        """Creates a topic, and waits until all followers have fetched from their leaders."""
         topic = self.client("admin").NewTopic(name, count, len(NODES))
         self.admin.create_topics([topic])[name].result()
 
@@ -353,7 +353,7 @@ class Cores:
             for at in range(100 * self.WIDTH):
                 producer.produce("wide", b"x" * 128, partition=at % self.WIDTH,
                                  on_delivery=lambda error, _: error and errors.append(error))
-            errors += ["timed out"] * producer.flush(WAIT_S)
+            errors.extend(["timed out"] * producer.flush(WAIT_S))
         tool = trio.tool()
         tool.expect("failed records", len(errors), 0)
         for at in range(self.WIDTH):
