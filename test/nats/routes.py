@@ -241,8 +241,8 @@ class Membership(routes.Case):
     def test_reload_adds_a_route_and_an_account(self):
         one, two = self.node(), self.node()
         late = ACCOUNTS.replace("SYS {", "LATE { users: [{user: late, password: late}] }\nSYS {")
-        one.configure(config=ACCOUNTS)
-        two.configure(config=late)
+        one.configure([one], ACCOUNTS)
+        two.configure([two], late)
         one.start()
         subscriber = self.client(two.start(), "late")
         subscriber.subscribe("early")

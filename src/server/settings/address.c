@@ -191,6 +191,15 @@ bool server_address_is_loopback(const struct sockaddr_storage *address)
                                           : ntohl(v4->sin_addr.s_addr) >> 24 == 127;
 }
 
+bool server_address_is_any(const struct server_address *address)
+{
+    const struct sockaddr_in *v4 = (const struct sockaddr_in *)&address->socket;
+    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)&address->socket;
+    return !address->host[0] &&
+           (address->socket.ss_family == AF_INET6 ? IN6_IS_ADDR_UNSPECIFIED(&v6->sin6_addr)
+                                                  : v4->sin_addr.s_addr == htonl(INADDR_ANY));
+}
+
 uint16_t server_address_port(const struct sockaddr_storage *address)
 {
     return ntohs(address->ss_family == AF_INET6 ? ((const struct sockaddr_in6 *)address)->sin6_port

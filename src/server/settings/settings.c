@@ -13,6 +13,7 @@
 #include "server/settings/settings_listeners.h"
 #include "server/settings/settings_masking.h"
 #include "server/settings/settings_nats.h"
+#include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_options.h"
 #include "server/settings/settings_providers.h"
 #include "server/settings/settings_setup.h"
@@ -358,11 +359,12 @@ enum finding { FINDING_NONE, FINDING_OWN_DATA, FINDING_SELF_MANAGED };
 
 static enum err load_once(struct server_settings *settings,
                           const struct server_settings_input *input, enum finding finding,
-                          struct diag *diag)
+                          const char *objection, struct diag *diag)
 {
     struct server_settings_load load = {.settings = settings, .input = input, .diag = diag};
     diag->text[0] = 0;
     enum err err = init(settings, input, diag);
+    settings->nats_route.objection = objection;
     settings->cluster.has_own_data = finding == FINDING_OWN_DATA;
     if (finding == FINDING_SELF_MANAGED)
         server_settings_setup_begin(settings);
@@ -372,15 +374,20 @@ static enum err load_once(struct server_settings *settings,
 enum err server_settings_load(struct server_settings *settings,
                               const struct server_settings_input *input, struct diag *diag)
 {
-    enum err err = load_once(settings, input, FINDING_NONE, diag);
+    enum err err = load_once(settings, input, FINDING_NONE, NULL, diag);
+    const char *objection = err ? NULL : server_settings_nats_cluster_objection(settings);
+    if (objection) {
+        server_settings_deinit(settings);
+        err = load_once(settings, input, FINDING_NONE, objection, diag);
+    }
     /* The settings name the data folder, and its content decides what they mean. */
     if (!err && settings->cluster.is_implied &&
         server_settings_cluster_has_own_data(input->source, settings->data)) {
         server_settings_deinit(settings);
-        err = load_once(settings, input, FINDING_OWN_DATA, diag);
+        err = load_once(settings, input, FINDING_OWN_DATA, objection, diag);
     } else if (!err && server_settings_setup_is_wanted(settings)) {
         server_settings_deinit(settings);
-        err = load_once(settings, input, FINDING_SELF_MANAGED, diag);
+        err = load_once(settings, input, FINDING_SELF_MANAGED, NULL, diag);
     }
     if (!err && settings->cluster.own.recovers && !settings->cluster.is_self_managed) {
         diag_set(diag, "--recover controller needs a configuration with cluster and jetstream");

@@ -218,7 +218,10 @@ struct server_settings {
         struct server_tls *tls;          /* NULL: none */
         struct server_tls *tls_outgoing; /* the same files, for routes that this server opens */
         struct conf_place place;
-    } nats_route; /* the rest of the block `cluster` is in nats */
+        bool is_by_option;     /* the command line names the address */
+        const char *mistake;   /* in a block without routes; NULL: none */
+        const char *objection; /* why such a block has no effect; NULL: none */
+    } nats_route;              /* the rest of the block `cluster` is in nats */
     bool has_http;
     bool http_is_default; /* nobody named the address: when it is taken, there is no console */
     bool console_is_read_only;

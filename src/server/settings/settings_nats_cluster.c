@@ -9,6 +9,7 @@
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_nats_auth.h"
 #include "server/settings/settings_nats_tls.h"
+#include "server/settings/settings_setup.h"
 
 #define TIMEOUT_MS     2000
 #define TIMEOUT_MAX_MS (3600 * 1000)
@@ -309,6 +310,12 @@ static enum err begin(struct walk *walk, const struct conf_place *place)
                                 walk->diag);
 }
 
+static bool lists_routes(const struct conf_value *block)
+{
+    const struct conf_value *routes = conf_get(block, "routes");
+    return routes && (routes->type != CONF_ARRAY || routes->items);
+}
+
 static enum err read_cluster(struct walk *walk, const struct conf_pair *block)
 {
     const struct conf_value *value = &block->value;
@@ -320,7 +327,13 @@ static enum err read_cluster(struct walk *walk, const struct conf_pair *block)
     enum err err = begin(walk, &block->place);
     for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         err = apply_pair(walk, pair);
-    return err;
+    if (!err || err == ERR_NO_MEMORY || lists_routes(value))
+        return err;
+    /* The mistake matters only if an option asks for routes. */
+    walk->settings->nats_route.mistake =
+        (const char *)arena_copy(&walk->settings->arena, slice_text(walk->diag->text)).data;
+    walk->diag->text[0] = 0;
+    return walk->settings->nats_route.mistake ? ERR_OK : ERR_NO_MEMORY;
 }
 
 static enum err read_queue_groups(struct walk *walk, const struct conf_value *value)
@@ -396,6 +409,7 @@ enum err server_settings_nats_cluster_option(struct server_settings *settings, c
         return err;
     if (conf_key_equal(pair.key, "cluster") || conf_key_equal(pair.key, "cluster_listen")) {
         pair.key = SLICE_LITERAL("listen");
+        settings->nats_route.is_by_option = true;
         err = take_credentials(&walk, &pair.value.text, &login);
     } else if (conf_key_equal(pair.key, "cluster_name")) {
         pair.key = SLICE_LITERAL("name");
@@ -412,6 +426,40 @@ enum err server_settings_nats_cluster_option(struct server_settings *settings, c
     return err ? err : apply_pair(&walk, &pair);
 }
 
+/* --- whether the block takes effect ------------------------------------------------------------
+ */
+
+static bool is_asked_for(const struct server_settings *settings)
+{
+    return settings->nats->cluster.route_count > 0 || settings->nats_route.is_by_option;
+}
+
+/* Returns whether every host that reaches the port for routes also reaches that for clients. */
+static bool is_beside_clients(const struct server_settings *settings)
+{
+    const struct server_address *clients = &settings->nats_address;
+    struct server_address route = settings->nats_route.address;
+    server_settings_nats_set_port(&route, server_address_port(&clients->socket));
+    return server_address_equal(&route, clients) || server_address_is_loopback(&route.socket) ||
+           server_address_is_any(clients);
+}
+
+const char *server_settings_nats_cluster_objection(const struct server_settings *settings)
+{
+    const struct nats_config *config = settings->nats;
+    if (!config->cluster.is_on || is_asked_for(settings))
+        return NULL;
+    if (server_settings_setup_is_wanted(settings))
+        return "a cluster with JetStream needs routes, so this is a single server";
+    if (config->cluster.user.data || settings->nats_route.tls)
+        return NULL;
+    bool is_open = settings->has_nats && !nats_config_needs_login(config) && !settings->tls &&
+                   !settings->authorizer && is_beside_clients(settings);
+    return is_open ? NULL
+                   : "its port stays closed, because it would bypass the restrictions on clients: "
+                     "add authorization, tls or routes to the block";
+}
+
 enum err server_settings_nats_cluster_finish(struct server_settings *settings, struct diag *diag)
 {
     struct nats_config_cluster *cluster = &settings->nats->cluster;
@@ -421,14 +469,22 @@ enum err server_settings_nats_cluster_finish(struct server_settings *settings, s
                                                          : NULL;
     if (!place->file)
         return ERR_OK;
+    if (settings->nats_route.mistake && is_asked_for(settings)) {
+        diag_set(diag, "%s", settings->nats_route.mistake);
+        return ERR_INVALID;
+    }
     if (missing && cluster->route_count > 0)
         return conf_complain(diag, place,
                              "the cluster has routes, but %s: set cluster { name, listen }, or "
                              "the options --cluster_name and --cluster",
                              missing);
-    if (missing) {
+    const char *why = settings->nats_route.mistake ? settings->nats_route.mistake
+                      : missing                    ? missing
+                                                   : settings->nats_route.objection;
+    if (why) {
         server_diagnostics_ignored_once(&settings->report, place->line ? "cluster" : place->file,
-                                        missing, place);
+                                        why, place);
+        settings->nats_route.tls = settings->nats_route.tls_outgoing = NULL;
         return ERR_OK;
     }
     if (settings->nats_route.is_port) {

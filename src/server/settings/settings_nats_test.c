@@ -251,6 +251,39 @@ static void test_what_asks_for_nothing_is_fine(void **state)
     }
 }
 
+#define SEED  "cluster { name: k, listen: 127.0.0.1:6222"
+#define LOGIN "authorization { user: a, password: b }\n"
+#define USERS LOGIN "kafka { anonymous: true }\n"
+
+static void test_a_cluster_block_without_routes(void **state)
+{
+    static const struct {
+        const char *file;
+        bool is_on;
+    } cases[] = {
+        {SEED "}", true},
+        {USERS SEED "}", false},
+        {USERS SEED ", routes: []}", false},
+        {USERS SEED ", routes: [\"nats://127.0.0.1:6222\"]}", true},
+        {USERS SEED "\n" LOGIN "}", true},
+        {"server_name: a, jetstream {}\n" SEED "}", false},
+        {"jetstream {}\n" SEED "\n" LOGIN "}", false},
+        {"listen: 127.0.0.1:4222, cluster { name: k, listen: 0.0.0.0:6222 }", false},
+        {"listen: 10.0.0.1:4222, cluster { name: k, listen: 10.0.0.1:6222 }", true},
+        {"listen: 0.0.0.0:4222, cluster { name: k, listen: 10.0.0.1:6222 }", true},
+        {SEED ", authorization { token: t } }", false},
+        {SEED ", tls { insecure: true } }", false},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture fixture;
+        if (load_file(&fixture, cases[i].file)->cluster.is_on != cases[i].is_on)
+            fail_msg("%s", cases[i].file);
+        assert_false(fixture.settings.cluster.is_on);
+        server_settings_deinit(&fixture.settings);
+    }
+    assert_refused(SEED ", bogus: 1, routes: [\"nats://a:6222\"] }", "has no field 'bogus'");
+}
+
 static void test_jetstream(void **state)
 {
     static const char *const on[] = {
@@ -375,6 +408,7 @@ int main(void)
         cmocka_unit_test(test_where_the_schema_registry_is),
         cmocka_unit_test(test_users),
         cmocka_unit_test(test_what_asks_for_nothing_is_fine),
+        cmocka_unit_test(test_a_cluster_block_without_routes),
         cmocka_unit_test(test_jetstream),
         cmocka_unit_test(test_callouts),
         cmocka_unit_test(test_refused),
