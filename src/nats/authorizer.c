@@ -13,8 +13,10 @@
 #include "nats/account_state.h"
 #include "nats/bound.h"
 #include "nats/mapping.h"
+#include "nats/peers.h"
 #include "nats/state.h"
 #include "nats/streams.h"
+#include "nats/view.h"
 
 #define STORED_SIZE_MAX                                                                            \
     (sizeof(BROKER_TOPIC_NAME_HIDDEN) + BROKER_ACCOUNT_PREFIX_SIZE_MAX +                           \
@@ -390,12 +392,19 @@ void nats_authorizer_anonymous(const struct nats_core *home, uint32_t account,
     out->is_system = account != 0 && slice_equal(out->account, home->config->system_account);
 }
 
-bool nats_authorizer_is_cluster_wide(const struct nats_conn *conn,
-                                     const struct nats_message *message)
+bool nats_authorizer_trusts(const struct nats_conn *conn, const struct nats_message *message,
+                            const struct nats_link *link)
 {
+    if (!link->is_member)
+        return false;
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX], stored[STORED_SIZE_MAX];
     struct core *core = conn->home->core;
     struct slice topic = topic_for(conn, nats_conn_address(message), memory);
+    bool is_view =
+        conn->account == 0 && nats_view_has(&conn->home->global, nats_conn_address(message));
+    /* Only a node with JetStream knows the subjects of the cluster's streams. */
+    if (topic.data && !is_view && !link->peer.has_jetstream)
+        return false;
     struct slice ack = message->to.data ? after_prefix(message->reply, "$JS.ACK.") : SLICE_NULL;
     struct slice stream = ack.data ? stored_name(conn, ack_stream(ack), stored) : SLICE_NULL;
     return !(topic.data && broker_topic_find(core, BROKER_SCOPE_LOCAL, topic)) &&
@@ -405,15 +414,14 @@ bool nats_authorizer_is_cluster_wide(const struct nats_conn *conn,
 }
 
 bool nats_authorizer_may_forward(struct nats_core *home, const struct nats_message *message,
-                                 bool is_member)
+                                 const struct nats_link *link)
 {
     struct security_principal anonymous;
     nats_authorizer_anonymous(home, message->account, &anonymous);
     struct nats_conn clients = {
         .home = home, .account = message->account, .principal = &anonymous, .is_route = true};
-    return anonymous.account.data &&
-           ((is_member && nats_authorizer_is_cluster_wide(&clients, message)) ||
-            nats_authorizer_may_deliver(&clients, message));
+    return anonymous.account.data && (nats_authorizer_trusts(&clients, message, link) ||
+                                      nats_authorizer_may_deliver(&clients, message));
 }
 
 void nats_authorizer_write_run_as(const struct nats_conn *conn, struct text *out)

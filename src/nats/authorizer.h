@@ -4,6 +4,8 @@
 
 #include "nats/conn.h"
 
+struct nats_link;
+
 /* ACLs apply to a topic however it is reached. A view subject or a bound subject needs WRITE to
  * publish and READ to receive. A JetStream request needs the ACL for its operation on the stream's
  * topic; in an account other than $G, only once that account has ACLs. Subjects that map to no
@@ -13,10 +15,10 @@ bool nats_authorizer_may_deliver(struct nats_conn *conn, const struct nats_messa
 /* Another member of the KRaft cluster checks its own clients against the ACLs of the cluster's
  * topics. For a local topic, and on any other peer, all clients count as the anonymous user. */
 bool nats_authorizer_may_forward(struct nats_core *home, const struct nats_message *message,
-                                 bool is_member);
-/* Returns whether no local topic decides who may send or receive the message. */
-bool nats_authorizer_is_cluster_wide(const struct nats_conn *conn,
-                                     const struct nats_message *message);
+                                 const struct nats_link *link);
+/* Returns whether the peer has the ACLs that decide who may send or receive the message. */
+bool nats_authorizer_trusts(const struct nats_conn *conn, const struct nats_message *message,
+                            const struct nats_link *link);
 /* Describes the anonymous user of an account; valid while the core keeps its configuration. */
 void nats_authorizer_anonymous(const struct nats_core *home, uint32_t account,
                                struct security_principal *out);

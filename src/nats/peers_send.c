@@ -179,7 +179,7 @@ bool nats_peers_admits(struct nats_core *home, uint32_t place, const struct nats
         return false;
     if (permissions && !security_permissions_deliver(permissions, to, group))
         return false;
-    return !home->is_guarded || nats_authorizer_may_forward(home, message, link->is_member);
+    return !home->is_guarded || nats_authorizer_may_forward(home, message, link);
 }
 
 void nats_peers_add(struct nats_peers *peers, uint32_t place, struct slice group)

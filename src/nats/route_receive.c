@@ -214,8 +214,7 @@ static bool is_admitted(const struct nats_route *route, const struct nats_messag
     /* Below the prefix there are only records, which a member sends to queue groups. */
     if (message->account == 0 && nats_view_has(&home->global, to))
         return link->is_member && (message->via & NATS_VIA_GROUPS_ONLY);
-    if (!home->is_guarded ||
-        (link->is_member && nats_authorizer_is_cluster_wide(route->client, message)))
+    if (!home->is_guarded || nats_authorizer_trusts(route->client, message, link))
         return true;
     struct wire_nats_request request = request_of(message);
     if (message->to.data)

@@ -169,6 +169,24 @@ class RightsTest(Case):
         ana.must("CONSUMER.CREATE.S.M", {"stream_name": "S", "config": {"durable_name": "M"}})
         self.assertEqual([each.json() for each in ana.pull("S", "M", 1)[0]], [{"card": "****1234"}])
 
+    def test_a_member_without_jetstream_does_not_bypass_the_acls(self):
+        self.cluster = trio.start(
+            self, count=4, jetstream=lambda node: node != 4,
+            config=lambda node: USERS + ("jetstream: false" if node == 4 else ""),
+            settings=AUTHORIZER.replace(";User:ANONYMOUS", "\nallow.everyone.if.no.acl.found=true"))
+        admin, ana = self.client(1, "admin"), self.client(4, "ana")
+        admin.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+        placed.kafka(self.cluster[1], "CreateAcls", creations=[{
+            "resource_type": 2, "resource_name": "S", "resource_pattern_type": 3,
+            "principal": "User:admin", "host": "*", "operation": WRITE, "permission_type": 3}])
+        trio.until(lambda: self.is_denied(self.client(1, "ana"), "s.k"))
+        for sender, receiver, node in ((admin, ana, 1), (ana, admin, 4)):
+            sid = receiver.subscribe(f"*.from{node}")
+            trio.until(lambda n=node: f"*.from{n}" in str(self.cluster[n].get("/routez?subs=1")))
+            sender.publish(f"s.from{node}")
+            sender.publish(f"plain.from{node}")
+            self.assertEqual(receiver.next(sid).subject, f"plain.from{node}")
+
 
 class NeighboursTest(Case):
     def test_a_stream_from_before_serves_its_own_node(self):
