@@ -18,6 +18,7 @@
 #include "kafka/state.h"
 #include "kafka/topic.h"
 #include "lib/wire/kafka_alter_configs.h"
+#include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_codecs.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
@@ -26,6 +27,7 @@
 #include "lib/wire/kafka_incremental_alter_configs.h"
 #include "lib/wire/kafka_init_producer_id.h"
 #include "lib/wire/kafka_metadata.h"
+#include "state/users/scram.h"
 
 struct route {
     struct cluster_call call;
@@ -504,6 +506,24 @@ static void route_table_change(struct kafka_request *request, int16_t code)
     route_table(request, route_forward);
 }
 
+/* The controller does not know the users of accounts, and would replace them. */
+static void route_global_users(struct kafka_request *request, int16_t code)
+{
+    struct route *route = route_decode(request);
+    if (!route)
+        return;
+    const struct kafka_alter_user_scram_credentials_request *asked = route->asked;
+    for (size_t i = 0; i < asked->upsertions_count; i++)
+        if (users_scram_account(request->core, asked->upsertions[i].name).data)
+            request->refusal = KAFKA_UNACCEPTABLE_CREDENTIAL;
+    (request->refusal ? route_lead : route_forward)(request, code);
+}
+
+static void route_users(struct kafka_request *request, int16_t code)
+{
+    route_table(request, route_global_users);
+}
+
 static void route_table_answer(struct kafka_request *request, int16_t code)
 {
     route_table(request, route_answer);
@@ -562,6 +582,7 @@ kafka_routing_features(const struct kafka_request *request)
 #define route_TABLE_CHANGE route_table_change
 #define route_TABLE_ANSWER route_table_answer
 #define route_TABLE_RELAY  route_table_relay
+#define route_USERS        route_users
 #define route_TOPICS       route_topics
 #define route_SETTINGS     route_settings
 

@@ -277,8 +277,9 @@ void kafka_alter_user_scram_credentials_handle(struct kafka_request *request)
         kafka_request_reject_memory(request);
         return;
     }
-    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER)) {
+    if (!kafka_authorizer_allows_cluster(request, SECURITY_ACL_ALTER))
         request->refusal = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    if (request->refusal) {
         kafka_request_answer(request, &kafka_alter_user_scram_credentials_response_codec,
                              &state->response);
         return;

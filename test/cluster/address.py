@@ -169,6 +169,16 @@ class RightsTest(Case):
         ana.must("CONSUMER.CREATE.S.M", {"stream_name": "S", "config": {"durable_name": "M"}})
         self.assertEqual([each.json() for each in ana.pull("S", "M", 1)[0]], [{"card": "****1234"}])
 
+        # What the leader sends to another user reaches no masked subscriber beside that user.
+        sid, admin = ana.subscribe(">"), self.client(3, "admin")
+        ana.settle()
+        admin.store("s.k", '{"card":"4111111111111234"}')
+        admin.request("$JS.API.DIRECT.GET.S.s.k")
+        self.assertEqual(len(admin.pull("S", "C", 1)[0]), 1)
+        admin.publish("end")
+        while (message := ana.next(sid)).subject != "end":
+            self.assertNotIn(b"41111111", message.data)
+
     def test_a_member_without_jetstream_does_not_bypass_the_acls(self):
         self.cluster = trio.start(
             self, count=4, jetstream=lambda node: node != 4,

@@ -18,6 +18,7 @@ from lib import raw
 
 REGISTRY = "__leat_metadata"
 TOPIC_AUTHORIZATION_FAILED = 29
+UNACCEPTABLE_CREDENTIAL = 93
 ACCOUNTS = """accounts {
     SHOP { users: [ { user: alice, password: a } ] }
     BANK { users: [ { user: bob, password: b } ] }
@@ -99,6 +100,7 @@ class AccountsTest(Case):
                 trio.until(lambda n=node, u=name: self.may_log_in(n, u, u[0]))
                 self.assertFalse(self.may_log_in(node, name, "wrong"))
             self.assertNotEqual(self.add_user(2, "bob", name), 0)
+        self.assertEqual(self.add_user(3, "gus", "tenant"), UNACCEPTABLE_CREDENTIAL)
         self.assertEqual(self.cluster.controller.users, {("global", 1)})
         self.cluster.wipe(3)
         self.cluster.restart(3)
