@@ -116,9 +116,13 @@ static void log_in(struct nats_route *route, struct slice user, struct slice pas
     struct nats_config *config = route->routes->config;
     const struct nats_config_cluster *cluster = &config->cluster;
     bool is_user = security_password_is_same(cluster->user, user);
-    if (!cluster->user.data || !is_user || !security_password_is_hash(cluster->password)) {
-        decide(route, !cluster->user.data ||
-                          (is_user && security_password_is_same(cluster->password, password)));
+    if (!cluster->user.data) {
+        /* The port stays open after a reload that has taken the block out of effect. */
+        decide(route, route->routes->home->config->cluster.is_on);
+        return;
+    }
+    if (!is_user || !security_password_is_hash(cluster->password)) {
+        decide(route, is_user && security_password_is_same(cluster->password, password));
         return;
     }
     struct nats_route_login *login = malloc(sizeof(*login) + password.size);

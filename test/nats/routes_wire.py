@@ -2,6 +2,7 @@
 """The bytes on a route, compared with exchanges that were recorded with nats-server 2.15."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import signal
 import threading
 import unittest
 
@@ -84,6 +85,21 @@ class Wire(routes.Case):
             route.send(sent)
             self.assertEqual(route.until_closed().replace(b"PING\r\n", b""), expected, sent)
         self.exchange(self.user, b"SUB a 1\r\n", good, b"RS+ $G a\r\n")
+
+    def test_a_block_without_routes_does_not_bypass_logins(self):
+        self.server = self.node()
+        self.server.configure()
+        self.server.start()
+        self.route()
+        self.server.configure(config="authorization { user: a, password: a }")
+        self.server.process.send_signal(signal.SIGHUP)
+        until(lambda: self.server.get("/varz").get("auth_required"), "no reload")
+        route = self.dial()
+        route.send(b'CONNECT {"cluster":"K"}\r\n')
+        self.assertEqual(route.until_closed(), b"-ERR 'Authorization Violation'\r\n")
+        self.server.kill()
+        self.server.start()
+        self.assertRaises(ConnectionRefusedError, self.dial)
 
     def test_strangers_are_refused(self):
         self.start()

@@ -375,7 +375,8 @@ enum err server_settings_load(struct server_settings *settings,
                               const struct server_settings_input *input, struct diag *diag)
 {
     enum err err = load_once(settings, input, FINDING_NONE, NULL, diag);
-    const char *objection = err ? NULL : server_settings_nats_cluster_objection(settings);
+    const char *objection =
+        err ? NULL : server_settings_nats_cluster_objection(settings, input->source);
     if (objection) {
         server_settings_deinit(settings);
         err = load_once(settings, input, FINDING_NONE, objection, diag);

@@ -444,20 +444,37 @@ static bool is_beside_clients(const struct server_settings *settings)
            server_address_is_any(clients);
 }
 
-const char *server_settings_nats_cluster_objection(const struct server_settings *settings)
+static bool has_tls_files(struct server_settings *settings, const struct conf_source *source)
 {
+    const struct server_tls *tls = settings->nats_route.tls;
+    const char *const paths[] = {tls->keys[0].certificates_file, tls->keys[0].key_file,
+                                 tls->trusted.certificates_file};
+    struct slice bytes;
+    struct diag ignored;
+    for (size_t i = 0; source && i < COUNT_OF(paths); i++)
+        if (paths[i] && source->read(source->arg, paths[i], &settings->arena, &bytes, &ignored))
+            return false;
+    return true;
+}
+
+const char *server_settings_nats_cluster_objection(struct server_settings *settings,
+                                                   const struct conf_source *source)
+{
+    const struct server_tls *tls = settings->nats_route.tls;
     const struct nats_config *config = settings->nats;
     if (!config->cluster.is_on || is_asked_for(settings))
         return NULL;
     if (server_settings_setup_is_wanted(settings))
         return "a cluster with JetStream needs routes, so this is a single server";
-    if (config->cluster.user.data || settings->nats_route.tls)
+    if (tls && !has_tls_files(settings, source))
+        return "a file of its tls block cannot be read";
+    if (config->cluster.user.data || (tls && tls->trusted.certificates_file))
         return NULL;
     bool is_open = settings->has_nats && !nats_config_needs_login(config) && !settings->tls &&
                    !settings->authorizer && is_beside_clients(settings);
     return is_open ? NULL
                    : "its port stays closed, because it would bypass the restrictions on clients: "
-                     "add authorization, tls or routes to the block";
+                     "add authorization, tls with ca_file, or routes to the block";
 }
 
 enum err server_settings_nats_cluster_finish(struct server_settings *settings, struct diag *diag)

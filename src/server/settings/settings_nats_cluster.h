@@ -18,7 +18,8 @@ NODISCARD enum err server_settings_nats_cluster_option(struct server_settings *s
 /* A block without routes may stand in the file of a single server, so it must neither need Java nor
  * open a way around the restrictions on clients. Given complete settings, this returns why they
  * must be loaded again with nats_route.objection set, or NULL. */
-const char *server_settings_nats_cluster_objection(const struct server_settings *settings);
+const char *server_settings_nats_cluster_objection(struct server_settings *settings,
+                                                   const struct conf_source *source);
 
 NODISCARD enum err server_settings_nats_cluster_finish(struct server_settings *settings,
                                                        struct diag *diag);

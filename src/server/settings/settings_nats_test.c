@@ -272,6 +272,8 @@ static void test_a_cluster_block_without_routes(void **state)
         {"listen: 10.0.0.1:4222, cluster { name: k, listen: 10.0.0.1:6222 }", true},
         {"listen: 0.0.0.0:4222, cluster { name: k, listen: 10.0.0.1:6222 }", true},
         {SEED ", authorization { token: t } }", false},
+        {USERS SEED ", tls { cert_file: c, key_file: k } }", false},
+        {USERS SEED ", tls { cert_file: c, key_file: k, ca_file: a } }", true},
         {SEED ", tls { insecure: true } }", false},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
