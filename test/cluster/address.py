@@ -169,7 +169,7 @@ class RightsTest(Case):
         ana.must("CONSUMER.CREATE.S.M", {"stream_name": "S", "config": {"durable_name": "M"}})
         self.assertEqual([each.json() for each in ana.pull("S", "M", 1)[0]], [{"card": "****1234"}])
 
-        # What the leader sends to another user reaches no masked subscriber beside that user.
+        # Messages for another user on the same node do not reach a masked subscriber.
         sid, admin = ana.subscribe(">"), self.client(3, "admin")
         ana.settle()
         admin.store("s.k", '{"card":"4111111111111234"}')

@@ -15,7 +15,7 @@ NODISCARD enum err server_settings_nats_cluster_option(struct server_settings *s
                                                        const char *name, struct slice text,
                                                        struct diag *diag);
 /* Call after all settings are read. Decides whether the server has routes. */
-/* A block without routes may stand in the file of a single server, so it must neither need Java nor
+/* A block without routes may occur in the file of a single server, so it must neither need Java nor
  * open a way around the restrictions on clients. Given complete settings, this returns why they
  * must be loaded again with nats_route.objection set, or NULL. */
 const char *server_settings_nats_cluster_objection(struct server_settings *settings,
