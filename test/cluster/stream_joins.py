@@ -12,8 +12,12 @@ import unittest
 import placed
 import trio
 
+from lib import api
 from lib import leatd
+from lib import raw
+from lib import transactional
 from upgrade import make
+from upgrade import state
 from upgrade import streams
 
 SAMPLE = "1f8cfcc7-streams-killed"
@@ -75,8 +79,8 @@ class Joins(placed.Case):
 
     def check_orders(self, node, last_seq):
         client = self.client(node)
-        state = client.must("STREAM.INFO.A")["state"]
-        self.assertEqual((state["messages"], state["last_seq"]), (last_seq - 1, last_seq))
+        found = client.must("STREAM.INFO.A")["state"]
+        self.assertEqual((found["messages"], found["last_seq"]), (last_seq - 1, last_seq))
         self.assertEqual(client.must("CONSUMER.INFO.A.half")["num_ack_pending"], 1)
         self.assertTrue(client.request("A", "x", [("Nats-Msg-Id", "4")]).json()["duplicate"])
 
@@ -120,6 +124,32 @@ class Joins(placed.Case):
         trio.until(lambda: last_seq(client) >= 4)
         header = client.must("STREAM.MSG.GET.ALL", {"seq": 4})["message"]
         self.assertEqual((header["data"], last_seq(client)), ("bmV3", 4))
+
+    def test_kafka_records_keep_their_form_and_aborted_ones_stay_hidden(self):
+        def records(port):
+            with raw.Client(port) as client:
+                return [(one.offset, one.timestamp_max_ms, list(one.records()))
+                        for one in state.batches_of(client, "T", 0, True)[2] if one.count]
+
+        def fill(single):
+            with contextlib.closing(api.Client(single.start().port)) as client:
+                client.ask("CreateTopics", topics=[
+                    {"name": "T", "num_partitions": 1, "replication_factor": 1}])
+            with raw.Client(single.port) as client:
+                self.assertEqual(client.produce("T", 0, make.records(0, 3))[0], 0)
+                for commit in (True, False):
+                    producer = transactional.Producer(client, f"to-{commit}", 2)
+                    self.assertEqual(producer.produce("T", 0, sequence=0), 0)
+                    self.assertEqual(producer.end(commit), 0)
+            with contextlib.closing(placed.Client(single.nats_port)) as client:
+                trio.until(lambda: "error" not in client.create("T"))
+                before.extend((records(single.port), streams.see(single)["T"]["messages"]))
+        before = []
+        self.grow(fill)
+        self.join("--replicas", "3")
+        self.assertEqual(len(before[0]), 2)
+        self.assertEqual(streams.see_by(self.client(2))["T"]["messages"], before[1])
+        trio.until(lambda: records(self.cluster.leader("T").port) == before[0])
 
     def test_a_taken_name_leaves_the_local_stream_in_service(self):
         self.grow(self.fill_orders)

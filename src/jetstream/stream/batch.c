@@ -204,7 +204,9 @@ static void refuse(struct jetstream_batch *batch, const struct jetstream_batch_e
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     else
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s",
-                                   call->diag.text[0] ? call->diag.text : err_text(call->err));
+                                   call->diag.text[0]
+                                       ? call->diag.text
+                                       : jetstream_stream_error_text(batch->stream, call->err));
     if (item->is_fast)
         jetstream_fast_batch_refuse(batch->stream, item->reply, &api_error);
     else

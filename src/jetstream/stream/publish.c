@@ -252,7 +252,7 @@ static void publish_run(struct core *core, struct core_task *task)
     if (stream->stage == JETSTREAM_STAGE_BROKEN) {
         struct jetstream_api_error api_error;
         jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_OFFLINE_REASON, "%s",
-                                   err_text(stream->failure));
+                                   jetstream_stream_error_text(stream, stream->failure));
         jetstream_publish_refuse_all(stream, &api_error);
         return;
     }

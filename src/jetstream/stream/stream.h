@@ -49,6 +49,14 @@ void jetstream_stream_read(struct jetstream_stream *stream);
 void jetstream_stream_read_from(struct jetstream_stream *stream, int64_t offset);
 /* Returns the partition with the messages, or NULL for a replica between two terms. */
 struct broker_partition *jetstream_stream_partition(const struct jetstream_stream *stream);
+/* Returns the reason for a publisher. A local stream has ERR_MOVED only while it joins a cluster.
+ */
+static inline const char *jetstream_stream_error_text(const struct jetstream_stream *stream,
+                                                      enum err err)
+{
+    return err == ERR_MOVED && !stream->replica ? "the stream is moving into the cluster"
+                                                : err_text(err);
+}
 /* Whether the stream is open, or is a follower with an index. */
 bool jetstream_stream_is_running(const struct jetstream_stream *stream);
 /* Whether the stream's contents are up to date. Until then, requests and consumers wait. */
