@@ -70,8 +70,9 @@ enum err server_controller_find(const struct conf_source *source,
 
 static const char *path_of(const char *dir, const char *name, char out[PATH_SIZE])
 {
-    if (snprintf(out, PATH_SIZE, "%s/%s", dir, name) >= PATH_SIZE)
-        out[0] = 0; /* no file has this name, so the caller reports an error */
+    /* A truncated path is longer than PATH_MAX, so the system refuses it. */
+    int size = snprintf(out, PATH_SIZE, "%s/%s", dir, name);
+    CHECK(size > 0);
     return out;
 }
 
