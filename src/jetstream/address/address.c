@@ -259,6 +259,8 @@ void jetstream_address_close(struct jetstream *js)
     address->peers->ops->endpoint_close(address->peers, &address->endpoint);
     address->peers->ops->unlisten(address->peers, &address->peer_listener);
     list_remove(&address->directory_listener.node);
+    list_remove(&address->sync.node);
+    list_remove(&address->ping.node);
     jetstream_unanswered_close(address);
     jetstream_handoff_close(address);
     jetstream_target_close(address);

@@ -8,6 +8,7 @@
 #define FORMAT 1 /* rises only if an older version must not use the entry */
 
 struct parsed {
+    _Atomic uint32_t refs; /* outside the entry, which core 0 copies while other cores count */
     struct jetstream_entry entry;
     uint8_t bytes[]; /* the value, and then the decoded names */
 };
@@ -108,7 +109,7 @@ static enum err read_entry(struct slice value, const struct json_node *root,
         return ERR_NO_MEMORY;
     struct jetstream_entry *entry = &parsed->entry;
     uint8_t *at = parsed->bytes;
-    atomic_init(&entry->refs, 1);
+    atomic_init(&parsed->refs, 1);
     entry->json = keep(&at, value);
     entry->account = keep(&at, account);
     entry->name = keep(&at, name);
@@ -135,20 +136,24 @@ enum err jetstream_entry_parse(struct slice value, const struct jetstream_entry 
     return err == ERR_INVALID ? ERR_CORRUPT : err;
 }
 
+static struct parsed *parsed_of(const struct jetstream_entry *entry)
+{
+    return CONTAINER_OF((struct jetstream_entry *)(uintptr_t)entry, struct parsed, entry);
+}
+
 const struct jetstream_entry *jetstream_entry_ref(const struct jetstream_entry *entry)
 {
     if (entry)
-        atomic_fetch_add_explicit(&((struct jetstream_entry *)(uintptr_t)entry)->refs, 1,
-                                  memory_order_relaxed);
+        atomic_fetch_add_explicit(&parsed_of(entry)->refs, 1, memory_order_relaxed);
     return entry;
 }
 
 void jetstream_entry_unref(const struct jetstream_entry *entry)
 {
-    struct jetstream_entry *own = (struct jetstream_entry *)(uintptr_t)entry;
+    struct parsed *own = entry ? parsed_of(entry) : NULL;
     if (!own || atomic_fetch_sub_explicit(&own->refs, 1, memory_order_acq_rel) > 1)
         return;
-    jetstream_stream_config_free(own->config);
+    jetstream_stream_config_free(entry->config);
     free(own);
 }
 

@@ -21,7 +21,6 @@ struct jetstream_entry_nodes {
 
 /* A parsed entry is immutable, and any core may hold a reference to it. */
 struct jetstream_entry {
-    _Atomic uint32_t refs;
     enum jetstream_entry_state state;
     struct slice account; /* the account's name; "$G" for the default account */
     struct slice name;
@@ -48,7 +47,7 @@ bool jetstream_entry_nodes_has(const struct jetstream_entry_nodes *nodes, int32_
 void jetstream_entry_key(struct slice account, struct slice name, struct text *out);
 /* Parses a value. Errors: ERR_CORRUPT, ERR_UNSUPPORTED (a newer format) and ERR_NO_MEMORY. */
 NODISCARD enum err jetstream_entry_parse(struct slice value, const struct jetstream_entry **out);
-/* Appends the value of an entry. It does not read refs and config. */
+/* Appends the value of an entry. It does not read config. */
 void jetstream_entry_write(const struct jetstream_entry *entry, struct text *out);
 /* Both accept NULL. */
 const struct jetstream_entry *jetstream_entry_ref(const struct jetstream_entry *entry);
