@@ -119,7 +119,11 @@ void cluster_voters_describe(struct cluster_voters *voters)
 
 void cluster_voters_remove(struct cluster_voters *voters, const struct cluster_voter *voter)
 {
-    if (!may_ask(voters))
+    size_t current = 0;
+    for (size_t i = 0; i < voters->count; i++)
+        current += voters->list[i].id != voter->id && voters->list[i].is_current;
+    /* Kafka applies the new set before it is committed, and does not check that it can be. */
+    if (!may_ask(voters) || current <= (voters->count - 1) / 2)
         return;
     voters->remove = (struct kafka_remove_raft_voter_request){
         slice_text(voters->cluster->identity.cluster_id), voter->id, voter->directory};

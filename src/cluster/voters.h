@@ -45,7 +45,8 @@ void cluster_voters_attach(struct cluster_voters *voters, struct cluster *cluste
 /* Asks the active controller for the voters, unless a request is pending or the node has no
  * metadata. */
 void cluster_voters_describe(struct cluster_voters *voters);
-/* Asks the active controller to remove a voter, under the same conditions. */
+/* Asks the active controller to remove a voter, under the same conditions, unless the remaining
+ * voters would have no current majority. */
 void cluster_voters_remove(struct cluster_voters *voters, const struct cluster_voter *voter);
 /* Returns true if the current metadata shows that the voter's node is not a registered broker. */
 bool cluster_voters_is_unregistered(const struct cluster_voters *voters,

@@ -476,14 +476,14 @@ static void look_up(struct kafka_sasl *sasl, const struct core *core,
     struct slice name = sasl->exchange->name;
     const struct kafka_listener *listener = kafka_conn_listener(sasl->conn);
     const struct kafka_sasl_user *user = kafka_users_find(listener, core, name);
+    bool may_be_stored = !user && !sasl->rules->is_for_nodes;
     sasl->is_configured = user != NULL;
     out->account = user ? user->account : users_scram_account(core, name);
     out->is_plaintext = user && user->is_plaintext;
-    if (user)
-        out->password = user->password;
-    else if (sasl->mechanism != SECURITY_SASL_SCRAM_SHA_512)
+    out->password = user ? user->password : SLICE_NULL;
+    if (may_be_stored && sasl->mechanism != SECURITY_SASL_SCRAM_SHA_512)
         out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_256);
-    if (!user && !out->keys && sasl->mechanism != SECURITY_SASL_SCRAM_SHA_256)
+    if (may_be_stored && !out->keys && sasl->mechanism != SECURITY_SASL_SCRAM_SHA_256)
         out->keys = users_scram_find(core, name, SECURITY_SCRAM_SHA_512);
 }
 

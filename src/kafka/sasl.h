@@ -34,6 +34,7 @@ struct kafka_sasl_rules {
     const struct security_gssapi *gssapi;        /* NULL: no GSSAPI */
     int32_t frame_size_max;                      /* applies until the login completes */
     int32_t failure_delay_ms;                    /* from the request to the failure response */
+    bool is_for_nodes;                           /* stored SCRAM users cannot log in */
 };
 
 /* Whether any listener's configuration defines a user with this name. */

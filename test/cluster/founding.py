@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import contextlib
+import hashlib
 import json
 import os
 import pathlib
@@ -26,7 +27,7 @@ echo "$$ $*" >>../../java.log
 case "$*" in
 *StorageTool*)
     [ ! -e ../../format-fails ] || exit 3
-    mkdir -p metadata && echo "$*" >metadata/meta.properties ;;
+    mkdir -p metadata/__cluster_metadata-0 && echo "$*" >metadata/meta.properties ;;
 *) exec sleep 1000 ;;
 esac
 """
@@ -141,6 +142,19 @@ class FoundingTest(FakeJavaCase):
             node.start()
         for node in nodes:
             self.until_why(node, "belongs to an existing cluster")
+
+    def test_a_voter_without_its_log_gets_no_vote(self):
+        node, *others = self.nodes()
+        self.found([node, *others])
+        node.kill()
+        shutil.rmtree(node.controller / "metadata/__cluster_metadata-0")
+        (node.folder / "java.log").unlink()
+        self.found([node])
+        self.assertIn("--no-initial-controllers", "".join(calls(node, "StorageTool")))
+        node.kill()
+        node.args = ["--recover", "controller"]
+        with self.assertRaisesRegex(leatd.ServerError, "needs a voter's copy"):
+            node.start()
 
     def test_a_founder_continues_after_crashes(self):
         nodes = self.nodes()
@@ -293,10 +307,18 @@ class SettingsTest(FakeJavaCase):
 
 class Quorum(kraft.Controller):
     """A mock controller that reports its voters, and removes them on request."""
-    VERSIONS = {**kraft.Controller.VERSIONS, "DescribeQuorum": (0, 2), "RemoveRaftVoter": (0, 0)}
-    voters, behind = (), ()
+    VERSIONS = {**kraft.Controller.VERSIONS, "DescribeQuorum": (0, 2), "RemoveRaftVoter": (0, 0),
+                "SaslHandshake": (1, 1), "SaslAuthenticate": (0, 2)}
+    voters, behind, reports = (), (), 0
+
+    def on_saslhandshake(self, _):
+        return {"mechanisms": ["PLAIN"]}
+
+    def on_saslauthenticate(self, _):
+        return {}
 
     def on_describequorum(self, _):
+        self.reports += 1
         return {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"current_voters": [
             {"replica_id": each, "replica_directory_id": each.to_bytes(16),
              "last_caught_up_timestamp": 1 if each in self.behind else 10**9}
@@ -313,13 +335,14 @@ class Quorum(kraft.Controller):
 
 class VotersTest(FakeJavaCase):
 
-    def test_a_broker_replaces_the_voter_of_a_removed_server(self):
+    def members(self, count, **options):
+        """Returns a mock controller, and running nodes of which the first three are its voters."""
         quorum = Quorum()
         self.addCleanup(quorum.close)
         quorum.voters = [ID_BASE + 1, ID_BASE + 2, ID_BASE + 3]
-        nodes = self.nodes(5)
+        nodes = self.nodes(count, **options)
         for number, node in enumerate(nodes, 1):
-            node.config = node.config.replace(QUICK, f"{QUICK}node.id: {number}")
+            node.config = node.config.replace(QUICK, f"{QUICK}node.id: {number}\n")
             node.data.mkdir()
             (node.data / "cluster.setup").write_text(json.dumps({
                 "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,
@@ -327,8 +350,42 @@ class VotersTest(FakeJavaCase):
                             "directory": base64.urlsafe_b64encode(each.to_bytes(16)).decode()[:22]}
                            for each in quorum.voters]}))
             node.start()
-        self.until(lambda: len(quorum.brokers) == 5 and nodes[0].report()["stop"]["safe"])
-        self.until(lambda: len(nodes[0].report()["brokers"]) == 5)
+        self.until(lambda: len(quorum.brokers) == count and nodes[0].report()["stop"]["safe"])
+        self.until(lambda: len(nodes[0].report()["brokers"]) == count)
+        return quorum, nodes
+
+    @staticmethod
+    def admits(port, user, password):
+        with contextlib.closing(api.Client(port)) as client:
+            return client.login(user, password)["error_code"] == 0
+
+    def test_a_client_cannot_log_in_for_replication(self):
+        quorum, (node, *_) = self.members(
+            3, url="nats://route:old@127.0.0.1",
+            cluster="authorization { user: route, password: old }",
+            kafka='listeners: "SASL_PLAINTEXT://KAFKA_ADDRESS"\nsasl.enabled.mechanisms: PLAIN\n'
+                  'users { ann: "a" }')
+        with contextlib.closing(api.Client(quorum.port)) as client:
+            client.ask("AlterUserScramCredentials", 0, upsertions=[{
+                "name": "eve", "mechanism": 1, "iterations": 4096, "salt": b"salt",
+                "salted_password": hashlib.pbkdf2_hmac("sha256", b"e", b"salt", 4096)}])
+        for user, password in ("ann", "a"), ("eve", "e"):
+            self.until(lambda: self.admits(node.port, user, password))
+            self.assertFalse(self.admits(node.route_port + 2, user, password), user)
+
+    def test_a_reload_keeps_the_password_of_replication(self):
+        (node,) = self.nodes(1, cluster="authorization { user: route, password: first }")
+        node.start()
+        secret = base64.urlsafe_b64encode(hashlib.sha256(b"first").digest()).decode().rstrip("=")
+        node.config = node.config.replace("password: first", "password: second")
+        node.command()
+        node.process.send_signal(signal.SIGHUP)
+        self.until(lambda: "a restart to take effect: cluster.authorization" in node.tail())
+        self.until(lambda: "Reloaded server configuration" in node.tail())
+        self.assertTrue(self.admits(node.route_port + 2, "__leat_node", secret))
+
+    def test_a_broker_replaces_the_voter_of_a_removed_server(self):
+        quorum, nodes = self.members(5)
         self.assertEqual(nodes[0].report()["brokers"][4]["listeners"],
                          {"REPLICATION": ["127.0.0.1", nodes[4].route_port + 2],
                           "NATS_ROUTE": ["127.0.0.1", nodes[4].route_port]})
@@ -340,8 +397,14 @@ class VotersTest(FakeJavaCase):
         self.assertFalse(nodes[0].report()["stop"]["safe"])
         self.assertEqual(len(quorum.voters), 3)
 
+        # The controller of node 3 runs again, and the majority depends on it.
+        quorum.behind = [ID_BASE + 2]
         with contextlib.closing(api.Client(quorum.port)) as client:
             client.ask("UnregisterBroker", 0, broker_id=3)
+        enough = quorum.reports + 4 * 15
+        self.until(lambda: quorum.reports >= enough)
+        self.assertEqual(len(quorum.voters), 3)
+        quorum.behind = [ID_BASE + 3]
         self.until(lambda: calls(nodes[3], "kafka.Kafka"), lambda: quorum.voters)
         self.assertEqual(quorum.voters, [ID_BASE + 1, ID_BASE + 2])
         self.assertIn("--no-initial-controllers", calls(nodes[3], "StorageTool")[0])

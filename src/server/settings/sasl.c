@@ -99,6 +99,7 @@ enum err server_sasl_open(struct server_sasl_all *all, const struct server_sasl 
         .users = &rules->users,
         .frame_size_max = sasl->frame_size_max,
         .failure_delay_ms = sasl->failure_delay_ms,
+        .is_for_nodes = sasl->is_for_nodes,
     };
     memcpy(rules->kafka.mechanisms, sasl->mechanisms, sizeof(sasl->mechanisms));
     memcpy(rules->kafka.session_max_ms, sasl->session_max_ms, sizeof(sasl->session_max_ms));
@@ -130,8 +131,9 @@ enum err server_sasl_reload(struct kafka *kafka, struct listener *const *listene
     enum err err = ERR_OK;
     for (size_t i = 0; i < before->kafka_listener_count && listeners[i]; i++) {
         const struct server_sasl *sasl = find(settings, before->kafka_listeners[i].name);
-        enum err one =
-            sasl ? kafka_users_change(kafka, listeners[i], sasl->users, sasl->user_count) : ERR_OK;
+        if (!sasl || sasl->is_for_nodes)
+            continue;
+        enum err one = kafka_users_change(kafka, listeners[i], sasl->users, sasl->user_count);
         err = err ? err : one;
     }
     return err;

@@ -27,6 +27,8 @@ struct server_sasl {
     struct security_gssapi_options gssapi; /* disabled if keytab is NULL */
     int32_t frame_size_max;
     int32_t failure_delay_ms;
+    /* Only `users` can log in. A reload keeps them, because it also keeps the outgoing login. */
+    bool is_for_nodes;
 };
 
 /* The rules of all listeners; initially zeroed. */

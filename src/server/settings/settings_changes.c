@@ -81,6 +81,15 @@ static bool same_cluster(const struct server_settings *a, const struct server_se
            server_address_equal(&a->nats_route.address, &b->nats_route.address);
 }
 
+/* The controller and replication keep the password that they derived from the routes' one. */
+static bool same_node_login(const struct server_settings *a, const struct server_settings *b)
+{
+    const struct cluster_login *one = a->cluster.between_login, *two = b->cluster.between_login;
+    if (!a->cluster.is_self_managed)
+        return true;
+    return one && two ? slice_equal(one->password, two->password) : one == two;
+}
+
 static bool same_jetstream(const struct server_settings *a, const struct server_settings *b)
 {
     return a->jetstream.is_on == b->jetstream.is_on &&
@@ -126,6 +135,7 @@ void server_settings_changes(const struct server_settings *now, const struct ser
          "listen");
     note(out, same_websocket(now, read), "websocket");
     note(out, same_cluster(now, read), "cluster");
+    note(out, same_node_login(now, read), "cluster.authorization");
     note(out, now->nats->is_least_loaded == read->nats->is_least_loaded, "queue_groups");
     note(out,
          now->has_http == read->has_http &&

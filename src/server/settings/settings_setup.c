@@ -160,7 +160,8 @@ static enum err login_share(struct server_settings *settings,
                                            .users = &login->user,
                                            .user_count = 1,
                                            .frame_size_max = FRAME_SIZE_MAX,
-                                           .failure_delay_ms = SERVER_SASL_FAILURE_DELAY_MS};
+                                           .failure_delay_ms = SERVER_SASL_FAILURE_DELAY_MS,
+                                           .is_for_nodes = true};
     listener->sasl = &login->incoming;
     settings->cluster.controller_login = settings->cluster.between_login = &login->outgoing;
     return ERR_OK;

@@ -142,6 +142,18 @@ static int founders_remove(struct os *os, const char *dir)
     return error < 0 && error != -ENOENT ? error : data_dir_sync(os, dir);
 }
 
+/* Likewise if only its log is gone. Without meta.properties, it is formatted again. */
+static int identity_retire(struct os *os, const char *dir)
+{
+    char path[PATH_SIZE], retired[PATH_SIZE];
+    struct os_stat found;
+    if (os->ops->stat(os, path_of(dir, SERVER_FILES_LOG, path), &found) != -ENOENT)
+        return 0;
+    int error = os->ops->rename(os, path_of(dir, SERVER_FILES_FORMATTED, path),
+                                path_of(dir, "meta.properties.old", retired));
+    return error == -ENOENT ? 0 : error;
+}
+
 void server_controller_run(const struct conf_source *source, const char *data_dir,
                            struct diag *diag)
 {
@@ -154,6 +166,7 @@ void server_controller_run(const struct conf_source *source, const char *data_di
     path_of(data_dir, SERVER_FILES_CONTROLLER, dir);
     os_command_await(path_of(dir, SERVER_FILES_PROPERTIES, path));
     int error = os_command_enter(dir, SERVER_FILES_LOCK);
+    error = error ? error : identity_retire(os, dir);
     if (!error &&
         os->ops->stat(os, path_of(dir, SERVER_FILES_FORMATTED, path), &found) == -ENOENT) {
         struct arena arena;

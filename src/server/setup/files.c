@@ -15,7 +15,7 @@
 
 #define PATH_SIZE        (PATH_MAX + 128) /* the data directory and a name in it */
 #define IN_CONTROLLER(x) SERVER_FILES_CONTROLLER "/" x
-#define VOTE_FILE        IN_CONTROLLER(SERVER_FILES_METADATA "/__cluster_metadata-0/quorum-state")
+#define VOTE_FILE        IN_CONTROLLER(SERVER_FILES_LOG "/quorum-state")
 
 static const char *path_of(const struct server_files *files, const char *name, char out[PATH_SIZE])
 {
@@ -171,6 +171,28 @@ static enum err node_read(const struct server_files *files, struct server_node *
     return err;
 }
 
+/* A controller that was formatted after a loss has a directory id that no voter has. Its log is
+ * empty or incomplete, so it must not get a vote. */
+static bool has_voter_metadata(const struct server_files *files, const struct server_node *node)
+{
+    char path[PATH_SIZE], id[UUID_TEXT_SIZE + 1];
+    struct conf_file file = {.os = files->os};
+    struct conf_source source = conf_file_source(&file);
+    struct arena arena;
+    struct slice text;
+    struct diag ignored;
+    bool is_found = false;
+    arena_init(&arena, 0);
+    path_of(files, IN_CONTROLLER(SERVER_FILES_FORMATTED), path);
+    enum err err = source.read(source.arg, path, &arena, &text, &ignored);
+    for (size_t i = 0; !err && text.size > 0 && i < node->voter_count; i++) {
+        uuid_to_text(&node->voters[i].directory, id);
+        is_found |= memmem(text.data, text.size, id, UUID_TEXT_SIZE) != NULL;
+    }
+    arena_deinit(&arena);
+    return is_found && exists(files, IN_CONTROLLER(SERVER_FILES_LOG));
+}
+
 /* Turns a copy of any voter's files into this node's. A copied vote would be that of the other. */
 static enum err recover(const struct server_files *files, struct server_node *node,
                         struct diag *diag)
@@ -178,9 +200,9 @@ static enum err recover(const struct server_files *files, struct server_node *no
     int32_t id = files->settings->broker.node_id;
     const struct cluster_voter *own = server_node_voter(id, node->voters, node->voter_count);
     struct text text;
-    if (!own || !exists(files, IN_CONTROLLER(SERVER_FILES_FORMATTED))) {
+    if (!own || !has_voter_metadata(files, node)) {
         diag_set(diag,
-                 "--recover controller needs a copy of " SERVER_FILES_NODE
+                 "--recover controller needs a voter's copy of " SERVER_FILES_NODE
                  " and " IN_CONTROLLER(SERVER_FILES_METADATA) " in %s, from a cluster in which "
                                                               "node %d is a voter",
                  files->data_dir, id);

@@ -13,6 +13,7 @@
 #define SERVER_FILES_METADATA   "metadata" /* Kafka's log directory */
 #define SERVER_FILES_LOCK       "lock"
 #define SERVER_FILES_FORMATTED  SERVER_FILES_METADATA "/meta.properties"
+#define SERVER_FILES_LOG        SERVER_FILES_METADATA "/__cluster_metadata-0"
 #define SERVER_FILES_CLUSTER_ID "leat.cluster.id" /* a key in the properties, for formatting */
 
 struct server_files {
