@@ -257,6 +257,7 @@ static void route_free(struct nats_route *route)
     list_remove(&route->node);
     core_task_cancel(&route->drop_task);
     nats_route_interest_deinit(route);
+    nats_route_resolve_deinit(route);
     arena_deinit(&route->info.arena);
     free(route);
 }
@@ -310,6 +311,7 @@ struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
     client_init(route);
     arena_init(&route->info.arena, 0);
     map_init(&route->interest, core_random(home->core));
+    map_init(&route->fetches, core_random(home->core));
     core_timer_init(&route->timer, timer_run);
     core_task_init(&route->drop_task, drop_run);
     list_push_back(&routes->all, &route->node);

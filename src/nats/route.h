@@ -92,6 +92,8 @@ struct nats_route {
     unsigned pings_out;
     size_t unstalled_size; /* bytes read since the last stall */
     struct map interest;   /* the peer's; see route_interest.c */
+    struct map fetches;    /* accounts that are being fetched; see route_resolve.c */
+    size_t held_size;      /* of the messages that wait for them */
     size_t drop_position;
     struct core_task drop_task; /* removes the interest after the close, and frees the route */
     uint64_t opened_ns;
@@ -225,6 +227,17 @@ void nats_route_receive(struct nats_route *route, const struct wire_nats_route_f
                         struct buf *buf);
 /* Finds the number of the account with this name. Returns false if there is no such account. */
 bool nats_route_receive_account(const struct nats_core *home, struct slice name, uint32_t *out);
+void nats_route_receive_addressed(struct nats_route *route,
+                                  const struct wire_nats_route_frame *frame, struct buf *buf,
+                                  uint32_t account);
+
+/* route_resolve.c: accounts that a peer has and this node lacks */
+/* Asks the URL resolver for the account, if there is one. */
+void nats_route_resolve(struct nats_route *route, struct slice account);
+/* Delivers an addressed message when its account has been fetched, or responds with status 503. */
+void nats_route_resolve_hold(struct nats_route *route, const struct wire_nats_route_frame *frame,
+                             struct buf *buf);
+void nats_route_resolve_deinit(struct nats_route *route);
 
 /* route_report.c; nats may have no routes. */
 /* Appends the members of /varz that describe the cluster. */

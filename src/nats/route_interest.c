@@ -134,6 +134,7 @@ void nats_route_interest_receive(struct nats_route *route,
     if (!security_permissions_subscribe(route->routes->config->cluster.permissions, frame->subject,
                                         frame->groups))
         return;
+    uint32_t account;
     struct remote *remote = remote_open(route, frame, SLICE_NULL);
     struct remote *part = frame->leaf.data ? remote_open(route, frame, frame->leaf) : remote;
     if (remote && part) {
@@ -148,6 +149,8 @@ void nats_route_interest_receive(struct nats_route *route,
         nats_route_end(route, "there is no memory for its subscriptions");
     else if (remote->own + remote->leaves == 0)
         remote_free(route, remote);
+    else if (!nats_route_receive_account(route->routes->home, frame->account, &account))
+        nats_route_resolve(route, frame->account);
 }
 
 void nats_route_interest_retry(struct nats_route *route)

@@ -51,8 +51,9 @@ static struct bus_origin origin_of(const struct wire_nats_route_extension *exten
                                .topic = extension->topic};
 }
 
-static void receive_addressed(struct nats_route *route, const struct wire_nats_route_frame *frame,
-                              struct buf *buf, uint32_t account)
+void nats_route_receive_addressed(struct nats_route *route,
+                                  const struct wire_nats_route_frame *frame, struct buf *buf,
+                                  uint32_t account)
 {
     struct nats_core *home = route->routes->home;
     const struct wire_nats_route_extension *extension = &frame->extension;
@@ -278,12 +279,17 @@ void nats_route_receive(struct nats_route *route, const struct wire_nats_route_f
     }
     route->traffic.in_messages++;
     route->traffic.in_bytes += frame->payload.size;
-    if (!nats_route_receive_account(home, frame->account, &account))
-        return;
+    bool is_known = nats_route_receive_account(home, frame->account, &account);
     if (extension && extension->endpoint.data) {
-        receive_addressed(route, frame, buf, account);
+        /* The account arrives before its held messages are released, and none may overtake them. */
+        if (!is_known || (route->held_size > 0 && map_get(&route->fetches, frame->account)))
+            nats_route_resolve_hold(route, frame, buf);
+        else
+            nats_route_receive_addressed(route, frame, buf, account);
         return;
     }
+    if (!is_known)
+        return;
     enter_account(route, account);
     receive_message(route, frame, buf);
 }
