@@ -247,6 +247,41 @@ class FaultTest(Case):
         self.assertEqual([each.data for each in client.pull("KV", "C", 9)[0]], [b"1", b"old", b"3"])
         self.assert_no_repairs()
 
+    def test_markers_and_scheduled_messages_wait_for_enough_replicas(self):
+        self.start()
+        client = self.create("DUE", allow_msg_ttl=True, allow_msg_schedules=True,
+                             subject_delete_marker_ttl=3600 * SECOND_NS, max_msgs_per_subject=1)
+        due = time.time() + 3
+        client.request("DUE.key", "v", [("Nats-TTL", "2")])
+        client.request("DUE.plan", "v", [
+            ("Nats-Schedule", time.strftime("@at %Y-%m-%dT%H:%M:%SZ", time.gmtime(due))),
+            ("Nats-Schedule-Target", "DUE.target")])
+        for node in (2, 3):
+            self.cluster.kill(node)
+        trio.until(lambda: time.time() > due + 0.5)
+        self.cluster.start()
+        client = self.reach("DUE")
+        trio.until(lambda: self.state(client, "DUE").get("subjects")
+                   == {"DUE.key": 1, "DUE.target": 1}, lambda: self.state(client, "DUE"),
+                   trio.WAIT_S / 3)  # less than the interval at which a lost message is sent again
+        marker = client.must("STREAM.MSG.GET.DUE", {"last_by_subj": "DUE.key"})["message"]
+        self.assertIn(b"Nats-Marker-Reason: MaxAge", base64.b64decode(marker["hdrs"]))
+
+    def test_a_follower_without_memory_for_its_index_stays_a_member(self):
+        self.cluster = trio.Trio()
+        self.addCleanup(self.cluster.close)
+        trio.show_on_failure(self, self.cluster)
+        self.cluster[2].memory = "40m"
+        self.cluster.start()
+        self.await_registry()
+        client = self.create("WIDE")
+        for start in range(0, 20000, 250):
+            self.fill(client, [(f"WIDE.{i:02000}", "", ()) for i in range(start, start + 250)])
+        trio.until(lambda: "cannot index a replica" in "".join(self.cluster[2].lines))
+        self.assertEqual(self.create("OTHER", leader=3).store("OTHER.a"), 1)
+        self.client(2).must("STREAM.PURGE.WIDE")
+        self.assertEqual(self.move("WIDE", 2).store("WIDE.a"), 20001)
+
     def test_a_leader_that_is_behind_or_deposed_gives_no_stale_answer(self):
         # Node 2 has to drop node 1 from the ISR, which never learns that it is a follower.
         self.start(settings=lambda node: "leat.replica.stall.time.max.ms=500" * (node == 2))

@@ -35,7 +35,8 @@ static bool is_ready(const struct jetstream_stream *stream)
 {
     return stream->stage == JETSTREAM_STAGE_OPEN && !jetstream_prune_is_busy(stream) &&
            !stream->queued && broker_hook_is_ready(broker_partition_at(stream->topic, 0)) &&
-           (!stream->replica || jetstream_cut_writer_admits(stream));
+           (!stream->replica ||
+            (jetstream_cut_writer_admits(stream) && !stream->replica->barrier.is_stalled));
 }
 
 /* Fills item from a publish. item must be zeroed or hold the previous message, because clearing its
@@ -509,16 +510,24 @@ void jetstream_publish_refuse_all(struct jetstream_stream *stream,
                                   const struct jetstream_api_error *api_error)
 {
     struct bus *bus = stream->js->bus;
+    bool is_passing = api_error->error == JETSTREAM_ERROR_CLUSTER_NOT_AVAIL;
+    size_t kept_count = 0, kept_size = 0;
     for (size_t i = 0; i < stream->inbox_count; i++) {
-        if (api_error->error == JETSTREAM_ERROR_CLUSTER_NOT_AVAIL)
+        /* No client would repeat a delete marker or a scheduled message. */
+        if (is_passing && stream->inbox[i].is_internal) {
+            kept_size += stream->inbox[i].payload.size;
+            stream->inbox[kept_count++] = stream->inbox[i];
+            continue;
+        }
+        if (is_passing)
             decline(stream, &stream->inbox[i]);
         else
             jetstream_batch_refuse(stream, stream->inbox[i].reply, api_error);
         report_trace(stream, &stream->inbox[i], api_error);
         release(&stream->inbox[i]);
     }
-    stream->inbox_count = 0;
-    stream->inbox_size = 0;
+    stream->inbox_count = kept_count;
+    stream->inbox_size = kept_size;
     bus->ops->flush(bus);
 }
 

@@ -218,6 +218,10 @@ enum err jetstream_stream_add_record(struct jetstream_stream *stream,
         .headers = &headers,
     };
     if (jetstream_replica_is_following(stream)) { /* ids and source positions come from cuts */
+        const struct broker_stream *term = stream->replica->term;
+        /* A follower leaves the spare memory to the node's routes, metadata and replication. */
+        if (!(term && term->is_leader) && !budget_admits(js->budget))
+            return ERR_NO_MEMORY;
         err = jetstream_stream_add(stream, &msg);
         stream->next_seq = err ? stream->next_seq : msg.seq + 1;
         return err;
