@@ -6,11 +6,14 @@ import tempfile
 import time
 import unittest
 
+import placed
+import trio
 from member import Member
 
 from lib import case
 from lib import controller
 from lib import disk
+from lib import jetstream
 from lib import leader
 from lib import leatd
 
@@ -76,6 +79,29 @@ class FullTest(unittest.TestCase):
         disk.free(folder)
         control.wait(lambda c: c.folder == control.registrations[0]["log_dirs"][0])
         self.assertFalse(member.report()["disk_full"])
+
+
+class StreamTest(placed.Case):
+    def test_requests_do_not_wait_for_the_last_follower_to_leave_the_isr(self):
+        self.cluster = trio.Trio(count=2, settings="replica.lag.time.max.ms=600000")
+        self.addCleanup(self.cluster.close)
+        trio.show_on_failure(self, self.cluster)
+        folder = self.cluster[2].folder
+        disk.mount(folder, SIZE_BYTES)
+        self.addCleanup(disk.unmount, folder)
+        self.addCleanup(self.cluster[2].kill)
+        self.cluster.start()
+        self.await_registry()
+        client = self.client()
+        self.assertNotIn("error", client.create("S", num_replicas=2))
+        self.cluster.wait_in_sync()
+        self.cluster.lead(1, "S")
+        client.store("S")
+        disk.fill(folder)
+        trio.until(lambda: b'"seq":0' in client.request("S", bytes(500_000)).data)
+        self.assert_error(jetstream.Client.api(client, "STREAM.INFO.S"), placed.UNAVAILABLE)
+        disk.free(folder)
+        client.store("S")
 
 
 if __name__ == "__main__":

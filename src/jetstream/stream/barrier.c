@@ -172,6 +172,20 @@ void jetstream_barrier_watch(struct jetstream_stream *stream)
         core_timer_set(core, timer, core_now_ns(core) + WATCH_NS);
 }
 
+/* A follower that responds but stores nothing, as with a full disk, stays in sync for a long time.
+ * Nothing waits for it longer than a publish does. */
+static void expire_waits(struct jetstream_stream *stream)
+{
+    struct jetstream_barrier *barrier = &stream->replica->barrier;
+    uint64_t now_ns = core_now_ns(stream->js->core);
+    if (barrier->watched_seq <= stream->durable_seq) {
+        barrier->watched_seq = stream->next_seq - 1;
+        barrier->watched_ns = now_ns;
+    } else if (now_ns - barrier->watched_ns >= JETSTREAM_COMMIT_WAIT_NS) {
+        complete(stream, ERR_TIMEOUT);
+    }
+}
+
 static void watch_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_replica *replica =
@@ -182,6 +196,7 @@ static void watch_run(struct core *core, struct core_timer *timer)
                       !list_empty(&replica->barrier.deliveries);
     if (!is_waiting || broker_stream_lacks_replicas(replica->term))
         return;
+    expire_waits(stream);
     if (replica->barrier.rounds_begun == replica->barrier.rounds_ended)
         (void)round_request(stream);
     jetstream_barrier_watch(stream);
