@@ -27,7 +27,7 @@ static struct slice name_of(const struct fetch *fetch)
     return slice_make(fetch->wait.account, sizeof(fetch->wait.account));
 }
 
-/* Tells the client that nobody has received its request. */
+/* Tells the client that its request was not delivered. */
 static void refuse(struct nats_route *route, const struct wire_nats_route_frame *request)
 {
     const struct wire_nats_route_frame frame = {.op = WIRE_NATS_ROUTE_MESSAGE,
