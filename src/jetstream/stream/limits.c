@@ -697,5 +697,6 @@ void jetstream_limits_deinit(struct jetstream_stream *stream)
                                   deletes->capacity * sizeof(*deletes->holes), 0);
     jetstream_ttl_deinit(&stream->ttl, stream->js->budget);
     map_deinit(&stream->special);
-    *deletes = (struct jetstream_pending_deletes){0};
+    /* Flushes may still be in flight, and a replica's next stream waits for them. */
+    *deletes = (struct jetstream_pending_deletes){.flushes = deletes->flushes};
 }
