@@ -15,6 +15,7 @@
 #include "lib/base/subject.h"
 
 #define LASTS_MAX 1024
+#define HELD_SIZE ((size_t)256 << 10) /* bytes of a batch that share one confirmation */
 
 /* State of a request with several responses. Allocated in the request's arena. */
 struct jetstream_direct {
@@ -32,7 +33,56 @@ struct jetstream_direct {
     uint64_t up_to;
     int64_t sent;
     int64_t sent_size;
+    /* Messages of a cluster stream that wait for a confirmation, each after a struct held. */
+    uint8_t *held;
+    size_t held_size;
+    size_t held_capacity;
 };
+
+struct held {
+    size_t header_size;
+    size_t payload_size;
+};
+
+/* Keeps a copy of a message, whose headers are in request->out. The gaps between the messages of a
+ * batch reveal removals, which must be committed first. Returns false if out of memory. */
+static bool hold(struct jetstream_request *request, struct slice payload)
+{
+    struct jetstream_direct *direct = request->direct;
+    const struct held held = {request->out.size, payload.size};
+    size_t size = direct->held_size + sizeof(held) + held.header_size + held.payload_size;
+    if (size > direct->held_capacity) {
+        uint8_t *larger = arena_alloc(&request->arena, 2 * size);
+        if (!larger)
+            return false;
+        (void)slice_put(larger, slice_make(direct->held, direct->held_size));
+        direct->held = larger;
+        direct->held_capacity = 2 * size;
+    }
+    if (request->out.failed)
+        return false;
+    uint8_t *at = slice_put(direct->held + direct->held_size, slice_make(&held, sizeof(held)));
+    (void)slice_put(slice_put(at, text_slice(&request->out)), payload);
+    direct->held_size = size;
+    return true;
+}
+
+static void send_held(struct jetstream_request *request)
+{
+    struct jetstream_direct *direct = request->direct;
+    struct bus *bus = request->js->bus;
+    struct bus_outbound_message outbound = {
+        .account = request->account->number, .to = request->reply, .origin = request->origin};
+    struct held held;
+    for (size_t at = 0; at < direct->held_size; at += held.header_size + held.payload_size) {
+        memcpy(&held, direct->held + at, sizeof(held));
+        at += sizeof(held);
+        outbound.header = slice_make(direct->held + at, held.header_size);
+        outbound.payload = slice_make(direct->held + at + held.header_size, held.payload_size);
+        (void)bus->ops->publish(bus, &outbound);
+    }
+    direct->held_size = 0;
+}
 
 static void send_status_now(struct jetstream_request *request)
 {
@@ -41,6 +91,8 @@ static void send_status_now(struct jetstream_request *request)
                                             .to = request->reply,
                                             .header = text_slice(&request->out),
                                             .is_last = true};
+    if (request->direct)
+        send_held(request);
     if (request->reply.data && !request->out.failed)
         (void)bus->ops->publish(bus, &outbound);
     bus->ops->flush(bus);
@@ -247,7 +299,7 @@ static void direct_end(struct jetstream_request *request, const char *status)
         status = buffer;
     }
     jetstream_filter_free(direct->filter);
-    request->direct = NULL;
+    direct->filter = NULL;
     send_status(request, status);
 }
 
@@ -258,12 +310,24 @@ static bool is_enough(const struct jetstream_direct *direct)
            (params->max_bytes > 0 && direct->sent_size >= params->max_bytes);
 }
 
-/* Sends messages until the request is complete or has to wait for a read. */
+static void held_confirmed(struct jetstream_request *request)
+{
+    send_held(request);
+    jetstream_stream_request_retry(request);
+}
+
+/* Sends messages until the request is complete or has to wait for a read or a confirmation. */
 static void get_many(struct jetstream_request *request, struct jetstream_stream *stream)
 {
     struct jetstream_direct *direct = request->direct;
     struct jetstream_read_result found;
     while (!is_enough(direct)) {
+        if (direct->held_size >= HELD_SIZE) {
+            jetstream_filter_free(direct->filter);
+            direct->filter = NULL;
+            jetstream_api_confirm_read(request, held_confirmed);
+            return;
+        }
         struct jetstream_wait *wait = jetstream_find_wait(request);
         const struct jetstream_read_options options = {
             .seq = direct->seq, .is_ahead = !direct->lasts, .mask = request->origin.mask};
@@ -288,7 +352,12 @@ static void get_many(struct jetstream_request *request, struct jetstream_stream 
                             "Nats-Num-Pending: %" PRIu64 "\r\nNats-Last-Sequence: %" PRIu64
                             "\r\n\r\n",
                             direct->left, direct->before);
-            send_found(request, &found);
+            if (!request->stream) {
+                send_found(request, &found);
+            } else if (!hold(request, found.parts.payload)) {
+                direct_end(request, status_of(ERR_NO_MEMORY));
+                return;
+            }
             direct->sent++;
             direct->sent_size += (int64_t)(found.parts.subject.size + found.parts.header.size +
                                            found.parts.payload.size);
@@ -370,13 +439,8 @@ void jetstream_api_direct_get(struct jetstream_request *request, struct slice re
     request->direct = direct;
     status = params.multi_last_count > 0 ? begin_lasts(request, stream, direct)
                                          : begin_batch(stream, direct);
-    if (status) {
+    if (status)
         direct_end(request, status);
-    } else if (request->stream) {
-        jetstream_filter_free(direct->filter);
-        direct->filter = NULL;
-        jetstream_api_confirm_read(request, jetstream_stream_request_retry);
-    } else {
+    else
         get_many(request, stream);
-    }
 }
