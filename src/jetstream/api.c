@@ -189,7 +189,8 @@ void jetstream_api_refuse(struct jetstream_request *request,
     /* Only the meta leader knows that a cluster stream does not exist. */
     if (request->js->replicas && api_error->error == JETSTREAM_ERROR_STREAM_NOT_FOUND)
         api_error = &unavailable;
-    if (api_error->error == unavailable.error && !request->type[0]) {
+    bool is_offline = request->js->replicas && api_error->error == JETSTREAM_ERROR_STREAM_OFFLINE;
+    if ((api_error->error == unavailable.error || is_offline) && !request->type[0]) {
         jetstream_api_no_responders(request);
         return;
     }
