@@ -11,6 +11,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -64,6 +65,11 @@ def until(check, what=None, timeout_s=WAIT_S):
     return result
 
 
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
 def text_for(option, node):
     return option(node) if callable(option) else option
 
@@ -86,6 +92,11 @@ class JavaControllers:
                            capture_output=True, check=True)
         for node in self.ports:
             self.start(node)
+
+    def wait(self):
+        """Waits until each controller listens or has exited."""
+        until(lambda: all(each.poll() is not None or is_listening(self.ports[node])
+                          for node, each in self.processes.items()), self.state, 5 * WAIT_S)
 
     def start(self, node):
         with open(self.folder / "controllers.log", "ab") as log:
@@ -215,6 +226,8 @@ class Trio:
     def start(self):
         """Starts the nodes that are down, and waits until they are members."""
         down = [node for node in self if not node.is_alive()]
+        if not self.is_mock:
+            self.controller.wait()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(Node.start, down))
         self.wait_live(*down)

@@ -25,6 +25,10 @@ endif()
 add_executable(sim_jetstream_model_test jetstream_model_test.c)
 target_compile_options(sim_jetstream_model_test PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
 target_link_libraries(sim_jetstream_model_test PRIVATE leat_server cmocka)
+if(NOT LEAT_SANITIZE STREQUAL "thread")
+  add_test(NAME sim_jetstream_model_test COMMAND sim_jetstream_model_test)
+  set_tests_properties(sim_jetstream_model_test PROPERTIES TIMEOUT 300 LABELS unit)
+endif()
 
 # Five nodes that repair and balance their cluster.
 add_executable(sim_repair_model_test repair_model_test.c)

@@ -180,5 +180,6 @@ static inline bool member_flip(struct member *member)
         return false;
     uint64_t at = dice(host->world, (uint64_t)os_fake_size(host->fake, choice.path, true));
     TRACE(host, "has a flipped bit at %llu of %s", (unsigned long long)at, choice.path);
-    return os_fake_flip(host->fake, choice.path, at, (unsigned)dice(host->world, 8)) == 0;
+    return os_fake_flip(host->fake, choice.path, at, (unsigned)dice(host->world, 8)) == 0 &&
+           os_fake_drop_cache(host->fake, choice.path) == 0;
 }
