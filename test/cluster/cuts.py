@@ -282,6 +282,18 @@ class FaultTest(Case):
         self.client(2).must("STREAM.PURGE.WIDE")
         self.assertEqual(self.move("WIDE", 2).store("WIDE.a"), 20001)
 
+    def test_many_replicas_start_within_the_memory_limit(self):
+        self.start()
+        client = self.client()
+        names = [f"S{i}" for i in range(150)]
+        client.burst([(f"$JS.API.STREAM.CREATE.{name}", f'{{"name":"{name}","num_replicas":3}}', ())
+                      for name in names])
+        client.burst([(name, "x", ()) for name in names])
+        self.cluster[2].memory = "48m"
+        self.cluster.restart(2, kill=True)
+        self.cluster.wait_in_sync()
+        self.assertNotIn("memory limit reached", "".join(self.cluster[2].lines))
+
     def test_a_leader_that_is_behind_or_deposed_gives_no_stale_answer(self):
         # Node 2 has to drop node 1 from the ISR, which never learns that it is a follower.
         self.start(settings=lambda node: "leat.replica.stall.time.max.ms=500" * (node == 2))

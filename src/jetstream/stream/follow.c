@@ -12,7 +12,6 @@
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 
-#define READ_SIZE         ((size_t)1 << 20)
 #define RETRY_NS          UINT64_C(100000000)
 #define CLOCK_CHECK_EVERY 64 /* removals between clock checks */
 #define BODY_SIZE_KEPT    ((size_t)16 << 10)
@@ -321,7 +320,7 @@ static bool read_start(struct jetstream_stream *stream)
         .call.done = read_done,
         .offset = follow->offset,
         .epoch = BROKER_EPOCH_ANY,
-        .size_max = READ_SIZE,
+        .size_max = jetstream_load_read_size(stream),
         .want_one = true,
         .want_memory = true,
     };

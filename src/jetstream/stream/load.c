@@ -10,6 +10,8 @@
 #include "lib/wire/nats_headers.h"
 
 #define LOAD_READ_SIZE ((size_t)1 << 20)
+#define LOAD_READ_MIN  ((size_t)64 << 10)
+#define LOAD_SHARES    1024 /* a replica's read takes one such part of the free memory */
 #define LOAD_RETRY_NS  UINT64_C(100000000)
 
 struct jetstream_load {
@@ -111,6 +113,14 @@ static void load_done(struct broker_call *call)
     }
 }
 
+size_t jetstream_load_read_size(const struct jetstream_stream *stream)
+{
+    const struct budget *budget = stream->js->budget;
+    size_t limit = budget->size_max - budget->spare_size, used = budget_used(budget);
+    size_t share = (limit - MIN(used, limit)) / LOAD_SHARES;
+    return stream->replica ? MIN(MAX(share, LOAD_READ_MIN), LOAD_READ_SIZE) : LOAD_READ_SIZE;
+}
+
 static void load_read(struct jetstream_load *load)
 {
     struct jetstream_stream *stream = load->stream;
@@ -123,7 +133,7 @@ static void load_read(struct jetstream_load *load)
         .call.done = load_done,
         .offset = load->read.offset,
         .epoch = BROKER_EPOCH_ANY,
-        .size_max = LOAD_READ_SIZE,
+        .size_max = jetstream_load_read_size(stream),
         .want_one = true,
         .want_memory = true,
         .read_committed = true,

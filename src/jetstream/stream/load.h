@@ -12,3 +12,5 @@ void jetstream_load_range(struct jetstream_stream *stream, uint64_t first_seq, u
                           void (*done)(struct jetstream_stream *stream, enum err err));
 /* Cancels the loading when the stream closes. The load is freed once no read is in flight. */
 void jetstream_load_stop(struct jetstream_stream *stream);
+/* Returns the size for the next read of a log. All replicas of a starting node read at once. */
+size_t jetstream_load_read_size(const struct jetstream_stream *stream);
