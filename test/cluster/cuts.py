@@ -347,8 +347,7 @@ class FaultTest(Case):
         self.cluster.stop(node)
         shutil.rmtree(node.data)
         self.cluster.start_node(node)
-        self.cluster.ask("ElectLeaders", election_type=1,
-                         topic_partitions=[{"topic": "ONE", "partitions": [0]}])
+        self.cluster.leader("ONE")
         client = self.client(node)
         self.assert_error(client.api("STREAM.INFO.ONE"), OFFLINE)
         self.assertIn("error", client.request("ONE.a").json())

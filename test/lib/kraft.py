@@ -4,6 +4,7 @@
 # It has no authorizer, and does not validate the values of settings.
 import collections
 import copy
+import dataclasses
 import hashlib
 import hmac
 import re
@@ -253,9 +254,11 @@ class Controller(Metadata):
         partition = self.find(topic, index)
         if broker.id not in partition.replicas:
             raise Refusal(NOT_REPLICA)
-        gone = [] if broker.has_directory(directory) else [broker.id]
-        self.change(partition, directories={**partition.directories, broker.id: directory},
-                    isr=without(partition.isr, gone))
+        directories = {**partition.directories, broker.id: directory}
+        if broker.has_directory(directory):  # Kafka holds no election then
+            self.write_change(partition, dataclasses.replace(partition, directories=directories))
+        else:
+            self.change(partition, directories=directories, isr=without(partition.isr, [broker.id]))
 
     def on_assignreplicastodirs(self, request):
         broker = self.sender(request)

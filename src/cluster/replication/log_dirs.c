@@ -138,7 +138,8 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
 /* --- elections -------------------------------------------------------------------------------- */
 
 /* Whether the partition has no leader and this node is eligible. This happens when all disks were
- * full at once, since controllers hold no election when a directory comes back. */
+ * full at once, or when the disk of the only replica was replaced, since controllers hold no
+ * election when a directory comes back. */
 static bool could_lead(const struct cluster_log_dirs *log_dirs,
                        const struct kafka_partition_record *partition)
 {
@@ -148,6 +149,10 @@ static bool could_lead(const struct cluster_log_dirs *log_dirs,
         partition->isr_count ? partition->isr_count : partition->eligible_leader_replicas_count;
     if (partition->leader >= 0 || cluster_log_dirs_is_lost(partition, log_dirs->options.node_id))
         return false;
+    if (count == 0 && partition->replicas_count == 1) {
+        ids = partition->last_known_elr; /* the last leader */
+        count = partition->last_known_elr_count;
+    }
     for (size_t i = 0; i < count; i++)
         if (ids[i] == log_dirs->options.node_id)
             return true;
