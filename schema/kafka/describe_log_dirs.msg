@@ -36,3 +36,5 @@ response
     full_in_ms           int64  2+  tag=10000 default=-1
     # Likewise: the size of former replicas, which are deleted when the disk needs the space.
     stray_bytes          int64  2+  tag=10001
+    # Likewise: the node has replicas of topics that Metadata omits for the client's account.
+    has_hidden           bool   2+  tag=10002

@@ -8,6 +8,7 @@
 #include "cli/client/error.h"
 #include "cli/client/lookup.h"
 #include "cli/client/topics.h"
+#include "cli/replicas.h"
 #include "cli/term/doc.h"
 #include "lib/wire/kafka_alter_partition_reassignments.h"
 #include "lib/wire/kafka_list_partition_reassignments.h"
@@ -36,7 +37,8 @@ struct moves {
     int64_t *loads; /* number of replicas on each node of the cluster */
     size_t done;
     size_t refused;
-    bool is_chosen; /* the command line restricts the move to some topics */
+    bool is_chosen;  /* the command line restricts the move to some topics */
+    bool has_hidden; /* the broker may have replicas outside the user's account */
 };
 
 static bool contains(const int32_t *ids, size_t count, int32_t id)
@@ -274,7 +276,9 @@ static enum cli_exit print(const struct moves *moves)
     struct cli *cli = moves->cli;
     struct cli_doc *list = cli_doc_list(cli);
     list->no_rows = cli_words(cli, "Broker %" PRId32 " has no replicas%s.", moves->from,
-                              moves->is_chosen ? " of these topics" : "");
+                              moves->is_chosen    ? " of these topics"
+                              : moves->has_hidden ? " in your account"
+                                                  : "");
     for (size_t i = 0; i < moves->count; i++) {
         const struct entry *entry = &moves->entries[i];
         struct cli_doc *row = cli_doc_row(cli, list);
@@ -285,13 +289,29 @@ static enum cli_exit print(const struct moves *moves)
         cli_doc_add_text(cli, row, "state", slice_text(entry->state));
         cli_doc_add_text(cli, row, "why", slice_text(entry->why));
     }
-    return cli_doc_print(cli, list);
+    enum cli_exit result = cli_doc_print(cli, list);
+    if (moves->has_hidden)
+        cli_note(cli, "Replicas outside your account stay. To empty the node, run "
+                      "nats server cluster peer-remove as a user of the system account.");
+    return result;
+}
+
+/* A broker that is down cannot report its replicas, so the other brokers answer for it. */
+static bool may_have_hidden(struct cli *cli, int32_t broker)
+{
+    if (node_index(cli->cluster, broker) < cli->cluster->node_count)
+        return cli_replicas_has_hidden(cli, broker);
+    for (size_t i = 0; i < cli->cluster->node_count; i++)
+        if (cli_replicas_has_hidden(cli, cli->cluster->nodes[i].id))
+            return true;
+    return false;
 }
 
 static enum cli_exit run(struct moves *moves, const char *what)
 {
     struct cli *cli = moves->cli;
     size_t count = 0;
+    moves->has_hidden = !moves->is_chosen && may_have_hidden(cli, moves->from);
     enum cli_exit result = entries_find(moves);
     if (result)
         return result;
@@ -317,7 +337,9 @@ static enum cli_exit run(struct moves *moves, const char *what)
                  "The brokers are copying the records; broker %" PRId32
                  " keeps its replicas until they finish. leat cluster status shows the progress.",
                  moves->from);
-    return moves->refused == 0 ? CLI_OK : moves->done > 0 ? CLI_PARTIAL : CLI_FAILED;
+    if (moves->refused == 0 && !moves->has_hidden)
+        return CLI_OK;
+    return moves->done > 0 ? CLI_PARTIAL : CLI_FAILED;
 }
 
 static enum cli_exit parse_broker_id(struct cli *cli, size_t argument, int32_t *out)

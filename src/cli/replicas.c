@@ -37,6 +37,8 @@ struct status {
     struct entry *entries;
     size_t count;
     struct cli_lookup lookup;
+    int32_t *hiding; /* the brokers with replicas outside the user's account */
+    size_t hiding_count;
 };
 
 static bool contains(const int32_t *ids, size_t count, int32_t id)
@@ -146,18 +148,33 @@ static void lag_take(struct status *status, int32_t broker, struct slice topic,
                                           found->damage_next > found->damage_first};
 }
 
-static void lags_fetch(struct status *status, int32_t broker)
+static bool log_dirs_fetch(struct cli *cli, int32_t broker,
+                           struct kafka_describe_log_dirs_response *out)
 {
     struct kafka_describe_log_dirs_request request;
-    struct kafka_describe_log_dirs_response response;
     kafka_describe_log_dirs_request_init(&request);
     struct cli_cluster_call call = {.node = broker,
                                     .key = KAFKA_API_DESCRIBE_LOG_DIRS,
                                     .request = &request,
-                                    .response = &response,
+                                    .response = out,
                                     .quiet = true};
-    if (cli_cluster_call(status->cli, &call))
+    return cli_cluster_call(cli, &call) == CLI_OK;
+}
+
+bool cli_replicas_has_hidden(struct cli *cli, int32_t broker)
+{
+    struct kafka_describe_log_dirs_response response;
+    return log_dirs_fetch(cli, broker, &response) && response.results_count > 0 &&
+           response.results[0].has_hidden;
+}
+
+static void lags_fetch(struct status *status, int32_t broker)
+{
+    struct kafka_describe_log_dirs_response response;
+    if (!log_dirs_fetch(status->cli, broker, &response))
         return;
+    if (response.results_count > 0 && response.results[0].has_hidden)
+        status->hiding[status->hiding_count++] = broker;
     for (size_t i = 0; i < response.results_count; i++)
         for (size_t t = 0; t < response.results[i].topics_count; t++)
             for (size_t p = 0; p < response.results[i].topics[t].partitions_count; p++)
@@ -193,6 +210,8 @@ static const char *stop_check(const struct status *status, int32_t broker)
                 "%.*s-%d would have %" PRId64 " in sync, but min.insync.replicas is %" PRId64,
                 (int)name.size, (const char *)name.data, index, others, entry->in_sync_min);
     }
+    if (!why && contains(status->hiding, status->hiding_count, broker))
+        return "it has replicas outside your account; its page /clusterz checks all";
     return why;
 }
 
@@ -348,9 +367,13 @@ enum cli_exit cli_replicas_status(struct cli *cli)
     cli_lookup_init(&status.lookup, (uint64_t)cli_now_ms());
     entries_fill(&status);
     settings_fetch(&status);
-    for (size_t i = 0; i < cli->cluster->node_count; i++)
+    size_t node_count = cli->cluster->node_count;
+    status.hiding = cli_alloc(cli, MAX(node_count, 1), sizeof(*status.hiding));
+    for (size_t i = 0; i < MIN(node_count, cli->cluster->node_count); i++)
         lags_fetch(&status, cli->cluster->nodes[i].id);
     result = print_status(&status, only);
+    if (status.hiding_count > 0)
+        cli_note(cli, "Topics and streams outside your account are not included.");
     cli_lookup_deinit(&status.lookup);
     return result;
 }

@@ -40,6 +40,18 @@ static enum cli_doc_kind known(int64_t number, enum cli_doc_kind kind)
     return number < 0 ? CLI_DOC_NULL : kind;
 }
 
+/* Returns the records of count partitions from first on, or -1 if an offset is unknown. */
+static int64_t count_records(const struct extents *extents, size_t first, size_t count)
+{
+    int64_t records = 0;
+    for (size_t i = first; i < first + count; i++) {
+        if (extents->starts[i].offset < 0 || extents->ends[i].offset < 0)
+            return -1;
+        records += extents->ends[i].offset - extents->starts[i].offset;
+    }
+    return records;
+}
+
 enum cli_exit cli_topic_list(struct cli *cli)
 {
     struct kafka_metadata_response topics;
@@ -58,9 +70,8 @@ enum cli_exit cli_topic_list(struct cli *cli)
     size_t place = 0;
     for (size_t t = 0; t < topics.topics_count; t++) {
         const struct kafka_metadata_response_topic *topic = &topics.topics[t];
-        int64_t records = 0;
-        for (size_t p = 0; p < topic->partitions_count; p++, place++)
-            records += extents.ends[place].offset - extents.starts[place].offset;
+        int64_t records = count_records(&extents, place, topic->partitions_count);
+        place += topic->partitions_count;
         if (topic->is_internal && !cli_flags_has(&cli->flags, CLI_FLAG_INTERNAL))
             continue;
         if (cli->argument_count > 0 && fnmatch(cli->arguments[0], cli_string(cli, topic->name), 0))
@@ -71,7 +82,7 @@ enum cli_exit cli_topic_list(struct cli *cli)
         cli_doc_add_text(cli, row, "topic", topic->name);
         cli_doc_add(cli, row, "partitions", CLI_DOC_NUMBER, (int64_t)topic->partitions_count);
         cli_doc_add(cli, row, "replicas", CLI_DOC_NUMBER, (int64_t)replicas);
-        cli_doc_add(cli, row, "records", CLI_DOC_NUMBER, records);
+        cli_doc_add(cli, row, "records", known(records, CLI_DOC_NUMBER), records);
         cli_doc_add(cli, row, "size_bytes", known(size, CLI_DOC_BYTES), size);
         cli_doc_add(cli, row, "internal", CLI_DOC_BOOL, topic->is_internal)->wide = true;
     }
@@ -125,13 +136,11 @@ static enum cli_exit describe_one(struct cli *cli, struct cli_doc *list,
     struct cli_doc *record = cli_doc_row(cli, list);
     char id[UUID_TEXT_SIZE + 1];
     uuid_to_text(&topic->topic_id, id);
-    int64_t records = 0;
-    for (size_t p = 0; p < topic->partitions_count; p++)
-        records += places->ends[p].offset - places->starts[p].offset;
+    int64_t records = count_records(places, 0, topic->partitions_count);
     cli_doc_add_text(cli, record, "topic", topic->name);
     cli_doc_add_text(cli, record, "id", slice_text(cli_words(cli, "%s", id)));
     cli_doc_add(cli, record, "internal", CLI_DOC_BOOL, topic->is_internal)->wide = true;
-    cli_doc_add(cli, record, "records", CLI_DOC_NUMBER, records);
+    cli_doc_add(cli, record, "records", known(records, CLI_DOC_NUMBER), records);
     add_partitions(cli, record, topic, places);
     struct cli_config_query query = {.kind = CLI_CONFIG_TOPIC, .name = topic->name};
     struct cli_doc *settings = cli_doc_add_list(cli, record, "settings");

@@ -9,6 +9,7 @@
 #include "broker/forecast.h"
 #include "broker/mask.h"
 #include "broker/query_names.h"
+#include "broker/topic_name.h"
 #include "cluster/call.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
@@ -122,13 +123,26 @@ static struct cluster *cluster_of(const struct kafka_request *request)
     return kafka_core(request->core)->kafka->cluster;
 }
 
+/* A client of an account does not even see the internal topics. */
+static bool has_hidden(const struct kafka_request *request,
+                       const struct kafka_describe_log_dirs_response_result *log_dir)
+{
+    for (size_t i = 0; i < log_dir->topics_count; i++)
+        if (request->account || broker_topic_name_is_hidden(log_dir->topics[i].name))
+            return true;
+    return false;
+}
+
 /* Disk space is not in the metadata, so this node fills it in. */
 static void log_dirs_finish(const struct route *route)
 {
     const struct kafka_describe_log_dirs_response *response = route->call.answer;
     uint64_t total_bytes, free_bytes;
+    if (response->results_count == 0)
+        return;
+    response->results[0].has_hidden = has_hidden(route->request, &response->results[0]);
     broker_space(route->request->core, &total_bytes, &free_bytes);
-    if (response->results_count == 0 || total_bytes == OS_SPACE_UNKNOWN)
+    if (total_bytes == OS_SPACE_UNKNOWN)
         return;
     response->results[0].total_bytes = (int64_t)MIN(total_bytes, (uint64_t)INT64_MAX);
     response->results[0].full_in_ms = broker_forecast_full_in_ms(route->request->core);

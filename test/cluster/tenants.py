@@ -13,6 +13,7 @@ import trio
 
 from lib import api
 from lib import batch
+from lib import command
 from lib import leatd
 from lib import raw
 
@@ -110,6 +111,28 @@ class AccountsTest(Case):
                      deletions=[{"name": name, "mechanism": 1}])
             for node in self.cluster:
                 trio.until(lambda n=node, u=name: not self.may_log_in(n, u, u[0]))
+
+    def test_commands_do_not_vouch_for_topics_of_other_accounts(self):
+        def run(user, *args):
+            login = ("security.protocol=sasl_plaintext", "sasl.mechanism=PLAIN",
+                     f"sasl.username={user}", f"sasl.password={user[0]}")
+            return command.run(f"127.0.0.1:{self.cluster[1].client_port}", *args,
+                               *(word for each in login for word in ("-X", each)))
+        self.assertEqual(run("gus", "cluster", "status", "2").code, command.OK)
+        self.ask(1, "alice", "CreateTopics", topics=[
+            {"name": "only", "num_partitions": -1, "replication_factor": -1,
+             "assignments": [{"partition_index": 0, "broker_ids": [2]}]}])
+        trio.until(lambda: self.produce(2, "alice", "only", b"one") == 0)
+        self.ask(2, "bob", "Metadata", topics=None)
+        trio.until(lambda: self.topics(1, "alice") == ["only"])
+        for user, args in (("gus", ["status", "2"]), ("bob", ["status", "2"]),
+                           ("gus", ["leave", "2", "--yes"]), ("gus", ["move", "2", "3", "--yes"])):
+            done = run(user, "cluster", *args)
+            self.assertEqual((done.code, "outside your account" in done.err),
+                             (command.FAILED, True), done)
+        self.cluster.kill(2)
+        trio.until(lambda: json.loads(
+            run("alice", "topic", "list", "--format", "json").out)[0]["records"] is None)
 
     def test_topics_are_replicated_and_stay_in_their_account(self):
         stored = "__stream.SHOP.orders"
