@@ -80,6 +80,9 @@ class PathTest(Case):
         self.make(self.client(2, "a"), "__stream.A.S")
         self.assert_error(self.client(2, "c").api("STREAM.INFO.S"), 10059)
         self.assertEqual(self.client(2, "c").request("s.k").status, "503")
+        status, text = browser.Client(self.cluster[3].http_port, "a", "a").post(
+            "sql", json.dumps({"sql": "SELECT subjects FROM sys.topics"}))
+        self.assertEqual((status, b"s.>" in text), (200, True), text)
         for node in self.cluster:
             importer = self.client(node, "b")
             self.assertEqual(importer.request("s.k", "v").json(), {"stream": "S", "seq": node.id})

@@ -44,14 +44,16 @@ async function request<T>(route: string, api: string, body?: object): Promise<T>
 export const describe = <T>(api: string, body?: object) => request<T>('describe', api, body)
 export const alter = <T>(api: string, body?: object) => request<T>('alter', api, body)
 
-/** Reads all pages of a list. */
-async function list<T>(api: string, field: string): Promise<T[]> {
+/** Reads all pages of a list. The names of items whose leader did not respond go to missing. */
+async function list<T>(api: string, field: string, missing: string[] = []): Promise<T[]> {
   const all: T[] = []
   for (;;) {
-    const page = await describe<Record<string, unknown>>(api, { offset: all.length })
-    const items = (page[field] ?? []) as T[]
-    all.push(...items)
-    if (items.length === 0 || all.length >= Number(page.total)) return all
+    const offset = all.length + missing.length
+    const page = await describe<Record<string, unknown>>(api, { offset })
+    all.push(...((page[field] ?? []) as T[]))
+    missing.push(...((page.missing ?? []) as string[]))
+    const next = all.length + missing.length
+    if (next === offset || next >= Number(page.total)) return all
   }
 }
 
@@ -64,6 +66,7 @@ export function nodesOf({ cluster }: StreamInfo): string[] {
   return [cluster.leader ?? 'none', ...others]
 }
 
-export const listStreams = () => list<StreamInfo>('STREAM.LIST', 'streams')
+export const listStreams = (missing?: string[]) =>
+  list<StreamInfo>('STREAM.LIST', 'streams', missing)
 export const listConsumers = (stream: string) =>
   list<ConsumerInfo>(`CONSUMER.LIST.${stream}`, 'consumers')

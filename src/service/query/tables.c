@@ -6,7 +6,9 @@
 
 #include "broker/binding.h"
 #include "broker/routed.h"
+#include "broker/stream_config.h"
 #include "broker/tenant.h"
+#include "lib/json/json.h"
 
 #define STEP_PARTITIONS 256
 
@@ -78,6 +80,30 @@ static void add_partition(const struct walk *walk, const struct broker_routed_ca
     arena_deinit(&arena);
 }
 
+/* The stream of an account has no binding: its subjects are in its configuration. */
+static void add_stream_subjects(struct query_rows *rows, const struct broker_stream_config *config)
+{
+    struct json_node *root;
+    struct arena arena;
+    struct text text;
+    arena_init(&arena, 0);
+    text_init(&text);
+    enum err err =
+        json_parse(slice_make(config->text, config->size), JSON_TREE_UNIQUE, &arena, &root);
+    const struct json_node *subjects = err ? NULL : json_get(root, "subjects");
+    for (const struct json_node *each = subjects ? subjects->first : NULL; each;
+         each = each->next) {
+        text_add_text(&text, text.size > 0 ? "," : "");
+        text_add(&text, each->text);
+    }
+    if (err == ERR_NO_MEMORY || text.failed)
+        query_rows_fail(rows);
+    else
+        query_rows_add_text(rows, text.size > 0 ? text_slice(&text) : SLICE_NULL);
+    text_deinit(&text);
+    arena_deinit(&arena);
+}
+
 static void add_topic(const struct walk *walk, const struct broker_topic *topic)
 {
     char id[UUID_TEXT_SIZE + 1];
@@ -89,7 +115,10 @@ static void add_topic(const struct walk *walk, const struct broker_topic *topic)
     add_number(rows, walk->records, walk->has_unknown);
     add_number(rows, walk->size, walk->has_unsized);
     query_rows_add_integer(rows, topic->internal);
-    query_rows_add_text(rows, topic->binding ? slice_text(topic->binding->text) : SLICE_NULL);
+    if (!topic->binding && topic->stream_config)
+        add_stream_subjects(rows, topic->stream_config);
+    else
+        query_rows_add_text(rows, topic->binding ? slice_text(topic->binding->text) : SLICE_NULL);
     add_number(rows, walk->written, walk->has_unknown);
     query_rows_add_integer(rows, broker_topic_is_in_cluster(walk->core, topic));
 }

@@ -1,5 +1,6 @@
 // The list of JetStream streams, and the fields of their configuration.
 // SPDX-License-Identifier: Apache-2.0
+import { signal } from '@preact/signals'
 import { ConfigForm, type Field } from '../configuration'
 import { Action } from '../confirm'
 import { alter, type Config, listStreams, nodesOf, type StreamInfo } from '../jetstream'
@@ -14,6 +15,7 @@ export const streamFields: Field[] = [
   { name: 'description', label: 'Description', kind: 'text' },
   { name: 'storage', label: 'Storage', kind: ['file', 'memory'], isFixed: true },
   { name: 'retention', label: 'Retention', kind: ['limits', 'interest', 'workqueue'], isFixed: true },
+  { name: 'num_replicas', label: 'Replicas', kind: 'count' },
   { name: 'discard', label: 'Discard policy', kind: ['old', 'new'] },
   {
     name: 'max_age',
@@ -47,7 +49,14 @@ export const streamFields: Field[] = [
   { name: 'duplicate_window', label: 'Duplicate window', kind: 'ns' },
 ]
 
-const streams = new Live(listStreams, 5000)
+/** The streams of a cluster that have no leader, and so no state to show. */
+const unavailable = signal<string[]>([])
+const streams = new Live(async () => {
+  const missing: string[] = []
+  const found = await listStreams(missing)
+  unavailable.value = missing
+  return found
+}, 5000)
 
 async function create(config: Config) {
   await alter(`STREAM.CREATE.${config.name}`, config)
@@ -65,13 +74,14 @@ const nodesColumn: Column<StreamInfo> = [
 
 export function Streams() {
   const list = useLive(streams)
+  const missing = unavailable.value
   const wanted = (place.value.query.q ?? '').toLowerCase()
   const fits = (item: StreamInfo) =>
     `${item.config.name} ${subjectsOf(item)}`.toLowerCase().includes(wanted)
   return (
     <main class="page">
       <PageHead
-        title={list ? plural(list.length, 'stream') : 'Streams'}
+        title={list ? plural(list.length + missing.length, 'stream') : 'Streams'}
         about="JetStream streams. Each is also a Kafka topic with one partition."
       >
         <Action label="New stream…" class="btn main">
@@ -80,7 +90,12 @@ export function Streams() {
           )}
         </Action>
       </PageHead>
-      <Loaded live={streams} empty="No streams yet">
+      {missing.length > 0 && (
+        <p class="warn" role="status">
+          Unavailable, because no leader responds: {missing.join(', ')}
+        </p>
+      )}
+      <Loaded live={streams} empty={missing.length > 0 ? 'No other streams' : 'No streams yet'}>
         {(all) => (
           <>
             <Find label="Find a stream" placeholder="Name or subject" />
@@ -104,7 +119,7 @@ export function Streams() {
           </>
         )}
       </Loaded>
-      {list?.length === 0 && (
+      {list?.length === 0 && missing.length === 0 && (
         <div class="empty">
           <Command text="nats stream add ORDERS --subjects 'orders.>' --defaults" />
         </div>
