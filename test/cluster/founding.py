@@ -299,6 +299,7 @@ class SettingsTest(FakeJavaCase):
         code, output = leatd.run(["--check", str(path)])
         self.assertEqual(code, 0, output)
         for line in (r"node\.id\W+\d{4,6}\b", r"broker\.rack\W+az:west",
+                     r"default\.replication\.factor +3 ", r"min\.insync\.replicas +2 ",
                      f"REPLICATION://127.0.0.1:{node.route_port + 2}"):
             self.assertRegex(output, line)
         path.write_text(re.sub(r"jetstream \{.*", "", node.config.replace(QUICK, "")))

@@ -120,7 +120,12 @@ static void print_cluster(const struct server_settings *settings, struct text *o
 
 static void print_kafka(const struct server_settings *settings, struct text *out)
 {
+    struct broker_settings broker = settings->broker;
     struct text value;
+    if (settings->cluster.is_self_managed) { /* the controllers get these values */
+        broker.default_replication_factor = settings->cluster.own.replicas;
+        broker.min_insync_replicas = settings->cluster.in_sync_min;
+    }
     text_init(&value);
     text_add_text(out, "\n# kafka\n");
     print_listeners(settings, out);
@@ -129,7 +134,7 @@ static void print_kafka(const struct server_settings *settings, struct text *out
     add(settings, "nats_users", settings->kafka_has_nats_users ? "true" : "false", out);
 #define SETTING(kind, field, name, init, min, max, dynamic, doc)                                   \
     text_clear(&value);                                                                            \
-    ADD_##kind(settings->broker.field, &value);                                                    \
+    ADD_##kind(broker.field, &value);                                                              \
     if (!value.failed)                                                                             \
         add(settings, name, value.data ? value.data : "", out);
 #include "broker/settings.def"
