@@ -114,6 +114,9 @@ enum err server_settings_hint_top(const struct conf_pair *pair, struct diag *dia
                              "block, kafka { %.*s: ... }",
                              shown(pair->key), (const char *)pair->key.data, shown(key),
                              (const char *)key.data);
+    if (slice_equal_text(pair->key, "schema_registry"))
+        return conf_complain(diag, &pair->place,
+                             "'leatd nats-server' has no schema registry: start 'leatd -c FILE'");
     char hint[HINT_SIZE];
     return conf_complain(diag, &pair->place, "unknown field '%.*s'%s", shown(pair->key),
                          (const char *)pair->key.data,
