@@ -82,6 +82,7 @@ class FaultsTest(placed.Case):
             self.cluster.start_node(dead)
             client, dead = self.interrupt("DeleteTopics", is_applied, "STREAM.DELETE.K")
             trio.until(lambda: self.cluster.topics() == [placed.REGISTRY])
+            client.api("STREAM.DELETE.K")  # returns when the interrupted deletion has ended
             self.assert_error(client.api("STREAM.DELETE.K"), 10059)
             self.cluster.start_node(dead)
 
