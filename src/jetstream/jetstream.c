@@ -350,7 +350,7 @@ void jetstream_notify_shutdown(struct jetstream *js)
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
         for (; stream; stream = jetstream_stream_after(account, stream->name))
-            jetstream_dispatcher_shutdown(stream);
+            jetstream_dispatcher_dismiss(stream, "409 Server Shutdown");
     }
     js->bus->ops->flush(js->bus);
 }

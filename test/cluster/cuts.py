@@ -313,6 +313,20 @@ class FaultTest(Case):
             self.assertTrue(answer.status == "503" or code_of(answer.json()) == placed.UNAVAILABLE,
                             answer)
 
+    def test_a_double_ack_is_confirmed_only_when_the_old_leader_delivers_no_more(self):
+        self.start(settings=lambda node: "leat.replica.stall.time.max.ms=1" * (node == 2))
+        stale = self.create("ACK")
+        self.consume(stale, "ACK", "C")
+        self.fill(stale, [("ACK.k", "1", ())])
+        self.cluster.controller.deafen(1)
+        self.state(stale, "ACK")  # the followers confirm node 1
+        self.cluster.lead(2, "ACK")
+        client = self.client(2)
+        message, = client.pull("ACK", "C", 1)[0]
+        self.assertEqual(client.request(message.reply, "+ACK").data, b"")
+        sid = stale.ask("$JS.API.CONSUMER.MSG.NEXT.ACK.C", '{"batch":1,"no_wait":true}')
+        self.assertTrue(stale.next(sid).status)
+
     def test_replicas_start_from_checkpoints_and_full_cuts(self):
         self.start()
         client = self.create("BIG", max_msgs_per_subject=2)

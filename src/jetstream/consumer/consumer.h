@@ -113,8 +113,8 @@ NODISCARD bool jetstream_consumer_unpin(struct jetstream_consumer *consumer, str
 /* Ends every waiting request with a status such as "409 Consumer Deleted". Call it when the
  * consumer is deleted or closed. */
 void jetstream_consumer_end(struct jetstream_consumer *consumer, const char *status);
-/* At shutdown, drops every waiting request and passes its status to the callback. */
-void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
+/* Drops every waiting request and passes its status to the callback. */
+void jetstream_consumer_dismiss(struct jetstream_consumer *consumer, const char *status,
                                 void (*notify)(void *arg, struct slice reply, struct slice header),
                                 void *arg);
 

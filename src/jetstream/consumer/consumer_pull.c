@@ -151,7 +151,7 @@ void jetstream_consumer_pull_cancel(struct jetstream_consumer *consumer, struct 
             drop(consumer, pull_of(node));
 }
 
-void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
+void jetstream_consumer_dismiss(struct jetstream_consumer *consumer, const char *status,
                                 void (*notify)(void *arg, struct slice reply, struct slice header),
                                 void *arg)
 {
@@ -160,8 +160,8 @@ void jetstream_consumer_dismiss(struct jetstream_consumer *consumer,
     list_for_each_safe (node, following, &consumer->requests) {
         struct jetstream_pull *request = pull_of(node);
         text_clear(&header);
-        text_add_format(&header, "NATS/1.0 409 Server Shutdown\r\n" PENDING_HEADERS "\r\n",
-                        request->batch, request->bytes);
+        text_add_format(&header, "NATS/1.0 %s\r\n" PENDING_HEADERS "\r\n", status, request->batch,
+                        request->bytes);
         if (!header.failed)
             notify(arg, request->reply, text_slice(&header));
         drop(consumer, request);

@@ -6,6 +6,7 @@
 
 #include "jetstream/stream/batch.h"
 #include "jetstream/stream/cut_writer.h"
+#include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/publish.h"
 #include "jetstream/stream/read.h"
@@ -56,7 +57,8 @@ static void complete(struct jetstream_stream *stream, enum err err)
     struct list *node;
     while ((node = list_first(&barrier->commits))) {
         struct commit *commit = LIST_ENTRY(node, struct commit, node);
-        if (!err && commit->cut > replica->number)
+        if (!err &&
+            (commit->cut > replica->number || core_now_ns(stream->js->core) < barrier->alone_ns))
             break;
         list_remove(node);
         commit->done(commit->arg, err);
@@ -98,6 +100,8 @@ static void stall(struct jetstream_stream *stream, enum err err)
              (const char *)stream->account->name.data, (int)stream->name.size,
              (const char *)stream->name.data);
     complete(stream, err);
+    jetstream_dispatcher_dismiss(stream, "409 Leadership Change");
+    stream->js->bus->ops->flush(stream->js->bus);
     jetstream_publish_decline_all(stream);
     jetstream_read_durable(stream);
     jetstream_stream_resume(stream);
@@ -193,7 +197,8 @@ static void watch_run(struct core *core, struct core_timer *timer)
     struct jetstream_stream *stream = replica->stream;
     bool is_waiting = stream->durable_seq + 1 < stream->next_seq ||
                       replica->writer.captured > replica->number || replica->barrier.is_stalled ||
-                      !list_empty(&replica->barrier.deliveries);
+                      !list_empty(&replica->barrier.deliveries) ||
+                      !list_empty(&replica->barrier.commits);
     if (!is_waiting || broker_stream_lacks_replicas(replica->term))
         return;
     expire_waits(stream);
@@ -276,6 +281,15 @@ void jetstream_barrier_commit(struct jetstream_stream *stream, jetstream_limits_
     }
     *commit = (struct commit){.cut = jetstream_cut_writer_hurry(stream), .done = done, .arg = arg};
     list_push_back(&stream->replica->barrier.commits, &commit->node);
+    jetstream_barrier_watch(stream);
+}
+
+/* This node confirmed its predecessor for the last time before now. The predecessor may not know of
+ * the election, and would deliver a message whose double acknowledgement or removal was answered.
+ */
+void jetstream_barrier_succeed(struct jetstream_stream *stream)
+{
+    stream->replica->barrier.alone_ns = core_now_ns(stream->js->core) + DELIVER_NS;
 }
 
 bool jetstream_barrier_may_deliver(const struct jetstream_stream *stream)

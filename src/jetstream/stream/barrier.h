@@ -41,3 +41,6 @@ void jetstream_barrier_watch(struct jetstream_stream *stream);
 void jetstream_barrier_fail(struct jetstream_stream *stream, enum err err);
 void jetstream_barrier_init(struct jetstream_stream *stream);
 void jetstream_barrier_stop(struct jetstream_stream *stream);
+/* Call when this node succeeds another leader. No commit completes while that one may still
+ * deliver. */
+void jetstream_barrier_succeed(struct jetstream_stream *stream);

@@ -578,7 +578,7 @@ void jetstream_dispatcher_delete(struct jetstream_dispatcher *dispatcher)
 
 /* --- notifications from the stream ------------------------------------------------------------ */
 
-static void send_shutdown_status(void *arg, struct slice reply, struct slice header)
+static void send_last_status(void *arg, struct slice reply, struct slice header)
 {
     const struct jetstream_stream *stream = arg;
     struct bus *bus = stream->js->bus;
@@ -587,10 +587,10 @@ static void send_shutdown_status(void *arg, struct slice reply, struct slice hea
     (void)bus->ops->publish(bus, &outbound);
 }
 
-void jetstream_dispatcher_shutdown(struct jetstream_stream *stream)
+void jetstream_dispatcher_dismiss(struct jetstream_stream *stream, const char *status)
 {
     for (struct tree_node *node = tree_first(&stream->dispatchers); node; node = tree_next(node))
-        jetstream_consumer_dismiss(dispatcher_at(node)->consumer, send_shutdown_status, stream);
+        jetstream_consumer_dismiss(dispatcher_at(node)->consumer, status, send_last_status, stream);
 }
 
 void jetstream_dispatcher_reconfigured(struct jetstream_stream *stream)

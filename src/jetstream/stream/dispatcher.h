@@ -81,8 +81,8 @@ void jetstream_dispatcher_delete(struct jetstream_dispatcher *dispatcher);
  * counting; call it again in a later turn. */
 bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher);
 
-/* Ends the pending pull requests of all the stream's consumers at shutdown. */
-void jetstream_dispatcher_shutdown(struct jetstream_stream *stream);
+/* Ends the pending pull requests of all the stream's consumers with this status. */
+void jetstream_dispatcher_dismiss(struct jetstream_stream *stream, const char *status);
 /* Called when the stream's configuration has changed. */
 void jetstream_dispatcher_reconfigured(struct jetstream_stream *stream);
 /* Notifies the dispatchers that may hold a message of its removal. match is the result of

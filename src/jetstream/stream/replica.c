@@ -307,6 +307,8 @@ static void lead(struct jetstream_stream *stream)
     jetstream_follow_stop(stream);
     jetstream_limits_commit(stream, stream->deletes.count, stream->deletes.committed_seq);
     replica->is_following = false;
+    if (replica->number > 0)
+        jetstream_barrier_succeed(stream);
     writer->captured = replica->number;
     writer->head.last_seq = replica->last_seq;
     writer->needs_full = replica->number == 0 || replica->follow.has_gap ||

@@ -84,6 +84,7 @@ struct jetstream_barrier {
     bool wants_round;      /* another one, after that in progress */
     uint64_t began_ns;     /* of that round */
     uint64_t confirmed_ns; /* no other node led at this time */
+    uint64_t alone_ns;     /* from this time on, no earlier leader delivers */
     uint64_t watched_seq;  /* a message that was not committed at watched_ns */
     uint64_t watched_ns;
     bool is_stalled; /* too few replicas are in sync or respond */
