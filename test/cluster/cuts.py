@@ -264,8 +264,11 @@ class FaultTest(Case):
         trio.until(lambda: self.state(client, "DUE").get("subjects")
                    == {"DUE.key": 1, "DUE.target": 1}, lambda: self.state(client, "DUE"),
                    trio.WAIT_S / 3)  # less than the interval at which a lost message is sent again
-        marker = client.must("STREAM.MSG.GET.DUE", {"last_by_subj": "DUE.key"})["message"]
-        self.assertIn(b"Nats-Marker-Reason: MaxAge", base64.b64decode(marker["hdrs"]))
+
+        def headers():
+            found = client.api("STREAM.MSG.GET.DUE", {"last_by_subj": "DUE.key"})
+            return base64.b64decode(found.get("message", {}).get("hdrs", ""))
+        trio.until(lambda: b"Nats-Marker-Reason: MaxAge" in headers(), headers, trio.WAIT_S / 3)
 
     def test_a_follower_without_memory_for_its_index_stays_a_member(self):
         self.cluster = trio.Trio()
