@@ -188,6 +188,8 @@ class RightsTest(Case):
             config=lambda node: USERS + ("jetstream: false" if node == 4 else ""),
             settings=AUTHORIZER.replace(";User:ANONYMOUS", "\nallow.everyone.if.no.acl.found=true"))
         admin, ana = self.client(1, "admin"), self.client(4, "ana")
+        self.await_registry()
+        self.cluster.lead(4, placed.REGISTRY)  # a node with JetStream has to take over
         admin.must("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
         placed.kafka(self.cluster[1], "CreateAcls", creations=[{
             "resource_type": 2, "resource_name": "S", "resource_pattern_type": 3,

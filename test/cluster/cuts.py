@@ -277,6 +277,7 @@ class FaultTest(Case):
         self.cluster[2].memory = "40m"
         self.cluster.start()
         self.await_registry()
+        self.cluster.lead(1, placed.REGISTRY)  # a meta leader without memory creates no streams
         client = self.create("WIDE")
         for start in range(0, 20000, 250):
             self.fill(client, [(f"WIDE.{i:02000}", "", ()) for i in range(start, start + 250)])

@@ -178,8 +178,10 @@ class FoundingTest(FakeJavaCase):
             node.route_host = "0.0.0.0"
             node.configure(routes, more=f"kafka {{ {QUICK} }}", url="nats://localhost")
         self.found(nodes)
-        self.assertEqual([each["host"] for each in nodes[0].stored()["voters"]],
-                         ["localhost", "localhost", "127.0.0.1"])
+        first, second, third = (each["host"] for each in nodes[0].stored()["voters"])
+        self.assertEqual((first, third), ("localhost", "127.0.0.1"))
+        # n2 learns its name only if the route from n1 opens before the cluster is founded.
+        self.assertIn(second, ("localhost", "127.0.0.1"))
         self.assertEqual(properties(nodes[0])["listeners"],
                          f"CONTROLLER://:{nodes[0].route_port + 1}")
 

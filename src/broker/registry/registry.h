@@ -66,6 +66,8 @@ int32_t broker_registry_leader(const struct broker_registry *registry);
  * when the term changes, the caller must forget its pending decisions. A write with an unknown
  * outcome ends the term. */
 uint64_t broker_registry_term(struct broker_registry *registry);
+/* While this is set and this node is in sync, it has the controller move the leadership here. */
+void broker_registry_want_lead(struct broker_registry *registry, bool is_wanted);
 /* Returns the topic, or NULL if it does not exist. Its partition is 0. */
 const struct broker_topic *broker_registry_topic(const struct broker_registry *registry);
 

@@ -117,11 +117,42 @@ static bool change_plan(struct broker_registry_request *request,
     return request->admin.replica_count > count;
 }
 
+/* If several nodes want to lead, the first that has reordered the replicas is elected. */
+static bool lead_plan(struct broker_registry_request *request, const struct cluster_image *image,
+                      struct arena *arena)
+{
+    struct kafka_partition_record partition;
+    int32_t self = broker_node_id(broker_of(request->registry->core));
+    bool is_in_sync = false, is_first_in_sync = false;
+    if (!cluster_image_partition(image, &request->registry->topic->id, 0, arena, &partition) ||
+        partition.adding_replicas_count + partition.removing_replicas_count > 0 ||
+        partition.replicas_count > BROKER_REGISTRY_REPLICAS_MAX)
+        return false;
+    for (size_t i = 0; i < partition.isr_count; i++) {
+        is_in_sync |= partition.isr[i] == self;
+        is_first_in_sync |= partition.isr[i] == partition.replicas[0];
+    }
+    request->admin.kind = is_first_in_sync && partition.replicas[0] != partition.leader
+                              ? CLUSTER_ADMIN_ELECT
+                              : CLUSTER_ADMIN_REASSIGN;
+    request->replicas[request->admin.replica_count++] = self;
+    for (size_t i = 0; is_in_sync && i < partition.replicas_count; i++)
+        if (partition.replicas[i] != self)
+            request->replicas[request->admin.replica_count++] = partition.replicas[i];
+    return is_in_sync && partition.leader != self;
+}
+
+void broker_registry_want_lead(struct broker_registry *registry, bool is_wanted)
+{
+    registry->wants_lead = is_wanted;
+}
+
 void broker_registry_replicas_update(struct broker_registry *registry)
 {
     struct cluster *cluster = broker_of(registry->core)->cluster;
     const struct cluster_image *image = cluster_ops.metadata(cluster);
-    bool is_due = registry->topic ? broker_registry_term(registry) != 0 : registry->is_required;
+    bool is_leader = broker_registry_term(registry) != 0;
+    bool is_due = registry->topic ? is_leader || registry->wants_lead : registry->is_required;
     if (!is_due || !image || registry->request || !broker_cluster_is_known(registry->core) ||
         core_now_ns(registry->core) < registry->request_ns)
         return;
@@ -137,8 +168,9 @@ void broker_registry_replicas_update(struct broker_registry *registry)
                                             .settings = request->settings};
     arena_init(&arena, 0);
     if (cluster_query_nodes_list(cluster, &arena, &nodes) &&
-        (registry->topic ? change_plan(request, &nodes, image, &arena)
-                         : creation_plan(request, &nodes))) {
+        (!registry->topic ? creation_plan(request, &nodes)
+         : is_leader      ? change_plan(request, &nodes, image, &arena)
+                          : lead_plan(request, image, &arena))) {
         registry->request = request;
         cluster_admin_send(cluster, &request->admin);
     } else {

@@ -55,6 +55,7 @@ struct broker_registry {
     struct broker_registry_request *request; /* to the controller, or NULL */
     uint64_t request_ns;                     /* no request is sent before this time */
     enum err request_err;
+    bool wants_lead;
 };
 
 /* --- registry.c --- */

@@ -13,8 +13,10 @@
 #include "jetstream/meta/reconcile.h"
 #include "jetstream/meta/usage.h"
 #include "jetstream/stream/drain.h"
+#include "lib/bus/peers.h"
 
-#define TICK_MS 500
+#define TICK_MS     500
+#define UNFIT_TICKS 3U
 
 bool jetstream_meta_is_leader(const struct jetstream_meta *meta)
 {
@@ -173,11 +175,26 @@ static void run_due(struct core *core, struct core_task *task)
     }
 }
 
+/* Any Leat node can lead the registry, but one without JetStream serves no requests. A node that
+ * has just started gets some ticks to write its entry. */
+static void leader_check(struct jetstream_meta *meta)
+{
+    struct bus_peers *peers = meta->js->bus->peers;
+    int32_t leader = broker_registry_leader(meta->registry);
+    const struct bus_peer *peer = leader >= 0 ? peers->ops->find(peers, leader) : NULL;
+    bool is_unfit =
+        leader >= 0 && leader != jetstream_node_id(meta->js) &&
+        (peer ? !peer->has_jetstream : !jetstream_directory_node(meta->directory, leader));
+    meta->unfit_ticks = is_unfit ? MIN(meta->unfit_ticks + 1, UNFIT_TICKS) : 0;
+    broker_registry_want_lead(meta->registry, meta->unfit_ticks == UNFIT_TICKS);
+}
+
 static void tick(struct core *core, struct core_timer *timer)
 {
     struct jetstream_meta *meta = CONTAINER_OF(timer, struct jetstream_meta, tick);
     core_timer_set(core, timer, core_now_ns(core) + TICK_MS * JETSTREAM_META_NS_PER_MS);
     jetstream_directory_retry(meta->directory);
+    leader_check(meta);
     jetstream_membership_update(meta->membership);
     jetstream_orphans_update(meta->orphans);
     jetstream_usage_update(meta->usage);

@@ -57,6 +57,7 @@ struct jetstream_meta {
     struct jetstream_meta_home *homes; /* one for each core: home.c */
     struct jetstream_responder responders[16];
     size_t responder_count;
+    unsigned unfit_ticks; /* for how long the meta leader has been a node without JetStream */
     struct core_timer tick;
     uint64_t term;     /* the last term that was seen; 0 unless this node is the meta leader */
     struct list due;   /* rows that the meta leader examines next */
