@@ -3,6 +3,7 @@
 #
 # Both kinds of server get the same configuration files. The Leat nodes found their own cluster, and
 # each has a Kafka controller beside it, as the package leat-controller runs it.
+import contextlib
 import itertools
 import json
 import pathlib
@@ -227,7 +228,7 @@ class Probe:
         self.link.shutdown(socket.SHUT_RDWR)
 
     def read(self) -> None:
-        with self.link.makefile("rb") as lines:
+        with self.link.makefile("rb") as lines, contextlib.suppress(ConnectionResetError):
             for line in lines:
                 if line.startswith(b"PING"):
                     self.link.sendall(b"PONG\r\n")
