@@ -281,10 +281,9 @@ enum err store_log_new(struct store *store, struct core *core, struct store_log_
         log_destroy(log);
         return ERR_NO_MEMORY;
     }
-    if (log->waking.lost_next > 0)
-        log_error(store->logger, "store", "journal entries are missing log=%s lsn=%llu..%llu",
-                  log_name(&key).text, (unsigned long long)log->waking.lost_first,
-                  (unsigned long long)log->waking.lost_next);
+    if (log->waking.has_gaps) /* not reported earlier, because deleted logs have gaps too */
+        log_error(store->logger, "store", "journal entries are missing log=%s",
+                  log_name(&key).text);
     log->config = config;
     home_set(log, core);
     *out = log;

@@ -14,9 +14,9 @@ struct log_restore {
 };
 
 struct log_waking {
-    struct log_restore *restores;   /* created by the replay, written when the log opens */
-    uint64_t lost_first, lost_next; /* the LSNs that the replay could not use lie in this range */
+    struct log_restore *restores; /* created by the replay, written when the log opens */
     uint32_t restore_count;
+    bool has_gaps;  /* the replay could not use all of the log's journal entries */
     bool is_new;    /* created by this process and has no directory yet */
     bool is_listed; /* the log knows all files in its directory */
     bool is_visit;  /* opened only for a checkpoint or retention; closes afterwards */

@@ -254,14 +254,6 @@ static enum err found_damaged(struct store *store, const struct journal_found *f
     return err;
 }
 
-/* The loss is reported when the log is claimed. The entries of a deleted log have gaps too. */
-static void entries_lost(struct store_log *log, uint64_t next)
-{
-    if (log->waking.lost_next == 0)
-        log->waking.lost_first = log->commit.lsn + 1;
-    log->waking.lost_next = next;
-}
-
 static enum err found_entry(void *arg, const struct journal_found *found)
 {
     struct store *store = arg;
@@ -287,12 +279,12 @@ static enum err found_entry(void *arg, const struct journal_found *found)
     if (err == ERR_OK && is_gap && head.base_offset > log->committed)
         store_damage_add(store, NULL, &log->key, log->committed, head.base_offset);
     else if (err == ERR_OK && is_gap)
-        entries_lost(log, found->lsn);
+        log->waking.has_gaps = true;
     if (err == ERR_OK)
         err = take(log, found, &head);
     if (err == ERR_CORRUPT) {
         /* what passed the journal's checksum and makes no sense is left out, like what is lost */
-        entries_lost(log, found->lsn + 1);
+        log->waking.has_gaps = true;
         return ERR_OK;
     }
     if (err == ERR_OK)
