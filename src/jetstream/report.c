@@ -64,13 +64,14 @@ static uint64_t size_of(const struct sums *sums)
     return sums->of[JETSTREAM_SUM_STORAGE] + sums->of[JETSTREAM_SUM_MEMORY];
 }
 
-static void add_consumers(struct json_writer *w, const struct jetstream_stream *stream)
+static void add_consumers(struct json_writer *w, const struct jetstream_stream *stream,
+                          enum jetstream_info kind)
 {
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
     json_array(w, "consumer_detail");
     for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name)) {
         json_object(w, NULL);
-        jetstream_info_consumer(w, dispatcher, JETSTREAM_INFO_REQUESTED);
+        jetstream_info_consumer(w, dispatcher, kind);
         json_end(w);
     }
     json_end(w);
@@ -93,7 +94,8 @@ static void add_stream(struct json_writer *w, const struct jetstream_stream *str
     if (is_open(stream)) {
         jetstream_info_state(w, "state", stream, NULL);
         if (options->consumers)
-            add_consumers(w, stream);
+            add_consumers(w, stream,
+                          options->is_brief ? JETSTREAM_INFO_BRIEF : JETSTREAM_INFO_REQUESTED);
         jetstream_source_info_write(w, stream);
     }
     json_end(w);

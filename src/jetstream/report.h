@@ -27,6 +27,7 @@ struct jetstream_report_options {
     bool streams;          /* include their streams */
     bool consumers;        /* include the streams' consumers */
     bool config;           /* include configurations */
+    bool is_brief;         /* omit the consumers' configurations, which can be large */
     bool is_everywhere;    /* include the cluster's streams without a replica on this node */
     bool is_server_only;   /* the health of the cluster is not checked */
     uint64_t offset;       /* accounts to skip */

@@ -18,7 +18,7 @@
 #define RESPONDER        "survey"
 #define OWN_TIMEOUT_MS   10000
 #define PEERS_TIMEOUT_MS 1500 /* the nats tool waits 2 s for a report */
-#define HEAD_SIZE        4
+#define HEAD_SIZE        5
 
 struct call {
     struct jetstream_ask ask;
@@ -55,6 +55,7 @@ static bool read_question(struct slice question, struct jetstream_report_options
     options->streams = fields[0].data[1];
     options->consumers = fields[0].data[2];
     options->config = fields[0].data[3];
+    options->is_brief = fields[0].data[4];
     options->account = fields[1];
     options->stream = fields[2];
     options->consumer = fields[3];
@@ -275,7 +276,7 @@ void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_op
         return;
     }
     const uint8_t head[HEAD_SIZE] = {(uint8_t)options->kind, options->streams, options->consumers,
-                                     options->config};
+                                     options->config, options->is_brief};
     int32_t node = node_for(js, options);
     *call = (struct call){.js = js, .options = *options, .done = done, .arg = arg};
     add_field(&call->question, slice_make(head, sizeof(head)));

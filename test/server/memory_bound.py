@@ -138,6 +138,11 @@ class MemoryBound(unittest.TestCase):
 
         accepted = self.fill(create, 100)
         self.assertGreater(accepted, 3000)
+        # The server reads this table periodically, for the history of lag.
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/api/v1/sql",
+                                    b'{"sql": "SELECT count(*) FROM sys.groups"}',
+                                    timeout=TIMEOUT_S) as answer:
+            self.assertEqual(json.load(answer), {"count(*)": accepted})
         self.check(self.state("consumer_count"), accepted)
 
     def test_streams(self):

@@ -87,9 +87,11 @@ void jetstream_info_consumer(struct json_writer *w, const struct jetstream_dispa
     json_string(w, "stream_name", dispatcher->stream->config->name);
     json_string(w, "name", dispatcher->name);
     jetstream_json_time(w, "created", dispatcher->created_ns);
-    json_key(w, "config");
-    jetstream_consumer_config_write(jetstream_consumer_config_of(dispatcher->consumer),
-                                    metadata_of(kind), w->out);
+    if (kind != JETSTREAM_INFO_BRIEF) {
+        json_key(w, "config");
+        jetstream_consumer_config_write(jetstream_consumer_config_of(dispatcher->consumer),
+                                        metadata_of(kind), w->out);
+    }
     add_position(w, "delivered", &state.delivered);
     add_position(w, "ack_floor", &state.ack_floor);
     json_uint(w, "num_ack_pending", state.ack_pending);

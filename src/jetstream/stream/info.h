@@ -10,6 +10,7 @@ enum jetstream_info {
     JETSTREAM_INFO_CREATED,   /* for a response to CREATE or UPDATE */
     JETSTREAM_INFO_REQUESTED, /* for a response to INFO */
     JETSTREAM_INFO_LISTED,
+    JETSTREAM_INFO_BRIEF, /* a consumer without its configuration */
 };
 /* Writes the members from "config" to "ts". params selects optional details and may be NULL. */
 void jetstream_info_stream(struct json_writer *w, const struct jetstream_stream *stream,

@@ -237,6 +237,7 @@ static void walk_end(struct walk *walk)
         .accounts = true,
         .streams = true,
         .consumers = true,
+        .is_brief = true,
         .is_everywhere = true,
         .limit = 1,
     };

@@ -26,7 +26,9 @@ enum group_kind group_entry_kind(const struct group_entry *entry)
 
 void group_entry_count_overhead(struct group_entry *entry)
 {
-    budget_overhead_set(&entry->overhead, SMALL_PARTS_SIZE + map_size(&entry->offsets) +
+    /* The history of lag lists all groups periodically, with a copy of each id. */
+    budget_overhead_set(&entry->overhead, SMALL_PARTS_SIZE + entry->group.id.size +
+                                              map_size(&entry->offsets) +
                                               entry->offsets.count * BUDGET_MALLOC_SIZE);
 }
 
