@@ -14,11 +14,11 @@ struct ignored {
 static const struct ignored ignored[] = {
     {"sync", "every acknowledged message is on disk"},
     {"sync_interval", "every acknowledged message is on disk"},
-    {"extension_hint", "there are no other servers"},
-    {"max_outstanding_catchup", "there are no other servers"},
-    {"meta_compact", "there are no other servers"},
-    {"meta_compact_size", "there are no other servers"},
-    {"meta_compact_sync", "there are no other servers"},
+    {"extension_hint", "leaf nodes are not supported"},
+    {"max_outstanding_catchup", "Kafka's replication throttles apply instead"},
+    {"meta_compact", "there is no Raft log"},
+    {"meta_compact_size", "there is no Raft log"},
+    {"meta_compact_sync", "there is no Raft log"},
     {"max_buffered_size", "publishers wait instead"},
     {"max_buffered_msgs", "publishers wait instead"},
     {"request_queue_limit", "requests are queued instead"},
@@ -72,7 +72,7 @@ static enum err read_domain(struct nats_config *config, const struct conf_value 
 static enum err read_tag(struct server_settings *settings, const char *key,
                          const struct conf_value *value, struct slice *out, struct diag *diag)
 {
-    if (value->type != CONF_STRING)
+    if (value->type == CONF_MAP || value->type == CONF_ARRAY)
         return conf_complain(diag, &value->place, "a tag in '%s' must be a string", key);
     *out = arena_copy(&settings->arena, value->text);
     return out->data ? ERR_OK : ERR_NO_MEMORY;
@@ -147,10 +147,11 @@ static enum err read_limits(struct server_settings *settings, const char *block,
         else if (is_outer && conf_key_equal(pair->key, "batch"))
             err = read_limits(settings, "batch", &pair->value, diag);
         else if (is_outer && conf_key_equal(pair->key, "max_ha_assets"))
-            server_diagnostics_ignored(&settings->report, &(struct server_diagnostics_note){
-                                                              .name = "max_ha_assets",
-                                                              .words = "there are no other servers",
-                                                              .place = pair->place});
+            server_diagnostics_ignored(
+                &settings->report,
+                &(struct server_diagnostics_note){.name = "max_ha_assets",
+                                                  .words = "streams have no Raft groups",
+                                                  .place = pair->place});
         else
             err = conf_complain(diag, &pair->place, "'%s' has no setting '%.*s'", block,
                                 (int)pair->key.size, (const char *)pair->key.data);
