@@ -76,6 +76,7 @@ struct model_partition {
     unsigned removing; /* replicas being removed by a reassignment */
     unsigned in_sync;
     unsigned eligible; /* eligible leader replicas (KIP-966) */
+    unsigned complete; /* were eligible, also if an unclean restart has ended that */
     int32_t leader;
     int32_t leader_last; /* last known leader, while there is no leader */
     int32_t leader_epoch;
@@ -292,10 +293,13 @@ static inline bool is_active(const struct controller *c, int32_t id)
     return broker->is_known && !broker->is_fenced && !broker->is_leaving;
 }
 
+/* The replica must be in the directory that its broker has registered, or in none yet. */
 static inline bool can_lead(const struct controller *c, struct model_partition *partition,
                             int32_t id)
 {
-    return id > 0 && is_active(c, id) && !uuid_equal(dir_at(partition, id), &dir_lost);
+    return id > 0 && is_active(c, id) &&
+           (uuid_is_zero(dir_at(partition, id)) ||
+            uuid_equal(dir_at(partition, id), &c->brokers[id].folder));
 }
 
 /* Elects from the ISR, else from the eligible replicas, else the last leader. Returns -1 on
@@ -340,10 +344,12 @@ static inline void partition_change(struct controller *c, int32_t index, unsigne
         return;
     bool is_moved = reassignment_ends(partition, in_sync);
     in_sync &= partition->members;
-    if (__builtin_popcount(in_sync) <
-        MIN(partition->in_sync_min, __builtin_popcount(partition->members)))
+    bool is_short = __builtin_popcount(in_sync) <
+                    MIN(partition->in_sync_min, __builtin_popcount(partition->members));
+    if (is_short)
         eligible =
             (partition->eligible | partition->in_sync) & partition->members & ~in_sync & ~unclean;
+    partition->complete = is_short ? partition->complete | partition->in_sync : 0;
     int32_t leader = leader_find(c, partition, in_sync, eligible);
     if (leader > 0 && !(in_sync & 1u << leader)) {
         in_sync = 1u << leader;
@@ -378,7 +384,7 @@ static inline void reassign(struct controller *c, int32_t index, unsigned target
     partition->removing = settled & ~target;
     for (size_t i = 0; i < BROKERS; i++)
         if (!(before & 1u << partition->replicas[i]))
-            partition->folders[i] = (struct uuid){{0}};
+            partition->folders[i] = c->brokers[partition->replicas[i]].folder;
     partition->leader_epoch += (before & ~partition->members) != 0;
     partition->partition_epoch++;
     partition_add(c, index);

@@ -80,8 +80,10 @@ static inline void on_create_topics(struct controller *c,
                                           .topic_id = {{8, (uint8_t)c->partition_count}},
                                           .in_sync_min = IN_SYNC_MIN};
     be64_put(partition->topic_id.bytes + 8, dice(c->host.world, UINT64_MAX));
-    for (int32_t i = 0; i < BROKERS; i++)
+    for (int32_t i = 0; i < BROKERS; i++) {
         partition->replicas[i] = i + 1;
+        partition->folders[i] = c->brokers[i + 1].folder;
+    }
     partition->members = replicas_order(partition, asked->assignments->broker_ids,
                                         asked->assignments->broker_ids_count);
     for (int32_t id = 1; id <= BROKERS; id++)

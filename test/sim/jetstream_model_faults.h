@@ -247,6 +247,27 @@ static inline void faults_end(struct site *site)
     }
 }
 
+/* If the last leader's disk was emptied and no replica is eligible, the manual tells the operator
+ * to elect a survivor. Returns the number of such elections. */
+static inline unsigned survivors_elect(struct site *site)
+{
+    struct controller *c = &site->controller;
+    unsigned count = 0;
+    for (int32_t i = 0; i < c->partition_count; i++) {
+        struct model_partition *each = &c->partitions[i];
+        unsigned survivors = each->complete & each->members & ~(1u << site->unreliable);
+        if (!each->topic || each->in_sync || each->eligible || !survivors ||
+            each->leader_last != site->unreliable || !is_active(c, site->unreliable) ||
+            uuid_equal(dir_at(each, site->unreliable), &dir_lost))
+            continue;
+        partition_change(c, i, 1u << __builtin_ctz(survivors), 0);
+        records_write(c);
+        host_wake(&c->host);
+        count++;
+    }
+    return count;
+}
+
 /* Whether all nodes are live, and all replicas are in sync and stay where they are. */
 static inline bool site_is_whole(const struct site *site)
 {

@@ -40,6 +40,7 @@ struct trial {
     struct client auditor;
     struct operator_state operator_state;
     uint64_t healed_at;
+    unsigned rescues; /* elections by the operator */
 };
 
 struct totals {
@@ -50,6 +51,7 @@ struct totals {
     uint64_t responses;
     uint64_t timeouts;
     uint64_t elections;
+    uint64_t rescues;
     uint64_t faults[FAULT_COUNT];
     uint64_t recovery_ns_max;
 };
@@ -57,6 +59,8 @@ struct totals {
 static void run_for(struct trial *t, uint64_t ms)
 {
     site_run(&t->site, t->site.world.now_ns + ms * MS);
+    if (t->healed_at)
+        t->rescues += survivors_elect(&t->site);
 }
 
 /* Fails the history with this message if the deadline has passed. */
@@ -307,6 +311,7 @@ static void history_run(uint64_t seed, struct totals *totals)
     totals->responses += t->all.ok_count;
     totals->timeouts += t->all.timeout_count;
     totals->elections += t->site.controller.election_count;
+    totals->rescues += t->rescues;
     for (size_t i = 0; i < FAULT_COUNT; i++)
         totals->faults[i] += t->site.fault_counts[i];
     for (enum stream_id stream = 0; stream < STREAM_COUNT; stream++)
@@ -330,9 +335,10 @@ static void totals_print(const struct totals *totals)
 {
     printf("%" PRIu64 " messages, %" PRIu64 " removed, %" PRIu64
            " double acknowledgements, %" PRIu64 " compare-and-sets, %" PRIu64 " results, %" PRIu64
-           " timeouts, %" PRIu64 " elections; service resumed after %.1f s at most\nfaults:",
+           " timeouts, %" PRIu64 " elections, %" PRIu64
+           " of them by the operator; service resumed after %.1f s at most\nfaults:",
            totals->messages, totals->removals, totals->double_acks, totals->swaps,
-           totals->responses, totals->timeouts, totals->elections,
+           totals->responses, totals->timeouts, totals->elections, totals->rescues,
            (double)totals->recovery_ns_max / 1e9);
     for (size_t i = 0; i < FAULT_COUNT; i++)
         printf(" %s %" PRIu64 "%s", fault_names[i], totals->faults[i],

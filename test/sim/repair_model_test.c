@@ -20,6 +20,8 @@
 #define SETTLE_MS   240000
 #define QUIET_MS    20000
 #define CALM_MS     8000 /* between two aimed faults */
+#define KINDS       5    /* of interrupt() */
+#define PAUSE       2
 #define NEVER       UINT64_MAX
 
 struct history {
@@ -126,19 +128,19 @@ static void isolate(struct trial *t, const struct node *node, uint64_t until_ns)
 
 /* A node that is cut off or paused for longer than its session is replaced, and later sends what it
  * had decided. */
-static void interrupt(struct trial *t, struct node *node)
+static void interrupt(struct trial *t, struct node *node, uint64_t kind)
 {
     uint64_t until_ns = later_ns(t, 15000) + SESSION_MS * MS;
     if (!is_up(node))
         return;
-    switch (dice(&t->world, 5)) {
+    switch (kind) {
     case 0:
         isolate(t, node, until_ns);
         break;
     case 1:
         link_cut(t, node->host.address, t->controller.host.address, until_ns);
         break;
-    case 2:
+    case PAUSE:
         node->host.next_turn_ns = until_ns;
         break;
     case 3:
@@ -181,7 +183,10 @@ static void nodes_look(struct history *h, struct totals *totals)
             continue;
         h->calm_ns = t->world.now_ns + CALM_MS * MS;
         totals->aimed++;
-        interrupt(t, &t->nodes[dice(&t->world, 3) ? id : target]);
+        if (h->has_rivals)
+            interrupt(t, &t->nodes[dice(&t->world, 3) ? id : target], dice(&t->world, KINDS));
+        else
+            interrupt(t, &t->nodes[id], PAUSE); /* it still takes itself for the meta leader */
     }
     h->has_rivals |= leaders > 1;
 }
@@ -236,8 +241,10 @@ static void trouble(struct history *h, struct totals *totals)
         faults_end(t, false);
         if (!h->destroyed && !h->evacuated && t->world.now_ns >= destroy_ns)
             destroy_try(h);
-        if (dice(&t->world, 15) == 0)
-            interrupt(t, &t->nodes[1 + dice(&t->world, BROKERS)]);
+        if (dice(&t->world, 15) == 0) {
+            struct node *node = &t->nodes[1 + dice(&t->world, BROKERS)];
+            interrupt(t, node, dice(&t->world, KINDS));
+        }
         if (dice(&t->world, 10) == 0)
             fault_on_net(t);
     }
