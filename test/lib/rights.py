@@ -331,8 +331,8 @@ STREAMS = {
     "CONSUMER.DELETE.": READ,
     "STREAM.DELETE.": DELETE,
 }
-# Only users of the system account get a response; test/nats/tool.py tests this.
-SYSTEM = ("ACCOUNT.PURGE.",)
+# Only users of the system account get a response.
+SYSTEM = ("ACCOUNT.PURGE.", "META.LEADER.STEPDOWN", "SERVER.REMOVE", "SERVER.EVACUATE")
 # Allowed for all users; the responses include only streams that the caller may describe.
 FILTERED = ("INFO", "STREAM.NAMES", "STREAM.LIST")
 # These require ALTER on the cluster. A request that is not in any list is denied.

@@ -52,6 +52,7 @@ ROUTES = {
     "jetstream/alter": ("?api=STREAM.SNAPSHOT.{name}", '{{"deliver_subject": "x"}}'),
     "subscribe": None,  # test_no_copy_reaches_a_masked_user reads from it
     "cluster/join": ("", ""), "cluster/join/announce": ("", ""), "cluster/join/move": ("", ""),
+    "cluster/join/stream": ("", ""), "cluster/repair": ("", ""), "cluster/balance": ("", ""),
     "masks": ("", ""),
     "masks/why": ("", '{{"user": "somebody", "topic": "{name}"}}'),
     **{f"masks/{verb}": ("", '{{"name": "{name}", "user": "somebody"}}')
