@@ -23,7 +23,7 @@ async function act(opener, fields, verb) {
   await page.getByRole('button', { name: opener, exact: true }).click()
   await fill(fields)
   await press(verb)
-  await page.getByRole('dialog').waitFor({ state: 'detached' })
+  await dialog.waitFor({ state: 'detached' })
 }
 
 /** The browser logs each refused request; these are expected. */

@@ -8,6 +8,7 @@ import sys
 INSIDE = "LEAT_INSIDE_NAMESPACE"
 BALLAST = "ballast"
 MARGIN_BYTES = 32 << 20
+STEP_BYTES = 4 << 20
 
 
 def is_inside():
@@ -38,11 +39,19 @@ def unmount(folder):
     subprocess.run(["umount", str(folder)], check=True)
 
 
+def free_bytes(folder):
+    space = os.statvfs(folder)
+    return space.f_bavail * space.f_frsize
+
+
 def fill(folder):
     """Allocates all free space except a small margin for concurrent writers."""
     with open(pathlib.Path(folder) / BALLAST, "wb") as file:
-        space = os.statvfs(file.name)
-        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - MARGIN_BYTES)
+        size = 0
+        # A running server takes space meanwhile, so the free space is read before each step.
+        while (step := min(free_bytes(folder) - MARGIN_BYTES, STEP_BYTES)) > 0:
+            os.posix_fallocate(file.fileno(), size, step)
+            size += step
 
 
 def free(folder):

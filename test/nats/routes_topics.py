@@ -27,6 +27,20 @@ def has_moved(node):
         return b"\nleat_connections_moved_total 0\n" not in page.read()
 
 
+def run_until_moved(node, send, count):
+    """Runs send(index, is_over) in count threads until the node has moved a connection."""
+    is_over = threading.Event()
+    threads = [threading.Thread(target=send, args=(index, is_over)) for index in range(count)]
+    for thread in threads:
+        thread.start()
+    try:
+        until(lambda: has_moved(node), "no connection moves")
+    finally:
+        is_over.set()
+        for thread in threads:
+            thread.join()
+
+
 class Topics(routes.Case):
     def test_a_bound_subject_is_stored_and_delivered_once(self):
         nodes = self.cluster("LLN", lambda index: BOUND if index == 0 else "")
@@ -94,9 +108,9 @@ class Topics(routes.Case):
         for publisher in publishers:
             publisher.subscribe("unused")
             meet(publisher, subscriber)
-        is_over, totals = threading.Event(), {}
+        totals = {}
 
-        def publish(index):
+        def publish(index, is_over):
             number, left = 0, 50
             while left > 0:
                 publishers[index].send(b"PUB noise 0\r\n\r\n" * 3000)
@@ -104,15 +118,7 @@ class Topics(routes.Case):
                 publishers[index].publish(f"count.{index}", b"%d" % number + padding)
                 number, left = number + 1, left - is_over.is_set()
             totals[f"count.{index}"] = number
-        threads = [threading.Thread(target=publish, args=(index,)) for index in range(4)]
-        for thread in threads:
-            thread.start()
-        try:
-            until(lambda: has_moved(one), "no connection moves")
-        finally:
-            is_over.set()
-            for thread in threads:
-                thread.join()
+        run_until_moved(one, publish, len(publishers))
         expected = dict.fromkeys(totals, 0)
         for _ in range(sum(totals.values())):
             subject, _, payload = subscriber.next()
@@ -123,11 +129,10 @@ class Topics(routes.Case):
         one, two = self.cluster("LL", "queue_groups { balance: least_loaded }")
         members = [self.client(two) for _ in range(3)]
 
-        def make_noise():
-            for member in members:
-                member.send(b"PUB noise 0\r\n\r\n" * 100000)
-            return has_moved(two)
-        until(make_noise, "no connection moves")
+        def make_noise(index, is_over):
+            while not is_over.is_set():
+                members[index].send(b"PUB noise 0\r\n\r\n" * 3000)
+        run_until_moved(two, make_noise, len(members))
         for index, silent in enumerate(members):
             requester = self.client(one)
             requester.subscribe(f"reply.{index}.*")
