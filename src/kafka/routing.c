@@ -520,7 +520,8 @@ static void route_table_change(struct kafka_request *request, int16_t code)
     route_table(request, route_forward);
 }
 
-/* The controller does not know the users of accounts, and would replace them. */
+/* The controller does not know the users of accounts, and would replace them. Nor can it delete
+ * the users that this node had as a standalone server. */
 static void route_global_users(struct kafka_request *request, int16_t code)
 {
     struct route *route = route_decode(request);
@@ -530,7 +531,11 @@ static void route_global_users(struct kafka_request *request, int16_t code)
     for (size_t i = 0; i < asked->upsertions_count; i++)
         if (users_scram_account(request->core, asked->upsertions[i].name).data)
             request->refusal = KAFKA_UNACCEPTABLE_CREDENTIAL;
-    (request->refusal ? route_lead : route_forward)(request, code);
+    bool is_local = asked->upsertions_count == 0 && asked->deletions_count > 0;
+    for (size_t i = 0; i < asked->deletions_count; i++)
+        is_local &= users_scram_is_local(request->core, asked->deletions[i].name,
+                                         (enum security_scram_hash)asked->deletions[i].mechanism);
+    (request->refusal || is_local ? route_lead : route_forward)(request, code);
 }
 
 static void route_users(struct kafka_request *request, int16_t code)

@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import http.client
 import json
+import shutil
 import time
 import unittest
 
@@ -32,6 +33,11 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,CLIENT:SA
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256
 offsets.topic.num.partitions=1
 """
+
+
+def credential(name, password):
+    return {"name": name, "mechanism": 1, "iterations": 4096, "salt": b"salt",
+            "salted_password": hashlib.pbkdf2_hmac("sha256", password.encode(), b"salt", 4096)}
 
 
 class Case(unittest.TestCase):
@@ -65,10 +71,8 @@ class Case(unittest.TestCase):
             return client.login_scram(user, password)["error_code"] == 0
 
     def add_user(self, node, creator, name):
-        salted = hashlib.pbkdf2_hmac("sha256", name[0].encode(), b"salt", 4096)
-        return self.ask(node, creator, "AlterUserScramCredentials", upsertions=[{
-            "name": name, "mechanism": 1, "iterations": 4096, "salt": b"salt",
-            "salted_password": salted}])["results"][0]["error_code"]
+        return self.ask(node, creator, "AlterUserScramCredentials",
+                        upsertions=[credential(name, name[0])])["results"][0]["error_code"]
 
     def create(self, node, user, name):
         return self.ask(node, user, "CreateTopics", topics=[
@@ -111,6 +115,31 @@ class AccountsTest(Case):
                      deletions=[{"name": name, "mechanism": 1}])
             for node in self.cluster:
                 trio.until(lambda n=node, u=name: not self.may_log_in(n, u, u[0]))
+
+    def test_users_from_before_the_cluster_can_be_deleted(self):
+        node = self.cluster[1]
+        self.cluster.wipe(1)
+        self.cluster.configure(
+            node, settings=LISTENERS.format(node=node) + "leat.cluster.member=broker")
+        with contextlib.closing(leatd.Server()) as single:
+            with contextlib.closing(api.Client(single.start().port)) as client:
+                client.ask("AlterUserScramCredentials", upsertions=[
+                    credential(name, "old") for name in ("kept", "deleted", "replaced")])
+            single.stop()
+            shutil.copytree(single.data, node.data, dirs_exist_ok=True)
+        self.cluster.restart(1)
+        trio.until(lambda: self.may_log_in(node, "deleted", "old"))
+        self.assertEqual(self.add_user(2, "gus", "replaced"), 0)
+        trio.until(lambda: self.may_log_in(node, "replaced", "r"))
+        for name in ("deleted", "replaced"):
+            answer = self.ask(1, "gus", "AlterUserScramCredentials",
+                              deletions=[{"name": name, "mechanism": 1}])
+            self.assertEqual(answer["results"][0]["error_code"], 0)
+        trio.until(lambda: not self.may_log_in(node, "replaced", "r"))
+        self.cluster.restart(1)
+        trio.until(lambda: self.may_log_in(node, "kept", "old"))
+        for name in ("deleted", "replaced"):
+            self.assertFalse(self.may_log_in(node, name, "old"), name)
 
     def test_commands_do_not_vouch_for_topics_of_other_accounts(self):
         def run(user, *args):

@@ -20,6 +20,8 @@ static bool table_adopt(struct core *core, const struct cluster_image *image,
     for (const struct cluster_entry *each = cluster_image_first(image, type); each && !err;
          each = cluster_image_next(each)) {
         entries[count] = adopt(core, each->value, &err);
+        if (entries[count] && kind == &users_scram_table)
+            users_scram_supersede(core, entries[count]);
         count += entries[count] != NULL;
     }
     for (size_t i = 0; err && i < count; i++)

@@ -1,5 +1,7 @@
 // Stores SCRAM users in a broker table.
 // SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
 #include "broker/account.h"
 #include "state/users/scram_state.h"
 
@@ -124,6 +126,15 @@ struct slice users_scram_account(const struct core *core, struct slice name)
     return user ? user->account : SLICE_NULL;
 }
 
+bool users_scram_is_local(const struct core *core, struct slice name, enum security_scram_hash hash)
+{
+    uint8_t bytes[KEY_SIZE_MAX];
+    struct slice key = name.size > 0 ? key_of(hash, name, bytes) : SLICE_NULL;
+    const struct table_entry *entry =
+        key.data ? broker_table_find(core, BROKER_TABLE_SCRAM, key) : NULL;
+    return entry && !entry->is_adopted;
+}
+
 bool users_scram_next(const struct core *core, size_t *position, struct users_scram_user *out)
 {
     const struct scram_user *user;
@@ -239,6 +250,48 @@ static void alter_serve(struct core *core, struct broker_call *call)
 void users_scram_alter(struct core *core, struct users_scram_alter *alter)
 {
     broker_call_to_owner(core, &alter->call, alter_serve);
+}
+
+/* --- local users that the cluster replaces ---------------------------------------------------- */
+
+struct erasure {
+    struct broker_call call;
+    size_t key_size;
+    uint8_t key[KEY_SIZE_MAX];
+};
+
+static enum err erasure_prepare(struct broker_table_change *change, struct broker_call *call)
+{
+    const struct erasure *erasure = CONTAINER_OF(call, struct erasure, call);
+    return broker_table_change_remove(change, slice_make(erasure->key, erasure->key_size));
+}
+
+static void erasure_serve(struct core *core, struct broker_call *call)
+{
+    const struct broker_table_request request = {.kind = &users_scram_table,
+                                                 .prepare = erasure_prepare};
+    broker_table_serve(core, call, &request);
+}
+
+/* After a failure, the next start finds the credential again. */
+static void erasure_done(struct broker_call *call)
+{
+    free(CONTAINER_OF(call, struct erasure, call));
+}
+
+void users_scram_supersede(struct core *core, const struct table_entry *adopted)
+{
+    struct slice name = name_of(adopted);
+    for (unsigned hash = SECURITY_SCRAM_SHA_256; hash <= SECURITY_SCRAM_SHA_512; hash++) {
+        bool is_replaced =
+            users_scram_is_local(core, name, hash) && !users_scram_account(core, name).data;
+        struct erasure *erasure = is_replaced ? calloc(1, sizeof(*erasure)) : NULL;
+        if (!erasure)
+            continue;
+        erasure->call.done = erasure_done;
+        erasure->key_size = key_of(hash, name, erasure->key).size;
+        broker_call_to_owner(core, &erasure->call, erasure_serve);
+    }
 }
 
 const struct broker_module users_module = {.table = &users_scram_table};

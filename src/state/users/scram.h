@@ -18,6 +18,10 @@ const struct security_scram_keys *users_scram_find(const struct core *core, stru
  * account, since clients log in by name alone. Valid for this turn. */
 struct slice users_scram_account(const struct core *core, struct slice name);
 
+/* Whether the credential exists and is stored by this node, not by its cluster. */
+bool users_scram_is_local(const struct core *core, struct slice name,
+                          enum security_scram_hash hash);
+
 struct users_scram_user {
     struct slice name;
     struct slice account; /* null: $G */
