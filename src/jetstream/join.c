@@ -11,10 +11,11 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/checkpoint.h"
 #include "jetstream/stream/cut_capture.h"
+#include "jetstream/stream/dispatcher.h"
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/publish.h"
 #include "jetstream/stream/reopen.h"
-#include "jetstream/stream/source_position.h"
+#include "jetstream/stream/source.h"
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 #include "lib/record/build.h"
@@ -486,16 +487,46 @@ static struct join *join_new(struct jetstream *js, const struct broker_topic *to
     return join;
 }
 
+/* Between the moves of an origin and of a stream that copies it, the origin does not see that
+ * stream. Returns the reason why it could remove messages meanwhile, or NULL. */
+static const char *origin_obstacle(const struct jetstream_stream *origin)
+{
+    if (!origin || list_empty(&origin->followers) ||
+        origin->config->retention == JETSTREAM_RETENTION_LIMITS)
+        return NULL;
+    if (origin->config->retention == JETSTREAM_RETENTION_INTEREST)
+        return "a mirror or source could miss messages: give the origin limits retention until "
+               "both streams have moved";
+    struct jetstream_dispatcher *each = jetstream_dispatcher_after(origin, SLICE_NULL);
+    for (; each; each = jetstream_dispatcher_after(origin, each->name))
+        if (jetstream_consumer_config_of(each->consumer)->pause_until_ns <=
+            jetstream_state_now_ns(origin->js))
+            return "a mirror or source could miss messages: pause the consumers of the work queue "
+                   "until both streams have moved";
+    return NULL;
+}
+
+static const char *copy_obstacle(const struct jetstream_stream *stream)
+{
+    const char *why = origin_obstacle(stream);
+    for (const struct list *node = stream->sources.next; !why && node != &stream->sources;
+         node = node->next)
+        why = origin_obstacle(CONTAINER_OF(node, const struct jetstream_source, node)->origin);
+    return why;
+}
+
 const char *jetstream_join_obstacle(struct jetstream *js, const struct broker_topic *topic)
 {
     struct text name = {0};
     if (!js || !js->directory)
         return "it is a JetStream stream, and the node has no cluster block";
     const struct jetstream_account *account = jetstream_account_of_topic(js, topic->name, &name);
+    const struct jetstream_stream *stream =
+        account ? jetstream_stream_find(account, text_slice(&name)) : NULL;
     text_deinit(&name);
-    return account && account->number != UINT32_MAX
-               ? NULL
-               : "it is a stream of an account that is not configured";
+    if (!account || account->number == UINT32_MAX)
+        return "it is a stream of an account that is not configured";
+    return stream ? copy_obstacle(stream) : NULL;
 }
 
 bool jetstream_join_start(struct jetstream *js, const struct broker_topic *topic, int64_t replicas)

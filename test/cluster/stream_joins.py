@@ -125,6 +125,25 @@ class Joins(placed.Case):
         header = client.must("STREAM.MSG.GET.ALL", {"seq": 4})["message"]
         self.assertEqual((header["data"], last_seq(client)), ("bmV3", 4))
 
+    def test_an_origin_that_could_drop_uncopied_messages_is_refused(self):
+        def fill(single):
+            with contextlib.closing(placed.Client(single.start().nats_port)) as client:
+                client.create("I", retention="interest")
+                client.create("W", retention="workqueue")
+                client.must("CONSUMER.CREATE.W.C", {
+                    "stream_name": "W", "config": {"durable_name": "C", "ack_policy": "explicit"}})
+                client.create("FROM_I", sources=[{"name": "I"}])
+                client.create("FROM_W", sources=[{"name": "W"}])
+        self.grow(fill)
+        for name, remedy in (("I", "limits retention"), ("W", "pause the consumers")):
+            for topic in (name, f"FROM_{name}"):
+                self.assertIn(remedy, json.dumps(self.post(topic)))
+        client = self.client()
+        self.assertNotIn("error", client.update("I", retention="limits"))
+        client.must("CONSUMER.PAUSE.W.C", {"pause_until": "2100-01-01T00:00:00Z"})
+        self.join()
+        self.assertEqual(self.local_topics(), [])
+
     def test_kafka_records_keep_their_form_and_aborted_ones_stay_hidden(self):
         def records(port):
             with raw.Client(port) as client:
