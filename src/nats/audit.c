@@ -46,9 +46,12 @@ void nats_audit_request(const struct nats_conn *conn, struct slice subject)
 {
     /* Creating and deleting consumers is routine and not audited, like Kafka group membership. */
     static const char *const changes[] = {
-        "STREAM.CREATE.",     "STREAM.UPDATE.",  "STREAM.DELETE.",  "STREAM.PURGE.",
-        "STREAM.MSG.DELETE.", "STREAM.RESTORE.", "CONSUMER.PAUSE.", "CONSUMER.RESET.",
-        "ACCOUNT.PURGE.",     "STREAM.CONFIRM.",
+        "STREAM.CREATE.",        "STREAM.UPDATE.",          "STREAM.DELETE.",
+        "STREAM.PURGE.",         "STREAM.MSG.DELETE.",      "STREAM.RESTORE.",
+        "CONSUMER.PAUSE.",       "CONSUMER.RESET.",         "ACCOUNT.PURGE.",
+        "STREAM.CONFIRM.",       "STREAM.LEADER.STEPDOWN.", "STREAM.PEER.REMOVE.",
+        "STREAM.PEER.EVACUATE.", "STREAM.CANCEL_MOVE.",     "CONSUMER.LEADER.STEPDOWN.",
+        "META.LEADER.STEPDOWN",  "SERVER.REMOVE",           "SERVER.EVACUATE",
     };
     struct slice stream, consumer = SLICE_NULL;
     size_t prefix = sizeof(API_PREFIX) - 1;
@@ -57,15 +60,17 @@ void nats_audit_request(const struct nats_conn *conn, struct slice subject)
     struct slice name = slice_make(subject.data + prefix, subject.size - prefix);
     for (size_t i = 0; i < COUNT_OF(changes); i++) {
         size_t size = strlen(changes[i]);
-        if (name.size <= size || memcmp(name.data, changes[i], size) != 0)
+        bool is_prefix = changes[i][size - 1] == '.';
+        if ((is_prefix ? name.size <= size : name.size != size) ||
+            memcmp(name.data, changes[i], size) != 0)
             continue;
         struct slice rest = slice_make(name.data + size, name.size - size);
         char api[32];
-        memcpy(api, changes[i], size - 1);
-        api[size - 1] = 0;
+        memcpy(api, changes[i], size - is_prefix);
+        api[size - is_prefix] = 0;
         struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
         event_begin(conn, "request", api, w);
-        if (subject_token_next(&rest, &stream))
+        if (is_prefix && subject_token_next(&rest, &stream))
             json_string_nonempty(w, api[0] == 'A' ? "name" : "stream", stream);
         if (api[0] == 'C' && subject_token_next(&rest, &consumer))
             json_string_nonempty(w, "consumer", consumer);

@@ -44,8 +44,10 @@ kafka { leat.audit.log: true, anonymous: true }
         body = b'{"name":"S","subjects":["s"]}'
         ops.send(b"PUB $JS.API.STREAM.CREATE.S r %d\r\n%s\r\nPUB $JS.API.STREAM.INFO.S r 0\r\n\r\n"
                  % (len(body), body))
+        ops.send(b"PUB $JS.API.STREAM.PEER.REMOVE.S r 0\r\n\r\n"
+                 b"PUB $JS.API.SERVER.REMOVE r 0\r\n\r\n")
         ops.flush()
-        events = self.events(4)
+        events = self.events(6)
         for event in events:
             self.assertEqual(event.pop("address"), "127.0.0.1")
         self.assertCountEqual(events, [
@@ -55,7 +57,11 @@ kafka { leat.audit.log: true, anonymous: true }
             {"event": "refusal", "api": "NATS", "principal": "User:guest",
              "operation": "Subscription to", "resource": "subject", "name": "orders"},
             {"event": "request", "api": "STREAM.CREATE", "principal": "User:ops",
-             "client": "tool", "stream": "S"}])
+             "client": "tool", "stream": "S"},
+            {"event": "request", "api": "STREAM.PEER.REMOVE", "principal": "User:ops",
+             "client": "tool", "stream": "S"},
+            {"event": "request", "api": "SERVER.REMOVE", "principal": "User:ops",
+             "client": "tool"}])
 
 
 if __name__ == "__main__":
