@@ -319,10 +319,13 @@ static int32_t lost_find(const struct planner *planner, const struct repair_part
     return found;
 }
 
+/* The registry falls below its minimum only to release a leaving node that has nothing else. */
 static bool may_shrink(const struct planner *planner, const struct repair_partition *p,
                        int32_t from)
 {
-    size_t count_min = planner->nodes[from].is_leaving ? 1 : REGISTRY_REPLICAS_MIN;
+    const struct repair_node *node = &planner->nodes[from];
+    bool is_last = node->is_leaving && node->before[REPAIR_REPLICAS] == 1;
+    size_t count_min = is_last ? 1 : REGISTRY_REPLICAS_MIN;
     return p->is_registry && p->replica_count > count_min && is_in_sync(p, from);
 }
 

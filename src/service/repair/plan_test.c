@@ -398,6 +398,22 @@ static void test_moves_in_progress_count_against_the_limits(void **state)
     world_deinit(&w);
 }
 
+static void test_the_registry_is_the_last_to_leave_a_small_cluster(void **state)
+{
+    for (size_t count = 1; count <= 2; count++) {
+        struct world w = {.seed = 5};
+        world_init(&w, 3, 3, count, 3);
+        w.partitions[0].is_registry = true;
+        w.nodes[w.partitions[0].replicas[1].node].is_leaving = true;
+        const struct repair_plan *plan = plan_make(&w);
+        size_t dropped = 0;
+        for (size_t i = 0; i < plan->action_count; i++)
+            dropped += plan->actions[i].to == REPAIR_NONE;
+        assert_int_equal(dropped, count == 1);
+        world_deinit(&w);
+    }
+}
+
 static void test_only_the_registry_loses_a_replica_that_no_node_can_take(void **state)
 {
     struct world w = {.seed = 5};
@@ -447,6 +463,7 @@ int main(void)
         cmocka_unit_test(test_leaders_follow_the_bytes_written),
         cmocka_unit_test(test_each_partition_ends_up_in_all_racks_and_a_repair_keeps_that),
         cmocka_unit_test(test_moves_in_progress_count_against_the_limits),
+        cmocka_unit_test(test_the_registry_is_the_last_to_leave_a_small_cluster),
         cmocka_unit_test(test_only_the_registry_loses_a_replica_that_no_node_can_take),
         cmocka_unit_test(test_the_cost_is_linear_in_the_partitions),
     };
