@@ -10,7 +10,7 @@ import trio
 from lib import api
 from lib import batch
 
-NOT_LEADER, DUPLICATE = 6, 101
+NOT_LEADER, STALE_BROKER_EPOCH, DUPLICATE = 6, 77, 101
 
 
 def ask(node, name, version=None, **fields):
@@ -88,6 +88,18 @@ class ElectionsTest(unittest.TestCase):
         cluster.ask("ElectLeaders", election_type=1,
                     topic_partitions=[{"topic": "t", "partitions": [0]}])
         self.assert_has_all(cluster[1])
+
+    def test_an_emptied_follower_is_in_sync_only_when_it_can_be_elected(self):
+        cluster, asked = self.cluster, []
+        self.write()
+        cluster.wipe(3)
+        cluster.controller.before["AssignReplicasToDirs"] = (
+            lambda request: asked.append(request) or {"error_code": STALE_BROKER_EPOCH})
+        cluster.start_node(3)
+        trio.until(lambda: len(asked) >= 3)
+        self.assertNotIn(3, cluster.partition("t").isr)
+        del cluster.controller.before["AssignReplicasToDirs"]
+        self.assert_has_all(cluster[3])
 
     def test_an_emptied_leader_returns_before_its_session_ends(self):
         cluster = self.cluster

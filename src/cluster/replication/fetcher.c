@@ -155,7 +155,7 @@ static bool is_ready(const struct cluster_fetch_session *session,
                      const struct cluster_replica *replica, uint64_t *out_retry_ns)
 {
     uint64_t now_ns = core_now_ns(session->all->options.home->core);
-    if (!cluster_fetcher_owns(session, replica) || replica->isr ||
+    if (!cluster_fetcher_owns(session, replica) || replica->isr || replica->awaits_directory ||
         store_log_state(replica->log) != ERR_OK)
         return false;
     uint64_t free_ns =

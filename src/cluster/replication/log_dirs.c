@@ -64,6 +64,12 @@ static const struct uuid *directory_of(const struct cluster_log_dirs *log_dirs,
     return NULL;
 }
 
+/* Whether this is a directory that the node had before its disk was replaced. id may be NULL. */
+static bool is_former(const struct cluster_log_dirs *log_dirs, const struct uuid *id)
+{
+    return id && !uuid_equal(id, &log_dirs->options.directory_id) && !is_reserved(id);
+}
+
 bool cluster_log_dirs_is_lost(const struct kafka_partition_record *partition, int32_t broker)
 {
     for (size_t i = 0; i < partition->replicas_count && i < partition->directories_count; i++)
@@ -131,8 +137,9 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
     }
     if (is_in_repair || (log_dirs->is_full && can_leave(log_dirs, partition)))
         return &log_dirs->directories[0];
-    bool is_other = !uuid_equal(now, &log_dirs->options.directory_id) && !is_reserved(now);
-    return is_other && !awaits_survivor(log_dirs, partition) ? &log_dirs->directories[1] : NULL;
+    return is_former(log_dirs, now) && !awaits_survivor(log_dirs, partition)
+               ? &log_dirs->directories[1]
+               : NULL;
 }
 
 /* --- elections -------------------------------------------------------------------------------- */
@@ -334,17 +341,30 @@ static bool needs_check(struct cluster_log_dirs *log_dirs,
            directory_wanted(log_dirs, partition);
 }
 
+/* The controllers would accept a replica with a former directory into the ISR, but not elect it. If
+ * it were the last one there, they would elect no other replica either. */
+static void fetch_allow(const struct cluster_log_dirs *log_dirs,
+                        const struct kafka_partition_record *partition)
+{
+    struct store_log_key key = {partition->topic_id, (uint32_t)partition->partition_id};
+    struct cluster_replica *replica = cluster_replicas_find(log_dirs->options.home->replicas, &key);
+    if (replica)
+        replica->awaits_directory = is_former(log_dirs, directory_of(log_dirs, partition));
+    if (replica && replica->partner)
+        replica->partner->awaits_directory = replica->awaits_directory;
+}
+
 void cluster_log_dirs_update(struct cluster_log_dirs *log_dirs, const struct cluster_image *image,
                              const struct cluster_dirty *dirty)
 {
     struct cluster_dirty_walk walk;
     const struct kafka_partition_record *partition;
     log_dirs->must_check |= dirty->is_all || log_dirs->has_moved;
-    if (log_dirs->must_check)
-        return;
     cluster_dirty_walk_begin(dirty, image, &walk);
-    while ((partition = cluster_dirty_walk_next(&walk)))
-        log_dirs->must_check |= needs_check(log_dirs, partition);
+    while ((partition = cluster_dirty_walk_next(&walk))) {
+        fetch_allow(log_dirs, partition);
+        log_dirs->must_check = log_dirs->must_check || needs_check(log_dirs, partition);
+    }
     log_dirs->must_check |= walk.all.has_failed;
 }
 
