@@ -541,6 +541,10 @@ class LeaderSessionTest(Case):
         return {part["partition_index"]: part for topic in answer["responses"]
                 for part in topic["partitions"]}
 
+    def await_news(self):
+        """A change of an idle partition ends the wait, even if there is nothing to report yet."""
+        return next(filter(None, (self.turn(wait_ms=600000) for _ in range(5))))
+
     def reads(self):
         lines = self.page("/metrics/kafka").splitlines()
         return next(line for line in lines if "totalfetchrequests" in line and '"wide"' in line)
@@ -553,7 +557,7 @@ class LeaderSessionTest(Case):
 
     def test_a_record_ends_the_wait(self):
         answers = []
-        waiting = threading.Thread(target=lambda: answers.append(self.turn(wait_ms=600000)))
+        waiting = threading.Thread(target=lambda: answers.append(self.await_news()))
         waiting.start()
         self.produce(b"k", b"news", WIDE_ID, 3)
         waiting.join()
@@ -564,12 +568,12 @@ class LeaderSessionTest(Case):
 
         self.client.ask("DeleteRecords", 2, timeout_ms=0, topics=[
             {"name": "wide", "partitions": [{"partition_index": 3, "offset": 1}]}])
-        self.assertEqual(self.turn(wait_ms=600000)[3]["log_start_offset"], 1)
+        self.assertEqual(self.await_news()[3]["log_start_offset"], 1)
 
     def test_another_leader_ends_the_wait(self):
         self.change(WIDE_ID, 5, leader=1)
         self.assertEqual({index: part["error_code"]
-                          for index, part in self.turn(wait_ms=600000).items()}, {5: 6})
+                          for index, part in self.await_news().items()}, {5: 6})
         self.stop()  # with idle partitions in the session
 
 
