@@ -407,6 +407,15 @@ static int parent_sync(struct store *store)
     return error == -EACCES ? 0 : error;
 }
 
+/* New journal files are numbered after the ones that are present. A power cut must not bring back
+ * deleted ones, which would refer to those numbers. */
+static int journal_dir_sync(const struct store *store)
+{
+    char path[LOG_PATH_SIZE];
+    (void)snprintf(path, sizeof(path), "%s/journal", store->dir);
+    return data_dir_sync(store->os, path);
+}
+
 static enum err subdirs_create(struct store *store, struct diag *diag)
 {
     static const char *const names[] = {"journal", "logs"};
@@ -422,6 +431,8 @@ static enum err subdirs_create(struct store *store, struct diag *diag)
         err = journal_manifest_open(&store->manifest, os, store->dir);
     if (err == ERR_OK)
         error = data_dir_sync(os, store->dir);
+    if (err == ERR_OK && error >= 0)
+        error = journal_dir_sync(store);
     if (err == ERR_OK && error >= 0)
         error = parent_sync(store);
     if (err == ERR_OK && error >= 0)

@@ -222,6 +222,23 @@ static void interrupted_upgrade(void **state)
     }
 }
 
+/* A start deletes the journal files of the run before. The run after it numbers its files from 1.
+ */
+static void deleted_journal_files_stay_deleted(void **state)
+{
+    struct log_fixture *f = filled(9);
+    assert_true(names_in(f, "/data/journal", false) > 0);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    log_fixture_drain(f);
+    log_fixture_close(f);
+    assert_int_equal(names_in(f, "/data/journal", false), 0);
+    assert_int_equal(log_fixture_open(f), ERR_OK);
+    log_fixture_close(f);
+    os_fake_crash(f->fake, 1, OS_FAKE_CRASH_LOSE_ALL);
+    assert_int_equal(names_in(f, "/data/journal", false), 0);
+    log_fixture_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +248,7 @@ int main(void)
         cmocka_unit_test(interrupted_deletion),
         cmocka_unit_test(earlier_release_after_a_kill),
         cmocka_unit_test(interrupted_upgrade),
+        cmocka_unit_test(deleted_journal_files_stay_deleted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
