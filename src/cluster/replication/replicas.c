@@ -422,24 +422,20 @@ static void partners_add(const struct cluster_replicas *replicas, struct cluster
 
 /* --- creating a replica ----------------------------------------------------------------------- */
 
-static void coming_gone(void *arg, enum err err)
-{
-}
-
 static void entry_stored(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
     struct cluster_replicas *replicas = replica->set;
     if (!err && !replica->coming)
         err = log_open(replica, &replica->coming);
+    if (err && !replica->has_failed)
+        log_warn(core_logger(replicas->core), "cluster",
+                 "cannot create the log of a replica, and will try again: %s", err_text(err));
+    /* The log is kept, because its key stays in use if deleting it fails too. */
+    replica->has_failed = replica->must_store = err != ERR_OK;
     if (err) {
-        log_warn(core_logger(replicas->core), "cluster", "cannot create the log of a replica: %s",
-                 err_text(err));
-        if (replica->coming)
-            store_log_delete(replica->coming, coming_gone, NULL);
-        cluster_dirty_add(&replicas->dirty, &replica->key);
-        replica_free(replica);
-        return; /* the next metadata change retries */
+        cluster_replicas_recheck(replicas);
+        return;
     }
     replica->log = replica->coming;
     replica->coming = NULL;
@@ -567,6 +563,10 @@ void cluster_replicas_update(struct cluster_replicas *replicas, const struct clu
     position = 0;
     while ((replica = cluster_replicas_next_of(replicas, dirty, &position))) {
         cluster_replicas_stream_changed(replica);
+        if (replica->must_store) {
+            replica->must_store = false;
+            entry_store(replica, entry_stored);
+        }
         if (replica->is_assigned || replica->must_go || walk.all.has_failed || !may_end)
             continue;
         replica->is_deleted =

@@ -37,6 +37,8 @@ struct cluster_replica {
     struct store_log *log;           /* NULL until the replica is in the catalogue */
     struct store_log *coming;        /* holds the log until the replica is in the catalogue */
     bool may_spread;                 /* its catalogue entry allows it a home other than core 0 */
+    bool has_failed;                 /* the last attempt to put it into the catalogue has failed */
+    bool must_store;                 /* the next attempt has not begun */
     bool is_left_over;               /* the log was deleted, but its catalogue entry remains */
     int32_t leader;                  /* -1 if there is none */
     int32_t leader_epoch;
