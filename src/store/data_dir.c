@@ -407,8 +407,8 @@ static int parent_sync(struct store *store)
     return error == -EACCES ? 0 : error;
 }
 
-/* New journal files are numbered after the ones that are present. A power cut must not bring back
- * deleted ones, which would refer to those numbers. */
+/* New journal files are numbered after the existing files. A power cut must not bring back
+ * deleted files, which would refer to those numbers. */
 static int journal_dir_sync(const struct store *store)
 {
     char path[LOG_PATH_SIZE];
