@@ -20,7 +20,7 @@ from lib import jetstream
 from lib import leatd
 from lib import sql
 
-WAIT_S = 90 * case.SLOWER
+WAIT_S = 60 * case.SLOWER
 START_MS = int(time.time()) // 3 * 3000 - 3_600_000
 TRANSACTIONS, STATE = "__transaction_state", "__queries.state."
 SETTINGS = ("transaction.state.log.num.partitions=1\ntransaction.state.log.min.isr=1\n"
@@ -180,10 +180,15 @@ class FailoverTest(QueryCase):
         with self.controller.changed:
             self.controller.create({"name": "orders", "num_partitions": 2}, False)
             self.controller.changed.notify_all()
+        for member in members:
+            self.until(lambda member=member: self.ask(member, "SELECT 1 FROM orders").text,
+                       lambda text: "There is no topic" not in text)
         return members
 
     def write(self, member, count=40):
-        producer = confluent_kafka.Producer({**case.connect(member.address), "linger.ms": 1})
+        # Without idempotence, a retry after an election could store a record twice.
+        producer = confluent_kafka.Producer(
+            {**case.connect(member.address), "linger.ms": 1, "enable.idempotence": True})
         errors = []
         for number in range(self.count, self.count + count):
             producer.produce("orders", order(number), partition=number % 2,
