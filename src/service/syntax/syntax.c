@@ -1,26 +1,10 @@
-// Parses CREATE, ALTER and DROP, and divides scripts into statements.
+// Parses CREATE, ALTER and DROP.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/syntax/syntax.h"
 
 #include "service/syntax/token.h"
 
 #define COMMIT_MS_MAX 30000
-
-bool syntax_script_next(struct slice *script, struct slice *out)
-{
-    struct slice statement = SLICE_NULL;
-    for (struct syntax_token token; (token = syntax_token_next(script)).kind;) {
-        if (!syntax_token_is(&token, ";")) {
-            statement.data = statement.data ? statement.data : token.text.data;
-            statement.size = (size_t)(script->data - statement.data);
-        } else if (statement.data) {
-            break;
-        }
-    }
-    if (statement.data)
-        *out = statement;
-    return statement.data != NULL;
-}
 
 bool syntax_is_definition(struct slice text)
 {

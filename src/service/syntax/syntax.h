@@ -1,4 +1,4 @@
-// The statements that define continuous queries, and the division of a script into statements.
+// The statements that define continuous queries.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -16,10 +16,6 @@ struct syntax_error {
     struct diag diag;
     size_t offset; /* in the statement's text; SIZE_MAX if unknown */
 };
-
-/* Takes the next statement from the script, without its semicolon and without the blanks and
- * comments around it. Empty statements are skipped. Returns false at the end. */
-NODISCARD bool syntax_script_next(struct slice *script, struct slice *out);
 
 enum syntax_verb { SYNTAX_QUERY, SYNTAX_CREATE, SYNTAX_DROP, SYNTAX_PAUSE, SYNTAX_RESUME };
 enum syntax_object { SYNTAX_SOURCE, SYNTAX_VIEW, SYNTAX_SINK };

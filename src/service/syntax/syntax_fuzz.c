@@ -25,8 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena;
     arena_init(&arena, 0);
-    for (struct slice script = slice_make(data, size), text; syntax_script_next(&script, &text);)
-        parse(&arena, text);
+    parse(&arena, slice_make(data, size));
     arena_deinit(&arena);
     return 0;
 }
