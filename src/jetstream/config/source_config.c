@@ -2,11 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/config/source_config.h"
 
+#include <openssl/sha.h>
 #include <stdlib.h>
 
 #include "jetstream/config/overlap.h"
-#include <openssl/sha.h>
-
 #include "jetstream/config/stream_config_draft.h"
 #include "lib/base/base62.h"
 #include "lib/base/map.h"
@@ -19,14 +18,11 @@ static void add_or_all(struct slice subject, struct text *out)
     text_add(out, subject.size > 0 ? subject : SLICE_LITERAL(">"));
 }
 
-#define NAME_HASH_SIZE 8
-
-/* The hash with which nats-server abbreviates a name. Returns false if out of memory. */
-static bool name_hash(struct slice name, char out[NAME_HASH_SIZE])
+bool jetstream_source_config_name_hash(struct slice name, char out[JETSTREAM_NAME_HASH_SIZE])
 {
     uint8_t digest[SHA256_DIGEST_LENGTH] = {0};
     bool is_made = SHA256(slice_or_empty(name).data, name.size, digest) != NULL;
-    for (size_t i = 0; i < NAME_HASH_SIZE; i++)
+    for (size_t i = 0; i < JETSTREAM_NAME_HASH_SIZE; i++)
         out[i] = base62_digit(digest[i]);
     return is_made;
 }
@@ -35,8 +31,8 @@ void jetstream_source_config_key(const struct jetstream_source_config *origin, s
 {
     text_add(out, origin->name);
     if (origin->has_external) {
-        char hash[NAME_HASH_SIZE];
-        out->failed |= !name_hash(origin->external_api, hash);
+        char hash[JETSTREAM_NAME_HASH_SIZE];
+        out->failed |= !jetstream_source_config_name_hash(origin->external_api, hash);
         text_add_text(out, ":");
         text_add(out, slice_make(hash, sizeof(hash)));
     }

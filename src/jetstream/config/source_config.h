@@ -32,6 +32,12 @@ struct jetstream_source_config {
     struct slice consumer_deliver;
 };
 
+#define JETSTREAM_NAME_HASH_SIZE 8
+
+/* The hash with which nats-server abbreviates a name. Returns false if out of memory. */
+NODISCARD bool jetstream_source_config_name_hash(struct slice name,
+                                                 char out[JETSTREAM_NAME_HASH_SIZE]);
+
 /* Appends the key that identifies a source within its stream: "<stream> <filters> <targets>".
  * The name of an external stream is followed by a colon and a hash of its API prefix. */
 void jetstream_source_config_key(const struct jetstream_source_config *origin, struct text *out);

@@ -2,22 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/meta/nodes.h"
 
-#include <openssl/sha.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
 #include "cluster/metadata/image.h"
-#include "lib/base/base62.h"
 
 /* --- nodes ------------------------------------------------------------------------------------ */
-
-static void hash_name(struct jetstream_nodes_item *item)
-{
-    uint8_t digest[SHA256_DIGEST_LENGTH] = {0};
-    (void)SHA256(item->node.name.data, item->node.name.size, digest);
-    for (size_t i = 0; i < JETSTREAM_PEER_ID_SIZE; i++)
-        item->peer_id[i] = base62_digit(digest[i]);
-}
 
 static enum err add_broker(struct jetstream_nodes *nodes, const struct broker_registry *registry,
                            const struct kafka_register_broker_record *broker)
@@ -32,7 +22,8 @@ static enum err add_broker(struct jetstream_nodes *nodes, const struct broker_re
         return err;
     item->node.wanted = broker_registry_node_wanted(registry, broker->broker_id);
     item->is_online = !broker->fenced && !broker->in_controlled_shutdown;
-    hash_name(item);
+    if (!jetstream_source_config_name_hash(item->node.name, item->peer_id))
+        return ERR_NO_MEMORY;
     nodes->count++;
     return ERR_OK;
 }

@@ -3,16 +3,15 @@
 #pragma once
 
 #include "broker/registry/node.h"
+#include "jetstream/config/source_config.h"
 #include "jetstream/meta/entry.h"
-
-#define JETSTREAM_PEER_ID_SIZE 8
 
 struct cluster_image;
 
 struct jetstream_nodes_item {
     struct broker_registry_node node;
-    bool is_online;                           /* neither fenced nor shutting down */
-    char peer_id[JETSTREAM_PEER_ID_SIZE + 1]; /* nats-server's hash of the name */
+    bool is_online;                             /* neither fenced nor shutting down */
+    char peer_id[JETSTREAM_NAME_HASH_SIZE + 1]; /* nats-server's hash of the name */
 };
 
 /* The registered brokers that have an entry in the registry, in the order of their ids. The table
