@@ -143,8 +143,7 @@ struct os {
 /* The real kernel. Any number of callers; never freed. */
 struct os *os_posix(void);
 
-/* Queue of work for helper threads: the server's only mutex and condition variable
- * (lib/os/queue.c). */
+/* Queue of work for helper threads (lib/os/queue.c). */
 struct os_queue;
 struct os_work {
     struct os_work *next;
