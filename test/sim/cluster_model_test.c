@@ -124,6 +124,8 @@ static bool log_read(struct trial *t, const struct node *node, int32_t partition
             run(t, t->world.now_ns + MS);
             err = read.result;
         }
+        if (err == ERR_CORRUPT) /* the report reaches the replica through core 0 */
+            run(t, t->world.now_ns + 100 * MS);
         if ((err == ERR_OUT_OF_RANGE && offset < store_log_start(log)) || !is_whole(t)) {
             store_read_release(&read);
             return false;
