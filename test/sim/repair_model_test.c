@@ -30,6 +30,7 @@ struct history {
     void (*on_grown)(struct controller *c);
     struct model_partition known[PARTITIONS_MAX]; /* before the controller's last change */
     unsigned committed[PARTITIONS_MAX];           /* the targets that the registry has named */
+    unsigned named[PARTITIONS_MAX]; /* all replicas that committed actions have requested */
     int32_t destroyed;
     int32_t evacuated;
     struct broker_registry_call leaving;
@@ -89,7 +90,8 @@ static void repair_end(struct node *node)
 
 /* --- invariants ------------------------------------------------------------------------------- */
 
-/* Only the registry changes its number of replicas. */
+/* Only the registry changes its number of replicas. A request that arrives late may restore a
+ * replica that has moved away since, because it names the complete replica set. */
 static void partition_check(struct history *h, int32_t at)
 {
     const struct model_partition *now = &h->trial.controller.partitions[at], *old = &h->known[at];
@@ -102,7 +104,7 @@ static void partition_check(struct history *h, int32_t at)
         return;
     ENSURE(world, count_of(lost) <= count_of(gained));
     ENSURE(world, count_of(now->members & ~now->adding) == FACTOR);
-    ENSURE(world, (now->members & ~old->members & ~h->committed[at]) == 0);
+    ENSURE(world, (now->members & ~old->members & ~h->named[at]) == 0);
 }
 
 static void changes_check(struct controller *c)
@@ -157,14 +159,18 @@ static int32_t moves_look(struct history *h, const struct repair *repair)
 {
     int32_t target = 0;
     list_for_each (node, &repair->moves) {
-        const struct repair_entry *entry = &LIST_ENTRY(node, struct repair_move, node)->entry;
+        const struct repair_move *move = LIST_ENTRY(node, struct repair_move, node);
+        const struct repair_entry *entry = &move->entry;
         int32_t at = partition_find(&h->trial.controller, &entry->topic_id, entry->partition);
         struct text key = {0};
         if (entry->to < 0)
             continue;
         repair_entry_key(entry, REPAIR_STARTED, &key);
-        if (broker_registry_get(repair->registry, text_slice(&key)))
+        if (broker_registry_get(repair->registry, text_slice(&key))) {
             h->committed[at] |= 1u << entry->to;
+            for (size_t i = 0; i < move->target_count; i++)
+                h->named[at] |= 1u << move->target[i];
+        }
         text_deinit(&key);
         target = entry->to;
     }
@@ -401,6 +407,18 @@ static struct history *history_new(uint64_t seed)
     return h;
 }
 
+static void history_free(struct history *h)
+{
+    struct trial *t = &h->trial;
+    clients_close(&t->clients);
+    for (int32_t id = 1; id <= BROKERS; id++)
+        if (is_up(&t->nodes[id]))
+            node_close(&t->nodes[id]);
+    controller_close(&t->controller);
+    world_deinit(&t->world);
+    free(h);
+}
+
 static void seed_run(uint64_t seed, struct totals *totals)
 {
     struct history *h = history_new(seed);
@@ -420,13 +438,35 @@ static void seed_run(uint64_t seed, struct totals *totals)
                 replica_check(t, &t->nodes[id], partition);
     totals->rivalries += h->has_rivals;
     totals->acked += t->clients.acked_count;
-    clients_close(&t->clients);
-    for (int32_t id = 1; id <= BROKERS; id++)
-        if (is_up(&t->nodes[id]))
-            node_close(&t->nodes[id]);
-    controller_close(&t->controller);
-    world_deinit(&t->world);
-    free(h);
+    history_free(h);
+}
+
+/* A request that names a partition's earlier replicas arrives after a dead one has been replaced.
+ */
+static void late_move_to_a_dead_node_is_cancelled(void **state)
+{
+    struct totals totals = {0};
+    struct history *h = history_new(1);
+    struct trial *t = &h->trial;
+    h->calm_ns = NEVER;
+    t->until_ns[NEW_NODE][FAULT_POWER] = NEVER;
+    history_run(h, QUIET_MS * MS, &totals);
+    destroy_try(h);
+    assert_int_not_equal(h->destroyed, 0);
+    int32_t at = t->controller.partitions[0].members & 1u << h->destroyed ? 0 : 1;
+    const struct model_partition *p = &t->controller.partitions[at];
+    unsigned earlier = p->members;
+    history_run(h, t->world.now_ns + 2 * QUIET_MS * MS, &totals);
+    unsigned repaired = p->members;
+    assert_int_equal(earlier & ~repaired, 1u << h->destroyed);
+
+    h->named[at] |= earlier;
+    reassign(&t->controller, at, earlier);
+    assert_int_equal(p->adding, 1u << h->destroyed);
+    history_run(h, t->world.now_ns + QUIET_MS * MS, &totals);
+    assert_int_equal(p->members, repaired);
+    assert_int_equal(p->in_sync, repaired);
+    history_free(h);
 }
 
 static void random_histories(void **state)
@@ -447,6 +487,7 @@ static void random_histories(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_histories)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(late_move_to_a_dead_node_is_cancelled),
+                                       cmocka_unit_test(random_histories)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -362,9 +362,33 @@ void repair_move_start(const struct repair_round *round, const struct repair_act
         entry->user = arena_copy(&move->arena, round->user);
     entry->is_throttled = is_copy(entry) && p->size > round->plan.settings.rate / SMALL_SHARE;
     for (size_t i = 0; entry->replicas && i < p->replica_count; i++)
-        entry->replicas[entry->replica_count++] = nodes[p->replicas[i].node].id;
+        if (p->replicas[i].role != REPAIR_ADDING)
+            entry->replicas[entry->replica_count++] = nodes[p->replicas[i].node].id;
     if (!entry->topic.data || !entry->replicas || !target_fill(move) || !state_store(move))
         repair_move_free(move);
+}
+
+void repair_move_reclaim(const struct repair_round *round, const struct repair_entry *ended)
+{
+    const struct repair_partition *p = repair_round_find(round, ended->topic, ended->partition);
+    struct repair_action action = {.reason = REPAIR_DEAD, .partition = p};
+    size_t adding = 0, removing = 0;
+    if (!p || p->is_moving || repair_entry_is_election(ended) ||
+        !uuid_equal(&p->topic_id, &ended->topic_id))
+        return;
+    for (size_t i = 0; i < p->replica_count; i++) {
+        if (p->replicas[i].role == REPAIR_ADDING) {
+            action.to = p->replicas[i].node;
+            adding++;
+        } else if (p->replicas[i].role == REPAIR_REMOVING) {
+            action.from = p->replicas[i].node;
+            removing++;
+        }
+    }
+    const struct repair_node *to = &round->plan.nodes[action.to];
+    if (adding == 1 && removing == 1 && (to->id == ended->from || to->id == ended->to) &&
+        to->is_fenced && to->state_ms >= round->plan.settings.dead_ms)
+        repair_move_start(round, &action);
 }
 
 bool repair_move_adopt(struct repair *repair)

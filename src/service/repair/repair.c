@@ -211,6 +211,10 @@ static void round_done(struct repair_round *round)
     for (size_t i = 0; repair->term && i < plan->action_count; i++)
         if (plan->actions[i].is_due)
             repair_move_start(round, &plan->actions[i]);
+    bool is_repairing = repair->term && (plan->executed & 1u << REPAIR_DEAD);
+    for (size_t i = 0; is_repairing && i < round->entry_count; i++)
+        if (round->entries[i].state != REPAIR_STARTED)
+            repair_move_reclaim(round, &round->entries[i]);
     if (repair->term)
         registry_clean(repair, round);
     repair_round_free(round);

@@ -146,6 +146,10 @@ NODISCARD bool repair_view_fill(struct repair_round *round, const struct cluster
 /* --- move.c --- */
 /* Commits a due action of the round; the move then proceeds by itself. */
 void repair_move_start(const struct repair_round *round, const struct repair_action *action);
+/* A late request may begin a move to a dead node that the ended action names. That move would never
+ * complete, and would block the partition's repair. Commits it as an action, which is then
+ * cancelled. */
+void repair_move_reclaim(const struct repair_round *round, const struct repair_entry *ended);
 /* Continues the actions that earlier terms have committed. Returns false if out of memory. */
 NODISCARD bool repair_move_adopt(struct repair *repair);
 /* Takes the progress of a move from the round's reports. */
