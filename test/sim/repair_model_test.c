@@ -43,6 +43,7 @@ struct totals {
     uint64_t moves;
     uint64_t aimed;
     uint64_t rivalries; /* histories in which two nodes took themselves for the meta leader */
+    uint64_t cancelled; /* by the operator */
     uint64_t acked;
 };
 
@@ -297,6 +298,20 @@ static void partitions_print(const struct controller *c)
                p->leader, p->members, p->in_sync, p->adding, p->removing);
 }
 
+/* A late request may replace two replicas at once. If one target is dead, an operator must cancel
+ * it. */
+static void operator_cancel(struct history *h, struct totals *totals)
+{
+    struct controller *c = &h->trial.controller;
+    for (int32_t at = 0; at < c->partition_count; at++) {
+        const struct model_partition *p = &c->partitions[at];
+        if (count_of(p->adding) > 1 && (p->adding & 1u << h->destroyed)) {
+            reassign(c, at, p->members & ~p->adding);
+            totals->cancelled++;
+        }
+    }
+}
+
 static void converge(struct history *h, struct totals *totals)
 {
     struct trial *t = &h->trial;
@@ -304,6 +319,7 @@ static void converge(struct history *h, struct totals *totals)
     t->clients.is_over = true;
     do {
         history_run(h, t->world.now_ns + QUIET_MS * MS, totals);
+        operator_cancel(h, totals);
         if (t->world.now_ns > until_ns)
             partitions_print(&t->controller);
         ENSURE(&t->world, t->world.now_ns <= until_ns);
@@ -469,6 +485,31 @@ static void late_move_to_a_dead_node_is_cancelled(void **state)
     history_free(h);
 }
 
+/* The registry has just shrunk to three replicas when its leader is destroyed. Its minimum of
+ * in-sync replicas is still the majority of four. */
+static void registry_recovers_from_a_minimum_that_is_too_high(void **state)
+{
+    struct totals totals = {0};
+    struct history *h = history_new(1);
+    struct trial *t = &h->trial;
+    h->calm_ns = NEVER;
+    t->until_ns[NEW_NODE][FAULT_POWER] = NEVER;
+    history_run(h, QUIET_MS * MS, &totals);
+    const struct model_partition *p = &t->controller.partitions[PARTITIONS];
+    assert_true(is_registry(p));
+    destroy_try(h);
+    while (count_of(p->members) > FACTOR && t->world.now_ns < TROUBLE_MS * MS)
+        history_run(h, t->world.now_ns + MS / 10, &totals);
+    assert_int_equal(count_of(p->members), FACTOR);
+    int32_t leader = p->leader;
+    node_kill(t, &t->nodes[leader], true);
+    t->until_ns[leader][FAULT_POWER] = NEVER;
+    history_run(h, t->world.now_ns + QUIET_MS * MS, &totals);
+    assert_true(p->leader > 0 && p->leader != leader);
+    assert_int_not_equal(h->repairs[p->leader]->term, 0);
+    history_free(h);
+}
+
 static void random_histories(void **state)
 {
     uint64_t first = number_of("LEAT_SEED", 1);
@@ -481,13 +522,16 @@ static void random_histories(void **state)
                   (unsigned long long)count, (unsigned long long)totals.moves,
                   (unsigned long long)totals.aimed, (unsigned long long)totals.rivalries,
                   (unsigned long long)totals.acked);
+    print_message("%llu moves cancelled by the operator\n", (unsigned long long)totals.cancelled);
     assert_true(totals.moves >= 3 * count && totals.acked > 200 * count);
     assert_true(count < SEED_COUNT || (totals.aimed >= count && totals.rivalries > 0));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(late_move_to_a_dead_node_is_cancelled),
-                                       cmocka_unit_test(random_histories)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(late_move_to_a_dead_node_is_cancelled),
+        cmocka_unit_test(registry_recovers_from_a_minimum_that_is_too_high),
+        cmocka_unit_test(random_histories)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,8 +88,9 @@ static bool are_live(const struct cluster_query_nodes *nodes, const int32_t *ids
     return found == count;
 }
 
-/* min.insync.replicas follows the number of replicas only when no reassignment is in progress. An
- * extension to a node that has failed meanwhile is cancelled, because it might never complete. */
+/* min.insync.replicas follows the number of replicas only when no reassignment is in progress. The
+ * leader needs no term for this, because a value that is too high prevents a term. An extension to
+ * a node that has failed meanwhile is cancelled, because it might never complete. */
 static bool change_plan(struct broker_registry_request *request,
                         const struct cluster_query_nodes *nodes, const struct cluster_image *image,
                         struct arena *arena)
@@ -108,7 +109,7 @@ static bool change_plan(struct broker_registry_request *request,
         majority_add(request, count);
         return true;
     }
-    if (count >= BROKER_REGISTRY_REPLICAS_MAX)
+    if (count >= BROKER_REGISTRY_REPLICAS_MAX || !broker_registry_term(request->registry))
         return false;
     request->admin.kind = CLUSTER_ADMIN_REASSIGN;
     memcpy(request->replicas, partition.replicas, count * sizeof(*partition.replicas));
@@ -151,7 +152,7 @@ void broker_registry_replicas_update(struct broker_registry *registry)
 {
     struct cluster *cluster = broker_of(registry->core)->cluster;
     const struct cluster_image *image = cluster_ops.metadata(cluster);
-    bool is_leader = broker_registry_term(registry) != 0;
+    bool is_leader = broker_registry_leader(registry) == broker_node_id(broker_of(registry->core));
     bool is_due = registry->topic ? is_leader || registry->wants_lead : registry->is_required;
     if (!is_due || !image || registry->request || !broker_cluster_is_known(registry->core) ||
         core_now_ns(registry->core) < registry->request_ns)
