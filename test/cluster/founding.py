@@ -343,6 +343,8 @@ class VotersTest(FakeJavaCase):
         quorum = Quorum()
         self.addCleanup(quorum.close)
         quorum.voters = [ID_BASE + 1, ID_BASE + 2, ID_BASE + 3]
+        # Otherwise the first node would remove the voter of a node that is slow to start.
+        quorum.behind = quorum.voters[1:]
         nodes = self.nodes(count, **options)
         for number, node in enumerate(nodes, 1):
             node.config = node.config.replace(QUICK, f"{QUICK}node.id: {number}\n")
@@ -353,8 +355,9 @@ class VotersTest(FakeJavaCase):
                             "directory": base64.urlsafe_b64encode(each.to_bytes(16)).decode()[:22]}
                            for each in quorum.voters]}))
             node.start()
-        self.until(lambda: len(quorum.brokers) == count and nodes[0].report()["stop"]["safe"])
-        self.until(lambda: len(nodes[0].report()["brokers"]) == count)
+        self.until(lambda: all(len(node.report().get("brokers", ())) == count for node in nodes))
+        quorum.behind = ()
+        self.until(lambda: nodes[0].report()["stop"]["safe"], nodes[0].report)
         return quorum, nodes
 
     @staticmethod

@@ -228,7 +228,12 @@ class Membership(routes.Case):
         tls = (f'tls {{ cert_file: "{folder}/node.crt", key_file: "{folder}/node.key"\n'
                f'ca_file: "{folder}/ca.crt", timeout: 60 }}\n')
         block = tls + f'authorization {{ user: r, password: "{HASH}", timeout: 60 }}'
-        nodes = self.cluster("LLN", cluster=block, login="r:s3cr3t%21@")
+        nodes = self.cluster("LL", cluster=block, login="r:s3cr3t%21@")
+        # nats-server joins last: to a node that it learns of by gossip, it would send the hash.
+        nodes.append(self.node(is_leat=False))
+        nodes[2].configure(nodes[:1], cluster=block, login="r:s3cr3t%21@")
+        nodes[2].start()
+        routes.wait_mesh(nodes)
         for options, words in (({"cluster": tls, "login": "r:wrong@"}, "Authorization Violation"),
                                ({"login": "r:s3cr3t%21@"}, "TLS failed")):
             stranger = self.node()
