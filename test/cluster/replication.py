@@ -327,6 +327,10 @@ class DamageTest(Case):
         self.until(lambda: self.read()["error_code"] == 0)
         return good
 
+    def warning(self):
+        """Core 0 serves this page, and learns of a change shortly after the replica's core."""
+        return json.loads(self.page("/healthz")).get("warning", "")
+
     def hand_over(self):
         """Moves leadership to broker 1, as the controller does for a lost log directory."""
         self.controller.wait(lambda c: c.folder == LOST)
@@ -348,15 +352,14 @@ class DamageTest(Case):
     def test_a_damaged_leader_hands_over_and_is_repaired(self):
         good = self.lead_with_damage([7, 1])
         self.assertEqual(self.read(4)["error_code"], 6)
-        self.assertIn("assigned partition 0 (offsets 4 to 4)",
-                      json.loads(self.page("/healthz"))["warning"])
+        self.until(lambda: "assigned partition 0 (offsets 4 to 4)" in self.warning())
         self.assertRegex(self.page("/metrics"), r'leat_partition_damaged{.*"assigned".*} 1')
         self.leader.take_over(good)
         self.hand_over()
         self.wait_logged("ERROR.*damaged or missing on disk topic=assigned")
         self.controller.wait(lambda c: c.folder != LOST)
         self.assertEqual(self.copy()["end"], 10)
-        self.assertNotIn("warning", json.loads(self.page("/healthz")))
+        self.until(lambda: not self.warning())
         self.stop()
         self.assertEqual(b"".join(path.read_bytes() for path in self.segments())[:len(good)], good)
 
@@ -413,9 +416,9 @@ class DamageTest(Case):
         self.read(4)
         self.stop()
         self.start()
-        self.assertIn("warning", json.loads(self.page("/healthz")))
+        self.until(self.warning)
         self.flip(b"walue 4")
-        self.until(lambda: "warning" not in json.loads(self.page("/healthz")))
+        self.until(lambda: not self.warning())
 
 
 class FollowerTest(Case):
