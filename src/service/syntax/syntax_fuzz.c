@@ -16,7 +16,14 @@ static void parse(struct arena *arena, struct slice text)
     if (syntax_select_parse(&select))
         return;
     syntax_select_rewrite(&select, &out);
-    CHECK(select.has_additions || out.failed || slice_equal(text_slice(&out), text));
+    if (!select.has_additions && !out.failed) {
+        /* Only what follows the last token is left out. */
+        CHECK(out.size <= text.size &&
+              slice_equal(text_slice(&out), slice_make(text.data, out.size)));
+        struct slice rest = slice_make(text.data + out.size, text.size - out.size);
+        for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
+            CHECK(syntax_token_is(&token, ";"));
+    }
     CHECK(syntax_select_origin(&select, out.size / 2) <= text.size);
     text_deinit(&out);
 }
