@@ -244,7 +244,7 @@ VARIES = (
     (r'(for stream "\w+" in) \d+s\b', r"\1 SHORT"),  # The duration of a backup can round to 0s.
     (r"handler \d+", "handler N"),
     (r"\b[A-Z0-9]{56}\b", "ID"),
-    (r"\b(?=[A-Za-z0-9]*\d)(?=[A-Za-z0-9]*[A-Z])[A-Za-z0-9]{22}\b", "ID"),
+    (r"\b[A-Za-z0-9]{22}\b", "ID"),
 )
 
 
