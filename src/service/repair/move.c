@@ -387,7 +387,7 @@ void repair_move_reclaim(const struct repair_round *round, const struct repair_e
     }
     const struct repair_node *to = &round->plan.nodes[action.to];
     if (adding == 1 && removing == 1 && (to->id == ended->from || to->id == ended->to) &&
-        to->is_fenced && to->state_ms >= round->plan.settings.dead_ms)
+        repair_plan_is_dead(&round->plan, to))
         repair_move_start(round, &action);
 }
 

@@ -162,9 +162,9 @@ static bool gain_set(const struct planner *planner, const struct repair_partitio
 
 /* --- where a replica may go ------------------------------------------------------------------- */
 
-static bool is_dead(const struct planner *planner, const struct repair_node *node)
+bool repair_plan_is_dead(const struct repair_plan *plan, const struct repair_node *node)
 {
-    return node->is_fenced && node->state_ms >= planner->plan->settings.dead_ms;
+    return node->is_fenced && node->state_ms >= plan->settings.dead_ms;
 }
 
 static bool is_settled(const struct planner *planner, const struct repair_node *node)
@@ -212,7 +212,8 @@ static int rack_count(const struct planner *planner, const struct repair_partiti
     int count = 0;
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct repair_node *other = &planner->nodes[p->replicas[i].node];
-        count += p->replicas[i].node != from && !other->is_leaving && !is_dead(planner, other) &&
+        count += p->replicas[i].node != from && !other->is_leaving &&
+                 !repair_plan_is_dead(planner->plan, other) &&
                  other->rack_index == planner->nodes[node].rack_index;
     }
     return count;
@@ -312,7 +313,8 @@ static int32_t lost_find(const struct planner *planner, const struct repair_part
     int32_t found = REPAIR_NONE;
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct repair_node *node = &planner->nodes[p->replicas[i].node];
-        bool is_lost = reason == REPAIR_DEAD ? is_dead(planner, node) : node->is_leaving;
+        bool is_lost =
+            reason == REPAIR_DEAD ? repair_plan_is_dead(planner->plan, node) : node->is_leaving;
         if (is_lost && (found == REPAIR_NONE || !p->replicas[i].is_in_sync))
             found = p->replicas[i].node;
     }

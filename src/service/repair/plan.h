@@ -123,5 +123,6 @@ struct repair_plan {
 };
 
 const char *repair_plan_reason_name(enum repair_reason reason);
+bool repair_plan_is_dead(const struct repair_plan *plan, const struct repair_node *node);
 /* Fills the results, whose fields must be zero. Returns false if out of memory. */
 NODISCARD bool repair_plan_make(struct repair_plan *plan, struct arena *arena);
