@@ -44,8 +44,8 @@ struct cluster_replica {
     int32_t leader_epoch;
     bool is_assigned;  /* the metadata assigns it here; false until that is loaded */
     bool was_assigned; /* assigned at some time since startup */
-    bool
-        awaits_directory; /* log_dirs.c: it is not fetched while the metadata names a former disk */
+    /* Set by log_dirs.c. The replica is not fetched while the metadata names a former disk. */
+    bool awaits_directory;
     bool must_go;
     bool is_deleted; /* with must_go: its topic was deleted; otherwise the replica is a stray */
     struct store_log_config config; /* log settings while this node is a follower */
