@@ -79,7 +79,7 @@ static int evaluate(struct operator_task *task)
 /* The entry records that the dead letter was written, in case a restore brings the row back. */
 static void reject_row(struct operator_task *task, sqlite3_stmt *rows)
 {
-    uint8_t id[8];
+    uint8_t id[8] = {0};
     struct slice key = slice_make(id, sizeof(id));
     be64_put(id, (uint64_t)task->only_id);
     load(task, rows);
