@@ -29,6 +29,20 @@ enum syntax_type {
     SYNTAX_TEXT,
     SYNTAX_BOOLEAN,
     SYNTAX_JSON,
+    SYNTAX_TIMESTAMP, /* an integer of milliseconds or microseconds since 1970 */
+    SYNTAX_DATE,      /* an integer of days since 1970 */
+    SYNTAX_DECIMAL,   /* a blob; see service/function/decimal.h */
+    SYNTAX_BLOB,
+    SYNTAX_SPAN, /* an interval: an integer of milliseconds */
+};
+
+struct syntax_data_type {
+    enum syntax_type kind;
+    uint8_t precision; /* TIMESTAMP: 3 or 6; DECIMAL: 1 to 38 */
+    uint8_t scale;     /* DECIMAL */
+    /* A BOOLEAN or TIMESTAMP that is written as an integer unless the option typed_output is set: a
+     * condition, _timestamp, or a bound of a window over integers. */
+    bool is_numeric;
 };
 
 /* The options of WITH, with the defaults filled in. */

@@ -1,0 +1,1 @@
+leat_room(function LIBS sqlite3 m)

@@ -1,0 +1,48 @@
+// Binds a SELECT: resolves its names, infers its types, and translates it for SQLite.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/syntax/tree.h"
+
+/* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
+struct plan_topic {
+    struct slice name; /* exact */
+    /* Its fields and the columns of every topic. The event time has time.is_set and the lag 0. */
+    struct syntax_results columns;
+    bool is_changing;  /* a changing view, or a source with a primary key: FROM means LATEST */
+    const size_t *key; /* columns that identify a row of LATEST, besides _key */
+    size_t key_count;
+    size_t tag; /* for the caller */
+};
+
+struct plan_request {
+    struct slice text; /* a SELECT, which may end with EMIT */
+    struct arena *arena;
+    struct syntax_error *error;
+    /* Describes the table of a SYNTAX_FROM_TOPIC, for each use. time_column is the column that a
+     * window over it names, or null. An error, with its message in diag, ends the binding. */
+    enum err (*describe)(void *arg, const struct syntax_from *from, struct slice time_column,
+                         const struct plan_topic **out, struct diag *diag);
+    void *arg;
+    struct slice time_zone; /* of times without an offset; null means UTC */
+    /* The declared types of $1, $2 and so on. Those that are SYNTAX_ANY are inferred. */
+    const struct syntax_data_type *parameters;
+    size_t parameter_count;
+};
+
+/* Everything is in the request's arena. */
+struct plan {
+    struct syntax_tree tree; /* bound; tree.query->columns describes the result */
+    struct slice sql;        /* in the dialect of service/syntax/select.h, without EMIT */
+    struct syntax_data_type *parameters;
+    size_t parameter_count;
+    bool is_deterministic; /* it calls nothing like now() or random() */
+};
+
+/* Errors, all described in request->error: ERR_INVALID, ERR_NO_MEMORY, and those of describe. */
+NODISCARD enum err plan_bind(const struct plan_request *request, struct plan *out);
+/* The same for request->text as one expression over the given columns, such as a computed column.
+ * describe is not called. The names in the expression have from and column set. */
+NODISCARD enum err plan_bind_expr(const struct plan_request *request,
+                                  const struct syntax_results *columns, struct plan *out,
+                                  struct syntax_expr **out_expr);
