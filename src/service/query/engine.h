@@ -4,12 +4,12 @@
 
 #include <sqlite3.h>
 
+#include "service/plan/plan.h"
 #include "service/query/meter.h"
 #include "service/query/query.h"
 #include "service/query/sandbox.h"
 #include "service/query/source.h"
 #include "service/query/table_names.h"
-#include "service/syntax/select.h"
 
 enum query_engine_limit {
     QUERY_ENGINE_TABLES_MAX = 64, /* per query */
@@ -23,6 +23,14 @@ struct query_engine {
     struct query_meter *meter;
     const struct broker_caller *caller;
     bool is_tail; /* EMIT CHANGES */
+    /* As in struct plan_request. They may be set before query_engine_prepare(). */
+    struct slice time_zone;
+    const struct syntax_data_type *parameters;
+    size_t parameter_count;
+    /* query_engine_prepare() sets these. types has an entry for each column of the statement, and
+     * is NULL if all are SYNTAX_ANY. plan is zeroed if only SQLite understands the text. */
+    const struct syntax_data_type *types;
+    struct plan plan;
     /* private to the engine */
     sqlite3 *db;
     char *text; /* copy of the query text; table names in it may be rewritten */
