@@ -5,6 +5,7 @@
 #include "lib/base/map.h"
 #include "service/operator/operator.h"
 #include "service/operator/values.h"
+#include "service/plan/chain.h"
 #include "service/query/plan.h"
 #include "service/query/sandbox.h"
 #include "service/syntax/select.h"
@@ -26,6 +27,7 @@ enum operator_kind {
     OPERATOR_PASS,
     OPERATOR_FOLD,
     OPERATOR_RANK,
+    OPERATOR_CHAIN,
     OPERATOR_WINDOWS,
     OPERATOR_SESSIONS,
     OPERATOR_SPANS,
@@ -128,6 +130,8 @@ struct operator_plan {
     int64_t after_ms;
     int session_columns[OPERATOR_TERMS_MAX];
     size_t session_count;
+    /* chain; the topic->tag of a SCAN is the index of its input */
+    struct plan_chain chain;
 };
 
 /* --- Connections (table.c) --- */
@@ -264,6 +268,7 @@ struct operator_task {
     sqlite3_stmt *sweep;
     int64_t swept_ms; /* sessions: like done_ms and done_id, but from the start after a restore */
     int64_t swept_id;
+    struct operator_chain *chain; /* NULL for the other operators */
     /* Scratch space */
     struct query_value *values[4]; /* OPERATOR_COLUMNS_MAX each; see enum operator_scratch */
     struct text key, value, loaded, column, json;
