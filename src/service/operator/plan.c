@@ -40,7 +40,7 @@ static void source_load(struct operator_planner *planner, size_t input)
         }
         field->seen = (uint32_t)operator_values_take_integer(saved);
         field->has_fractions = operator_values_take_integer(saved);
-        field->type =
+        field->type.kind =
             (enum syntax_type)((uint64_t)operator_values_take_integer(saved) % (SYNTAX_JSON + 1));
     }
 }
@@ -57,7 +57,7 @@ static void source_save(const struct operator_plan *plan, size_t input, struct t
          field < source->fields.list + source->fields.count; field++) {
         const struct query_value values[] = {
             query_value_blob(slice_text(field->name)), query_value_integer(field->seen),
-            query_value_integer(field->has_fractions), query_value_integer(field->type)};
+            query_value_integer(field->has_fractions), query_value_integer(field->type.kind)};
         operator_values_put(out, values, COUNT_OF(values));
     }
 }

@@ -14,7 +14,8 @@ static struct query_value field_of(struct operator_task *task, int column)
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
     task->is_extracted = true;
     size_t index = (size_t)source->slots[column] - (source->used_count - wanted->count);
-    return query_value_field(wanted->values[index], wanted->fields[index]->type, &task->column);
+    return query_value_field(wanted->values[index], query_fields_conversion(wanted->fields[index]),
+                             &task->column);
 }
 
 static struct query_value column_of(struct operator_task *task, int column)

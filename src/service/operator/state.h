@@ -68,7 +68,8 @@ enum operator_role {
 
 struct operator_column {
     enum operator_role role;
-    uint8_t mark; /* for values that have lost their own, as in a sort */
+    uint8_t mark;                 /* for values that have lost their own, as in a sort */
+    struct syntax_data_type type; /* decides the form of the output; ANY in plans of version 1 */
     const char *name;
     struct slice label; /* the name in JSON, with its colon */
     int64_t lag_ms;     /* at most this much below the output's watermark; -1 if it is no time */

@@ -44,9 +44,9 @@ static void add_field(const struct operator_source *source, const struct query_f
     /* The last word tells the planner the mark of a result column. It has no effect on affinity. */
     char *column = sqlite3_mprintf(
         ", \"%w%s\" %s%s", field->name, is_hidden ? ":1" : "", query_fields_type(field),
-        field->type == SYNTAX_JSON || seen == 1u << QUERY_JSON_NESTED ? " NESTED"
-        : seen == 1u << QUERY_JSON_BOOL                               ? " BOOLEAN"
-                                                                      : "");
+        field->type.kind == SYNTAX_JSON || seen == 1u << QUERY_JSON_NESTED ? " NESTED"
+        : seen == 1u << QUERY_JSON_BOOL                                    ? " BOOLEAN"
+                                                                           : "");
     sql->failed |= !column;
     text_add(sql, slice_text(column));
     sqlite3_free(column);

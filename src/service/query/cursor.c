@@ -547,7 +547,8 @@ static struct query_value column_of(struct query_cursor *cursor, int column)
     case QUERY_COLUMN_SIZE:
         return query_value_integer((int64_t)reader->record.whole.size);
     default:
-        return query_value_field(field_of(cursor, field), topic->fields.list[field].type,
+        return query_value_field(field_of(cursor, field),
+                                 query_fields_conversion(&topic->fields.list[field]),
                                  &cursor->scratch);
     }
 }

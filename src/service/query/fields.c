@@ -7,11 +7,22 @@
 
 #include "service/query/json_scan.h"
 
+void query_fields_remove(struct query_fields *fields, size_t index)
+{
+    struct query_field *field = &fields->list[index];
+    CHECK(index < fields->count);
+    free(field->name);
+    free(field->computed);
+    memmove(field, field + 1, (--fields->count - index) * sizeof(*field));
+}
+
 void query_fields_deinit(struct query_fields *fields)
 {
-    for (size_t i = 0; i < fields->count; i++)
-        free(fields->list[i].name);
+    while (fields->count > 0)
+        query_fields_remove(fields, fields->count - 1);
     free(fields->list);
+    free(fields->time_zone);
+    free(fields->time_column);
     *fields = (struct query_fields){0};
 }
 
@@ -69,33 +80,62 @@ bool query_fields_is_object(struct slice value)
     return object_begin(&value);
 }
 
+static bool name_set(char **name, struct slice text)
+{
+    free(*name);
+    *name = text.data ? strndup((const char *)text.data, text.size) : NULL;
+    return *name || !text.data;
+}
+
 enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source)
 {
-    if (source->column_count == 0)
-        return ERR_OK;
-    query_fields_deinit(fields);
-    fields->is_declared = true;
+    if (source->column_count > 0) {
+        query_fields_deinit(fields);
+        fields->is_declared = true;
+    }
+    fields->envelope = source->options.envelope;
+    if (!name_set(&fields->time_zone, source->options.time_zone) ||
+        !name_set(&fields->time_column, source->time_column))
+        return ERR_NO_MEMORY;
     for (size_t i = 0; i < source->column_count; i++) {
         struct query_field *field = query_fields_add(fields, source->columns[i].name);
         if (!field)
             return ERR_NO_MEMORY;
         field->type = source->columns[i].type;
+        field->format = source->columns[i].format;
         field->seen = 1u << QUERY_JSON_NULL;
+    }
+    for (fields->key_count = 0; fields->key_count < source->key_count;) {
+        struct slice name = source->key[fields->key_count];
+        struct query_field *field = query_fields_find(fields, name);
+        if (!field)
+            field = query_fields_add(fields, name);
+        if (!field)
+            return ERR_NO_MEMORY;
+        field->key_place = ++fields->key_count;
     }
     return ERR_OK;
 }
 
 enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more)
 {
-    for (size_t i = 0; i < more->count && fields->count < QUERY_FIELDS_NAMED_MAX; i++) {
+    for (size_t i = 0; i < more->count; i++) {
         const struct query_field *from = &more->list[i];
-        if (query_fields_find(fields, slice_text(from->name)))
+        struct query_field *field = query_fields_find(fields, slice_text(from->name));
+        if (!field && fields->count >= QUERY_FIELDS_NAMED_MAX)
             continue;
-        struct query_field *field = query_fields_add(fields, slice_text(from->name));
-        if (!field)
-            return ERR_NO_MEMORY;
-        field->seen = from->seen;
-        field->has_fractions = from->has_fractions;
+        if (!field) {
+            field = query_fields_add(fields, slice_text(from->name));
+            if (!field)
+                return ERR_NO_MEMORY;
+            field->seen = from->seen;
+            field->has_fractions = from->has_fractions;
+        }
+        if (from->is_inferred) {
+            field->type = from->type;
+            field->format = from->format;
+            field->is_inferred = true;
+        }
     }
     return ERR_OK;
 }
@@ -178,13 +218,13 @@ static enum shown shown_of(const struct query_field *field)
 
 const char *query_fields_type(const struct query_field *field)
 {
-    static const char *const declared[] = {[SYNTAX_INTEGER] = "INTEGER",
-                                           [SYNTAX_REAL] = "REAL",
-                                           [SYNTAX_TEXT] = "TEXT",
-                                           [SYNTAX_BOOLEAN] = "BOOLEAN",
-                                           [SYNTAX_JSON] = "BLOB STRING"};
-    if (field->type != SYNTAX_ANY)
-        return declared[field->type];
+    static const char *const declared[] = {
+        [SYNTAX_INTEGER] = "INTEGER", [SYNTAX_REAL] = "REAL",        [SYNTAX_TEXT] = "TEXT",
+        [SYNTAX_BOOLEAN] = "BOOLEAN", [SYNTAX_JSON] = "BLOB STRING", [SYNTAX_TIMESTAMP] = "INTEGER",
+        [SYNTAX_DATE] = "INTEGER",    [SYNTAX_DECIMAL] = "BLOB",     [SYNTAX_BLOB] = "BLOB",
+        [SYNTAX_SPAN] = "INTEGER"};
+    if (query_fields_conversion(field) != SYNTAX_ANY)
+        return declared[field->type.kind];
     enum shown shown = shown_of(field);
     return field->is_compared_with_key ? types[shown].beside_key : types[shown].declared;
 }

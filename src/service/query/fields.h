@@ -16,9 +16,15 @@ struct query_field {
     char *name;     /* column name: unescaped UTF-8, unique even if case is ignored */
     char *spelling; /* preferred member name in a value; may differ from name in case */
     uint32_t name_size;
-    uint32_t seen;         /* bit n: a value of enum query_json_kind n was seen */
-    uint64_t record;       /* number of the last sampled record that had the field */
-    enum syntax_type type; /* as a source declares it */
+    uint32_t seen;                /* bit n: a value of enum query_json_kind n was seen */
+    uint64_t record;              /* number of the last sampled record that had the field */
+    struct syntax_data_type type; /* as a source declares it, or as a view has inferred it */
+    enum syntax_format format;
+    /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
+    char *computed;
+    uint32_t key_place; /* in the primary key, from 1; 0 if it is no part of it */
+    /* The type comes from a view. INTEGER, REAL, TEXT, BOOLEAN and JSON then convert nothing. */
+    bool is_inferred;
     bool has_fractions;
     bool has_spellings; /* the sample has variants of the name that differ in case */
     bool is_ambiguous;  /* a single record has variants that differ in case */
@@ -32,9 +38,16 @@ struct query_fields {
     size_t capacity;
     uint64_t record_count; /* number of records sampled */
     bool is_declared;      /* the list is complete, and queries cannot add to it */
+    /* These come from a source. */
+    enum syntax_envelope envelope;
+    uint32_t key_count; /* the fields with a key_place */
+    char *time_zone;    /* NULL: UTC */
+    char *time_column;  /* NULL without a WATERMARK */
 };
 
 void query_fields_deinit(struct query_fields *fields);
+/* Removes a field, which moves the later ones. */
+void query_fields_remove(struct query_fields *fields, size_t index);
 /* Records the names and types of the value's members; a value that is not an object is ignored.
  * Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_discover(struct query_fields *fields, struct slice value);
@@ -42,12 +55,22 @@ NODISCARD enum err query_fields_discover(struct query_fields *fields, struct sli
 struct query_field *query_fields_find(const struct query_fields *fields, struct slice name);
 /* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
 struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
-/* Replaces the fields with the columns of a source, unless it has only a watermark. Errors:
- * ERR_NO_MEMORY. */
+/* Applies a source. If it has columns, they replace the fields. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_declare(struct query_fields *fields,
                                         const struct syntax_statement *source);
-/* Adds the fields of another list that the first one lacks. Errors: ERR_NO_MEMORY. */
+/* Adds the fields of another list that the first one lacks, and takes over the inferred types of
+ * all. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);
+/* Appends everything that a query needs to know about the fields. */
+void query_fields_save(const struct query_fields *fields, struct text *out);
+/* Fills empty fields from the whole output of query_fields_save(). The caller deinitializes them
+ * also after an error. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
+NODISCARD enum err query_fields_load(struct query_fields *fields, struct slice bytes);
+/* Returns the type to which the field's values are converted. */
+static inline enum syntax_type query_fields_conversion(const struct query_field *field)
+{
+    return field->is_inferred && field->type.kind <= SYNTAX_JSON ? SYNTAX_ANY : field->type.kind;
+}
 /* Returns false if the value does not begin like a JSON object. */
 bool query_fields_is_object(struct slice value);
 /* Returns the column type to declare to SQLite. The type causes no conversions, so each value keeps

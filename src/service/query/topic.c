@@ -262,14 +262,9 @@ static int declare(sqlite3 *db, struct query_topic *topic)
 
 void query_topic_drop_fields(struct query_fields *fields)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < fields->count; i++) {
+    for (size_t i = fields->count; i-- > 0;)
         if (query_topic_is_column(slice_text(fields->list[i].name)))
-            free(fields->list[i].name);
-        else
-            fields->list[count++] = fields->list[i];
-    }
-    fields->count = count;
+            query_fields_remove(fields, i);
 }
 
 static int table_connect(sqlite3 *db, void *arg, int count, const char *const *words,

@@ -13,10 +13,16 @@ bool syntax_is_definition(struct slice text)
            (syntax_token_is(&first, "EXPLAIN") && syntax_token_is(&second, "CREATE"));
 }
 
+bool syntax_is_extended(const struct syntax_statement *statement)
+{
+    return statement->is_extended || statement->emit == SYNTAX_EMIT_IMMEDIATE;
+}
+
 /* After the first error the parser takes no more tokens, so only the end needs to check err. */
 struct parser {
     struct syntax_tokens tokens;
     uint32_t at;
+    uint32_t key_at; /* the word PRIMARY, or 0 */
     enum err err;
     struct syntax_statement *statement;
 };
@@ -50,6 +56,11 @@ static void require(struct parser *parser, const char *word)
 {
     if (!take(parser, word))
         expected(parser, word);
+}
+
+static bool is_value(const struct syntax_token *token, const char *word)
+{
+    return syntax_token_alike(syntax_token_inner(token), slice_text(word));
 }
 
 static size_t offset_here(const struct parser *parser)
@@ -100,7 +111,8 @@ static void take_object(struct parser *parser)
 
 /* --- sources ---------------------------------------------------------------------------------- */
 
-static enum syntax_type take_type(struct parser *parser)
+/* The types of version 1 are one of these words, optionally followed by PRECISION. */
+static struct syntax_data_type take_type(struct parser *parser)
 {
     static const char *const names[] = {
         [SYNTAX_ANY] = "ANY",
@@ -110,15 +122,88 @@ static enum syntax_type take_type(struct parser *parser)
         [SYNTAX_BOOLEAN] = "BOOLEAN BOOL",
         [SYNTAX_JSON] = "JSON JSONB",
     };
-    for (size_t type = 0; type < COUNT_OF(names); type++)
-        if (take(parser, names[type])) {
-            (void)take(parser, "PRECISION");
-            return (enum syntax_type)type;
+    struct syntax_data_type type = {0};
+    if (parser->err || syntax_token_is(peek(parser), ", )"))
+        return type;
+    uint32_t size = 1 + syntax_token_is(peek(parser) + 1, "PRECISION");
+    for (size_t kind = 0; kind < COUNT_OF(names); kind++)
+        if (syntax_token_is(peek(parser), names[kind]) &&
+            syntax_token_is(peek(parser) + size, ", )")) {
+            parser->at += size;
+            return (struct syntax_data_type){.kind = (enum syntax_type)kind};
         }
-    if (!syntax_token_is(peek(parser), ", )"))
-        expected(parser, "INTEGER, REAL, TEXT, BOOLEAN, JSON or ANY. A time is an INTEGER of "
-                         "milliseconds since 1970");
-    return SYNTAX_ANY;
+    parser->statement->is_extended = true;
+    if (take(parser, "ANY") || syntax_token_is(peek(parser), "NOT PRIMARY"))
+        return type;
+    uint32_t at = parser->at;
+    expected(parser, "INTEGER, REAL, TEXT, BOOLEAN, JSON or ANY");
+    if (type.kind == SYNTAX_SPAN)
+        refuse(parser, at, "A source has no intervals. Declare an INTEGER of milliseconds.");
+    return type;
+}
+
+static void take_format(struct parser *parser, struct syntax_column *column)
+{
+    static const char *const names[] = {
+        [SYNTAX_FORMAT_ISO] = "iso",       [SYNTAX_FORMAT_SECONDS] = "seconds",
+        [SYNTAX_FORMAT_MILLIS] = "millis", [SYNTAX_FORMAT_MICROS] = "micros",
+        [SYNTAX_FORMAT_NANOS] = "nanos",   [SYNTAX_FORMAT_BASE64] = "base64"};
+    for (size_t format = SYNTAX_FORMAT_ISO; format < COUNT_OF(names); format++)
+        if (is_value(peek(parser), names[format]))
+            column->format = (enum syntax_format)format;
+    bool is_time = column->type.kind == SYNTAX_TIMESTAMP || column->type.kind == SYNTAX_DATE;
+    if (!column->format ||
+        (column->format == SYNTAX_FORMAT_BASE64 ? column->type.kind != SYNTAX_DECIMAL : !is_time))
+        refuse(parser, parser->at,
+               "The FORMAT of a TIMESTAMP or DATE is 'iso', 'seconds', 'millis', 'micros' or "
+               "'nanos', and that of a DECIMAL is 'base64'. Other types have none.");
+    parser->at += !parser->err;
+}
+
+/* Takes the tokens up to the end of the column. The binder parses them. */
+static struct slice take_expression(struct parser *parser)
+{
+    const uint8_t *start = peek(parser)->text.data;
+    if (syntax_token_is(peek(parser), ", )"))
+        expected(parser, "an expression");
+    if (parser->err)
+        return SLICE_NULL;
+    for (unsigned brackets = 0;
+         peek(parser)->kind && (brackets > 0 || !syntax_token_is(peek(parser), ", )"));) {
+        brackets += syntax_token_is(peek(parser), "[");
+        brackets -= brackets > 0 && syntax_token_is(peek(parser), "]");
+        parser->at = peek(parser)->last + 1;
+    }
+    struct slice last = peek(parser)[-1].text;
+    return slice_make(start, (size_t)(last.data + last.size - start));
+}
+
+/* Takes what follows PRIMARY. column is null unless the key is declared beside it. */
+static void take_key(struct parser *parser, struct slice column)
+{
+    struct syntax_statement *statement = parser->statement;
+    statement->is_extended = true;
+    if (parser->key_at)
+        refuse(parser, parser->at - 1, "A source has only one PRIMARY KEY.");
+    parser->key_at = parser->at - 1;
+    require(parser, "KEY");
+    if (!column.data)
+        require(parser, "(");
+    do {
+        uint32_t at = parser->at;
+        struct slice name = column.data ? column : take_name(parser);
+        for (size_t i = 0; i < statement->key_count; i++)
+            if (syntax_token_alike(statement->key[i], name))
+                refuse(parser, at, "The key has this column twice.");
+        if (statement->key_count == SYNTAX_COLUMNS_MAX)
+            refuse(parser, at, "The key has too many columns.");
+        if (!parser->err)
+            statement->key[statement->key_count++] = name;
+    } while (!column.data && take(parser, ","));
+    if (!column.data)
+        require(parser, ")");
+    if (syntax_token_is(peek(parser) + 1, "ENFORCED") && take(parser, "NOT"))
+        parser->at++;
 }
 
 static const struct syntax_column *column_find(const struct syntax_statement *statement,
@@ -135,7 +220,23 @@ static void take_column(struct parser *parser)
     struct syntax_statement *statement = parser->statement;
     uint32_t at = parser->at;
     struct syntax_column column = {.name = take_name(parser)};
-    column.type = take_type(parser);
+    column.offset = (size_t)(parser->tokens.list[at].text.data - parser->tokens.text.data);
+    if (take(parser, "AS")) {
+        statement->is_extended = true;
+        column.computed = take_expression(parser);
+    } else {
+        column.type = take_type(parser);
+    }
+    while (!parser->err && syntax_token_is(peek(parser), "NOT NULL FORMAT PRIMARY")) {
+        if (take(parser, "FORMAT")) {
+            take_format(parser, &column);
+        } else if (take(parser, "PRIMARY")) {
+            take_key(parser, column.name);
+        } else {
+            (void)take(parser, "NOT");
+            require(parser, "NULL");
+        }
+    }
     if (column_find(statement, column.name))
         refuse(parser, at, "This column is declared twice.");
     else if (statement->column_count == SYNTAX_COLUMNS_MAX)
@@ -166,39 +267,53 @@ static void take_watermark(struct parser *parser)
         expected(parser, "a delay such as INTERVAL '5' SECOND");
 }
 
-static void take_source(struct parser *parser)
+static void check_key(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    if (statement->key_count == 1 && syntax_token_alike(statement->key[0], SLICE_LITERAL("_key")))
+        statement->key_count = 0;
+    for (size_t i = 0; i < statement->key_count; i++) {
+        const struct syntax_column *column = column_find(statement, statement->key[i]);
+        if (column ? column->computed.data != NULL : statement->column_count > 0)
+            refuse(parser, parser->key_at,
+                   "A PRIMARY KEY consists of declared columns that are not computed, or of _key.");
+    }
+}
+
+static void take_columns(struct parser *parser)
 {
     struct syntax_statement *statement = parser->statement;
     uint32_t time_at = 0;
-    statement->columns =
-        arena_alloc_array(parser->tokens.arena, MIN(parser->tokens.count, SYNTAX_COLUMNS_MAX),
-                          sizeof(*statement->columns));
-    if (!statement->columns)
+    size_t count_max = MIN(parser->tokens.count, SYNTAX_COLUMNS_MAX);
+    struct arena *arena = parser->tokens.arena;
+    statement->columns = arena_alloc_array(arena, count_max, sizeof(*statement->columns));
+    statement->key = arena_alloc_array(arena, count_max, sizeof(*statement->key));
+    if (!statement->columns || !statement->key)
         parser->err = syntax_token_no_memory(&parser->tokens);
     require(parser, "(");
     do {
         if (syntax_token_is(peek(parser) + 1, "FOR") && take(parser, "WATERMARK")) {
             time_at = ++parser->at;
             take_watermark(parser);
+        } else if (syntax_token_is(peek(parser) + 1, "KEY") && take(parser, "PRIMARY")) {
+            take_key(parser, SLICE_NULL);
         } else {
             take_column(parser);
         }
     } while (take(parser, ","));
     require(parser, ")");
+    check_key(parser);
     if (!time_at || statement->column_count == 0 ||
         syntax_token_alike(statement->time_column, SLICE_LITERAL("_timestamp")))
         return;
     const struct syntax_column *time = column_find(statement, statement->time_column);
-    if (!time || (time->type != SYNTAX_INTEGER && time->type != SYNTAX_ANY))
-        refuse(parser, time_at, "A WATERMARK needs a column of type INTEGER, or _timestamp.");
+    if (!time || (time->type.kind != SYNTAX_INTEGER && time->type.kind != SYNTAX_TIMESTAMP &&
+                  time->type.kind != SYNTAX_ANY))
+        refuse(parser, time_at,
+               "A WATERMARK needs a column of type TIMESTAMP or INTEGER, or _timestamp.");
 }
 
-/* --- views and sinks -------------------------------------------------------------------------- */
-
-static bool is_value(const struct syntax_token *token, const char *word)
-{
-    return syntax_token_alike(syntax_token_inner(token), slice_text(word));
-}
+/* --- options ---------------------------------------------------------------------------------- */
 
 static bool read_duration(const struct syntax_token *token, int64_t *out_ms)
 {
@@ -242,11 +357,80 @@ static const char *option_set(struct syntax_options *options, const struct synta
                    ? NULL
                    : "The option commit is a duration from '1ms' to '30s'.";
     if (!is_value(name, "idle") && !is_value(name, "ttl"))
-        return "The options are start, idle, on_error, parallelism, ttl and commit.";
+        return "The options are start, idle, on_error, parallelism, ttl, commit, typed_output, "
+               "time_zone, format, subject, version, envelope and rebuild.";
     return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
                    is_value(value, "off")
                ? NULL
                : "This option is a duration such as '10s', or 'off'.";
+}
+
+static const char *flag_set(bool *flag, const struct syntax_token *value)
+{
+    return text_parse_bool(syntax_token_inner(value), flag) ? NULL
+                                                            : "This option is true or false.";
+}
+
+static const char *string_set(struct parser *parser, struct slice *string)
+{
+    const struct syntax_token *value = peek(parser);
+    if (value->kind != SYNTAX_STRING || value->text.size == 2 ||
+        memchr(value->text.data, 0, value->text.size))
+        return "This option is a string in single quotes.";
+    *string = syntax_token_unquote(value, parser->tokens.arena);
+    if (!string->data)
+        parser->err = syntax_token_no_memory(&parser->tokens);
+    return NULL;
+}
+
+static const char *envelope_set(struct syntax_statement *statement,
+                                const struct syntax_token *value)
+{
+    statement->options.envelope =
+        is_value(value, "debezium") ? SYNTAX_ENVELOPE_DEBEZIUM : SYNTAX_ENVELOPE_UPSERT;
+    if (statement->object == SYNTAX_VIEW)
+        return "A view has no envelope. Use CREATE SINK.";
+    return is_value(value, "debezium") || is_value(value, "upsert")
+               ? NULL
+               : "The option envelope is 'upsert' or 'debezium'.";
+}
+
+/* Like option_set(), for all options. The value is the current token. */
+static const char *any_option_set(struct parser *parser, const struct syntax_token *name)
+{
+    struct syntax_statement *statement = parser->statement;
+    struct syntax_options *options = &statement->options;
+    const struct syntax_token *value = peek(parser);
+    const struct syntax_token word = {.kind = SYNTAX_WORD, .text = syntax_token_inner(name)};
+    int64_t number = 0;
+    statement->is_extended |= !syntax_token_is(&word, "start idle on_error parallelism ttl commit");
+    if (is_value(name, "time_zone"))
+        return string_set(parser, &options->time_zone);
+    if (is_value(name, "envelope"))
+        return envelope_set(statement, value);
+    if (statement->object == SYNTAX_SOURCE)
+        return "The options of a source are time_zone and envelope.";
+    if (is_value(name, "typed_output"))
+        return flag_set(&options->typed_output, value);
+    if (is_value(name, "rebuild"))
+        return flag_set(&options->rebuild, value);
+    if (is_value(name, "subject"))
+        return string_set(parser, &options->subject);
+    if (is_value(name, "version")) {
+        bool is_number = text_parse_i64(syntax_token_inner(value), &number);
+        options->version = (int32_t)number;
+        return (is_number && number >= 1 && number <= INT32_MAX) || is_value(value, "latest")
+                   ? NULL
+                   : "The option version is a positive number or 'latest'.";
+    }
+    if (!is_value(name, "format"))
+        return option_set(options, name, value);
+    options->encoding = is_value(value, "avro")       ? SYNTAX_ENCODING_AVRO
+                        : is_value(value, "protobuf") ? SYNTAX_ENCODING_PROTOBUF
+                                                      : SYNTAX_ENCODING_JSON;
+    return options->encoding || is_value(value, "json")
+               ? NULL
+               : "The option format is 'json', 'avro' or 'protobuf'.";
 }
 
 static void take_options(struct parser *parser)
@@ -263,13 +447,34 @@ static void take_options(struct parser *parser)
         for (uint32_t i = first; i < at; i += 4)
             if (syntax_token_alike(syntax_token_inner(&list[i]), syntax_token_inner(&list[at])))
                 refuse(parser, at, "This option is given twice.");
-        const char *message = option_set(&parser->statement->options, &list[at], peek(parser));
+        const char *message = any_option_set(parser, &list[at]);
         if (message)
             refuse(parser, at, message);
         else
             parser->at++;
     } while (take(parser, ","));
     require(parser, ")");
+    const struct syntax_options *options = &parser->statement->options;
+    if ((options->subject.data && !options->encoding) ||
+        (options->version && !options->subject.data))
+        refuse(
+            parser, first,
+            "The option subject needs format = 'avro' or 'protobuf', and version needs subject.");
+    if (options->rebuild && !parser->statement->or_replace)
+        refuse(parser, first, "The option rebuild needs CREATE OR REPLACE.");
+}
+
+/* --- statements ------------------------------------------------------------------------------- */
+
+static void take_source(struct parser *parser)
+{
+    struct syntax_statement *statement = parser->statement;
+    if (!syntax_token_is(peek(parser), "WITH"))
+        take_columns(parser);
+    if (take(parser, "WITH"))
+        take_options(parser);
+    if (parser->key_at && !statement->options.envelope)
+        statement->options.envelope = SYNTAX_ENVELOPE_UPSERT;
 }
 
 static void take_query(struct parser *parser)

@@ -19,7 +19,12 @@ struct syntax_error {
 
 enum syntax_verb { SYNTAX_QUERY, SYNTAX_CREATE, SYNTAX_DROP, SYNTAX_PAUSE, SYNTAX_RESUME };
 enum syntax_object { SYNTAX_SOURCE, SYNTAX_VIEW, SYNTAX_SINK };
-enum syntax_emit { SYNTAX_EMIT_DEFAULT, SYNTAX_EMIT_CHANGES, SYNTAX_EMIT_FINAL };
+enum syntax_emit {
+    SYNTAX_EMIT_DEFAULT,
+    SYNTAX_EMIT_CHANGES,
+    SYNTAX_EMIT_FINAL,
+    SYNTAX_EMIT_IMMEDIATE
+};
 enum syntax_on_error { SYNTAX_DEAD_LETTER, SYNTAX_SKIP, SYNTAX_PAUSE_ON_ERROR };
 enum syntax_start { SYNTAX_EARLIEST, SYNTAX_LATEST, SYNTAX_AT_TIME };
 enum syntax_type {
@@ -45,6 +50,20 @@ struct syntax_data_type {
     bool is_numeric;
 };
 
+/* How a field of a record encodes its value. */
+enum syntax_format {
+    SYNTAX_FORMAT_DEFAULT,
+    SYNTAX_FORMAT_ISO,
+    SYNTAX_FORMAT_SECONDS,
+    SYNTAX_FORMAT_MILLIS,
+    SYNTAX_FORMAT_MICROS,
+    SYNTAX_FORMAT_NANOS,
+    SYNTAX_FORMAT_BASE64, /* DECIMAL: the unscaled value in two's complement, big-endian */
+};
+/* With an envelope, a record replaces or deletes the row of its key. */
+enum syntax_envelope { SYNTAX_ENVELOPE_NONE, SYNTAX_ENVELOPE_UPSERT, SYNTAX_ENVELOPE_DEBEZIUM };
+enum syntax_encoding { SYNTAX_ENCODING_JSON, SYNTAX_ENCODING_AVRO, SYNTAX_ENCODING_PROTOBUF };
+
 /* The options of WITH, with the defaults filled in. */
 struct syntax_options {
     enum syntax_start start;
@@ -54,11 +73,21 @@ struct syntax_options {
     int64_t commit_ms;
     enum syntax_on_error on_error;
     uint32_t parallelism;
+    struct slice time_zone;        /* null: UTC */
+    enum syntax_envelope envelope; /* a source with a primary key always has one */
+    enum syntax_encoding encoding; /* the option format */
+    struct slice subject;          /* of the schema to write with; null: derive a schema */
+    int32_t version;               /* of the subject; 0: the latest */
+    bool typed_output;
+    bool rebuild;
 };
 
 struct syntax_column {
     struct slice name;
-    enum syntax_type type;
+    struct syntax_data_type type;
+    enum syntax_format format;
+    struct slice computed; /* the expression after AS, as part of the statement's text, or null */
+    size_t offset;         /* of the name */
 };
 
 /* Names are unquoted and end with a NUL byte beyond their size. All slices are in the arena. */
@@ -83,11 +112,17 @@ struct syntax_statement {
     size_t column_count;
     struct slice time_column; /* null without WATERMARK */
     int64_t delay_ms;
+    struct slice *key; /* the names in PRIMARY KEY; none for PRIMARY KEY (_key) */
+    size_t key_count;
+    bool is_extended; /* see syntax_is_extended() */
 };
 
 /* Returns true if the text begins with CREATE, ALTER, DROP or EXPLAIN CREATE. It allocates nothing
  * and reads only these words. */
 bool syntax_is_definition(struct slice text);
+/* Returns true if servers that know only version 1 of the stored definitions cannot parse the
+ * statement. Its SELECT is not examined, except for the EMIT clause. */
+bool syntax_is_extended(const struct syntax_statement *statement);
 /* Parses one statement, which may end with a semicolon. Any text that is not a definition gets the
  * verb SYNTAX_QUERY and is not checked. The SELECT of a definition is checked by the planner.
  * Errors: ERR_INVALID and ERR_NO_MEMORY, both described in error. */

@@ -293,8 +293,10 @@ enum syntax_emit syntax_token_strip_emit(struct syntax_tokens *tokens)
     enum syntax_emit emit = SYNTAX_EMIT_DEFAULT;
     while (syntax_token_is(end - 1, ";"))
         end--;
-    if (syntax_token_is(end - 2, "EMIT") && syntax_token_is(end - 1, "CHANGES FINAL")) {
-        emit = syntax_token_is(end - 1, "FINAL") ? SYNTAX_EMIT_FINAL : SYNTAX_EMIT_CHANGES;
+    if (syntax_token_is(end - 2, "EMIT") && syntax_token_is(end - 1, "CHANGES FINAL IMMEDIATE")) {
+        emit = syntax_token_is(end - 1, "FINAL")     ? SYNTAX_EMIT_FINAL
+               : syntax_token_is(end - 1, "CHANGES") ? SYNTAX_EMIT_CHANGES
+                                                     : SYNTAX_EMIT_IMMEDIATE;
         end -= 2;
     } else if (syntax_token_is(end - 4, "EMIT") && syntax_token_is(end - 3, "ON") &&
                syntax_token_is(end - 2, "WINDOW") && syntax_token_is(end - 1, "CLOSE")) {

@@ -1,0 +1,57 @@
+// Describes a topic's columns to the binder.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/describe.h"
+
+#include "service/query/plan.h"
+#include "service/query/topic.h"
+
+/* A key or a value that is not UTF-8 is a blob, so these two have no type. */
+static const struct syntax_data_type types[QUERY_COLUMN_FIELDS] = {
+    [QUERY_COLUMN_TOPIC] = {.kind = SYNTAX_TEXT},
+    [QUERY_COLUMN_PARTITION] = {.kind = SYNTAX_INTEGER},
+    [QUERY_COLUMN_OFFSET] = {.kind = SYNTAX_INTEGER},
+    [QUERY_COLUMN_TIMESTAMP] = {.kind = SYNTAX_TIMESTAMP, .precision = 3, .is_numeric = true},
+    [QUERY_COLUMN_HEADERS] = {.kind = SYNTAX_JSON},
+    [QUERY_COLUMN_SUBJECT] = {.kind = SYNTAX_TEXT},
+    [QUERY_COLUMN_SIZE] = {.kind = SYNTAX_INTEGER},
+    [QUERY_COLUMN_RAW_KEY] = {.kind = SYNTAX_BLOB},
+    [QUERY_COLUMN_RAW_VALUE] = {.kind = SYNTAX_BLOB},
+    [QUERY_COLUMN_RAW_HEADERS] = {.kind = SYNTAX_TEXT},
+    [QUERY_COLUMN_TIME_TYPES] = {.kind = SYNTAX_TEXT},
+};
+
+enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,
+                        struct plan_topic *out)
+{
+    if (!time_column.data)
+        time_column = slice_text(fields->time_column ? fields->time_column : "_timestamp");
+    query_topic_drop_fields(fields);
+    if (!fields->is_declared && !query_topic_is_column(time_column) &&
+        !query_fields_find(fields, time_column) && !query_fields_add(fields, time_column))
+        return ERR_NO_MEMORY;
+    size_t count = QUERY_COLUMN_FIELDS + fields->count;
+    struct syntax_result *list = arena_alloc_array(arena, count, sizeof(*list));
+    size_t *key = arena_alloc_array(arena, fields->key_count, sizeof(*key));
+    if (!list || !key)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < QUERY_COLUMN_FIELDS; i++)
+        list[i] = (struct syntax_result){.name = slice_text(query_topic_column(i)),
+                                         .type = types[i],
+                                         .is_hidden = i >= QUERY_COLUMN_RAW_KEY};
+    for (size_t i = QUERY_COLUMN_FIELDS; i < count; i++) {
+        const struct query_field *field = &fields->list[i - QUERY_COLUMN_FIELDS];
+        list[i].name = arena_copy(arena, slice_text(field->name));
+        list[i].type = field->type;
+        if (!list[i].name.data)
+            return ERR_NO_MEMORY;
+        if (field->key_place > 0)
+            key[field->key_place - 1] = i;
+    }
+    for (size_t i = 0; i < count; i++)
+        list[i].time.is_set = syntax_token_alike(list[i].name, time_column);
+    *out = (struct plan_topic){.columns = {list, count, !fields->is_declared},
+                               .is_changing = fields->envelope != SYNTAX_ENVELOPE_NONE,
+                               .key = key,
+                               .key_count = fields->key_count};
+    return ERR_OK;
+}
