@@ -142,6 +142,7 @@ struct syntax_from {
     bool is_lateral;
     bool is_recursive; /* a WITH query's use of itself, which has no query */
     bool has_ordinality;
+    bool is_implicit; /* bound: a LATEST over a changing topic that the text names without one */
     struct syntax_expr *time_column;
     int64_t size_ms, slide_ms, offset_ms;
     struct slice zone;
