@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/syntax/syntax.h"
 
-#include "service/syntax/token.h"
+#include "service/syntax/type.h"
 
 #define COMMIT_MS_MAX 30000
 
@@ -136,7 +136,9 @@ static struct syntax_data_type take_type(struct parser *parser)
     if (take(parser, "ANY") || syntax_token_is(peek(parser), "NOT PRIMARY"))
         return type;
     uint32_t at = parser->at;
-    expected(parser, "INTEGER, REAL, TEXT, BOOLEAN, JSON or ANY");
+    if (!syntax_type_parse(&parser->tokens, &parser->at, &type))
+        expected(parser,
+                 "INTEGER, REAL, TEXT, BOOLEAN, TIMESTAMP, DATE, DECIMAL(p, s), BLOB, JSON or ANY");
     if (type.kind == SYNTAX_SPAN)
         refuse(parser, at, "A source has no intervals. Declare an INTEGER of milliseconds.");
     return type;

@@ -5,9 +5,12 @@
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "lib/base/slice_prefix.h"
+
+#define MONTHS_MAX 120000
 
 static void skip(struct slice *text, size_t size)
 {
@@ -70,8 +73,8 @@ static size_t number_end(struct slice text)
 
 static size_t sign_size(struct slice text)
 {
-    static const char *const signs[] = {"->>", "->", "<=", ">=", "<>",
-                                        "!=",  "==", "||", "<<", ">>"};
+    static const char *const signs[] = {
+        "->>", "->", "<=", ">=", "<>", "!=", "==", "||", "<<", ">>", "::"};
     for (size_t i = 0; i < COUNT_OF(signs); i++)
         if (slice_has_prefix_text(text, signs[i]))
             return strlen(signs[i]);
@@ -91,7 +94,7 @@ static enum syntax_token_kind measure(struct slice text, size_t *out_size)
         *out_size = number_end(text);
         return SYNTAX_NUMBER;
     }
-    bool is_parameter = first && strchr("?:@$#", first);
+    bool is_parameter = first && strchr("?:@$#", first) && !(first == ':' && second == ':');
     if (is_parameter || is_name_byte(first)) {
         *out_size = name_end(text, 1);
         return is_parameter ? SYNTAX_OTHER : SYNTAX_WORD;
@@ -138,6 +141,14 @@ bool syntax_token_is_name(const struct syntax_token *token)
     return token->kind == SYNTAX_WORD || token->kind == SYNTAX_QUOTED;
 }
 
+bool syntax_token_is_reserved(const struct syntax_token *token)
+{
+    return syntax_token_is(token, "ALL AND AS BETWEEN CASE COLLATE DISTINCT ELSE ESCAPE EXCEPT "
+                                  "EXISTS FROM GROUP HAVING IN INTERSECT IS ISNULL JOIN LIMIT NOT "
+                                  "NOTNULL NULL ON OR ORDER SELECT THEN UNION USING VALUES WHEN "
+                                  "WHERE");
+}
+
 struct slice syntax_token_inner(const struct syntax_token *token)
 {
     bool has_quotes = token->kind == SYNTAX_QUOTED || token->kind == SYNTAX_STRING;
@@ -167,9 +178,12 @@ static int64_t unit_ms(struct slice name)
     static const struct {
         const char *names;
         int64_t ms;
-    } units[] = {{"ms millisecond milliseconds", 1}, {"s second seconds", 1000},
-                 {"m min minute minutes", 60000},    {"h hour hours", 3600000},
-                 {"d day days", 86400000},           {"w week weeks", 604800000}};
+    } units[] = {{"ms millisecond milliseconds", 1},
+                 {"s sec secs second seconds", 1000},
+                 {"m min mins minute minutes", 60000},
+                 {"h hr hrs hour hours", 3600000},
+                 {"d day days", 86400000},
+                 {"w week weeks", 604800000}};
     for (size_t i = 0; i < COUNT_OF(units); i++)
         if (is_listed(name, units[i].names))
             return units[i].ms;
@@ -197,6 +211,83 @@ bool syntax_token_duration(struct slice text, struct slice unit, int64_t *out_ms
     return true;
 }
 
+static struct slice take_while(struct slice *text, const char *bytes, bool takes_letters)
+{
+    struct slice taken = slice_make(text->data, 0);
+    while (taken.size < text->size && text->data[taken.size] &&
+           (strchr(bytes, text->data[taken.size]) ||
+            (takes_letters && isalpha(text->data[taken.size]))))
+        taken.size++;
+    skip(text, taken.size);
+    return taken;
+}
+
+/* Adds one part of an interval, such as "2 days" or "10:30:00", to the token. */
+static bool part_add(struct slice *text, struct slice unit, struct syntax_token *sum)
+{
+    struct slice sign = take_while(text, "+-", false);
+    struct slice count = take_while(text, "0123456789.", false);
+    int64_t direction = slice_equal_text(sign, "-") ? -1 : 1, ms = 0, months = 0;
+    if (slice_has_prefix_text(*text, ":")) {
+        const char *field = is_listed(unit, "minute") ? "ms" : "hms";
+        for (; *field && count.size > 0; field++) {
+            int64_t part_ms;
+            if (!syntax_token_duration(count, slice_make(field, 1), &part_ms))
+                return false;
+            ms += part_ms;
+            count = take_while(text, ":", false).size ? take_while(text, "0123456789.", false)
+                                                      : SLICE_NULL;
+        }
+        if (count.size > 0)
+            return false;
+    } else {
+        (void)take_while(text, " ", false);
+        struct slice name = take_while(text, "", true);
+        name = name.size > 0 ? name : unit;
+        int64_t factor = is_listed(name, "mon mons month months") ? 1
+                         : is_listed(name, "quarter quarters")    ? 3
+                         : is_listed(name, "y year years")        ? 12
+                                                                  : 0;
+        if (factor ? !text_parse_i64(count, &months) || months > MONTHS_MAX
+                   : !syntax_token_duration(count, name, &ms))
+            return false;
+        months *= factor;
+    }
+    sum->interval_ms += direction * ms;
+    sum->months += (int32_t)(direction * months);
+    return sign.size <= 1 && abs(sum->months) <= MONTHS_MAX &&
+           llabs(sum->interval_ms) <= SYNTAX_DURATION_MS_MAX;
+}
+
+bool syntax_token_interval(struct slice text, struct slice unit, int64_t *out_ms,
+                           int32_t *out_months)
+{
+    struct syntax_token sum = {0};
+    (void)take_while(&text, " ", false);
+    do {
+        if (!part_add(&text, unit, &sum))
+            return false;
+        (void)take_while(&text, " ", false);
+        /* In the standard's '1-2' YEAR TO MONTH, the dash is no sign. */
+        if (slice_has_prefix_text(text, "-") && isdigit(text.data[-1]))
+            return false;
+    } while (text.size > 0);
+    *out_ms = sum.interval_ms;
+    *out_months = sum.months;
+    return true;
+}
+
+/* Takes a unit with its precision, as in SECOND(3). */
+static struct slice unit_take(struct slice *rest)
+{
+    struct slice unit = syntax_token_next(rest).text, after = *rest;
+    if (slice_equal_text(syntax_token_next(&after).text, "(") &&
+        syntax_token_next(&after).kind == SYNTAX_NUMBER &&
+        slice_equal_text(syntax_token_next(&after).text, ")"))
+        *rest = after;
+    return unit;
+}
+
 /* Extends the word INTERVAL over its operands, unless it is a column of that name. */
 static bool interval_take(struct syntax_token *token, struct slice *rest)
 {
@@ -205,14 +296,18 @@ static bool interval_take(struct syntax_token *token, struct slice *rest)
     struct slice count = syntax_token_inner(&last), after_unit = after_count;
     if (last.kind != SYNTAX_STRING && last.kind != SYNTAX_NUMBER)
         return true;
+    struct slice unit = unit_take(&after_unit), after_range = after_unit;
+    bool has_range =
+        is_listed(syntax_token_next(&after_range).text, "TO") && unit_take(&after_range).size > 0;
     *rest = after_count;
-    if (!syntax_token_duration(count, SLICE_NULL, &token->interval_ms)) {
-        last = syntax_token_next(&after_unit);
-        if (!syntax_token_duration(count, last.text, &token->interval_ms))
+    if (has_range ||
+        !syntax_token_interval(count, SLICE_NULL, &token->interval_ms, &token->months)) {
+        if (!syntax_token_interval(count, unit, &token->interval_ms, &token->months) ||
+            (has_range && count.data[0] == '-'))
             return false;
-        *rest = after_unit;
+        *rest = has_range ? after_range : after_unit;
     }
-    token->kind = SYNTAX_INTERVAL;
+    token->kind = token->months != 0 || token->interval_ms < 0 ? SYNTAX_PERIOD : SYNTAX_INTERVAL;
     token->text.size = (size_t)(rest->data - token->text.data);
     return true;
 }
@@ -243,18 +338,36 @@ static void end_at(struct syntax_tokens *tokens, uint32_t count, const uint8_t *
         tokens->list[i] = (struct syntax_token){.last = i, .text.data = end};
 }
 
+static struct syntax_token list_next(const struct syntax_tokens *tokens,
+                                     const struct syntax_token *previous, struct slice *rest)
+{
+    struct slice after = *rest;
+    if (syntax_token_is(previous, "ARRAY") && tokens->has_subscripts) {
+        /* With a blank, "array [name]" is a column and its alias. */
+        skip_blanks(&after);
+        if (after.size > 1 && (isdigit(after.data[1]) || after.data[1] == '\''))
+            *rest = after;
+    }
+    if (!tokens->has_subscripts || !slice_has_prefix_text(*rest, "[") ||
+        !(syntax_token_is_name(previous) || syntax_token_is(previous, ") ]")) ||
+        syntax_token_is_reserved(previous) || syntax_token_is(previous, "BY LIKE GLOB WITH OVER"))
+        return syntax_token_next(rest);
+    skip(rest, 1);
+    return (struct syntax_token){.kind = SYNTAX_SIGN, .text = slice_make(rest->data - 1, 1)};
+}
+
 static enum err list_fill(struct syntax_tokens *tokens)
 {
     uint32_t open[SYNTAX_TOKEN_DEPTH_MAX], depth = 0, at = 0;
     struct slice rest = tokens->text;
-    for (struct syntax_token *token = tokens->list; (*token = syntax_token_next(&rest)).kind;
-         token++, at++) {
+    for (struct syntax_token *token = tokens->list;
+         (*token = list_next(tokens, token - 1, &rest)).kind; token++, at++) {
         token->last = at;
         if (syntax_token_is(token, "INTERVAL") && !interval_take(token, &rest))
             return syntax_token_fail(tokens, at,
                                      "An interval is a whole number of milliseconds, written like "
                                      "INTERVAL '5' MINUTE. The units are MILLISECOND, SECOND, "
-                                     "MINUTE, HOUR, DAY and WEEK.");
+                                     "MINUTE, HOUR, DAY, WEEK, MONTH and YEAR.");
         if (syntax_token_is(token, "(")) {
             if (depth == COUNT_OF(open))
                 return syntax_token_fail(tokens, at, "Parentheses are nested too deeply.");
@@ -278,8 +391,10 @@ enum err syntax_token_list(struct syntax_tokens *tokens)
         tokens->error->offset = SIZE_MAX;
         return ERR_INVALID;
     }
-    for (struct slice rest = tokens->text; syntax_token_next(&rest).kind;)
-        count++;
+    struct syntax_token token = {0};
+    for (struct slice rest = tokens->text; (token = list_next(tokens, &token, &rest)).kind; count++)
+        if (syntax_token_is(&token, "INTERVAL") && !interval_take(&token, &rest))
+            token.kind = SYNTAX_OTHER; /* list_fill() reports it */
     struct syntax_token *list = arena_alloc_array(tokens->arena, count, sizeof(*list));
     if (!list)
         return syntax_token_no_memory(tokens);

@@ -12,6 +12,7 @@ enum syntax_token_kind {
     SYNTAX_NUMBER,
     SYNTAX_SIGN,     /* an operator or punctuation */
     SYNTAX_INTERVAL, /* INTERVAL '5' SECOND; only in lists */
+    SYNTAX_PERIOD,   /* an interval that has months or is negative; only in lists */
     SYNTAX_OTHER,    /* a parameter, a blob, or a quote that is not closed */
 };
 
@@ -20,6 +21,7 @@ struct syntax_token {
     uint32_t last;     /* in lists: the index of the ")" for a "(", else the token's own index */
     struct slice text; /* as written */
     int64_t interval_ms;
+    int32_t months;
 };
 
 /* Takes the next token, skipping blanks and comments. */
@@ -27,6 +29,8 @@ struct syntax_token syntax_token_next(struct slice *rest);
 /* Returns true if the token is a word or a sign in the list, which is separated by spaces. */
 bool syntax_token_is(const struct syntax_token *token, const char *words);
 bool syntax_token_is_name(const struct syntax_token *token);
+/* Returns true for the keywords of a SELECT that cannot be names without quotes. */
+bool syntax_token_is_reserved(const struct syntax_token *token);
 /* Returns the text without its outer quotes. Doubled quotes inside stay doubled. */
 struct slice syntax_token_inner(const struct syntax_token *token);
 /* Returns a NUL-terminated copy of a name or string without quoting; null if out of memory. */
@@ -35,6 +39,10 @@ struct slice syntax_token_unquote(const struct syntax_token *token, struct arena
 bool syntax_token_alike(struct slice a, struct slice b);
 /* Parses a duration such as "10s", "100 ms" or "5 minutes". unit is used if the text has none. */
 NODISCARD bool syntax_token_duration(struct slice text, struct slice unit, int64_t *out_ms);
+/* Parses the text of an interval, such as "-5", "1 year 2 hours" or "1 day 02:30:00". unit is that
+ * of a number without one, or null. */
+NODISCARD bool syntax_token_interval(struct slice text, struct slice unit, int64_t *out_ms,
+                                     int32_t *out_months);
 
 enum syntax_token_limit { SYNTAX_TOKEN_PADDING = 4, SYNTAX_TOKEN_DEPTH_MAX = 1000 };
 
@@ -46,6 +54,8 @@ struct syntax_tokens {
     uint32_t count;
     struct arena *arena;
     struct syntax_error *error;
+    /* A "[" directly after a value is a sign, as in a[1]. SQLite takes it for a quote. */
+    bool has_subscripts;
 };
 /* Fills list and count from the other members. Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err syntax_token_list(struct syntax_tokens *tokens);

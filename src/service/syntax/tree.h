@@ -82,6 +82,7 @@ struct syntax_expr {
      * set in the nodes above it. */
     bool is_changed;
     /* Bound */
+    struct slice sql; /* if set, it is printed in place of the node, unless is_canonical */
     struct syntax_data_type type;
     struct syntax_time time;
     struct syntax_from *from; /* of a name: its table; NULL if several open tables may have it */
@@ -132,6 +133,7 @@ struct syntax_from {
     struct slice alias;               /* null without one */
     struct syntax_expr *column_names; /* t(a, b) */
     struct syntax_query *query;
+    const struct syntax_with *with; /* defines the name */
     struct syntax_expr *arguments;
     struct syntax_from *left, *right;
     enum syntax_join join;
@@ -151,6 +153,7 @@ struct syntax_from {
      * those of left; LATEST has those of left. Names refer to the outermost item. */
     struct syntax_results columns;
     const struct plan_topic *topic;
+    struct slice sql; /* if set, it is printed in place of the item, before its alias */
 };
 
 enum syntax_compound {
@@ -183,7 +186,9 @@ struct syntax_with {
     struct syntax_with *next;
     struct slice name;
     struct syntax_expr *column_names;
+    /* Each use has its own copy. Here, other names of WITH have no query unless it is recursive. */
     struct syntax_query *query;
+    struct slice hint; /* "MATERIALIZED", "NOT MATERIALIZED" or null */
     bool is_recursive;
 };
 
@@ -218,9 +223,15 @@ struct syntax_printer {
     bool is_canonical;
     /* Optional, with is_canonical. Returns true if it has printed the expression itself. */
     bool (*replace)(void *arg, const struct syntax_expr *expr, struct text *out);
+    /* Optional. The same for an item of FROM with its alias; it is not called for joins. */
+    bool (*replace_from)(void *arg, const struct syntax_from *from, struct text *out);
     void *arg;
 };
 /* These print the dialect of select.h: SQLite's, with TUMBLE, HOP, SESSION and LATEST over a name.
  * Unchanged parts are printed as they were written, and a changed result column keeps its name. */
 void syntax_tree_print(const struct syntax_printer *printer, const struct syntax_query *query);
 void syntax_tree_print_expr(const struct syntax_printer *printer, const struct syntax_expr *expr);
+/* Prints an item of FROM with its alias. */
+void syntax_tree_print_from(const struct syntax_printer *printer, const struct syntax_from *from);
+/* Appends text in the given quotes, which is " for a name and ' for a string. */
+void syntax_tree_print_quoted(struct text *out, struct slice text, char quote);

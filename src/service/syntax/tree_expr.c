@@ -1,0 +1,450 @@
+// Parses expressions by precedence climbing.
+// SPDX-License-Identifier: Apache-2.0
+#include <ctype.h>
+
+#include "service/syntax/state.h"
+#include "service/syntax/type.h"
+
+#define PATH_NAMES_MAX 100 /* in a.b.c */
+
+static const struct binary {
+    const char *spellings;
+    const char *text;
+    enum level level;
+} binaries[] = {
+    {"OR", "OR", LEVEL_OR},          {"AND", "AND", LEVEL_AND},
+    {"= ==", "=", LEVEL_EQUAL},      {"<> !=", "<>", LEVEL_EQUAL},
+    {"IS", "IS", LEVEL_EQUAL},       {"LIKE", "LIKE", LEVEL_EQUAL},
+    {"GLOB", "GLOB", LEVEL_EQUAL},   {"REGEXP", "REGEXP", LEVEL_EQUAL},
+    {"MATCH", "MATCH", LEVEL_EQUAL}, {"<", "<", LEVEL_LESS},
+    {"<=", "<=", LEVEL_LESS},        {">", ">", LEVEL_LESS},
+    {">=", ">=", LEVEL_LESS},        {"&", "&", LEVEL_BITS},
+    {"|", "|", LEVEL_BITS},          {"<<", "<<", LEVEL_BITS},
+    {">>", ">>", LEVEL_BITS},        {"+", "+", LEVEL_SUM},
+    {"-", "-", LEVEL_SUM},           {"*", "*", LEVEL_PRODUCT},
+    {"/", "/", LEVEL_PRODUCT},       {"%", "%", LEVEL_PRODUCT},
+    {"||", "||", LEVEL_CONCAT},      {"->", "->", LEVEL_CONCAT},
+    {"->>", "->>", LEVEL_CONCAT},
+};
+
+static const struct binary *binary_find(const struct syntax_token *token)
+{
+    for (size_t i = 0; i < COUNT_OF(binaries); i++)
+        if (syntax_token_is(token, binaries[i].spellings))
+            return &binaries[i];
+    return NULL;
+}
+
+enum level syntax_tree_level(struct slice text)
+{
+    struct syntax_token first = syntax_token_next(&text);
+    const struct binary *binary = binary_find(&first);
+    return binary ? binary->level : LEVEL_NONE;
+}
+
+static struct syntax_expr *node(struct tree_parser *parser, enum syntax_expr_kind kind,
+                                const char *text, struct syntax_expr *operands)
+{
+    struct syntax_expr *expr = syntax_tree_node(parser, sizeof(*expr));
+    *expr = (struct syntax_expr){.kind = kind, .text = slice_text(text), .operands = operands};
+    return expr;
+}
+
+struct syntax_expr *syntax_tree_make(struct tree_parser *parser, enum syntax_expr_kind kind,
+                                     const char *text, struct syntax_expr *operands)
+{
+    struct syntax_expr *expr = node(parser, kind, text, operands);
+    expr->is_changed = true;
+    return expr;
+}
+
+struct syntax_expr *syntax_tree_string(struct tree_parser *parser, struct slice text)
+{
+    struct syntax_expr *expr = syntax_tree_make(parser, SYNTAX_EXPR_LITERAL, NULL, NULL);
+    struct text quoted = {0};
+    syntax_tree_print_quoted(&quoted, text, '\'');
+    expr->text = arena_copy(parser->tokens->arena, text_slice(&quoted));
+    if (quoted.failed || !expr->text.data)
+        parser->err = syntax_token_no_memory(parser->tokens);
+    text_deinit(&quoted);
+    return expr;
+}
+
+struct syntax_expr *syntax_tree_column(struct tree_parser *parser, struct slice name)
+{
+    struct slice *names = syntax_tree_node(parser, sizeof(*names));
+    *names = name;
+    struct syntax_expr *expr = syntax_tree_make(parser, SYNTAX_EXPR_NAME, NULL, NULL);
+    expr->names = names;
+    expr->name_count = 1;
+    return expr;
+}
+
+struct syntax_expr *syntax_tree_list(struct tree_parser *parser)
+{
+    struct syntax_expr *first = NULL, **end = &first;
+    do {
+        struct syntax_expr *expr = *end = syntax_tree_expr(parser, LEVEL_OR);
+        end = &expr->next;
+    } while (take(parser, ","));
+    return first;
+}
+
+/* --- operands --------------------------------------------------------------------------------- */
+
+static struct syntax_expr *parse_token(struct tree_parser *parser, enum syntax_expr_kind kind)
+{
+    const struct syntax_token *token = &parser->list[parser->at];
+    struct syntax_expr *expr = node(parser, kind, NULL, NULL);
+    expr->text = ahead(parser, 0, "NULL")    ? SLICE_LITERAL("NULL")
+                 : ahead(parser, 0, "TRUE")  ? SLICE_LITERAL("TRUE")
+                 : ahead(parser, 0, "FALSE") ? SLICE_LITERAL("FALSE")
+                                             : arena_copy(parser->tokens->arena, token->text);
+    if (!expr->text.data)
+        parser->err = syntax_token_no_memory(parser->tokens);
+    expr->interval_ms = token->interval_ms;
+    expr->months = token->months;
+    expr->is_changed = token->kind == SYNTAX_PERIOD;
+    parser->at++;
+    return expr;
+}
+
+static bool is_closed_blob(struct slice text)
+{
+    size_t at = 2;
+    while (at < text.size && isxdigit(text.data[at]))
+        at++;
+    return at + 1 == text.size && text.data[at] == '\'' && at % 2 == 0;
+}
+
+static struct syntax_expr *parse_other(struct tree_parser *parser)
+{
+    struct slice text = parser->list[parser->at].text;
+    bool is_parameter = strchr("?:@$#", text.data[0]) != NULL;
+    if (is_parameter ? text.size == 1 && text.data[0] != '?'
+                     : tolower(text.data[0]) == 'x' && !is_closed_blob(text))
+        syntax_tree_expected(parser, "an expression");
+    else if (!is_parameter && tolower(text.data[0]) != 'x')
+        syntax_tree_refuse(parser, parser->at, "This quote is not closed.");
+    return parse_token(parser, is_parameter ? SYNTAX_EXPR_PARAMETER : SYNTAX_EXPR_LITERAL);
+}
+
+static struct syntax_expr *parse_path(struct tree_parser *parser)
+{
+    const struct syntax_token *first = &parser->list[parser->at];
+    size_t count = 1;
+    while (syntax_token_is(&first[2 * count - 1], "."))
+        count++;
+    if (count > PATH_NAMES_MAX)
+        syntax_tree_refuse(parser, parser->at, "The query is nested too deeply.");
+    struct syntax_expr *expr = node(parser, SYNTAX_EXPR_NAME, NULL, NULL);
+    struct slice *names = arena_alloc_array(parser->tokens->arena, count, sizeof(*names));
+    if (!names)
+        parser->err = syntax_token_no_memory(parser->tokens);
+    for (size_t i = 0; names && i < count && (i == 0 || take(parser, ".")); i++) {
+        expr->is_changed |= syntax_token_is_reserved(&parser->list[parser->at]);
+        names[i] = syntax_tree_name(parser);
+    }
+    expr->names = names;
+    expr->name_count = count;
+    return expr;
+}
+
+static struct syntax_expr *parse_case(struct tree_parser *parser)
+{
+    struct syntax_expr *expr = node(parser, SYNTAX_EXPR_CASE, NULL, NULL), **end = &expr->operands;
+    expr->has_base = !ahead(parser, 0, "WHEN");
+    if (expr->has_base) {
+        struct syntax_expr *base = *end = syntax_tree_expr(parser, LEVEL_OR);
+        end = &base->next;
+    }
+    do {
+        syntax_tree_require(parser, "WHEN");
+        struct syntax_expr *when = *end = syntax_tree_expr(parser, LEVEL_OR);
+        syntax_tree_require(parser, "THEN");
+        struct syntax_expr *then = when->next = syntax_tree_expr(parser, LEVEL_OR);
+        end = &then->next;
+    } while (ahead(parser, 0, "WHEN"));
+    if (take(parser, "ELSE"))
+        *end = syntax_tree_expr(parser, LEVEL_OR);
+    syntax_tree_require(parser, "END");
+    return expr;
+}
+
+static struct syntax_expr *parse_parentheses(struct tree_parser *parser)
+{
+    if (syntax_tree_at_query(parser)) {
+        struct syntax_expr *expr = node(parser, SYNTAX_EXPR_SUBQUERY, NULL, NULL);
+        expr->query = syntax_tree_subquery(parser);
+        return expr;
+    }
+    parser->at++;
+    struct syntax_expr *list = syntax_tree_list(parser);
+    syntax_tree_require(parser, ")");
+    return list->next ? node(parser, SYNTAX_EXPR_ROW, NULL, list) : list;
+}
+
+/* In SQLite, date 'day' is a column with an alias, so the string must look like a value. */
+static bool at_typed_literal(const struct tree_parser *parser)
+{
+    struct syntax_data_type type;
+    uint32_t at = parser->at;
+    if (!ahead(parser, 0, "DATE TIMESTAMP TIMESTAMPTZ TIMESTAMP_LTZ DECIMAL NUMERIC JSON JSONB") ||
+        !syntax_type_parse(parser->tokens, &at, &type) || parser->list[at].kind != SYNTAX_STRING)
+        return false;
+    return strchr("0123456789-{[", parser->list[at].text.data[1]) != NULL;
+}
+
+static struct syntax_expr *parse_word(struct tree_parser *parser)
+{
+    struct syntax_expr *expr;
+    if (take(parser, "CASE"))
+        return parse_case(parser);
+    if (take(parser, "EXISTS")) {
+        expr = node(parser, SYNTAX_EXPR_EXISTS, NULL, NULL);
+        expr->query = syntax_tree_subquery(parser);
+    } else if (at_typed_literal(parser)) {
+        expr = syntax_tree_make(parser, SYNTAX_EXPR_CAST, NULL, NULL);
+        syntax_tree_type(parser, expr, false);
+        expr->operands = syntax_tree_expr(parser, LEVEL_ATOM);
+    } else if (ahead(parser, 0, "ARRAY") && ahead(parser, 1, "[")) {
+        parser->at += 2;
+        expr = syntax_tree_make(parser, SYNTAX_EXPR_CALL, "json_array",
+                                ahead(parser, 0, "]") ? NULL : syntax_tree_list(parser));
+        syntax_tree_require(parser, "]");
+    } else if (ahead(parser, 0, "NULL TRUE FALSE") && !ahead(parser, 1, ".")) {
+        expr = parse_token(parser, SYNTAX_EXPR_LITERAL);
+    } else if (ahead(parser, 1, "(") || (ahead(parser, 1, ".") && ahead(parser, 3, "(")) ||
+               ahead(parser, 0, "CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME")) {
+        expr = syntax_tree_call(parser);
+    } else {
+        expr = parse_path(parser);
+    }
+    return expr;
+}
+
+static struct syntax_expr *parse_operand(struct tree_parser *parser, enum level level)
+{
+    const struct syntax_token *token = &parser->list[parser->at];
+    if (take(parser, "NOT")) {
+        struct syntax_expr *expr =
+            node(parser, SYNTAX_EXPR_UNARY, "NOT", syntax_tree_expr(parser, LEVEL_NOT));
+        /* As written, the end of "a + NOT b" would absorb an operator that is put after it. */
+        expr->is_changed = level > LEVEL_NOT;
+        return expr;
+    }
+    if (take(parser, "- + ~")) {
+        const char *sign = token->text.data[0] == '-'   ? "-"
+                           : token->text.data[0] == '+' ? "+"
+                                                        : "~";
+        return node(parser, SYNTAX_EXPR_UNARY, sign, syntax_tree_expr(parser, LEVEL_UNARY));
+    }
+    if (ahead(parser, 0, "("))
+        return parse_parentheses(parser);
+    switch (parser->err ? SYNTAX_END : token->kind) {
+    case SYNTAX_STRING:
+    case SYNTAX_NUMBER:
+        return token->kind == SYNTAX_STRING && ahead(parser, 1, ".")
+                   ? parse_path(parser)
+                   : parse_token(parser, SYNTAX_EXPR_LITERAL);
+    case SYNTAX_INTERVAL:
+    case SYNTAX_PERIOD:
+        return parse_token(parser, SYNTAX_EXPR_INTERVAL);
+    case SYNTAX_OTHER:
+        return parse_other(parser);
+    case SYNTAX_WORD:
+    case SYNTAX_QUOTED:
+        if (!syntax_token_is_reserved(token) || ahead(parser, 0, "CASE EXISTS NULL"))
+            return parse_word(parser);
+        break;
+    default:
+        break;
+    }
+    syntax_tree_expected(parser, "an expression");
+    return node(parser, SYNTAX_EXPR_LITERAL, "NULL", NULL);
+}
+
+/* --- operators -------------------------------------------------------------------------------- */
+
+static struct syntax_expr *parse_in(struct tree_parser *parser, struct syntax_expr *left)
+{
+    struct syntax_expr *expr = node(parser, SYNTAX_EXPR_IN, NULL, left);
+    if (syntax_tree_at_query(parser)) {
+        expr->query = syntax_tree_subquery(parser);
+    } else if (take(parser, "(")) {
+        left->next = ahead(parser, 0, ")") ? NULL : syntax_tree_list(parser);
+        syntax_tree_require(parser, ")");
+    } else {
+        expr->query = syntax_tree_select_all(parser, syntax_tree_table(parser));
+    }
+    return expr;
+}
+
+/* Parses the operand of "= ANY" or "<> ALL". */
+static struct syntax_expr *parse_any(struct tree_parser *parser, struct syntax_expr *left)
+{
+    struct syntax_expr *expr = syntax_tree_make(parser, SYNTAX_EXPR_IN, NULL, left);
+    if (syntax_tree_at_query(parser)) {
+        expr->query = syntax_tree_subquery(parser);
+        return expr;
+    }
+    struct syntax_expr *array = syntax_tree_expr(parser, LEVEL_ATOM);
+    if (parser->err)
+        return expr;
+    if (array->kind == SYNTAX_EXPR_CALL && slice_equal_text(array->text, "json_array")) {
+        left->next = array->operands;
+        return expr;
+    }
+    struct syntax_from *from = syntax_tree_node(parser, sizeof(*from));
+    *from = (struct syntax_from){.kind = SYNTAX_FROM_FUNCTION,
+                                 .name = SLICE_LITERAL("json_each"),
+                                 .alias = SLICE_LITERAL("_elements"),
+                                 .arguments = array};
+    struct syntax_expr *value = syntax_tree_column(parser, SLICE_LITERAL("value"));
+    struct syntax_query *query = syntax_tree_select_all(parser, from);
+    if (!parser->err)
+        query->cores->items = value;
+    expr->query = query;
+    return expr;
+}
+
+static struct syntax_expr *negate(struct tree_parser *parser, struct syntax_expr *expr, bool is_not)
+{
+    return is_not ? syntax_tree_make(parser, SYNTAX_EXPR_UNARY, "NOT", expr) : expr;
+}
+
+static struct syntax_expr *parse_binary(struct tree_parser *parser, struct syntax_expr *left,
+                                        bool is_not)
+{
+    const struct binary *binary = binary_find(&parser->list[parser->at]);
+    bool is_like = ahead(parser, 0, "LIKE GLOB REGEXP MATCH ILIKE"), is_is = ahead(parser, 0, "IS");
+    parser->at++;
+    if (ahead(parser, 0, "ANY SOME ALL") && ahead(parser, 1, "(")) {
+        bool is_all = ahead(parser, 0, "ALL");
+        if (!ahead(parser, -1, is_all ? "<> !=" : "= =="))
+            syntax_tree_refuse(parser, parser->at,
+                               "Only = ANY and <> ALL are supported. Compare with min() or max(), "
+                               "or use EXISTS.");
+        parser->at++;
+        struct syntax_expr *in = parse_any(parser, left);
+        in->is_negated = is_all;
+        return in;
+    }
+    struct syntax_expr *expr = binary ? node(parser, SYNTAX_EXPR_BINARY, binary->text, left)
+                                      : syntax_tree_make(parser, SYNTAX_EXPR_CALL, "ilike", left);
+    if (is_is) {
+        bool differs = take(parser, "NOT");
+        if (take(parser, "DISTINCT")) {
+            syntax_tree_require(parser, "FROM");
+            differs = !differs;
+        }
+        expr->text = slice_text(differs ? "IS NOT" : "IS");
+    }
+    struct syntax_expr *right = left->next =
+        syntax_tree_expr(parser, binary ? binary->level + 1 : LEVEL_LESS);
+    if (is_like && take(parser, "ESCAPE"))
+        right->next = syntax_tree_expr(parser, LEVEL_LESS);
+    expr->is_negated = is_not && binary;
+    return negate(parser, expr, is_not && !binary);
+}
+
+static struct syntax_expr *parse_postfix(struct tree_parser *parser, struct syntax_expr *left)
+{
+    struct syntax_expr *expr = syntax_tree_make(parser, SYNTAX_EXPR_SUBSCRIPT, NULL, left);
+    if (take(parser, "::")) {
+        expr->kind = SYNTAX_EXPR_CAST;
+        syntax_tree_type(parser, expr, false);
+    } else if (take(parser, ".")) {
+        left->next = syntax_tree_string(parser, syntax_tree_name(parser));
+    } else if (take(parser, "[")) {
+        bool is_map = ahead(parser, -2, "MAP");
+        left->next = is_map ? syntax_tree_list(parser) : syntax_tree_expr(parser, LEVEL_OR);
+        syntax_tree_require(parser, "]");
+        if (!parser->err && left->next->next)
+            return syntax_tree_make(parser, SYNTAX_EXPR_CALL, "json_object", left->next);
+    } else if (take(parser, "COLLATE")) {
+        *expr = (struct syntax_expr){.kind = SYNTAX_EXPR_COLLATE, .operands = left};
+        expr->text = syntax_tree_name(parser);
+    } else if (take(parser, "AT") && take(parser, "TIME") && take(parser, "ZONE")) {
+        struct syntax_expr *zone = syntax_tree_expr(parser, LEVEL_UNARY);
+        zone->next = left;
+        return syntax_tree_make(parser, SYNTAX_EXPR_CALL, "timezone", zone);
+    }
+    return expr;
+}
+
+static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syntax_expr *left)
+{
+    if (ahead(parser, 0, ":: . [ COLLATE AT"))
+        return parse_postfix(parser, left);
+    bool is_not = take(parser, "NOT !");
+    struct syntax_expr *expr;
+    if (take(parser, "~")) {
+        const char *name = take(parser, "*") ? "regexp_ilike" : "regexp_like";
+        left->next = syntax_tree_expr(parser, LEVEL_LESS);
+        return negate(parser, syntax_tree_make(parser, SYNTAX_EXPR_CALL, name, left), is_not);
+    }
+    if (take(parser, "ISNULL NOTNULL NULL")) {
+        left->next = node(parser, SYNTAX_EXPR_LITERAL, "NULL", NULL);
+        return node(parser, SYNTAX_EXPR_BINARY, ahead(parser, -1, "ISNULL") ? "IS" : "IS NOT",
+                    left);
+    }
+    if (take(parser, "IN")) {
+        expr = parse_in(parser, left);
+    } else if (take(parser, "BETWEEN")) {
+        struct syntax_expr *low = left->next = syntax_tree_expr(parser, LEVEL_NOT);
+        syntax_tree_require(parser, "AND");
+        low->next = syntax_tree_expr(parser, LEVEL_LESS);
+        expr = node(parser, SYNTAX_EXPR_BETWEEN, NULL, left);
+    } else {
+        return parse_binary(parser, left, is_not);
+    }
+    expr->is_negated = is_not;
+    return expr;
+}
+
+/* Returns the level of the operator at the current token, or LEVEL_NONE. */
+static enum level level_ahead(const struct tree_parser *parser)
+{
+    const struct syntax_token *token = &parser->list[parser->at];
+    if (parser->err || ahead(parser, 0, ", )"))
+        return LEVEL_NONE;
+    const struct binary *binary = binary_find(token);
+    if (binary)
+        return binary->level;
+    if (ahead(parser, 0, ":: . ["))
+        return LEVEL_UNARY;
+    if (ahead(parser, 0, "COLLATE") ||
+        (ahead(parser, 0, "AT") && ahead(parser, 1, "TIME") && ahead(parser, 2, "ZONE")))
+        return LEVEL_COLLATE;
+    /* SQLite allows ilike as an alias. */
+    bool is_ilike = ahead(parser, 0, "ILIKE") && token[1].kind != SYNTAX_END &&
+                    !ahead(parser, 1, ", ) FROM WHERE UNION INTERSECT EXCEPT ORDER LIMIT");
+    bool is_test = is_ilike || ahead(parser, 0, "IN BETWEEN ISNULL NOTNULL ~") ||
+                   (ahead(parser, 0, "!") && ahead(parser, 1, "~")) ||
+                   (ahead(parser, 0, "NOT") &&
+                    ahead(parser, 1, "IN BETWEEN NULL LIKE GLOB REGEXP MATCH ILIKE"));
+    return is_test ? LEVEL_EQUAL : LEVEL_NONE;
+}
+
+struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level level)
+{
+    uint32_t begin = parser->at;
+    unsigned deepest = parser->deepest;
+    parser->deepest = 0;
+    syntax_tree_reach(parser, ++parser->depth);
+    struct syntax_expr *expr = parse_operand(parser, level);
+    expr->range = since(parser, begin);
+    for (enum level last = LEVEL_ATOM, next; (next = level_ahead(parser)) >= level; last = next) {
+        /* Each operator moves everything on its left one level down. */
+        unsigned left_depth = parser->deepest + 1;
+        expr = parse_operator(parser, expr);
+        expr->range = since(parser, begin);
+        /* As written, "a ISNULL + 1" would lose its start to an operator that is put before it. */
+        expr->is_changed |= next > last;
+        syntax_tree_reach(parser, left_depth);
+    }
+    parser->depth--;
+    parser->deepest = MAX(parser->deepest, deepest);
+    return expr;
+}
