@@ -42,12 +42,16 @@ static inline int64_t function_time_floor(int64_t time, int64_t unit)
  * such zone. */
 NODISCARD bool function_time_zone_find(struct os *os, struct map *cache, struct slice name,
                                        struct function_time_zone *out);
+/* Takes Z, UTC, GMT or an offset from the front of a text. */
+NODISCARD bool function_time_take_offset(struct slice *rest, int32_t *out_s);
 /* The times of these two must be within a few days of the valid range. */
 int64_t function_time_to_local(struct function_time_zone zone, int64_t time_us);
 /* A skipped local time takes the offset before the transition, and a repeated one the offset after
  * it, as in PostgreSQL. */
 int64_t function_time_from_local(struct function_time_zone zone, int64_t local_us);
 
+/* Returns the days since 1970. The year is at least -399; the day may be outside the month. */
+int64_t function_time_days(int year, int month, int day);
 struct function_time_fields function_time_split(int64_t local_us);
 /* Returns false if a field is out of range, such as February 30 or the year 10000. */
 NODISCARD bool function_time_join(const struct function_time_fields *fields, int64_t *out_local_us);
@@ -71,6 +75,7 @@ size_t function_time_print_date(int64_t days, char out[FUNCTION_TIME_TEXT_SIZE])
 
 /* Returns the bounds of the tumbling window that contains a time. Windows begin offset_ms after the
  * multiples of size_ms in local time, so a day lasts 23 to 25 hours. Returns false if the time is
- * not valid, or the size is not positive or longer than the valid range. */
+ * not valid, if the size is not positive or is longer than the valid range, or if the zone has
+ * rules and the size is not a number of days. */
 NODISCARD bool function_time_window(struct function_time_zone zone, int64_t time_ms,
                                     int64_t size_ms, int64_t offset_ms, int64_t out_bounds_ms[2]);
