@@ -8,6 +8,7 @@
 //   entries  the changelog records 'g'
 //   rows_I   the rows in the changelog records 'h' of input I, or the copy of a table
 //   spool    result rows of a window that did not fit into one step
+//   results  the same for a stage PLAN_PARTITION of a chain
 #include <stdlib.h>
 
 #include "lib/base/crc32c.h"
@@ -248,6 +249,9 @@ static void add_schema(const struct operator_plan *plan, struct text *sql)
                     "CREATE TABLE entries (time, key, data, PRIMARY KEY (time, key)) WITHOUT ROWID;"
                     "CREATE TABLE spool (id INTEGER PRIMARY KEY, data);",
                     crc32c(0, plan->saved.data, plan->saved.size));
+    if (plan->kind == OPERATOR_CHAIN)
+        text_add_text(sql, "CREATE TABLE results (stage, run, key, count, "
+                           "PRIMARY KEY (stage, run, key)) WITHOUT ROWID;");
     for (size_t input = 0; input < plan->summary.input_count; input++) {
         const struct operator_source *source = &plan->sources[input];
         if (plan->kind < OPERATOR_WINDOWS && !plan->summary.inputs[input].is_table)

@@ -1,0 +1,264 @@
+// The accumulators of aggregate functions, to which arguments are added and from which they leave.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A stored accumulator is its count, followed by its sum (sum.c) or its value if it has one. A call
+// with DISTINCT, and a min or max that can lose arguments, also keeps a multiset:
+//   'm' group call ordered-argument [form]  ->  count argument
+#include <math.h>
+
+#include "service/function/decimal.h"
+#include "service/operator/chain_group.h"
+
+static bool adds(const struct plan_call *call)
+{
+    return call->function == PLAN_SUM || call->function == PLAN_TOTAL ||
+           call->function == PLAN_AVG || call->function == PLAN_DECIMAL_SUM;
+}
+
+static bool is_extreme(const struct plan_call *call)
+{
+    return call->function == PLAN_MIN || call->function == PLAN_MAX;
+}
+
+static bool is_positional(const struct plan_call *call)
+{
+    return call->function == PLAN_FIRST_VALUE || call->function == PLAN_LAST_VALUE;
+}
+
+static bool has_set(const struct operator_node *node, const struct plan_call *call)
+{
+    if (!is_extreme(call))
+        return call->is_distinct;
+    return node->stage->kind == PLAN_OVER ? call->preceding >= 0 : operator_chain_may_retract(node);
+}
+
+bool operator_chain_tally_has_sets(const struct operator_node *node)
+{
+    for (size_t i = 0; i < node->stage->call_count; i++)
+        if (has_set(node, &node->stage->calls[i]))
+            return true;
+    return false;
+}
+
+static struct query_value keep(const struct operator_tally *tally, struct query_value value)
+{
+    if (value.type != SQLITE_TEXT && value.type != SQLITE_BLOB)
+        return value;
+    value.bytes = arena_copy(tally->arena, slice_or_empty(value.bytes));
+    if (value.bytes.data)
+        return value;
+    operator_file_fail(tally->node->task, ERR_NO_MEMORY, NULL);
+    return QUERY_VALUE_NULL;
+}
+
+/* --- multisets -------------------------------------------------------------------------------- */
+
+static void set_name(const struct operator_tally *tally, size_t call)
+{
+    uint8_t number[2];
+    be16_put(number, (uint16_t)call);
+    (void)operator_chain_name(tally->node, &tally->node->key, 'm', tally->group);
+    text_add(&tally->node->key, slice_make(number, sizeof(number)));
+}
+
+/* Returns the argument of an entry of a multiset. */
+static struct query_value set_member(const struct operator_tally *tally, struct slice stored)
+{
+    struct query_value values[2];
+    operator_file_take(tally->node->task, &stored, values, COUNT_OF(values));
+    return keep(tally, values[1]);
+}
+
+/* Returns the number of copies afterwards. With DISTINCT, an argument that leaves becomes the one
+ * that was added first, so that a sum loses exactly the term that it got. */
+static int64_t set_add(const struct operator_tally *tally, size_t index,
+                       struct query_value *argument, int64_t weight)
+{
+    struct operator_node *node = tally->node;
+    const struct plan_call *call = &node->stage->calls[index];
+    const struct plan_order order = {.is_descending = call->function == PLAN_MAX};
+    struct text *bytes = &node->task->json;
+    set_name(tally, index);
+    operator_chain_put_ordered(&node->key, argument, &order);
+    if (is_extreme(call))
+        operator_chain_put_form(&node->key, argument);
+    struct slice key = operator_file_bytes(node->task, &node->key);
+    if (weight < 0 && adds(call) && !node->task->err)
+        *argument = set_member(tally, operator_chain_get(node, key));
+    text_clear(bytes);
+    operator_values_put(bytes, argument, call->function != PLAN_COUNT);
+    return operator_chain_count(node, key, weight, operator_file_bytes(node->task, bytes));
+}
+
+static void refresh(const struct operator_tally *tally, size_t call)
+{
+    struct operator_accumulator *accumulator = &tally->list[call];
+    struct operator_node *node = tally->node;
+    if (!accumulator->is_stale)
+        return;
+    set_name(tally, call);
+    struct operator_cursor cursor = {node, operator_file_bytes(node->task, &node->key),
+                                     .is_reverse = false};
+    bool has_member = accumulator->count > 0 && !node->task->err && operator_chain_next(&cursor);
+    accumulator->value = has_member ? set_member(tally, cursor.value) : QUERY_VALUE_NULL;
+    accumulator->is_stale = false;
+    operator_chain_stop(&cursor);
+}
+
+/* --- arguments -------------------------------------------------------------------------------- */
+
+/* SQLite decides which number a text or a blob counts as. */
+static struct query_value number_of(struct operator_task *task, const struct query_value *value)
+{
+    struct query_value number = query_value_integer(0);
+    sqlite3_stmt *rows =
+        operator_file_query(task, &(struct operator_query){OPERATOR_SQL_SUMMAND,
+                                                           .numbers = {value->type == SQLITE_TEXT},
+                                                           .blobs = {value->bytes}});
+    if (rows && !query_value_read(sqlite3_column_value(rows, 0), &number))
+        operator_file_fail(task, ERR_NO_MEMORY, NULL);
+    (void)sqlite3_reset(rows);
+    return number;
+}
+
+static void add_term(struct operator_task *task, const struct plan_call *call,
+                     struct operator_sum *sum, struct query_value term, int64_t weight)
+{
+    __int128 unscaled = 0;
+    if (call->function == PLAN_DECIMAL_SUM) {
+        if (term.type != SQLITE_BLOB || !function_decimal_unpack(term.bytes, &unscaled))
+            operator_file_fail(task, ERR_INVALID, "An argument of sum() is not a DECIMAL.");
+        operator_sum_add_integer(sum, unscaled, weight);
+        return;
+    }
+    if (term.type == SQLITE_TEXT || term.type == SQLITE_BLOB)
+        term = number_of(task, &term);
+    if (term.type == SQLITE_FLOAT)
+        operator_sum_add_real(sum, term.real, weight);
+    else if (term.type == SQLITE_INTEGER)
+        operator_sum_add_integer(sum, term.integer, weight);
+}
+
+static void add_extreme(struct operator_tally *tally, size_t index, struct query_value argument,
+                        int64_t weight)
+{
+    const struct plan_call *call = &tally->node->stage->calls[index];
+    struct operator_accumulator *to = &tally->list[index];
+    int order = operator_values_compare(&argument, &to->value);
+    if (has_set(tally->node, call) && set_add(tally, index, &argument, weight) == 0)
+        to->is_stale |= order == 0;
+    if (weight > 0 &&
+        (to->value.type == SQLITE_NULL || (call->function == PLAN_MIN ? order < 0 : order > 0)))
+        to->value = keep(tally, argument);
+}
+
+void operator_chain_tally_add(struct operator_tally *tally, size_t call,
+                              const struct query_value *argument, int64_t weight)
+{
+    struct operator_task *task = tally->node->task;
+    const struct plan_call *planned = &tally->node->stage->calls[call];
+    struct operator_accumulator *to = &tally->list[call];
+    struct query_value value = *argument;
+    if (is_positional(planned)) {
+        if (weight > 0 && (planned->function == PLAN_LAST_VALUE || to->count == 0))
+            to->value = keep(tally, value);
+    } else if (value.type == SQLITE_NULL) {
+        return;
+    } else if (is_extreme(planned)) {
+        add_extreme(tally, call, value, weight);
+    } else if (planned->is_distinct) {
+        if (set_add(tally, call, &value, weight) != MAX(weight, (int64_t)0))
+            return;
+        weight = weight > 0 ? 1 : -1;
+    }
+    if (adds(planned))
+        add_term(task, planned, to->sum, value, weight);
+    if (__builtin_add_overflow(to->count, weight, &to->count))
+        operator_file_fail(task, ERR_INVALID, "A group has more than 2^63 rows.");
+}
+
+/* --- results ---------------------------------------------------------------------------------- */
+
+static const char *decimal_result(const struct operator_tally *tally,
+                                  const struct operator_sum *sum, struct query_value *out)
+{
+    uint8_t bytes[FUNCTION_DECIMAL_SIZE];
+    __int128 unscaled = 0;
+    bool fits = operator_sum_integer(sum, &unscaled);
+    function_decimal_pack(unscaled, bytes);
+    if (!fits || !function_decimal_unpack(slice_make(bytes, sizeof(bytes)), &unscaled))
+        return "The query failed: a sum has more than 38 digits.";
+    *out = keep(tally, query_value_blob(slice_make(bytes, sizeof(bytes))));
+    return NULL;
+}
+
+const char *operator_chain_tally_result(struct operator_tally *tally, size_t call,
+                                        struct query_value *out)
+{
+    const struct plan_call *planned = &tally->node->stage->calls[call];
+    const struct operator_accumulator *from = &tally->list[call];
+    __int128 integer = 0;
+    refresh(tally, call);
+    *out = planned->function == PLAN_COUNT ? query_value_integer(from->count) : from->value;
+    if (!adds(planned) || (from->count == 0 && planned->function != PLAN_TOTAL))
+        return NULL;
+    if (planned->function == PLAN_DECIMAL_SUM)
+        return decimal_result(tally, from->sum, out);
+    if (planned->function == PLAN_SUM && from->sum->real_count == 0) {
+        if (!operator_sum_integer(from->sum, &integer) || integer != (int64_t)integer)
+            return "The query failed: integer overflow in sum().";
+        *out = query_value_integer((int64_t)integer);
+        return NULL;
+    }
+    double real = operator_sum_real(from->sum);
+    if (planned->function == PLAN_AVG)
+        real /= (double)from->count;
+    if (!isnan(real))
+        *out = (struct query_value){.type = SQLITE_FLOAT, .real = real};
+    return NULL;
+}
+
+/* --- the stored form -------------------------------------------------------------------------- */
+
+void operator_chain_tally_put(struct operator_tally *tally, struct text *out)
+{
+    for (size_t i = 0; i < tally->node->stage->call_count; i++) {
+        const struct plan_call *call = &tally->node->stage->calls[i];
+        refresh(tally, i);
+        operator_values_put_integer(out, tally->list[i].count);
+        if (adds(call))
+            operator_sum_put(out, tally->list[i].sum);
+        else if (is_extreme(call) || is_positional(call))
+            operator_values_put(out, &tally->list[i].value, 1);
+    }
+}
+
+bool operator_chain_tally_take(struct operator_tally *tally, struct slice *bytes)
+{
+    const struct plan_stage *stage = tally->node->stage;
+    struct operator_task *task = tally->node->task;
+    bool is_stored = bytes->data != NULL;
+    tally->list = arena_alloc_array(tally->arena, stage->call_count, sizeof(*tally->list));
+    bool has_memory = tally->list != NULL;
+    for (size_t i = 0; i < stage->call_count && has_memory; i++) {
+        const struct plan_call *call = &stage->calls[i];
+        struct operator_accumulator *to = &tally->list[i];
+        to->value = QUERY_VALUE_NULL;
+        if (adds(call)) {
+            to->sum = arena_alloc_array(tally->arena, 1, sizeof(*to->sum));
+            has_memory = to->sum != NULL;
+        }
+        if (!is_stored || !has_memory)
+            continue;
+        to->count = operator_values_take_integer(bytes);
+        if (adds(call))
+            operator_sum_take(bytes, to->sum);
+        else if (is_extreme(call) || is_positional(call))
+            operator_file_take(task, bytes, &to->value, 1);
+        to->value = keep(tally, to->value);
+        operator_chain_check(tally->node, *bytes);
+    }
+    if (!has_memory)
+        operator_file_fail(task, ERR_NO_MEMORY, NULL);
+    return !task->err;
+}
