@@ -33,7 +33,7 @@ struct tree_parser {
     struct with_scope *scope;
     uint32_t windows_at; /* the first definition of the current WINDOW clause, or 0 */
     bool is_unused;      /* in the definition of a WITH name, not in a copy for a use */
-    /* Stands in for a node that could not be allocated. Nothing follows its pointers. */
+    /* Replaces a node that could not be allocated. Nothing follows its pointers. */
     union {
         struct syntax_expr expr;
         struct syntax_from from;
@@ -43,19 +43,21 @@ struct tree_parser {
 };
 
 /* Returns true if the token at this distance from the current one is one of the words. */
-static inline bool ahead(const struct tree_parser *parser, int distance, const char *words)
+static inline bool syntax_state_is(const struct tree_parser *parser, int distance,
+                                   const char *words)
 {
     return !parser->err && syntax_token_is(parser->list + parser->at + distance, words);
 }
 
-static inline bool take(struct tree_parser *parser, const char *words)
+static inline bool syntax_state_take(struct tree_parser *parser, const char *words)
 {
-    bool is_it = ahead(parser, 0, words);
+    bool is_it = syntax_state_is(parser, 0, words);
     parser->at += is_it;
     return is_it;
 }
 
-static inline struct syntax_range since(const struct tree_parser *parser, uint32_t begin)
+static inline struct syntax_range syntax_state_since(const struct tree_parser *parser,
+                                                     uint32_t begin)
 {
     return (struct syntax_range){begin, parser->at};
 }

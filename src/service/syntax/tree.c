@@ -47,7 +47,7 @@ void syntax_tree_expected(struct tree_parser *parser, const char *what)
 void syntax_tree_require(struct tree_parser *parser, const char *word)
 {
     const char quoted[] = {'"', word[0], '"', 0};
-    if (!take(parser, word))
+    if (!syntax_state_take(parser, word))
         syntax_tree_expected(parser, word[1] ? word : quoted);
 }
 
@@ -84,7 +84,7 @@ static bool at_name(const struct tree_parser *parser)
 {
     const struct syntax_token *token = &parser->list[parser->at];
     return !parser->err && (syntax_token_is_name(token) || token->kind == SYNTAX_STRING) &&
-           (ahead(parser, -1, ".") || !syntax_token_is_reserved(token));
+           (syntax_state_is(parser, -1, ".") || !syntax_token_is_reserved(token));
 }
 
 struct slice syntax_tree_name(struct tree_parser *parser)
@@ -107,24 +107,25 @@ static bool at_windows(const struct syntax_token *token)
 struct slice syntax_tree_alias(struct tree_parser *parser)
 {
     const struct syntax_token *token = &parser->list[parser->at];
-    if (take(parser, "AS"))
+    if (syntax_state_take(parser, "AS"))
         return syntax_tree_name(parser);
-    if (ahead(parser, 0, "MATCH_RECOGNIZE") && ahead(parser, 1, "("))
+    if (syntax_state_is(parser, 0, "MATCH_RECOGNIZE") && syntax_state_is(parser, 1, "("))
         syntax_tree_refuse(parser, parser->at,
                            "MATCH_RECOGNIZE is not supported. Use lag() OVER (...), or join the "
                            "topic with itself.");
-    if (ahead(parser, 0, "WINDOW") && ahead(parser, 1, "TUMBLING HOPPING SESSION") &&
-        ahead(parser, 2, "("))
+    if (syntax_state_is(parser, 0, "WINDOW") &&
+        syntax_state_is(parser, 1, "TUMBLING HOPPING SESSION") && syntax_state_is(parser, 2, "("))
         syntax_tree_refuse(parser, parser->at,
                            "Write a window as FROM TUMBLE(topic, time_column, size), HOP or "
                            "SESSION, and group by window_start.");
     /* These words begin a clause only before certain tokens, and are names otherwise. */
-    bool is_clause = at_windows(token) ||
-                     ahead(parser, 0, "NATURAL LEFT RIGHT FULL INNER CROSS OUTER INDEXED") ||
-                     (ahead(parser, 0, "FETCH") && ahead(parser, 1, "FIRST NEXT")) ||
-                     (ahead(parser, 0, "FOR") && ahead(parser, 1, "SYSTEM_TIME")) ||
-                     (ahead(parser, 0, "OFFSET") &&
-                      (token[1].kind == SYNTAX_NUMBER || token[1].kind == SYNTAX_OTHER));
+    bool is_clause =
+        at_windows(token) ||
+        syntax_state_is(parser, 0, "NATURAL LEFT RIGHT FULL INNER CROSS OUTER INDEXED") ||
+        (syntax_state_is(parser, 0, "FETCH") && syntax_state_is(parser, 1, "FIRST NEXT")) ||
+        (syntax_state_is(parser, 0, "FOR") && syntax_state_is(parser, 1, "SYSTEM_TIME")) ||
+        (syntax_state_is(parser, 0, "OFFSET") &&
+         (token[1].kind == SYNTAX_NUMBER || token[1].kind == SYNTAX_OTHER));
     return at_name(parser) && !is_clause ? syntax_tree_name(parser) : SLICE_NULL;
 }
 
@@ -135,10 +136,10 @@ struct syntax_expr *syntax_tree_names(struct tree_parser *parser)
     do {
         uint32_t begin = parser->at;
         struct syntax_expr *name = *end = syntax_tree_column(parser, syntax_tree_name(parser));
-        name->range = since(parser, begin);
+        name->range = syntax_state_since(parser, begin);
         name->is_changed = false;
         end = &name->next;
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
     syntax_tree_require(parser, ")");
     return first;
 }
@@ -150,21 +151,21 @@ static void parse_with(struct tree_parser *parser, struct with_scope *scope)
 {
     struct with_name *last = NULL;
     unsigned count = 0;
-    (void)take(parser, "RECURSIVE");
+    (void)syntax_state_take(parser, "RECURSIVE");
     do {
         struct with_name *name = syntax_tree_node(parser, sizeof(*name));
         if (++count > NAMES_MAX)
             syntax_tree_refuse(parser, parser->at, "WITH defines too many names.");
         name->with.name = syntax_tree_name(parser);
-        if (ahead(parser, 0, "(")) {
+        if (syntax_state_is(parser, 0, "(")) {
             name->columns_at = parser->at;
             name->with.column_names = syntax_tree_names(parser);
         }
         syntax_tree_require(parser, "AS");
-        bool is_not = take(parser, "NOT");
-        if (take(parser, "MATERIALIZED"))
+        bool is_not = syntax_state_take(parser, "NOT");
+        if (syntax_state_take(parser, "MATERIALIZED"))
             name->with.hint = slice_text(is_not ? "NOT MATERIALIZED" : "MATERIALIZED");
-        if (!ahead(parser, 0, "("))
+        if (!syntax_state_is(parser, 0, "("))
             syntax_tree_expected(parser, "a query in parentheses");
         if (parser->err)
             return;
@@ -174,7 +175,7 @@ static void parse_with(struct tree_parser *parser, struct with_scope *scope)
             last->with.next = &name->with;
         *(last ? &last->next : &scope->names) = name;
         last = name;
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
 }
 
 static struct syntax_query *parse_definition(struct tree_parser *parser, struct with_scope *scope,
@@ -226,21 +227,22 @@ void syntax_tree_resolve(struct tree_parser *parser, struct syntax_from *from)
 struct syntax_order *syntax_tree_order(struct tree_parser *parser)
 {
     struct syntax_order *first = NULL, **end = &first;
-    if (!take(parser, "ORDER"))
+    if (!syntax_state_take(parser, "ORDER"))
         return NULL;
     syntax_tree_require(parser, "BY");
     do {
         struct syntax_order *order = *end = syntax_tree_node(parser, sizeof(*order));
         order->expr = syntax_tree_expr(parser, LEVEL_OR);
-        order->is_descending = !take(parser, "ASC") && take(parser, "DESC");
+        order->is_descending =
+            !syntax_state_take(parser, "ASC") && syntax_state_take(parser, "DESC");
         order->has_nulls_first = !order->is_descending;
-        if (take(parser, "NULLS")) {
-            order->has_nulls_first = ahead(parser, 0, "FIRST");
-            if (!take(parser, "FIRST LAST"))
+        if (syntax_state_take(parser, "NULLS")) {
+            order->has_nulls_first = syntax_state_is(parser, 0, "FIRST");
+            if (!syntax_state_take(parser, "FIRST LAST"))
                 syntax_tree_expected(parser, "FIRST or LAST");
         }
         end = &order->next;
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
     return first;
 }
 
@@ -248,9 +250,9 @@ static struct syntax_expr *parse_item(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
     struct syntax_expr *item;
-    if (take(parser, "*")) {
+    if (syntax_state_take(parser, "*")) {
         item = syntax_tree_make(parser, SYNTAX_EXPR_STAR, NULL, NULL);
-    } else if (ahead(parser, 1, ".") && ahead(parser, 2, "*")) {
+    } else if (syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 2, "*")) {
         item = syntax_tree_column(parser, syntax_tree_name(parser));
         item->kind = SYNTAX_EXPR_STAR;
         parser->at += parser->err ? 0 : 2;
@@ -259,7 +261,7 @@ static struct syntax_expr *parse_item(struct tree_parser *parser)
         item->alias = syntax_tree_alias(parser);
         return item;
     }
-    item->range = since(parser, begin);
+    item->range = syntax_state_since(parser, begin);
     item->is_changed = false;
     return item;
 }
@@ -273,10 +275,10 @@ static void parse_values(struct tree_parser *parser, struct syntax_core *core)
         struct syntax_expr *row = *end =
             syntax_tree_make(parser, SYNTAX_EXPR_ROW, NULL, syntax_tree_list(parser));
         syntax_tree_require(parser, ")");
-        row->range = since(parser, begin);
+        row->range = syntax_state_since(parser, begin);
         row->is_changed = false;
         end = &row->next;
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
 }
 
 /* The calls that use these windows have parsed their own copies. */
@@ -287,7 +289,7 @@ static void check_windows(struct tree_parser *parser)
         (void)syntax_tree_name(parser);
         syntax_tree_require(parser, "AS");
         syntax_tree_window(parser, &window);
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
 }
 
 static void parse_select(struct tree_parser *parser, struct syntax_core *core)
@@ -296,8 +298,8 @@ static void parse_select(struct tree_parser *parser, struct syntax_core *core)
     while (token->kind && !at_windows(token) && !syntax_token_is(token, ") SELECT"))
         token = &parser->list[token->last + 1];
     parser->windows_at = at_windows(token) ? (uint32_t)(token - parser->list) + 1 : 0;
-    core->is_distinct = !take(parser, "ALL") && take(parser, "DISTINCT");
-    if (core->is_distinct && ahead(parser, 0, "ON"))
+    core->is_distinct = !syntax_state_take(parser, "ALL") && syntax_state_take(parser, "DISTINCT");
+    if (core->is_distinct && syntax_state_is(parser, 0, "ON"))
         syntax_tree_refuse(parser, parser->at,
                            "DISTINCT ON is not supported. Select the rows whose row_number() OVER "
                            "(PARTITION BY ... ORDER BY ...) is 1.");
@@ -305,22 +307,22 @@ static void parse_select(struct tree_parser *parser, struct syntax_core *core)
     do {
         struct syntax_expr *item = *end = parse_item(parser);
         end = &item->next;
-    } while (take(parser, ","));
-    if (take(parser, "FROM"))
+    } while (syntax_state_take(parser, ","));
+    if (syntax_state_take(parser, "FROM"))
         core->from = syntax_tree_from(parser);
-    if (take(parser, "WHERE"))
+    if (syntax_state_take(parser, "WHERE"))
         core->where = syntax_tree_expr(parser, LEVEL_OR);
-    if (take(parser, "GROUP")) {
+    if (syntax_state_take(parser, "GROUP")) {
         syntax_tree_require(parser, "BY");
-        if (ahead(parser, 0, "GROUPING") && ahead(parser, 1, "SETS"))
+        if (syntax_state_is(parser, 0, "GROUPING") && syntax_state_is(parser, 1, "SETS"))
             syntax_tree_refuse(parser, parser->at,
                                "GROUPING SETS are not supported. Combine one query for each set "
                                "with UNION ALL.");
         core->group = syntax_tree_list(parser);
     }
-    if (take(parser, "HAVING"))
+    if (syntax_state_take(parser, "HAVING"))
         core->having = syntax_tree_expr(parser, LEVEL_OR);
-    if (take(parser, "WINDOW")) {
+    if (syntax_state_take(parser, "WINDOW")) {
         core->is_changed = true;
         check_windows(parser);
     }
@@ -340,13 +342,14 @@ struct syntax_query *syntax_tree_select_all(struct tree_parser *parser, struct s
 static struct syntax_core *parse_core(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
-    if (ahead(parser, 0, "(")) {
+    if (syntax_state_is(parser, 0, "(")) {
         struct syntax_query *query = syntax_tree_subquery(parser);
         if (!parser->err &&
             (query->with || query->order || query->limit || query->offset || query->cores->next)) {
             struct syntax_from *from = syntax_tree_node(parser, sizeof(*from));
-            *from = (struct syntax_from){
-                .kind = SYNTAX_FROM_QUERY, .range = since(parser, begin), .query = query};
+            *from = (struct syntax_from){.kind = SYNTAX_FROM_QUERY,
+                                         .range = syntax_state_since(parser, begin),
+                                         .query = query};
             query = syntax_tree_select_all(parser, from);
         }
         if (!parser->err) {
@@ -355,13 +358,13 @@ static struct syntax_core *parse_core(struct tree_parser *parser)
         }
     }
     struct syntax_core *core = syntax_tree_node(parser, sizeof(*core));
-    if (take(parser, "VALUES"))
+    if (syntax_state_take(parser, "VALUES"))
         parse_values(parser, core);
-    else if (take(parser, "SELECT"))
+    else if (syntax_state_take(parser, "SELECT"))
         parse_select(parser, core);
     else
         syntax_tree_expected(parser, "SELECT");
-    core->range = since(parser, begin);
+    core->range = syntax_state_since(parser, begin);
     return core;
 }
 
@@ -371,24 +374,26 @@ static void parse_limit(struct tree_parser *parser, struct syntax_query *query)
 {
     bool has_limit = false;
     for (;;) {
-        if (!has_limit && take(parser, "LIMIT")) {
+        if (!has_limit && syntax_state_take(parser, "LIMIT")) {
             has_limit = true;
-            query->limit = take(parser, "ALL") ? NULL : syntax_tree_expr(parser, LEVEL_OR);
+            query->limit =
+                syntax_state_take(parser, "ALL") ? NULL : syntax_tree_expr(parser, LEVEL_OR);
             query->is_changed |= !query->limit;
-            if (query->limit && !query->offset && take(parser, ",")) {
+            if (query->limit && !query->offset && syntax_state_take(parser, ",")) {
                 query->offset = query->limit;
                 query->limit = syntax_tree_expr(parser, LEVEL_OR);
             }
-        } else if (!query->offset && take(parser, "OFFSET")) {
+        } else if (!query->offset && syntax_state_take(parser, "OFFSET")) {
             query->offset = syntax_tree_expr(parser, LEVEL_OR);
-            query->is_changed |= take(parser, "ROW ROWS") || !has_limit;
-        } else if (!has_limit && ahead(parser, 1, "FIRST NEXT") && take(parser, "FETCH")) {
+            query->is_changed |= syntax_state_take(parser, "ROW ROWS") || !has_limit;
+        } else if (!has_limit && syntax_state_is(parser, 1, "FIRST NEXT") &&
+                   syntax_state_take(parser, "FETCH")) {
             parser->at++;
             query->is_changed = has_limit = true;
-            query->limit = ahead(parser, 0, "ROW ROWS")
+            query->limit = syntax_state_is(parser, 0, "ROW ROWS")
                                ? syntax_tree_make(parser, SYNTAX_EXPR_LITERAL, "1", NULL)
                                : syntax_tree_expr(parser, LEVEL_OR);
-            if (!take(parser, "ROW ROWS") || !take(parser, "ONLY"))
+            if (!syntax_state_take(parser, "ROW ROWS") || !syntax_state_take(parser, "ONLY"))
                 syntax_tree_expected(parser, "ROWS ONLY");
         } else {
             return;
@@ -398,13 +403,14 @@ static void parse_limit(struct tree_parser *parser, struct syntax_query *query)
 
 static enum syntax_compound take_compound(struct tree_parser *parser, struct syntax_query *query)
 {
-    enum syntax_compound compound = take(parser, "UNION")       ? SYNTAX_COMPOUND_UNION
-                                    : take(parser, "INTERSECT") ? SYNTAX_COMPOUND_INTERSECT
-                                    : take(parser, "EXCEPT")    ? SYNTAX_COMPOUND_EXCEPT
-                                                                : SYNTAX_COMPOUND_FIRST;
-    if (compound == SYNTAX_COMPOUND_UNION && take(parser, "ALL"))
+    enum syntax_compound compound = syntax_state_take(parser, "UNION") ? SYNTAX_COMPOUND_UNION
+                                    : syntax_state_take(parser, "INTERSECT")
+                                        ? SYNTAX_COMPOUND_INTERSECT
+                                    : syntax_state_take(parser, "EXCEPT") ? SYNTAX_COMPOUND_EXCEPT
+                                                                          : SYNTAX_COMPOUND_FIRST;
+    if (compound == SYNTAX_COMPOUND_UNION && syntax_state_take(parser, "ALL"))
         return SYNTAX_COMPOUND_UNION_ALL;
-    query->is_changed |= compound != SYNTAX_COMPOUND_FIRST && take(parser, "DISTINCT");
+    query->is_changed |= compound != SYNTAX_COMPOUND_FIRST && syntax_state_take(parser, "DISTINCT");
     return compound;
 }
 
@@ -416,7 +422,7 @@ static struct syntax_query *parse_query(struct tree_parser *parser)
     uint32_t begin = parser->at, windows_at = parser->windows_at;
     parser->depth += QUERY_DEPTH;
     syntax_tree_reach(parser, parser->depth);
-    if (take(parser, "WITH")) {
+    if (syntax_state_take(parser, "WITH")) {
         parse_with(parser, &scope);
         parser->scope = &scope;
         query->with = scope.names ? &scope.names->with : NULL;
@@ -431,7 +437,7 @@ static struct syntax_query *parse_query(struct tree_parser *parser)
     } while (compound != SYNTAX_COMPOUND_FIRST);
     query->order = syntax_tree_order(parser);
     parse_limit(parser, query);
-    query->range = since(parser, begin);
+    query->range = syntax_state_since(parser, begin);
     for (struct with_name *name = scope.names; name && !parser->err; name = name->next) {
         parser->is_unused = is_unused || !name->with.is_recursive;
         name->with.query = parse_definition(parser, &scope, name);
@@ -446,7 +452,7 @@ static struct syntax_query *parse_query(struct tree_parser *parser)
 bool syntax_tree_at_query(const struct tree_parser *parser)
 {
     const struct syntax_token *first = &parser->list[parser->at + 1];
-    return ahead(parser, 0, "(") &&
+    return syntax_state_is(parser, 0, "(") &&
            (syntax_token_is(first, "SELECT WITH VALUES") ||
             (syntax_token_is(first, "(") && syntax_token_is(&parser->list[first->last + 1],
                                                             "UNION INTERSECT EXCEPT ORDER LIMIT")));
@@ -474,7 +480,7 @@ enum err syntax_tree_parse(struct syntax_tree *tree)
     if (parser.err)
         return parser.err;
     tree->emit = syntax_token_strip_emit(&tree->tokens);
-    while (ahead(&parser, 0, ";"))
+    while (syntax_state_is(&parser, 0, ";"))
         parser.at++;
     struct syntax_query *query = parse_query(&parser);
     if (parser.at < tree->tokens.count)

@@ -25,17 +25,17 @@ static void skip_unknown_type(struct tree_parser *parser, bool is_enclosed)
 {
     if (!is_enclosed)
         (void)syntax_tree_name(parser);
-    while (is_enclosed && !parser->err && !ahead(parser, 0, "( )"))
+    while (is_enclosed && !parser->err && !syntax_state_is(parser, 0, "( )"))
         (void)syntax_tree_name(parser);
-    if (ahead(parser, 0, "("))
+    if (syntax_state_is(parser, 0, "("))
         parser->at = parser->list[parser->at].last + 1;
-    if (ahead(parser, 0, "[") && ahead(parser, 1, "]"))
+    if (syntax_state_is(parser, 0, "[") && syntax_state_is(parser, 1, "]"))
         parser->at += 2;
 }
 
 void syntax_tree_type(struct tree_parser *parser, struct syntax_expr *cast, bool is_enclosed)
 {
-    if (ahead(parser, 0, "pg_catalog") && ahead(parser, 1, ".")) {
+    if (syntax_state_is(parser, 0, "pg_catalog") && syntax_state_is(parser, 1, ".")) {
         parser->at += 2;
         cast->is_changed = true;
     }
@@ -70,14 +70,14 @@ void syntax_tree_type(struct tree_parser *parser, struct syntax_expr *cast, bool
 static struct syntax_bound parse_bound(struct tree_parser *parser)
 {
     struct syntax_bound bound = {0};
-    if (ahead(parser, 1, "ROW") && take(parser, "CURRENT")) {
+    if (syntax_state_is(parser, 1, "ROW") && syntax_state_take(parser, "CURRENT")) {
         parser->at++;
         return bound;
     }
-    if (!take(parser, "UNBOUNDED"))
+    if (!syntax_state_take(parser, "UNBOUNDED"))
         bound.amount = syntax_tree_expr(parser, LEVEL_OR);
-    bound.direction = ahead(parser, 0, "PRECEDING") ? -1 : 1;
-    if (!take(parser, "PRECEDING FOLLOWING"))
+    bound.direction = syntax_state_is(parser, 0, "PRECEDING") ? -1 : 1;
+    if (!syntax_state_take(parser, "PRECEDING FOLLOWING"))
         syntax_tree_expected(parser, "PRECEDING or FOLLOWING");
     return bound;
 }
@@ -88,19 +88,19 @@ static void parse_frame(struct tree_parser *parser, struct syntax_window *window
                                                 {"CURRENT", "ROW", "CURRENT ROW"},
                                                 {"GROUP", NULL, "GROUP"},
                                                 {"TIES", NULL, "TIES"}};
-    window->unit = ahead(parser, -1, "ROWS")     ? SYNTAX_FRAME_ROWS
-                   : ahead(parser, -1, "GROUPS") ? SYNTAX_FRAME_GROUPS
-                                                 : SYNTAX_FRAME_RANGE;
-    bool has_end = take(parser, "BETWEEN");
+    window->unit = syntax_state_is(parser, -1, "ROWS")     ? SYNTAX_FRAME_ROWS
+                   : syntax_state_is(parser, -1, "GROUPS") ? SYNTAX_FRAME_GROUPS
+                                                           : SYNTAX_FRAME_RANGE;
+    bool has_end = syntax_state_take(parser, "BETWEEN");
     window->start = parse_bound(parser);
     if (has_end) {
         syntax_tree_require(parser, "AND");
         window->end = parse_bound(parser);
     }
-    if (!take(parser, "EXCLUDE"))
+    if (!syntax_state_take(parser, "EXCLUDE"))
         return;
     for (size_t i = 0; i < COUNT_OF(exclusions); i++)
-        if (take(parser, exclusions[i][0])) {
+        if (syntax_state_take(parser, exclusions[i][0])) {
             if (exclusions[i][1])
                 syntax_tree_require(parser, exclusions[i][1]);
             window->exclude = slice_text(exclusions[i][2]);
@@ -136,15 +136,15 @@ void syntax_tree_window(struct tree_parser *parser, struct syntax_window *window
     *window = (struct syntax_window){.start.direction = -1};
     syntax_tree_reach(parser, ++parser->depth);
     syntax_tree_require(parser, "(");
-    if (!parser->err && !ahead(parser, 0, ") PARTITION ORDER RANGE ROWS GROUPS"))
+    if (!parser->err && !syntax_state_is(parser, 0, ") PARTITION ORDER RANGE ROWS GROUPS"))
         parse_named(parser, window);
-    if (!window->partition && take(parser, "PARTITION")) {
+    if (!window->partition && syntax_state_take(parser, "PARTITION")) {
         syntax_tree_require(parser, "BY");
         window->partition = syntax_tree_list(parser);
     }
     if (!window->order)
         window->order = syntax_tree_order(parser);
-    if (take(parser, "RANGE ROWS GROUPS"))
+    if (syntax_state_take(parser, "RANGE ROWS GROUPS"))
         parse_frame(parser, window);
     syntax_tree_require(parser, ")");
     parser->depth--;
@@ -154,7 +154,7 @@ static void parse_over(struct tree_parser *parser, struct syntax_expr *call)
 {
     const struct syntax_token *next = &parser->list[parser->at + 1];
     bool is_named = syntax_token_is_name(next) && !syntax_token_is_reserved(next);
-    if (!(is_named || ahead(parser, 1, "(")) || !take(parser, "OVER"))
+    if (!(is_named || syntax_state_is(parser, 1, "(")) || !syntax_state_take(parser, "OVER"))
         return;
     struct syntax_window *window = call->over = syntax_tree_node(parser, sizeof(*window));
     /* The printer leaves the WINDOW clause out. */
@@ -178,13 +178,13 @@ static bool argument_has(const struct tree_parser *parser, const char *word)
 
 static void parse_trim(struct tree_parser *parser, struct syntax_expr *call)
 {
-    call->text = slice_text(take(parser, "LEADING")    ? "ltrim"
-                            : take(parser, "TRAILING") ? "rtrim"
-                                                       : "trim");
-    if (ahead(parser, -1, "("))
-        (void)take(parser, "BOTH");
+    call->text = slice_text(syntax_state_take(parser, "LEADING")    ? "ltrim"
+                            : syntax_state_take(parser, "TRAILING") ? "rtrim"
+                                                                    : "trim");
+    if (syntax_state_is(parser, -1, "("))
+        (void)syntax_state_take(parser, "BOTH");
     struct syntax_expr *characters =
-        ahead(parser, 0, "FROM") ? NULL : syntax_tree_expr(parser, LEVEL_OR);
+        syntax_state_is(parser, 0, "FROM") ? NULL : syntax_tree_expr(parser, LEVEL_OR);
     syntax_tree_require(parser, "FROM");
     struct syntax_expr *value = call->operands = syntax_tree_expr(parser, LEVEL_OR);
     value->next = characters;
@@ -194,9 +194,10 @@ static void parse_substring(struct tree_parser *parser, struct syntax_expr *call
 {
     struct syntax_expr *value = call->operands = syntax_tree_expr(parser, LEVEL_OR);
     struct syntax_expr *start = value->next =
-        take(parser, "FROM") ? syntax_tree_expr(parser, LEVEL_OR)
-                             : syntax_tree_make(parser, SYNTAX_EXPR_LITERAL, "1", NULL);
-    if (take(parser, "FOR"))
+        syntax_state_take(parser, "FROM")
+            ? syntax_tree_expr(parser, LEVEL_OR)
+            : syntax_tree_make(parser, SYNTAX_EXPR_LITERAL, "1", NULL);
+    if (syntax_state_take(parser, "FOR"))
         start->next = syntax_tree_expr(parser, LEVEL_OR);
     call->text = SLICE_LITERAL("substr");
 }
@@ -205,26 +206,27 @@ static void parse_substring(struct tree_parser *parser, struct syntax_expr *call
 static bool parse_special(struct tree_parser *parser, struct syntax_expr *call)
 {
     struct syntax_expr *first, *second;
-    if (ahead(parser, -2, "TRIM") && argument_has(parser, "FROM")) {
+    if (syntax_state_is(parser, -2, "TRIM") && argument_has(parser, "FROM")) {
         parse_trim(parser, call);
         return true;
     }
-    if (ahead(parser, -2, "SUBSTRING SUBSTR") && !ahead(parser, 0, "FOR") &&
+    if (syntax_state_is(parser, -2, "SUBSTRING SUBSTR") && !syntax_state_is(parser, 0, "FOR") &&
         argument_has(parser, "FROM FOR")) {
         parse_substring(parser, call);
         return true;
     }
-    if ((ahead(parser, -2, "EXTRACT") && ahead(parser, 1, "FROM")) ||
-        (ahead(parser, -2, "TIMESTAMPADD TIMESTAMPDIFF") && ahead(parser, 1, ","))) {
+    if ((syntax_state_is(parser, -2, "EXTRACT") && syntax_state_is(parser, 1, "FROM")) ||
+        (syntax_state_is(parser, -2, "TIMESTAMPADD TIMESTAMPDIFF") &&
+         syntax_state_is(parser, 1, ","))) {
         first = syntax_tree_string(parser, syntax_tree_lower(parser));
-        (void)take(parser, "FROM ,");
+        (void)syntax_state_take(parser, "FROM ,");
         second = syntax_tree_list(parser);
-    } else if (ahead(parser, -2, "POSITION") && argument_has(parser, "IN")) {
+    } else if (syntax_state_is(parser, -2, "POSITION") && argument_has(parser, "IN")) {
         second = syntax_tree_expr(parser, LEVEL_LESS);
         syntax_tree_require(parser, "IN");
         first = syntax_tree_expr(parser, LEVEL_OR);
         call->text = SLICE_LITERAL("strpos");
-    } else if (ahead(parser, -2, "FLOOR") && argument_has(parser, "TO")) {
+    } else if (syntax_state_is(parser, -2, "FLOOR") && argument_has(parser, "TO")) {
         second = syntax_tree_expr(parser, LEVEL_OR);
         syntax_tree_require(parser, "TO");
         first = syntax_tree_string(parser, syntax_tree_lower(parser));
@@ -239,17 +241,18 @@ static bool parse_special(struct tree_parser *parser, struct syntax_expr *call)
 
 static void parse_arguments(struct tree_parser *parser, struct syntax_expr *call)
 {
-    if (ahead(parser, -2, "CAST TRY_CAST")) {
+    if (syntax_state_is(parser, -2, "CAST TRY_CAST")) {
         call->kind = SYNTAX_EXPR_CAST;
-        call->is_changed = call->is_try = ahead(parser, -2, "TRY_CAST");
+        call->is_changed = call->is_try = syntax_state_is(parser, -2, "TRY_CAST");
         call->operands = syntax_tree_expr(parser, LEVEL_OR);
         syntax_tree_require(parser, "AS");
         syntax_tree_type(parser, call, true);
     } else if (parse_special(parser, call)) {
         call->is_changed = true;
-    } else if (!take(parser, "*")) {
-        call->is_distinct = !take(parser, "ALL") && take(parser, "DISTINCT");
-        call->operands = ahead(parser, 0, ")") ? NULL : syntax_tree_list(parser);
+    } else if (!syntax_state_take(parser, "*")) {
+        call->is_distinct =
+            !syntax_state_take(parser, "ALL") && syntax_state_take(parser, "DISTINCT");
+        call->operands = syntax_state_is(parser, 0, ")") ? NULL : syntax_tree_list(parser);
         call->order = syntax_tree_order(parser);
     }
     syntax_tree_require(parser, ")");
@@ -259,15 +262,15 @@ struct syntax_expr *syntax_tree_call(struct tree_parser *parser)
 {
     struct syntax_expr *call = syntax_tree_make(parser, SYNTAX_EXPR_CALL, NULL, NULL);
     /* All functions are in one schema. */
-    call->is_changed = ahead(parser, 1, ".") && ahead(parser, 3, "(");
+    call->is_changed = syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 3, "(");
     parser->at += call->is_changed ? 2 : 0;
     call->text = syntax_tree_lower(parser);
-    if (!take(parser, "("))
+    if (!syntax_state_take(parser, "("))
         return call;
     parse_arguments(parser, call);
     if (call->kind == SYNTAX_EXPR_CAST)
         return call;
-    if (ahead(parser, 1, "(") && take(parser, "FILTER")) {
+    if (syntax_state_is(parser, 1, "(") && syntax_state_take(parser, "FILTER")) {
         parser->at++;
         syntax_tree_require(parser, "WHERE");
         call->filter = syntax_tree_expr(parser, LEVEL_OR);

@@ -86,7 +86,7 @@ struct syntax_expr *syntax_tree_list(struct tree_parser *parser)
     do {
         struct syntax_expr *expr = *end = syntax_tree_expr(parser, LEVEL_OR);
         end = &expr->next;
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
     return first;
 }
 
@@ -96,10 +96,11 @@ static struct syntax_expr *parse_token(struct tree_parser *parser, enum syntax_e
 {
     const struct syntax_token *token = &parser->list[parser->at];
     struct syntax_expr *expr = node(parser, kind, NULL, NULL);
-    expr->text = ahead(parser, 0, "NULL")    ? SLICE_LITERAL("NULL")
-                 : ahead(parser, 0, "TRUE")  ? SLICE_LITERAL("TRUE")
-                 : ahead(parser, 0, "FALSE") ? SLICE_LITERAL("FALSE")
-                                             : arena_copy(parser->tokens->arena, token->text);
+    expr->text = syntax_state_is(parser, 0, "NULL")   ? SLICE_LITERAL("NULL")
+                 : syntax_state_is(parser, 0, "TRUE") ? SLICE_LITERAL("TRUE")
+                 : syntax_state_is(parser, 0, "FALSE")
+                     ? SLICE_LITERAL("FALSE")
+                     : arena_copy(parser->tokens->arena, token->text);
     if (!expr->text.data)
         parser->err = syntax_token_no_memory(parser->tokens);
     expr->interval_ms = token->interval_ms;
@@ -141,7 +142,7 @@ static struct syntax_expr *parse_path(struct tree_parser *parser)
     struct slice *names = arena_alloc_array(parser->tokens->arena, count, sizeof(*names));
     if (!names)
         parser->err = syntax_token_no_memory(parser->tokens);
-    for (size_t i = 0; names && i < count && (i == 0 || take(parser, ".")); i++) {
+    for (size_t i = 0; names && i < count && (i == 0 || syntax_state_take(parser, ".")); i++) {
         expr->is_changed |= syntax_token_is_reserved(&parser->list[parser->at]);
         names[i] = syntax_tree_name(parser);
     }
@@ -153,7 +154,7 @@ static struct syntax_expr *parse_path(struct tree_parser *parser)
 static struct syntax_expr *parse_case(struct tree_parser *parser)
 {
     struct syntax_expr *expr = node(parser, SYNTAX_EXPR_CASE, NULL, NULL), **end = &expr->operands;
-    expr->has_base = !ahead(parser, 0, "WHEN");
+    expr->has_base = !syntax_state_is(parser, 0, "WHEN");
     if (expr->has_base) {
         struct syntax_expr *base = *end = syntax_tree_expr(parser, LEVEL_OR);
         end = &base->next;
@@ -164,8 +165,8 @@ static struct syntax_expr *parse_case(struct tree_parser *parser)
         syntax_tree_require(parser, "THEN");
         struct syntax_expr *then = when->next = syntax_tree_expr(parser, LEVEL_OR);
         end = &then->next;
-    } while (ahead(parser, 0, "WHEN"));
-    if (take(parser, "ELSE"))
+    } while (syntax_state_is(parser, 0, "WHEN"));
+    if (syntax_state_take(parser, "ELSE"))
         *end = syntax_tree_expr(parser, LEVEL_OR);
     syntax_tree_require(parser, "END");
     return expr;
@@ -189,7 +190,8 @@ static bool at_typed_literal(const struct tree_parser *parser)
 {
     struct syntax_data_type type;
     uint32_t at = parser->at;
-    if (!ahead(parser, 0, "DATE TIMESTAMP TIMESTAMPTZ TIMESTAMP_LTZ DECIMAL NUMERIC JSON JSONB") ||
+    if (!syntax_state_is(parser, 0,
+                         "DATE TIMESTAMP TIMESTAMPTZ TIMESTAMP_LTZ DECIMAL NUMERIC JSON JSONB") ||
         !syntax_type_parse(parser->tokens, &at, &type) || parser->list[at].kind != SYNTAX_STRING)
         return false;
     return strchr("0123456789-{[", parser->list[at].text.data[1]) != NULL;
@@ -198,24 +200,25 @@ static bool at_typed_literal(const struct tree_parser *parser)
 static struct syntax_expr *parse_word(struct tree_parser *parser)
 {
     struct syntax_expr *expr;
-    if (take(parser, "CASE"))
+    if (syntax_state_take(parser, "CASE"))
         return parse_case(parser);
-    if (take(parser, "EXISTS")) {
+    if (syntax_state_take(parser, "EXISTS")) {
         expr = node(parser, SYNTAX_EXPR_EXISTS, NULL, NULL);
         expr->query = syntax_tree_subquery(parser);
     } else if (at_typed_literal(parser)) {
         expr = syntax_tree_make(parser, SYNTAX_EXPR_CAST, NULL, NULL);
         syntax_tree_type(parser, expr, false);
         expr->operands = syntax_tree_expr(parser, LEVEL_ATOM);
-    } else if (ahead(parser, 0, "ARRAY") && ahead(parser, 1, "[")) {
+    } else if (syntax_state_is(parser, 0, "ARRAY") && syntax_state_is(parser, 1, "[")) {
         parser->at += 2;
         expr = syntax_tree_make(parser, SYNTAX_EXPR_CALL, "json_array",
-                                ahead(parser, 0, "]") ? NULL : syntax_tree_list(parser));
+                                syntax_state_is(parser, 0, "]") ? NULL : syntax_tree_list(parser));
         syntax_tree_require(parser, "]");
-    } else if (ahead(parser, 0, "NULL TRUE FALSE") && !ahead(parser, 1, ".")) {
+    } else if (syntax_state_is(parser, 0, "NULL TRUE FALSE") && !syntax_state_is(parser, 1, ".")) {
         expr = parse_token(parser, SYNTAX_EXPR_LITERAL);
-    } else if (ahead(parser, 1, "(") || (ahead(parser, 1, ".") && ahead(parser, 3, "(")) ||
-               ahead(parser, 0, "CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME")) {
+    } else if (syntax_state_is(parser, 1, "(") ||
+               (syntax_state_is(parser, 1, ".") && syntax_state_is(parser, 3, "(")) ||
+               syntax_state_is(parser, 0, "CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME")) {
         expr = syntax_tree_call(parser);
     } else {
         expr = parse_path(parser);
@@ -226,25 +229,25 @@ static struct syntax_expr *parse_word(struct tree_parser *parser)
 static struct syntax_expr *parse_operand(struct tree_parser *parser, enum level level)
 {
     const struct syntax_token *token = &parser->list[parser->at];
-    if (take(parser, "NOT")) {
+    if (syntax_state_take(parser, "NOT")) {
         struct syntax_expr *expr =
             node(parser, SYNTAX_EXPR_UNARY, "NOT", syntax_tree_expr(parser, LEVEL_NOT));
         /* As written, the end of "a + NOT b" would absorb an operator that is put after it. */
         expr->is_changed = level > LEVEL_NOT;
         return expr;
     }
-    if (take(parser, "- + ~")) {
+    if (syntax_state_take(parser, "- + ~")) {
         const char *sign = token->text.data[0] == '-'   ? "-"
                            : token->text.data[0] == '+' ? "+"
                                                         : "~";
         return node(parser, SYNTAX_EXPR_UNARY, sign, syntax_tree_expr(parser, LEVEL_UNARY));
     }
-    if (ahead(parser, 0, "("))
+    if (syntax_state_is(parser, 0, "("))
         return parse_parentheses(parser);
     switch (parser->err ? SYNTAX_END : token->kind) {
     case SYNTAX_STRING:
     case SYNTAX_NUMBER:
-        return token->kind == SYNTAX_STRING && ahead(parser, 1, ".")
+        return token->kind == SYNTAX_STRING && syntax_state_is(parser, 1, ".")
                    ? parse_path(parser)
                    : parse_token(parser, SYNTAX_EXPR_LITERAL);
     case SYNTAX_INTERVAL:
@@ -254,7 +257,7 @@ static struct syntax_expr *parse_operand(struct tree_parser *parser, enum level 
         return parse_other(parser);
     case SYNTAX_WORD:
     case SYNTAX_QUOTED:
-        if (!syntax_token_is_reserved(token) || ahead(parser, 0, "CASE EXISTS NULL"))
+        if (!syntax_token_is_reserved(token) || syntax_state_is(parser, 0, "CASE EXISTS NULL"))
             return parse_word(parser);
         break;
     default:
@@ -271,8 +274,8 @@ static struct syntax_expr *parse_in(struct tree_parser *parser, struct syntax_ex
     struct syntax_expr *expr = node(parser, SYNTAX_EXPR_IN, NULL, left);
     if (syntax_tree_at_query(parser)) {
         expr->query = syntax_tree_subquery(parser);
-    } else if (take(parser, "(")) {
-        left->next = ahead(parser, 0, ")") ? NULL : syntax_tree_list(parser);
+    } else if (syntax_state_take(parser, "(")) {
+        left->next = syntax_state_is(parser, 0, ")") ? NULL : syntax_tree_list(parser);
         syntax_tree_require(parser, ")");
     } else {
         expr->query = syntax_tree_select_all(parser, syntax_tree_table(parser));
@@ -317,11 +320,12 @@ static struct syntax_expr *parse_binary(struct tree_parser *parser, struct synta
                                         bool is_not)
 {
     const struct binary *binary = binary_find(&parser->list[parser->at]);
-    bool is_like = ahead(parser, 0, "LIKE GLOB REGEXP MATCH ILIKE"), is_is = ahead(parser, 0, "IS");
+    bool is_like = syntax_state_is(parser, 0, "LIKE GLOB REGEXP MATCH ILIKE"),
+         is_is = syntax_state_is(parser, 0, "IS");
     parser->at++;
-    if (ahead(parser, 0, "ANY SOME ALL") && ahead(parser, 1, "(")) {
-        bool is_all = ahead(parser, 0, "ALL");
-        if (!ahead(parser, -1, is_all ? "<> !=" : "= =="))
+    if (syntax_state_is(parser, 0, "ANY SOME ALL") && syntax_state_is(parser, 1, "(")) {
+        bool is_all = syntax_state_is(parser, 0, "ALL");
+        if (!syntax_state_is(parser, -1, is_all ? "<> !=" : "= =="))
             syntax_tree_refuse(parser, parser->at,
                                "Only = ANY and <> ALL are supported. Compare with min() or max(), "
                                "or use EXISTS.");
@@ -333,8 +337,8 @@ static struct syntax_expr *parse_binary(struct tree_parser *parser, struct synta
     struct syntax_expr *expr = binary ? node(parser, SYNTAX_EXPR_BINARY, binary->text, left)
                                       : syntax_tree_make(parser, SYNTAX_EXPR_CALL, "ilike", left);
     if (is_is) {
-        bool differs = take(parser, "NOT");
-        if (take(parser, "DISTINCT")) {
+        bool differs = syntax_state_take(parser, "NOT");
+        if (syntax_state_take(parser, "DISTINCT")) {
             syntax_tree_require(parser, "FROM");
             differs = !differs;
         }
@@ -342,7 +346,7 @@ static struct syntax_expr *parse_binary(struct tree_parser *parser, struct synta
     }
     struct syntax_expr *right = left->next =
         syntax_tree_expr(parser, binary ? binary->level + 1 : LEVEL_LESS);
-    if (is_like && take(parser, "ESCAPE"))
+    if (is_like && syntax_state_take(parser, "ESCAPE"))
         right->next = syntax_tree_expr(parser, LEVEL_LESS);
     expr->is_negated = is_not && binary;
     return negate(parser, expr, is_not && !binary);
@@ -351,21 +355,22 @@ static struct syntax_expr *parse_binary(struct tree_parser *parser, struct synta
 static struct syntax_expr *parse_postfix(struct tree_parser *parser, struct syntax_expr *left)
 {
     struct syntax_expr *expr = syntax_tree_make(parser, SYNTAX_EXPR_SUBSCRIPT, NULL, left);
-    if (take(parser, "::")) {
+    if (syntax_state_take(parser, "::")) {
         expr->kind = SYNTAX_EXPR_CAST;
         syntax_tree_type(parser, expr, false);
-    } else if (take(parser, ".")) {
+    } else if (syntax_state_take(parser, ".")) {
         left->next = syntax_tree_string(parser, syntax_tree_name(parser));
-    } else if (take(parser, "[")) {
-        bool is_map = ahead(parser, -2, "MAP");
+    } else if (syntax_state_take(parser, "[")) {
+        bool is_map = syntax_state_is(parser, -2, "MAP");
         left->next = is_map ? syntax_tree_list(parser) : syntax_tree_expr(parser, LEVEL_OR);
         syntax_tree_require(parser, "]");
         if (!parser->err && left->next->next)
             return syntax_tree_make(parser, SYNTAX_EXPR_CALL, "json_object", left->next);
-    } else if (take(parser, "COLLATE")) {
+    } else if (syntax_state_take(parser, "COLLATE")) {
         *expr = (struct syntax_expr){.kind = SYNTAX_EXPR_COLLATE, .operands = left};
         expr->text = syntax_tree_name(parser);
-    } else if (take(parser, "AT") && take(parser, "TIME") && take(parser, "ZONE")) {
+    } else if (syntax_state_take(parser, "AT") && syntax_state_take(parser, "TIME") &&
+               syntax_state_take(parser, "ZONE")) {
         struct syntax_expr *zone = syntax_tree_expr(parser, LEVEL_UNARY);
         zone->next = left;
         return syntax_tree_make(parser, SYNTAX_EXPR_CALL, "timezone", zone);
@@ -375,23 +380,23 @@ static struct syntax_expr *parse_postfix(struct tree_parser *parser, struct synt
 
 static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syntax_expr *left)
 {
-    if (ahead(parser, 0, ":: . [ COLLATE AT"))
+    if (syntax_state_is(parser, 0, ":: . [ COLLATE AT"))
         return parse_postfix(parser, left);
-    bool is_not = take(parser, "NOT !");
+    bool is_not = syntax_state_take(parser, "NOT !");
     struct syntax_expr *expr;
-    if (take(parser, "~")) {
-        const char *name = take(parser, "*") ? "regexp_ilike" : "regexp_like";
+    if (syntax_state_take(parser, "~")) {
+        const char *name = syntax_state_take(parser, "*") ? "regexp_ilike" : "regexp_like";
         left->next = syntax_tree_expr(parser, LEVEL_LESS);
         return negate(parser, syntax_tree_make(parser, SYNTAX_EXPR_CALL, name, left), is_not);
     }
-    if (take(parser, "ISNULL NOTNULL NULL")) {
+    if (syntax_state_take(parser, "ISNULL NOTNULL NULL")) {
         left->next = node(parser, SYNTAX_EXPR_LITERAL, "NULL", NULL);
-        return node(parser, SYNTAX_EXPR_BINARY, ahead(parser, -1, "ISNULL") ? "IS" : "IS NOT",
-                    left);
+        return node(parser, SYNTAX_EXPR_BINARY,
+                    syntax_state_is(parser, -1, "ISNULL") ? "IS" : "IS NOT", left);
     }
-    if (take(parser, "IN")) {
+    if (syntax_state_take(parser, "IN")) {
         expr = parse_in(parser, left);
-    } else if (take(parser, "BETWEEN")) {
+    } else if (syntax_state_take(parser, "BETWEEN")) {
         struct syntax_expr *low = left->next = syntax_tree_expr(parser, LEVEL_NOT);
         syntax_tree_require(parser, "AND");
         low->next = syntax_tree_expr(parser, LEVEL_LESS);
@@ -407,23 +412,25 @@ static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syn
 static enum level level_ahead(const struct tree_parser *parser)
 {
     const struct syntax_token *token = &parser->list[parser->at];
-    if (parser->err || ahead(parser, 0, ", )"))
+    if (parser->err || syntax_state_is(parser, 0, ", )"))
         return LEVEL_NONE;
     const struct binary *binary = binary_find(token);
     if (binary)
         return binary->level;
-    if (ahead(parser, 0, ":: . ["))
+    if (syntax_state_is(parser, 0, ":: . ["))
         return LEVEL_UNARY;
-    if (ahead(parser, 0, "COLLATE") ||
-        (ahead(parser, 0, "AT") && ahead(parser, 1, "TIME") && ahead(parser, 2, "ZONE")))
+    if (syntax_state_is(parser, 0, "COLLATE") ||
+        (syntax_state_is(parser, 0, "AT") && syntax_state_is(parser, 1, "TIME") &&
+         syntax_state_is(parser, 2, "ZONE")))
         return LEVEL_COLLATE;
     /* SQLite allows ilike as an alias. */
-    bool is_ilike = ahead(parser, 0, "ILIKE") && token[1].kind != SYNTAX_END &&
-                    !ahead(parser, 1, ", ) FROM WHERE UNION INTERSECT EXCEPT ORDER LIMIT");
-    bool is_test = is_ilike || ahead(parser, 0, "IN BETWEEN ISNULL NOTNULL ~") ||
-                   (ahead(parser, 0, "!") && ahead(parser, 1, "~")) ||
-                   (ahead(parser, 0, "NOT") &&
-                    ahead(parser, 1, "IN BETWEEN NULL LIKE GLOB REGEXP MATCH ILIKE"));
+    bool is_ilike =
+        syntax_state_is(parser, 0, "ILIKE") && token[1].kind != SYNTAX_END &&
+        !syntax_state_is(parser, 1, ", ) FROM WHERE UNION INTERSECT EXCEPT ORDER LIMIT");
+    bool is_test = is_ilike || syntax_state_is(parser, 0, "IN BETWEEN ISNULL NOTNULL ~") ||
+                   (syntax_state_is(parser, 0, "!") && syntax_state_is(parser, 1, "~")) ||
+                   (syntax_state_is(parser, 0, "NOT") &&
+                    syntax_state_is(parser, 1, "IN BETWEEN NULL LIKE GLOB REGEXP MATCH ILIKE"));
     return is_test ? LEVEL_EQUAL : LEVEL_NONE;
 }
 
@@ -434,12 +441,12 @@ struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level leve
     parser->deepest = 0;
     syntax_tree_reach(parser, ++parser->depth);
     struct syntax_expr *expr = parse_operand(parser, level);
-    expr->range = since(parser, begin);
+    expr->range = syntax_state_since(parser, begin);
     for (enum level last = LEVEL_ATOM, next; (next = level_ahead(parser)) >= level; last = next) {
         /* Each operator moves everything on its left one level down. */
         unsigned left_depth = parser->deepest + 1;
         expr = parse_operator(parser, expr);
-        expr->range = since(parser, begin);
+        expr->range = syntax_state_since(parser, begin);
         /* As written, "a ISNULL + 1" would lose its start to an operator that is put before it. */
         expr->is_changed |= next > last;
         syntax_tree_reach(parser, left_depth);

@@ -26,7 +26,7 @@ static struct syntax_from *parse_subquery(struct tree_parser *parser)
     struct syntax_from *from = node(parser, SYNTAX_FROM_QUERY);
     uint32_t begin = parser->at;
     from->query = syntax_tree_subquery(parser);
-    from->range = since(parser, begin);
+    from->range = syntax_state_since(parser, begin);
     return from;
 }
 
@@ -46,7 +46,7 @@ static struct syntax_expr *parse_column(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
     struct syntax_expr *column = syntax_tree_column(parser, syntax_tree_name(parser));
-    column->range = since(parser, begin);
+    column->range = syntax_state_since(parser, begin);
     column->is_changed = false;
     return column;
 }
@@ -55,7 +55,7 @@ static void parse_keys(struct tree_parser *parser, struct syntax_from *from)
 {
     struct syntax_expr **end = &from->arguments;
     syntax_tree_require(parser, "BY");
-    if (ahead(parser, 0, "(")) {
+    if (syntax_state_is(parser, 0, "(")) {
         from->arguments = syntax_tree_names(parser);
         return;
     }
@@ -63,30 +63,30 @@ static void parse_keys(struct tree_parser *parser, struct syntax_from *from)
     do {
         struct syntax_expr *key = *end = parse_column(parser);
         end = &key->next;
-    } while (ahead(parser, 0, ",") && ahead(parser, 2, ",") &&
-             syntax_token_is_name(&parser->list[parser->at + 3]) && take(parser, ","));
+    } while (syntax_state_is(parser, 0, ",") && syntax_state_is(parser, 2, ",") &&
+             syntax_token_is_name(&parser->list[parser->at + 3]) && syntax_state_take(parser, ","));
 }
 
 static void parse_data(struct tree_parser *parser, struct syntax_from *from)
 {
-    (void)take(parser, "TABLE");
+    (void)syntax_state_take(parser, "TABLE");
     if (syntax_tree_at_query(parser)) {
         from->left = parse_subquery(parser);
         from->is_changed = true;
     } else {
-        bool is_enclosed = take(parser, "(");
-        from->is_changed |= is_enclosed || ahead(parser, 1, ". (");
+        bool is_enclosed = syntax_state_take(parser, "(");
+        from->is_changed |= is_enclosed || syntax_state_is(parser, 1, ". (");
         from->left = syntax_tree_table(parser);
         if (is_enclosed)
             syntax_tree_require(parser, ")");
     }
-    if (from->kind == SYNTAX_FROM_SESSION && take(parser, "PARTITION"))
+    if (from->kind == SYNTAX_FROM_SESSION && syntax_state_take(parser, "PARTITION"))
         parse_keys(parser, from);
 }
 
 static bool take_duration(struct tree_parser *parser, int64_t *out_ms)
 {
-    bool is_negative = take(parser, "-");
+    bool is_negative = syntax_state_take(parser, "-");
     const struct syntax_token *token = &parser->list[parser->at];
     int64_t ms = token->interval_ms;
     bool is_valid = token->kind == SYNTAX_NUMBER
@@ -110,11 +110,12 @@ static bool parse_argument(struct tree_parser *parser, struct syntax_from *from,
         parse_data(parser, from);
         return true;
     case ARGUMENT_TIME:
-        is_enclosed = ahead(parser, 1, "(") && take(parser, "DESCRIPTOR") && take(parser, "(");
+        is_enclosed = syntax_state_is(parser, 1, "(") && syntax_state_take(parser, "DESCRIPTOR") &&
+                      syntax_state_take(parser, "(");
         if (!syntax_token_is_name(&parser->list[parser->at]))
             return false;
         from->time_column = parse_column(parser);
-        return !is_enclosed || take(parser, ")");
+        return !is_enclosed || syntax_state_take(parser, ")");
     case ARGUMENT_SLIDE:
         return take_duration(parser, &from->slide_ms);
     case ARGUMENT_SIZE:
@@ -140,12 +141,12 @@ static bool parse_arguments(struct tree_parser *parser, struct syntax_from *from
                                         "SIZE GAP", "OFFSET",  "ZONE TIME_ZONE"};
     bool has_slide = from->kind == SYNTAX_FROM_HOP || from->kind == SYNTAX_FROM_CUMULATE;
     unsigned argument = ARGUMENT_DATA, seen = 0;
-    if (ahead(parser, 0, ")"))
+    if (syntax_state_is(parser, 0, ")"))
         return false;
     do {
         argument += argument == ARGUMENT_SLIDE && !has_slide;
         argument += argument == ARGUMENT_OFFSET && parser->list[parser->at].kind == SYNTAX_STRING;
-        if (ahead(parser, 1, "=") && ahead(parser, 2, ">")) {
+        if (syntax_state_is(parser, 1, "=") && syntax_state_is(parser, 2, ">")) {
             struct syntax_token name = {.kind = SYNTAX_WORD,
                                         .text = syntax_token_inner(&parser->list[parser->at])};
             for (argument = 0; argument < ARGUMENT_COUNT; argument++)
@@ -157,15 +158,15 @@ static bool parse_arguments(struct tree_parser *parser, struct syntax_from *from
         if (seen & 1U << argument || !parse_argument(parser, from, (enum argument)argument))
             return false;
         seen |= 1U << argument++;
-    } while (take(parser, ","));
+    } while (syntax_state_take(parser, ","));
     if (from->kind == SYNTAX_FROM_LATEST)
-        return seen == 1U << ARGUMENT_DATA && take(parser, ")");
+        return seen == 1U << ARGUMENT_DATA && syntax_state_take(parser, ")");
     if (!has_slide && !(seen & 1U << ARGUMENT_SLIDE))
         from->slide_ms = from->size_ms;
     else if (!has_slide)
         return false;
     return from->left && from->time_column && from->size_ms > 0 && from->slide_ms > 0 &&
-           take(parser, ")");
+           syntax_state_take(parser, ")");
 }
 
 static struct syntax_from *parse_window(struct tree_parser *parser, enum syntax_from_kind kind)
@@ -197,13 +198,13 @@ static struct syntax_from *parse_window(struct tree_parser *parser, enum syntax_
 static struct syntax_from *parse_named(struct tree_parser *parser)
 {
     struct syntax_from *from = node(parser, SYNTAX_FROM_TOPIC);
-    if (ahead(parser, 1, ".")) {
+    if (syntax_state_is(parser, 1, ".")) {
         from->schema = syntax_tree_name(parser);
-        (void)take(parser, ".");
+        (void)syntax_state_take(parser, ".");
     }
-    if (!ahead(parser, 1, "(")) {
+    if (!syntax_state_is(parser, 1, "(")) {
         from->name = syntax_tree_name(parser);
-        if (ahead(parser, 0, ". -"))
+        if (syntax_state_is(parser, 0, ". -"))
             syntax_tree_refuse(parser, parser->at,
                                "Syntax error. Put a name that contains . or - in double quotes.");
         if (!from->schema.data)
@@ -213,10 +214,10 @@ static struct syntax_from *parse_named(struct tree_parser *parser)
     from->kind = SYNTAX_FROM_FUNCTION;
     from->name = syntax_tree_lower(parser);
     syntax_tree_require(parser, "(");
-    from->arguments = ahead(parser, 0, ")") ? NULL : syntax_tree_list(parser);
+    from->arguments = syntax_state_is(parser, 0, ")") ? NULL : syntax_tree_list(parser);
     syntax_tree_require(parser, ")");
-    if (ahead(parser, 1, "ORDINALITY") && take(parser, "WITH"))
-        from->is_changed = from->has_ordinality = take(parser, "ORDINALITY");
+    if (syntax_state_is(parser, 1, "ORDINALITY") && syntax_state_take(parser, "WITH"))
+        from->is_changed = from->has_ordinality = syntax_state_take(parser, "ORDINALITY");
     return from;
 }
 
@@ -224,9 +225,11 @@ struct syntax_from *syntax_tree_table(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
     syntax_tree_reach(parser, ++parser->depth);
-    bool is_enclosed = ahead(parser, 1, "(") && take(parser, "TABLE") && take(parser, "(");
+    bool is_enclosed = syntax_state_is(parser, 1, "(") && syntax_state_take(parser, "TABLE") &&
+                       syntax_state_take(parser, "(");
     size_t kind = SYNTAX_FROM_LATEST;
-    while (kind < COUNT_OF(forms) && !(ahead(parser, 0, forms[kind][0]) && ahead(parser, 1, "(")))
+    while (kind < COUNT_OF(forms) &&
+           !(syntax_state_is(parser, 0, forms[kind][0]) && syntax_state_is(parser, 1, "(")))
         kind++;
     struct syntax_from *from = kind < COUNT_OF(forms)
                                    ? parse_window(parser, (enum syntax_from_kind)kind)
@@ -234,7 +237,7 @@ struct syntax_from *syntax_tree_table(struct tree_parser *parser)
     if (is_enclosed)
         syntax_tree_require(parser, ")");
     from->is_changed |= is_enclosed && kind == COUNT_OF(forms);
-    from->range = since(parser, begin);
+    from->range = syntax_state_since(parser, begin);
     parser->depth--;
     return from;
 }
@@ -256,7 +259,7 @@ static struct syntax_from *parse_alias(struct tree_parser *parser, struct syntax
     struct slice alias = syntax_tree_alias(parser);
     if (!alias.data)
         return from;
-    if (ahead(parser, 0, "(")) {
+    if (syntax_state_is(parser, 0, "(")) {
         if (from->kind != SYNTAX_FROM_FUNCTION &&
             (from->kind != SYNTAX_FROM_QUERY || from->name.data)) {
             struct syntax_query *query = syntax_tree_select_all(parser, from);
@@ -273,48 +276,49 @@ static struct syntax_from *parse_alias(struct tree_parser *parser, struct syntax
 static struct syntax_from *parse_item(struct tree_parser *parser)
 {
     uint32_t begin = parser->at;
-    bool is_lateral = (ahead(parser, 1, "(") || ahead(parser, 2, "(")) && take(parser, "LATERAL");
+    bool is_lateral = (syntax_state_is(parser, 1, "(") || syntax_state_is(parser, 2, "(")) &&
+                      syntax_state_take(parser, "LATERAL");
     struct syntax_from *from;
     if (syntax_tree_at_query(parser)) {
         from = parse_subquery(parser);
-    } else if (take(parser, "(")) {
+    } else if (syntax_state_take(parser, "(")) {
         from = syntax_tree_from(parser);
         syntax_tree_require(parser, ")");
     } else {
         from = syntax_tree_table(parser);
     }
-    if (ahead(parser, 0, "FOR") && ahead(parser, 1, "SYSTEM_TIME"))
+    if (syntax_state_is(parser, 0, "FOR") && syntax_state_is(parser, 1, "SYSTEM_TIME"))
         from = parse_system_time(parser, from);
     from = parse_alias(parser, from);
-    if (ahead(parser, 1, "INDEXED") && take(parser, "NOT")) {
+    if (syntax_state_is(parser, 1, "INDEXED") && syntax_state_take(parser, "NOT")) {
         parser->at++;
-    } else if (ahead(parser, 1, "BY") && take(parser, "INDEXED")) {
+    } else if (syntax_state_is(parser, 1, "BY") && syntax_state_take(parser, "INDEXED")) {
         parser->at++;
         (void)syntax_tree_name(parser);
     }
     from->is_lateral |= is_lateral;
     from->is_changed |= is_lateral;
-    from->range = since(parser, begin);
+    from->range = syntax_state_since(parser, begin);
     return from;
 }
 
 /* Returns NULL if no join follows. SQLite allows its words in any order. */
 static struct syntax_from *parse_join_words(struct tree_parser *parser)
 {
-    if (!ahead(parser, 0, ", JOIN NATURAL LEFT RIGHT FULL INNER CROSS OUTER"))
+    if (!syntax_state_is(parser, 0, ", JOIN NATURAL LEFT RIGHT FULL INNER CROSS OUTER"))
         return NULL;
     struct syntax_from *join = node(parser, SYNTAX_FROM_JOIN);
     bool keeps_left = false, keeps_right = false, is_inner = false, is_outer = false;
     uint32_t at = parser->at;
-    if (take(parser, ","))
+    if (syntax_state_take(parser, ","))
         return join;
-    while (take(parser, "NATURAL LEFT RIGHT FULL INNER CROSS OUTER")) {
-        join->is_natural |= ahead(parser, -1, "NATURAL");
-        join->is_cross |= ahead(parser, -1, "CROSS");
-        keeps_left |= ahead(parser, -1, "LEFT FULL");
-        keeps_right |= ahead(parser, -1, "RIGHT FULL");
-        is_inner |= ahead(parser, -1, "INNER CROSS");
-        is_outer |= ahead(parser, -1, "OUTER");
+    while (syntax_state_take(parser, "NATURAL LEFT RIGHT FULL INNER CROSS OUTER")) {
+        join->is_natural |= syntax_state_is(parser, -1, "NATURAL");
+        join->is_cross |= syntax_state_is(parser, -1, "CROSS");
+        keeps_left |= syntax_state_is(parser, -1, "LEFT FULL");
+        keeps_right |= syntax_state_is(parser, -1, "RIGHT FULL");
+        is_inner |= syntax_state_is(parser, -1, "INNER CROSS");
+        is_outer |= syntax_state_is(parser, -1, "OUTER");
     }
     syntax_tree_require(parser, "JOIN");
     if (keeps_left || keeps_right ? is_inner : is_outer)
@@ -335,11 +339,11 @@ struct syntax_from *syntax_tree_from(struct tree_parser *parser)
         unsigned left_depth = parser->deepest + 1;
         join->left = from;
         join->right = parse_item(parser);
-        if (take(parser, "ON"))
+        if (syntax_state_take(parser, "ON"))
             join->on = syntax_tree_expr(parser, LEVEL_OR);
-        else if (take(parser, "USING"))
+        else if (syntax_state_take(parser, "USING"))
             join->using = syntax_tree_names(parser);
-        join->range = since(parser, begin);
+        join->range = syntax_state_since(parser, begin);
         syntax_tree_reach(parser, left_depth);
     }
     parser->depth--;

@@ -388,7 +388,7 @@ static void write_join(struct writer *writer, const struct syntax_from *join)
 
 static void write_table(struct writer *writer, const struct syntax_from *from)
 {
-    if (from->sql.data) {
+    if (from->sql.data && !writer->printer->is_canonical) {
         writer->change_count++;
         text_add(writer->out, from->sql);
     } else if (from->kind == SYNTAX_FROM_FUNCTION) {
@@ -501,7 +501,9 @@ static void write_query(struct writer *writer, const struct syntax_query *query)
     static const char *const compounds[] = {"", " UNION ALL ", " UNION ", " INTERSECT ",
                                             " EXCEPT "};
     struct mark mark = mark_start(writer);
-    for (const struct syntax_with *with = query->with; with; with = with->next) {
+    /* A canonical print has a copy for each use of a name. */
+    const struct syntax_with *with = writer->printer->is_canonical ? NULL : query->with;
+    for (; with; with = with->next) {
         add_name(writer, with == query->with ? "WITH " : ", ", with->name);
         write_names(writer, with->column_names);
         add(writer, " AS ");

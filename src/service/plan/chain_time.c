@@ -1,0 +1,347 @@
+// Tracks which columns are bounded by the watermark, and builds windows.
+// SPDX-License-Identifier: Apache-2.0
+//
+// Windows, constant offsets and the conditions of joins all bound the difference of two times. The
+// lag of a column is the shortest path from the watermark to it in the graph of these bounds.
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "service/plan/chain_build.h"
+
+#define ZONE_SLACK_MS 86400000 /* by which a change of a zone's offset can lengthen a window */
+
+void plan_chain_fact(struct chain_builder *builder, const struct chain_fact **facts,
+                     struct chain_column *high, struct chain_column *low, int64_t ms)
+{
+    struct chain_fact *fact = plan_chain_alloc(builder, 1, sizeof(*fact));
+    if (!fact)
+        return;
+    *fact = (struct chain_fact){*facts, *facts ? (*facts)->count + 1 : 1, high, low, ms};
+    *facts = fact;
+}
+
+void plan_chain_copy_facts(struct chain_builder *builder, const struct chain_fact **facts,
+                           const struct chain_fact *more, bool with_watermark)
+{
+    for (; more; more = more->next)
+        if (more->high || with_watermark)
+            plan_chain_fact(builder, facts, more->high, more->low, more->ms);
+}
+
+int64_t plan_chain_lag(struct chain_builder *builder, const struct chain_fact *facts,
+                       const struct chain_column *column)
+{
+    size_t visit = ++builder->visit, count = facts ? facts->count : 0;
+    bool has_changed = true;
+    /* Contradictory conditions form a negative cycle. Any bound is then right, as no row is left.
+     */
+    for (size_t round = 0; has_changed && round < count && plan_chain_spend(builder, count);
+         round++) {
+        has_changed = false;
+        for (const struct chain_fact *fact = facts; fact; fact = fact->next) {
+            if (fact->high && fact->high->visit != visit)
+                continue;
+            int64_t distance = (fact->high ? fact->high->distance : 0) + fact->ms;
+            if (llabs(distance) > 4 * SYNTAX_DURATION_MS_MAX ||
+                (fact->low->visit == visit && fact->low->distance <= distance))
+                continue;
+            fact->low->visit = visit;
+            fact->low->distance = distance;
+            has_changed = true;
+        }
+    }
+    return column->visit == visit ? column->distance : CHAIN_UNBOUNDED;
+}
+
+/* --- expressions ------------------------------------------------------------------------------ */
+
+static bool is_operator(const struct syntax_expr *expr, const char *words)
+{
+    struct syntax_token sign = {.kind = SYNTAX_SIGN, .text = expr->text};
+    return expr->kind == SYNTAX_EXPR_BINARY && syntax_token_is(&sign, words);
+}
+
+bool plan_chain_constant(const struct syntax_expr *expr, int64_t *out)
+{
+    int64_t a = 0, b = 0;
+    if (expr->kind == SYNTAX_EXPR_INTERVAL && expr->months == 0) {
+        a = expr->interval_ms;
+    } else if (expr->kind == SYNTAX_EXPR_UNARY && slice_equal_text(expr->text, "-")) {
+        if (!plan_chain_constant(expr->operands, &b))
+            return false;
+        a = -b;
+    } else if (is_operator(expr, "+ - *")) {
+        if (!plan_chain_constant(expr->operands->next, &b) ||
+            !plan_chain_constant(expr->operands, &a))
+            return false;
+        if (is_operator(expr, "+ -"))
+            a += is_operator(expr, "+") ? b : -b;
+        else if (__builtin_mul_overflow(a, b, &a))
+            return false;
+    } else if (expr->kind != SYNTAX_EXPR_LITERAL || !text_parse_i64(expr->text, &a)) {
+        return false;
+    }
+    *out = a;
+    return a >= -SYNTAX_DURATION_MS_MAX && a <= SYNTAX_DURATION_MS_MAX;
+}
+
+/* An expression that is a column plus a constant. */
+struct shifted {
+    struct chain_column *column; /* NULL if it has another form */
+    int64_t ms;
+    int64_t units_per_ms;
+};
+
+static struct shifted shifted_of(struct chain_builder *builder, const struct chain_scope *scope,
+                                 const struct syntax_expr *expr)
+{
+    struct shifted shifted = {.column = plan_chain_resolve(builder, scope, expr)};
+    int64_t number = 0;
+    if (shifted.column)
+        shifted.units_per_ms = plan_chain_units(shifted.column->type);
+    if (shifted.column || !is_operator(expr, "+ - *"))
+        return shifted;
+    const struct syntax_expr *a = expr->operands, *b = a->next;
+    if (plan_chain_constant(b, &number))
+        shifted = shifted_of(builder, scope, a);
+    else if (!is_operator(expr, "-") && plan_chain_constant(a, &number))
+        shifted = shifted_of(builder, scope, b);
+    if (!shifted.column)
+        return shifted;
+    if (is_operator(expr, "*") && number == 1000 && shifted.units_per_ms == 1)
+        shifted.units_per_ms = 1000;
+    else if (is_operator(expr, "+ -") && number % shifted.units_per_ms == 0)
+        shifted.ms += (is_operator(expr, "+") ? number : -number) / shifted.units_per_ms;
+    else
+        shifted.column = NULL;
+    return shifted;
+}
+
+static void fact_equal(struct chain_builder *builder, const struct chain_fact **facts,
+                       struct chain_column *a, struct chain_column *b, int64_t ms)
+{
+    plan_chain_fact(builder, facts, a, b, ms);
+    plan_chain_fact(builder, facts, b, a, -ms);
+}
+
+void plan_chain_derive(struct chain_builder *builder, struct chain_scope *scope,
+                       const struct syntax_expr *expr, struct chain_column *column)
+{
+    struct shifted base = shifted_of(builder, scope, expr);
+    if (!base.column || base.units_per_ms != plan_chain_units(column->type) ||
+        plan_chain_lag(builder, scope->rows.facts, base.column) == CHAIN_UNBOUNDED)
+        return;
+    fact_equal(builder, &scope->rows.facts, column, base.column, base.ms);
+    column->is_window = base.column->is_window;
+    column->to_last_ms = base.column->to_last_ms - base.ms;
+}
+
+static void learn_order(struct chain_builder *builder, const struct chain_scope *scope,
+                        const struct syntax_expr *lesser, const struct syntax_expr *greater,
+                        const struct chain_fact **facts)
+{
+    struct shifted a = shifted_of(builder, scope, lesser), b = shifted_of(builder, scope, greater);
+    if (a.column && b.column && a.units_per_ms == b.units_per_ms)
+        plan_chain_fact(builder, facts, a.column, b.column, b.ms - a.ms);
+}
+
+void plan_chain_learn(struct chain_builder *builder, const struct chain_scope *scope,
+                      const struct syntax_expr *condition, const struct chain_fact **facts)
+{
+    const struct syntax_expr *a = condition->operands;
+    if (condition->kind == SYNTAX_EXPR_BETWEEN && !condition->is_negated) {
+        learn_order(builder, scope, a->next, a, facts);
+        learn_order(builder, scope, a, a->next->next, facts);
+    }
+    if (is_operator(condition, "= < <="))
+        learn_order(builder, scope, a, a->next, facts);
+    if (is_operator(condition, "= > >="))
+        learn_order(builder, scope, a->next, a, facts);
+}
+
+/* --- stages that wait ------------------------------------------------------------------------- */
+
+struct chain_column *plan_chain_time_key(struct chain_builder *builder,
+                                         const struct chain_relation *rows,
+                                         struct chain_columns keys)
+{
+    struct chain_column *best = NULL;
+    int64_t best_lag = CHAIN_UNBOUNDED;
+    for (size_t i = 0; i < keys.count && !plan_chain_is_changing(rows); i++) {
+        if (!keys.list[i]->is_window && builder->plan->tree.emit != SYNTAX_EMIT_FINAL)
+            continue;
+        int64_t lag = plan_chain_lag(builder, rows->facts, keys.list[i]);
+        if (lag < best_lag) {
+            best = keys.list[i];
+            best_lag = lag;
+        }
+    }
+    return best;
+}
+
+void plan_chain_wait(struct chain_builder *builder, struct chain_relation *rows,
+                     struct chain_column *time)
+{
+    const struct chain_fact *facts = rows->facts;
+    int64_t lag_ms = plan_chain_lag(builder, facts, time);
+    rows->node->times[0] = time;
+    rows->node->stage.time[0].lag_ms = lag_ms;
+    /* Other columns stay time attributes only through their distance from this one. */
+    rows->facts = NULL;
+    plan_chain_copy_facts(builder, &rows->facts, facts, false);
+    plan_chain_fact(builder, &rows->facts, NULL, time, lag_ms);
+}
+
+void plan_chain_add_bounds(struct chain_builder *builder, const struct chain_relation *rows,
+                           struct chain_columns *keys)
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct chain_window *window = keys->list[i]->window;
+        if (!window)
+            continue;
+        struct chain_columns with_keys = *keys;
+        plan_chain_merge(builder, &with_keys, window->keys);
+        bool is_start = keys->list[i] == window->start;
+        bool is_whole =
+            with_keys.count == keys->count && !(is_start && window->kind == SYNTAX_FROM_CUMULATE);
+        struct chain_column *bounds[] = {window->end, window->time, window->start};
+        for (size_t b = 0; b < (is_whole ? 3 : is_start ? 0 : 2); b++)
+            if (plan_chain_provides(builder, rows->node, bounds[b]))
+                plan_chain_merge(builder, keys, plan_chain_one(&bounds[b]));
+    }
+}
+
+/* --- windows ---------------------------------------------------------------------------------- */
+
+static struct chain_column *column_named(struct chain_builder *builder,
+                                         const struct syntax_from *from, struct chain_columns input,
+                                         const struct syntax_expr *name)
+{
+    for (size_t i = 0; name->kind == SYNTAX_EXPR_NAME && i < from->left->columns.count; i++)
+        if (syntax_token_alike(from->left->columns.list[i].name, name->names[name->name_count - 1]))
+            return plan_chain_at(builder, input, i);
+    plan_chain_refuse(builder, name, "A window needs the name of a column of its input.");
+    return &builder->spare_column;
+}
+
+static const char *in_ms(struct chain_builder *builder, const struct chain_column *time)
+{
+    const char *ref = time->ref;
+    return plan_chain_units(time->type) == 1
+               ? ref
+               : plan_chain_format(builder, "((%s - (%s %% 1000 + 1000) %% 1000) / 1000)", ref,
+                                   ref);
+}
+
+/* Sets the SQL of the start and the end in milliseconds. */
+static void fixed_bounds(struct chain_builder *builder, struct chain_node *map,
+                         const struct syntax_from *from, const char *ms, const char **bounds)
+{
+    int64_t size = from->size_ms, slide = from->slide_ms;
+    int64_t period = from->kind == SYNTAX_FROM_HOP ? slide : size;
+    const char *floor = plan_chain_format(
+        builder, "(%s - ((%s - %" PRId64 ") %% %" PRId64 " + %" PRId64 ") %% %" PRId64 ")", ms, ms,
+        from->offset_ms, period, period, period);
+    bounds[0] = floor;
+    if (from->kind == SYNTAX_FROM_HOP) {
+        map->source =
+            plan_chain_format(builder, "generate_series(0, %" PRId64 ")", size / slide - 1);
+        bounds[0] = plan_chain_format(builder, "(%s - value * %" PRId64 ")", floor, slide);
+    }
+    bounds[1] = plan_chain_format(builder, "(%s + %" PRId64 ")", bounds[0], size);
+    if (from->kind == SYNTAX_FROM_CUMULATE) {
+        map->source =
+            plan_chain_format(builder, "generate_series((%s - %s) / %" PRId64 " + 1, %" PRId64 ")",
+                              ms, floor, slide, size / slide);
+        bounds[1] = plan_chain_format(builder, "(%s + value * %" PRId64 ")", floor, slide);
+    }
+    for (size_t i = 0; from->zone.data && i < 2; i++) {
+        struct text sql = {0};
+        text_add_format(&sql, "leat_window_%s(%s, %" PRId64 ", %" PRId64 ", ", i ? "end" : "start",
+                        ms, size, from->offset_ms);
+        syntax_tree_print_quoted(&sql, from->zone, '\'');
+        text_add_text(&sql, ")");
+        bounds[i] = plan_chain_keep(builder, &sql);
+    }
+}
+
+static void build_fixed(struct chain_builder *builder, struct chain_relation *rows,
+                        const struct syntax_from *from, struct chain_column *time,
+                        struct chain_window *window)
+{
+    const char *bounds[2];
+    int64_t units = plan_chain_units(from->columns.list[0].type);
+    int64_t slack_ms = from->zone.data ? ZONE_SLACK_MS : 0;
+    (void)plan_chain_filter(builder, rows,
+                            plan_chain_format(builder, "typeof(%s) = 'integer'", time->ref));
+    struct chain_node *map =
+        from->kind == SYNTAX_FROM_TUMBLE ? rows->node : plan_chain_node(builder, rows, PLAN_MAP);
+    fixed_bounds(builder, map, from, in_ms(builder, time), bounds);
+    struct chain_column **columns[] = {&window->start, &window->end, &window->time};
+    for (size_t i = 0; i < COUNT_OF(columns); i++)
+        *columns[i] = plan_chain_column(
+            builder, map,
+            plan_chain_format(builder, "(%s - %d) * %" PRId64, bounds[i > 0], i == 2, units));
+    int64_t shortest_ms = from->kind == SYNTAX_FROM_CUMULATE ? from->slide_ms : from->size_ms;
+    plan_chain_fact(builder, &rows->facts, time, window->end, -1);
+    plan_chain_fact(builder, &rows->facts, window->start, time, 0);
+    plan_chain_fact(builder, &rows->facts, window->end, window->start, from->size_ms + slack_ms);
+    plan_chain_fact(builder, &rows->facts, window->start, window->end, slack_ms - shortest_ms);
+    if (from->kind != SYNTAX_FROM_TUMBLE) {
+        plan_chain_add(builder, &rows->key, window->end);
+        rows->other_key = (struct chain_columns){0};
+    }
+}
+
+static void build_session(struct chain_builder *builder, struct chain_relation *rows,
+                          const struct syntax_from *from, struct chain_column *time,
+                          struct chain_window *window)
+{
+    int64_t units = plan_chain_units(time->type);
+    int64_t lag_ms = plan_chain_lag(builder, rows->facts, time);
+    if (plan_chain_is_changing(rows) || lag_ms == CHAIN_UNBOUNDED)
+        plan_chain_refuse(builder, from->time_column,
+                          "SESSION needs an input that only adds rows, and its event time. Apply "
+                          "it to a topic and the column of its WATERMARK.");
+    struct chain_node *node = plan_chain_node(builder, rows, PLAN_SESSION);
+    node->keys[0] = window->keys;
+    node->stage.gap = from->size_ms * units;
+    node->times[0] = time;
+    node->stage.time[0].lag_ms = lag_ms;
+    window->start = plan_chain_column(builder, node, NULL);
+    window->end = plan_chain_column(builder, node, NULL);
+    window->time = plan_chain_compute(
+        builder, rows, plan_chain_format(builder, "%s - %" PRId64, window->end->ref, units));
+    rows->facts = NULL;
+    plan_chain_fact(builder, &rows->facts, NULL, window->end, lag_ms);
+}
+
+struct chain_columns plan_chain_window(struct chain_builder *builder, struct chain_relation *rows,
+                                       const struct syntax_from *from, struct chain_columns input)
+{
+    struct chain_window *window = plan_chain_alloc(builder, 1, sizeof(*window));
+    struct chain_column *time = column_named(builder, from, input, from->time_column);
+    struct chain_columns columns = {0};
+    if (!window)
+        return columns;
+    window->kind = from->kind;
+    for (const struct syntax_expr *key = from->arguments; key; key = key->next)
+        plan_chain_add(builder, &window->keys, column_named(builder, from, input, key));
+    if (from->kind == SYNTAX_FROM_SESSION)
+        build_session(builder, rows, from, time, window);
+    else
+        build_fixed(builder, rows, from, time, window);
+    fact_equal(builder, &rows->facts, window->end, window->time, 1);
+    struct chain_column *bounds[] = {window->start, window->end, window->time};
+    const int64_t to_last_ms[] = {from->size_ms - 1, -1, 0};
+    for (size_t i = 0; i < COUNT_OF(bounds); i++) {
+        bounds[i]->type = from->columns.list[i].type;
+        bounds[i]->is_window = true;
+        bounds[i]->window = window;
+        bounds[i]->to_last_ms = to_last_ms[i];
+        plan_chain_add(builder, &columns, bounds[i]);
+    }
+    for (size_t i = 0; i < input.count; i++)
+        plan_chain_add(builder, &columns, input.list[i]);
+    return columns;
+}
