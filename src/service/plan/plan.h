@@ -28,6 +28,8 @@ struct plan_request {
     /* The declared types of $1, $2 and so on. Those that are SYNTAX_ANY are inferred. */
     const struct syntax_data_type *parameters;
     size_t parameter_count;
+    bool has_untyped_parameters; /* none is inferred: their values are converted like fields */
+    bool is_ad_hoc;              /* unknown names and functions are left for SQLite to report */
 };
 
 /* Everything is in the request's arena. */
@@ -37,6 +39,7 @@ struct plan {
     struct syntax_data_type *parameters;
     size_t parameter_count;
     bool is_deterministic; /* it calls nothing like now() or random() */
+    bool is_parsed;        /* also set after an error, unless the parser reported it */
 };
 
 /* Errors, all described in request->error: ERR_INVALID, ERR_NO_MEMORY, and those of describe. */

@@ -296,6 +296,7 @@ static void write_expr(struct writer *writer, const struct syntax_expr *expr, en
         return;
     }
     if (expr->sql.data && !printer->is_canonical) {
+        writer->change_count += expr->is_changed;
         text_add(writer->out, expr->sql);
         return;
     }

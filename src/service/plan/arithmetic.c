@@ -1,0 +1,254 @@
+// Binds + - * / and % over numbers, decimals, times and intervals.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/function/decimal.h"
+#include "service/plan/state.h"
+
+#define QUOTIENT_SCALE_MIN 6
+
+static bool is_time(const struct syntax_expr *expr)
+{
+    return expr->type.kind == SYNTAX_TIMESTAMP || expr->type.kind == SYNTAX_DATE;
+}
+
+static bool is_integral(const struct syntax_expr *expr)
+{
+    enum syntax_type kind = expr->type.kind;
+    return kind == SYNTAX_INTEGER || kind == SYNTAX_BOOLEAN || kind == SYNTAX_SPAN ||
+           kind == SYNTAX_TIMESTAMP;
+}
+
+/* Passes on the time attribute of a value to which a constant is added. */
+static void shift_time(struct binder *binder, struct syntax_expr *expr,
+                       const struct syntax_expr *value, const struct syntax_expr *amount)
+{
+    struct slice number = plan_node_number(binder, amount);
+    int64_t ms = amount->interval_ms;
+    if (!value->time.is_set ||
+        (amount->kind != SYNTAX_EXPR_INTERVAL && !(number.data && text_parse_i64(number, &ms))) ||
+        ms > SYNTAX_DURATION_MS_MAX || ms < -SYNTAX_DURATION_MS_MAX)
+        return;
+    expr->time = (struct syntax_time){true, value->time.lag_ms +
+                                                (slice_equal_text(expr->text, "+") ? -ms : ms)};
+}
+
+/* --- decimals --------------------------------------------------------------------------------- */
+
+static struct syntax_data_type decimal_result(char sign, struct syntax_data_type a,
+                                              struct syntax_data_type b)
+{
+    int a_digits = a.precision - a.scale, b_digits = b.precision - b.scale;
+    int scale = MAX(a.scale, b.scale);
+    if (sign == '*')
+        return plan_type_decimal(a_digits + b_digits, a.scale + b.scale);
+    if (sign == '/')
+        return plan_type_decimal(FUNCTION_DECIMAL_DIGITS_MAX, MAX(scale, QUOTIENT_SCALE_MIN));
+    return plan_type_decimal(MAX(a_digits, b_digits) + (sign != '%'), scale);
+}
+
+/* The scale of a REAL or of a value without a type is unknown, so the result is then a REAL. */
+static void bind_inexact(struct binder *binder, struct syntax_expr *expr, char sign)
+{
+    plan_cast_number(binder, expr->operands);
+    plan_cast_number(binder, expr->operands->next);
+    if (sign == '%') { /* SQLite's % drops the fractions */
+        expr->kind = SYNTAX_EXPR_CALL;
+        expr->text = SLICE_LITERAL("mod");
+    }
+    expr->type = BINDER_TYPE(REAL);
+}
+
+void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, char sign)
+{
+    static const char signs[] = "+-*/%";
+    static const char *const functions[] = {"leat_decimal_add", "leat_decimal_subtract",
+                                            "leat_decimal_multiply", "leat_decimal_divide",
+                                            "leat_decimal_modulo"};
+    struct syntax_expr *operands[] = {expr->operands, expr->operands->next};
+    struct syntax_data_type types[2];
+    for (size_t i = 0; i < 2; i++) {
+        struct syntax_data_type other = operands[1 - i]->type;
+        if (plan_node_is_null(operands[i]))
+            operands[i]->type = other;
+        (void)plan_type_infer(binder, operands[i],
+                              plan_type_decimal(FUNCTION_DECIMAL_DIGITS_MAX, MAX(other.scale, 6)));
+        types[i] = plan_type_exact(binder, operands[i]);
+    }
+    if (!types[0].kind || !types[1].kind) {
+        bind_inexact(binder, expr, sign);
+        return;
+    }
+    expr->operands = NULL;
+    for (size_t i = 0; i < 2; i++) {
+        if (!is_integral(operands[i]) || operands[i]->kind == SYNTAX_EXPR_NAME)
+            plan_cast_to(binder, operands[i], types[i], false);
+        operands[i]->next = NULL;
+        plan_node_append(expr, operands[i]);
+        plan_node_append_integer(binder, expr, types[i].scale);
+    }
+    expr->kind = SYNTAX_EXPR_CALL;
+    expr->text = slice_text(functions[strchr(signs, sign) - signs]);
+    expr->type = decimal_result(sign, types[0], types[1]);
+    plan_node_append_integer(binder, expr, expr->type.precision);
+    plan_node_append_integer(binder, expr, expr->type.scale);
+}
+
+/* --- times ------------------------------------------------------------------------------------ */
+
+/* Adds the months of an interval to the time, and leaves the rest in the interval. */
+static void add_months(struct binder *binder, struct syntax_expr *time,
+                       struct syntax_expr *interval, bool subtracts)
+{
+    int digits = time->type.kind == SYNTAX_TIMESTAMP ? time->type.precision : 3;
+    plan_cast_to(binder, time, BINDER_TIMESTAMP(6), false);
+    plan_node_call(binder, time, "leat_add_months");
+    plan_node_append_integer(binder, time, (subtracts ? -1 : 1) * (int64_t)interval->months);
+    plan_node_append_zone(binder, time);
+    time->type = BINDER_TIMESTAMP(6);
+    plan_cast_to(binder, time, BINDER_TIMESTAMP(digits), false);
+    interval->months = 0;
+    interval->is_changed = true;
+}
+
+static void add_interval(struct binder *binder, struct syntax_expr *expr, struct syntax_expr *time,
+                         struct syntax_expr *interval)
+{
+    (void)plan_type_infer(binder, time, BINDER_TIMESTAMP(3));
+    if (interval->kind == SYNTAX_EXPR_INTERVAL && interval->months != 0)
+        add_months(binder, time, interval, slice_equal_text(expr->text, "-"));
+    if (time->type.kind == SYNTAX_DATE || time->type.kind == SYNTAX_TEXT)
+        plan_cast_to(binder, time, BINDER_TIMESTAMP(3), false);
+    shift_time(binder, expr, time, interval);
+    if (time->type.kind == SYNTAX_TIMESTAMP) {
+        expr->type = time->type;
+        if (time->type.precision == 6)
+            plan_node_operate(binder, interval, "*", "1000");
+        if (!time->type.is_numeric && interval->kind != SYNTAX_EXPR_INTERVAL &&
+            !(time->type.precision == 6 && interval->operands->kind == SYNTAX_EXPR_INTERVAL))
+            plan_node_enclose(binder, interval, SYNTAX_EXPR_CAST, "INTEGER");
+    } else if (time->type.kind == SYNTAX_ANY) {
+        plan_type_accept_iso(binder, time);
+        expr->type = BINDER_MILLIS;
+    } else {
+        plan_cast_number(binder, time);
+        expr->type = time->type.kind == SYNTAX_REAL ? BINDER_TYPE(REAL) : BINDER_TYPE(INTEGER);
+    }
+}
+
+static void subtract_times(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *operands[] = {expr->operands, expr->operands->next};
+    plan_type_compare(binder, operands, COUNT_OF(operands));
+    struct syntax_data_type type = is_time(operands[0]) ? operands[0]->type : operands[1]->type;
+    if (type.precision == 6)
+        plan_node_operate(binder, expr, "/", "1000.0");
+    expr->type = type.kind == SYNTAX_DATE ? BINDER_TYPE(INTEGER)
+                 : type.precision == 6    ? BINDER_TYPE(REAL)
+                                          : BINDER_TYPE(SPAN);
+}
+
+/* Returns true if the other operand of a subtraction is a time too, or should be read as one. */
+static bool is_other_time(struct binder *binder, const struct syntax_expr *time,
+                          const struct syntax_expr *other)
+{
+    struct slice text = plan_node_string(binder, other);
+    double number;
+    if (!is_time(time) || is_time(other))
+        return is_time(time);
+    if (text.data)
+        return !text_parse_double(text, &number);
+    return time->type.kind == SYNTAX_TIMESTAMP && !time->type.is_numeric &&
+           (other->type.kind == SYNTAX_TEXT ||
+            (other->type.kind == SYNTAX_ANY && other->kind != SYNTAX_EXPR_PARAMETER));
+}
+
+/* Returns false if the sum or the difference is one of numbers. */
+static bool bind_times(struct binder *binder, struct syntax_expr *expr, bool subtracts)
+{
+    struct syntax_expr *a = expr->operands, *b = a->next;
+    if (a->type.kind == SYNTAX_TIMESTAMP && !a->type.is_numeric)
+        (void)plan_type_infer(binder, b, BINDER_TYPE(SPAN));
+    if (b->type.kind == SYNTAX_SPAN && a->type.kind != SYNTAX_SPAN) {
+        add_interval(binder, expr, a, b);
+    } else if (a->type.kind == SYNTAX_SPAN && b->type.kind != SYNTAX_SPAN && !subtracts) {
+        add_interval(binder, expr, b, a);
+    } else if (subtracts && (is_other_time(binder, a, b) || is_other_time(binder, b, a))) {
+        subtract_times(binder, expr);
+    } else if (a->type.kind == SYNTAX_DATE || b->type.kind == SYNTAX_DATE) {
+        struct syntax_expr *days = a->type.kind == SYNTAX_DATE ? b : a;
+        if ((subtracts && days == a) ||
+            (days->type.kind != SYNTAX_INTEGER && days->type.kind != SYNTAX_ANY))
+            plan_node_refuse(binder, expr->range,
+                             "A DATE can be moved by an integer of days or by an INTERVAL.");
+        if (days->type.kind == SYNTAX_ANY && !plan_node_is_null(days) &&
+            !plan_type_infer(binder, days, BINDER_TYPE(INTEGER))) {
+            plan_node_call(binder, days, "leat_to_integer");
+            plan_node_append_integer(binder, days, 0);
+        }
+        expr->type = BINDER_TYPE(DATE);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* --- numbers ---------------------------------------------------------------------------------- */
+
+/* SQLite's idiom strftime('%s', ...) + 60 adds to a string of digits, which is right. */
+static void refuse_words(struct binder *binder, const struct syntax_expr *expr)
+{
+    size_t text_count = 0;
+    for (const struct syntax_expr *operand = expr->operands; operand; operand = operand->next) {
+        struct slice text = plan_node_string(binder, operand);
+        double number;
+        if (text.data)
+            text_count += text_parse_double(text, &number) ? 0 : 2;
+        else if (operand->kind != SYNTAX_EXPR_CALL || !plan_node_is(operand->text, "strftime"))
+            text_count += operand->type.kind == SYNTAX_TEXT;
+    }
+    if (text_count >= 2)
+        plan_node_refuse(binder, expr->range,
+                         "The operator + adds numbers. Join text with || or concat(), or cast it "
+                         "to a number.");
+}
+
+static struct syntax_data_type number_result(const struct syntax_expr *expr, char sign)
+{
+    const struct syntax_expr *a = expr->operands, *b = a->next;
+    bool is_a_span = a->type.kind == SYNTAX_SPAN, is_b_span = b->type.kind == SYNTAX_SPAN;
+    if (sign == '*' ? is_a_span != is_b_span : is_a_span && is_b_span == (sign != '/'))
+        return BINDER_TYPE(SPAN);
+    if (a->type.kind == SYNTAX_REAL || b->type.kind == SYNTAX_REAL)
+        return BINDER_TYPE(REAL);
+    return is_integral(a) && is_integral(b) ? BINDER_TYPE(INTEGER) : BINDER_TYPE(ANY);
+}
+
+void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
+{
+    struct syntax_expr *a = expr->operands, *b = a->next;
+    char sign = (char)expr->text.data[0];
+    bool is_additive = sign == '+' || sign == '-';
+    if (is_additive && bind_times(binder, expr, sign == '-'))
+        return;
+    if (a->type.kind == SYNTAX_DATE || b->type.kind == SYNTAX_DATE)
+        plan_node_refuse(binder, expr->range,
+                         "The operator %c does not take a DATE. Use epoch_ms() or extract().",
+                         sign);
+    bool has_span = a->type.kind == SYNTAX_SPAN || b->type.kind == SYNTAX_SPAN;
+    if ((a->type.kind == SYNTAX_DECIMAL || b->type.kind == SYNTAX_DECIMAL) && !has_span) {
+        plan_arithmetic_decimal(binder, expr, sign);
+        return;
+    }
+    if (sign == '+')
+        refuse_words(binder, expr);
+    plan_cast_number(binder, a);
+    plan_cast_number(binder, b);
+    if (b->type.kind == SYNTAX_INTEGER || b->type.kind == SYNTAX_REAL)
+        (void)plan_type_infer(binder, a, b->type);
+    if (a->type.kind == SYNTAX_INTEGER || a->type.kind == SYNTAX_REAL)
+        (void)plan_type_infer(binder, b, a->type);
+    expr->type = number_result(expr, sign);
+    if (is_additive && a->type.precision != 6)
+        shift_time(binder, expr, a, b);
+    if (sign == '+' && b->type.precision != 6)
+        shift_time(binder, expr, b, a);
+}

@@ -1,0 +1,436 @@
+// Binds the items of FROM and their joins.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/plan/state.h"
+
+enum each_column { EACH_KEY, EACH_VALUE };
+
+static struct syntax_results columns_new(struct binder *binder, size_t count)
+{
+    plan_node_charge(binder, count * 8);
+    return (struct syntax_results){
+        .list = plan_node_array(binder, count, sizeof(struct syntax_result)), .count = count};
+}
+
+void plan_from_use(struct syntax_from *from, size_t column)
+{
+    from->columns.list[column].is_used = true;
+    if (from->kind == SYNTAX_FROM_LATEST)
+        plan_from_use(from->left, column);
+    else if (from->left && column >= BINDER_BOUNDS)
+        plan_from_use(from->left, column - BINDER_BOUNDS);
+}
+
+/* --- topics ----------------------------------------------------------------------------------- */
+
+/* Every pass meets the uses in the same order, and only the first asks the caller. */
+static const struct plan_topic *describe(struct binder *binder, const struct syntax_from *from)
+{
+    const struct plan_request *request = binder->request;
+    if (!*binder->use_next) {
+        struct binder_use *use = plan_node_array(binder, 1, sizeof(*use));
+        struct diag diag = {0};
+        if (!request->describe)
+            plan_node_refuse(binder, from->range, "This expression cannot read a table.");
+        enum err err =
+            request->describe(request->arg, from, binder->time_column, &use->topic, &diag);
+        if (err) {
+            (void)syntax_token_fail(&binder->plan->tree.tokens, from->range.begin, "%s", diag.text);
+            plan_node_exit(binder, err);
+        }
+        *binder->use_next = use;
+    }
+    const struct plan_topic *topic = (*binder->use_next)->topic;
+    binder->use_next = &(*binder->use_next)->next;
+    return topic;
+}
+
+static void bind_topic(struct binder *binder, struct syntax_from *from)
+{
+    const struct plan_topic *topic = from->topic = describe(binder, from);
+    size_t count = topic->columns.count;
+    for (const struct binder_field *field = binder->fields; field; field = field->next)
+        count++;
+    struct syntax_results *columns = &from->columns;
+    *columns = columns_new(binder, count);
+    columns->is_open = topic->columns.is_open;
+    for (columns->count = 0; columns->count < topic->columns.count; columns->count++) {
+        columns->list[columns->count] = topic->columns.list[columns->count];
+        columns->list[columns->count].is_used = false;
+    }
+    for (const struct binder_field *field = binder->fields; field; field = field->next)
+        if (columns->is_open && slice_equal(field->topic, topic->name) &&
+            plan_name_find(binder, &topic->columns, field->name) == SIZE_MAX)
+            columns->list[columns->count++].name = field->name;
+}
+
+static void latest_take_columns(struct binder *binder, struct syntax_from *from)
+{
+    const struct syntax_results *inner = &from->left->columns;
+    from->columns = columns_new(binder, inner->count);
+    from->columns.is_open = inner->is_open;
+    for (size_t i = 0; i < inner->count; i++) {
+        from->columns.list[i] = inner->list[i];
+        from->columns.list[i].time = (struct syntax_time){0};
+    }
+}
+
+static void make_latest(struct binder *binder, struct syntax_from *from)
+{
+    struct syntax_from *topic = plan_node_array(binder, 1, sizeof(*topic));
+    *topic = *from;
+    topic->alias = SLICE_NULL;
+    topic->is_changed = true;
+    *from = (struct syntax_from){.kind = SYNTAX_FROM_LATEST,
+                                 .range = from->range,
+                                 .alias = from->alias,
+                                 .left = topic,
+                                 .is_implicit = true,
+                                 .is_changed = true};
+    latest_take_columns(binder, from);
+}
+
+static bool is_processing_time(const struct syntax_expr *time)
+{
+    if (time->kind == SYNTAX_EXPR_CALL)
+        return plan_node_is(time->text, "proctime now current_timestamp");
+    return time->kind == SYNTAX_EXPR_NAME &&
+           plan_node_is(time->names[time->name_count - 1],
+                        "_timestamp proctime proc_time p_time processing_time");
+}
+
+static void bind_latest(struct binder *binder, struct syntax_from *from)
+{
+    if (from->arguments && !is_processing_time(from->arguments))
+        plan_node_refuse(binder, from->arguments->range,
+                         "FOR SYSTEM_TIME AS OF takes only PROCTIME(), which joins the newest row "
+                         "of each key. For the version at an event time, use a subquery with "
+                         "ORDER BY time DESC LIMIT 1.");
+    from->arguments = NULL;
+    binder->time_column = SLICE_NULL;
+    if (from->left->kind == SYNTAX_FROM_TOPIC)
+        bind_topic(binder, from->left);
+    else
+        plan_from_bind_table(binder, from->left);
+    latest_take_columns(binder, from);
+}
+
+/* --- subqueries ------------------------------------------------------------------------------- */
+
+void plan_from_take_columns(struct binder *binder, struct syntax_from *from,
+                            const struct syntax_results *results)
+{
+    const struct syntax_expr *names = from->column_names;
+    struct syntax_results *columns = &from->columns;
+    if (names && plan_node_count(names) != results->count && !binder->needs_pass)
+        plan_node_refuse(binder, from->range, "This table has %zu columns, but %zu names for them.",
+                         results->count, plan_node_count(names));
+    *columns = columns_new(binder, results->count);
+    columns->is_open = results->is_open && !names;
+    for (columns->count = 0; columns->count < results->count; columns->count++) {
+        const struct syntax_result *result = &results->list[columns->count];
+        struct slice base = names ? names->names[names->name_count - 1] : result->name, name = base;
+        for (unsigned i = 1; plan_name_find(binder, columns, name) != SIZE_MAX; i++)
+            name = plan_node_format(binder, "%s:%u", (const char *)base.data, i);
+        columns->list[columns->count] =
+            (struct syntax_result){.name = name, .type = result->type, .time = result->time};
+        names = names ? names->next : NULL;
+    }
+}
+
+static void bind_recursive(struct binder *binder, struct syntax_from *from)
+{
+    struct binder_recursion *recursion = binder->recursion;
+    while (recursion && !syntax_token_alike(recursion->from->name, from->name))
+        recursion = recursion->outer;
+    if (!recursion || !recursion->from->query->cores->columns.list)
+        plan_node_refuse(binder, from->range,
+                         "The first SELECT of the recursive query %s cannot read that query.",
+                         (const char *)from->name.data);
+    struct syntax_from named = *recursion->from;
+    plan_from_take_columns(binder, &named, &named.query->cores->columns);
+    from->columns = named.columns;
+    from->columns.is_open = false;
+    for (size_t i = 0; i < from->columns.count; i++)
+        from->columns.list[i].time = (struct syntax_time){0};
+    recursion->is_used = true;
+}
+
+static void bind_subquery(struct binder *binder, struct syntax_from *from)
+{
+    struct binder_scope *scope = binder->scope;
+    struct binder_recursion *outer = binder->recursion;
+    if (from->name.data) {
+        binder->recursion = plan_node_array(binder, 1, sizeof(*binder->recursion));
+        *binder->recursion = (struct binder_recursion){.outer = outer, .from = from};
+    }
+    binder->scope = from->is_lateral ? scope : scope->outer;
+    plan_query_bind(binder, from->query);
+    binder->scope = scope;
+    binder->recursion = outer;
+    plan_from_take_columns(binder, from, &from->query->columns);
+}
+
+/* --- functions -------------------------------------------------------------------------------- */
+
+static void bind_function(struct binder *binder, struct syntax_from *from)
+{
+    static const char *const each[] = {"key",    "value",   "type", "atom", "id",
+                                       "parent", "fullkey", "path", "json", "root"};
+    if (plan_node_is(from->name, "generate_series")) {
+        from->columns = columns_new(binder, 1);
+        from->columns.list[0].name = SLICE_LITERAL("value");
+        from->columns.list[0].type = BINDER_TYPE(INTEGER);
+    } else if (plan_node_is(from->name, "unnest json_each json_tree jsonb_each jsonb_tree")) {
+        from->columns = columns_new(binder, COUNT_OF(each));
+        for (size_t i = 0; i < COUNT_OF(each); i++)
+            from->columns.list[i] = (struct syntax_result){.name = slice_text(each[i]),
+                                                           .is_hidden = i + 2 >= COUNT_OF(each)};
+    } else if (binder->request->is_ad_hoc) {
+        from->columns = columns_new(binder, 0);
+        from->columns.is_open = true;
+    } else {
+        plan_node_refuse(binder, from->range,
+                         "There is no table function %s. Use UNNEST, json_each or json_tree.",
+                         (const char *)from->name.data);
+    }
+}
+
+/* Gives UNNEST its element and its position, or the key and the value of an object. */
+static void rename_function(struct binder *binder, struct binder_item *item)
+{
+    struct syntax_from *from = item->from;
+    bool is_series = plan_node_is(from->name, "generate_series");
+    const struct syntax_expr *names = from->column_names;
+    size_t name_count = plan_node_count(names);
+    if (from->columns.is_open || name_count > (is_series ? 1U : 2U) ||
+        (is_series && from->has_ordinality) ||
+        (plan_node_is(from->name, "unnest") && plan_node_count(from->arguments) != 1))
+        plan_node_refuse(binder, from->range,
+                         "Write UNNEST(array) AS t(element), UNNEST(array) WITH ORDINALITY AS "
+                         "t(element, position), or UNNEST(object) AS t(key, value).");
+    bool is_object = name_count == 2 && !from->has_ordinality;
+    struct syntax_results renamed = columns_new(binder, is_object || from->has_ordinality ? 2 : 1);
+    from->alias = item->name;
+    for (size_t i = 0; i < renamed.count; i++) {
+        bool is_key = is_series || is_object == (i == 0);
+        struct syntax_expr *value = plan_name_column(binder, item, is_key ? EACH_KEY : EACH_VALUE);
+        if (i == 1 && from->has_ordinality) {
+            plan_node_operate(binder, value, "+", "1");
+            value->type = BINDER_TYPE(INTEGER);
+        }
+        struct slice name = i ? SLICE_LITERAL("ordinality") : item->name;
+        renamed.list[i] = (struct syntax_result){
+            .name = names ? names->names[0] : name, .type = value->type, .expr = value};
+        names = names ? names->next : NULL;
+    }
+    item->renamed = renamed;
+    from->name = plan_node_is(from->name, "unnest") ? SLICE_LITERAL("json_each") : from->name;
+    from->column_names = NULL;
+    from->has_ordinality = false;
+    from->is_changed = true;
+}
+
+/* --- items ------------------------------------------------------------------------------------ */
+
+void plan_from_bind_table(struct binder *binder, struct syntax_from *from)
+{
+    if (from->is_recursive) {
+        bind_recursive(binder, from);
+    } else if (from->kind == SYNTAX_FROM_TOPIC) {
+        bind_topic(binder, from);
+        if (from->topic->is_changing)
+            make_latest(binder, from);
+    } else if (from->kind == SYNTAX_FROM_QUERY) {
+        bind_subquery(binder, from);
+    } else if (from->kind == SYNTAX_FROM_FUNCTION) {
+        bind_function(binder, from);
+    } else if (from->kind == SYNTAX_FROM_JOIN) {
+        plan_node_refuse(binder, from->range, "Put this join into a subquery.");
+    } else if (from->kind == SYNTAX_FROM_LATEST) {
+        bind_latest(binder, from);
+    } else {
+        plan_window_bind(binder, from);
+    }
+    binder->time_column = SLICE_NULL;
+}
+
+/* SQLite sees the columns of json_each, so every name of the scope needs its table. */
+static void qualify_all(struct binder *binder)
+{
+    struct binder_scope *scope = binder->scope;
+    size_t number = 0;
+    for (struct binder_item *item = scope->items; item; item = item->next, number++)
+        if (!item->name.data) {
+            item->name = item->from->alias = plan_node_format(binder, "_table%zu", number);
+            item->from->is_changed = true;
+        }
+}
+
+static struct binder_item *add_item(struct binder *binder, struct syntax_from *from)
+{
+    struct binder_scope *scope = binder->scope;
+    struct binder_item *item = plan_node_array(binder, 1, sizeof(*item)), **end = &scope->items;
+    size_t use_count = scope->use_count;
+    plan_from_bind_table(binder, from);
+    const struct syntax_from *named = from;
+    while (named->left)
+        named = named->left;
+    item->from = from;
+    item->name = from->alias.data ? from->alias : named->name;
+    item->merges = plan_node_array(binder, from->columns.count + 2, sizeof(*item->merges));
+    while (*end)
+        end = &(*end)->next;
+    *end = item;
+    scope->item_count++;
+    item->is_packed = from->kind == SYNTAX_FROM_QUERY && scope->use_count != use_count;
+    from->is_lateral &= item->is_packed;
+    if (item->is_packed)
+        plan_window_note(binder, from);
+    if (from->kind == SYNTAX_FROM_FUNCTION &&
+        (plan_node_is(from->name, "unnest") || from->column_names || from->has_ordinality))
+        rename_function(binder, item);
+    scope->must_qualify |= item->is_packed || item->renamed.list;
+    if (scope->must_qualify)
+        qualify_all(binder);
+    return item;
+}
+
+/* --- joins ------------------------------------------------------------------------------------ */
+
+struct side {
+    struct binder_item *item;
+    size_t column;
+};
+
+/* Searches the items from first up to end. */
+static struct side side_find(struct binder *binder, struct binder_item *first,
+                             const struct binder_item *end, struct slice name)
+{
+    for (struct binder_item *item = first; item != end; item = item->next) {
+        size_t column = plan_name_find(binder, plan_name_columns(item), name);
+        if (column != SIZE_MAX && !item->merges[column].is_skipped)
+            return (struct side){item, column};
+    }
+    return (struct side){0};
+}
+
+static struct syntax_expr *side_value(struct binder *binder, struct side side)
+{
+    const struct syntax_expr *merged = side.item->merges[side.column].value;
+    return merged ? plan_node_copy(binder, merged)
+                  : plan_name_column(binder, side.item, side.column);
+}
+
+static void merge(struct binder *binder, struct syntax_from *join, struct side left,
+                  struct side right)
+{
+    struct syntax_expr *equal = side_value(binder, left), *other = side_value(binder, right);
+    struct syntax_data_type a = equal->type, b = other->type;
+    if (binder->scope->must_qualify ||
+        ((plan_type_is_encoded(a) || plan_type_is_encoded(b)) &&
+         (a.kind != b.kind || a.scale != b.scale ||
+          (a.kind == SYNTAX_TIMESTAMP && a.precision != b.precision))))
+        plan_node_refuse(binder, join->right->range,
+                         "The columns named %s must be converted for this join. Use ON.",
+                         (const char *)plan_name_columns(left.item)->list[left.column].name.data);
+    plan_node_enclose(binder, equal, SYNTAX_EXPR_BINARY, "=");
+    plan_node_append(equal, other);
+    equal->type = BINDER_CONDITION;
+    if (join->on) {
+        plan_node_enclose(binder, join->on, SYNTAX_EXPR_BINARY, "AND");
+        plan_node_append(join->on, equal);
+        join->on->type = BINDER_CONDITION;
+    } else {
+        join->on = equal;
+    }
+    right.item->merges[right.column].is_skipped = true;
+    if (join->join < SYNTAX_JOIN_RIGHT)
+        return;
+    struct syntax_expr *value = side_value(binder, join->join == SYNTAX_JOIN_FULL ? left : right);
+    if (join->join == SYNTAX_JOIN_FULL) {
+        plan_node_call(binder, value, "coalesce");
+        plan_node_append(value, side_value(binder, right));
+        value->type = a.kind == b.kind ? a : BINDER_TYPE(ANY);
+        value->type.precision = a.kind == b.kind ? MAX(a.precision, b.precision) : 0;
+    }
+    left.item->merges[left.column].value = value;
+}
+
+static void side_add_field(struct binder *binder, const struct syntax_expr *name,
+                           struct binder_item *first, const struct binder_item *end)
+{
+    struct binder_item *item = first;
+    while (item != end && !item->from->columns.is_open)
+        item = item->next;
+    if ((item == end || !plan_name_add_field(binder, item->from, name->names[0])) &&
+        !binder->request->is_ad_hoc && !binder->needs_pass)
+        plan_node_refuse(binder, name->range, "USING needs a column %s on both sides of the join.",
+                         (const char *)name->names[0].data);
+}
+
+static void bind_using(struct binder *binder, struct syntax_from *join, struct binder_item *first,
+                       struct binder_item *second)
+{
+    if (plan_node_count(join->using) > BINDER_USING_MAX)
+        plan_node_refuse(binder, join->right->range, "USING takes at most %d columns.",
+                         BINDER_USING_MAX);
+    for (const struct syntax_expr *name = join->using; name; name = name->next) {
+        struct side left = side_find(binder, first, second, name->names[0]);
+        struct side right = side_find(binder, second, NULL, name->names[0]);
+        if (!left.item)
+            side_add_field(binder, name, first, second);
+        if (!right.item)
+            side_add_field(binder, name, second, NULL);
+        if (left.item && right.item)
+            merge(binder, join, left, right);
+    }
+    size_t count = 0;
+    for (struct binder_item *item = second; item && join->is_natural; item = item->next)
+        for (size_t i = 0; i < plan_name_columns(item)->count; i++) {
+            const struct syntax_result *column = &plan_name_columns(item)->list[i];
+            struct side left = side_find(binder, first, second, column->name);
+            if (!left.item || column->is_hidden || item->merges[i].is_skipped)
+                continue;
+            if (count++ == BINDER_USING_MAX)
+                plan_node_refuse(binder, join->right->range,
+                                 "A NATURAL JOIN compares at most %d columns.", BINDER_USING_MAX);
+            merge(binder, join, left, (struct side){item, i});
+        }
+}
+
+/* Returns the first item. */
+static struct binder_item *add_items(struct binder *binder, struct syntax_from *from)
+{
+    if (from->kind != SYNTAX_FROM_JOIN)
+        return add_item(binder, from);
+    struct binder_item *first = add_items(binder, from->left);
+    struct binder_item *second = add_items(binder, from->right);
+    if (from->is_natural && from->on)
+        plan_node_refuse(binder, from->on->range, "A NATURAL JOIN has no ON.");
+    bind_using(binder, from, first, second);
+    return first;
+}
+
+void plan_from_bind(struct binder *binder, struct syntax_from *from)
+{
+    (void)add_items(binder, from);
+    for (const struct binder_item *item = binder->scope->items; item; item = item->next)
+        for (struct syntax_expr *argument = item->from->arguments;
+             argument && item->from->kind == SYNTAX_FROM_FUNCTION; argument = argument->next) {
+            plan_expr_bind(binder, argument);
+            if (plan_type_is_encoded(argument->type))
+                plan_node_refuse(binder, argument->range,
+                                 "A table function does not take a %s. Cast it to BIGINT.",
+                                 plan_type_name(argument->type));
+        }
+}
+
+void plan_from_bind_conditions(struct binder *binder, struct syntax_from *from)
+{
+    if (from->kind != SYNTAX_FROM_JOIN)
+        return;
+    plan_from_bind_conditions(binder, from->left);
+    plan_from_bind_conditions(binder, from->right);
+    if (from->on && !from->using && !from->is_natural)
+        plan_expr_bind_condition(binder, from->on);
+}

@@ -1,0 +1,207 @@
+// The state of the binder, and the functions that its files share.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include <setjmp.h>
+
+#include "service/plan/plan.h"
+
+enum binder_limit {
+    BINDER_COLUMNS_MAX = 2000, /* of a result, as in SQLite */
+    BINDER_PARAMETERS_MAX = 32766,
+    BINDER_USING_MAX = 200,    /* SQLite nests expressions no deeper */
+    BINDER_WORK_MAX = 1 << 27, /* comparisons of names, and bytes of copied expressions times 32 */
+};
+/* The first columns of a window. */
+enum binder_window { BINDER_START, BINDER_END, BINDER_TIME, BINDER_BOUNDS };
+
+#define BINDER_TYPE(name) ((struct syntax_data_type){.kind = SYNTAX_##name})
+#define BINDER_CONDITION  ((struct syntax_data_type){.kind = SYNTAX_BOOLEAN, .is_numeric = true})
+#define BINDER_TIMESTAMP(digits)                                                                   \
+    ((struct syntax_data_type){.kind = SYNTAX_TIMESTAMP, .precision = (uint8_t)(digits)})
+#define BINDER_MILLIS                                                                              \
+    ((struct syntax_data_type){.kind = SYNTAX_TIMESTAMP, .precision = 3, .is_numeric = true})
+
+/* What USING has done to a column. */
+struct binder_merge {
+    bool is_skipped;           /* by * and by names without a table */
+    struct syntax_expr *value; /* stands for the column there, or NULL */
+};
+
+/* An item of FROM as names see it. */
+struct binder_item {
+    struct binder_item *next;
+    struct syntax_from *from;
+    struct slice name;
+    struct binder_merge *merges; /* one for each column */
+    /* If set, the item has these columns in place of those of from, such as x of UNNEST(a) t(x). */
+    struct syntax_results renamed;
+    bool is_packed; /* a lateral subquery, whose rows are JSON arrays in SQLite */
+};
+
+struct binder_scope {
+    struct binder_scope *outer;
+    struct syntax_core *core;
+    struct binder_item *items;
+    size_t item_count;
+    /* The values of the select list, once it is bound, before a compound has converted them. */
+    struct syntax_expr **results;
+    size_t use_count;  /* of its columns */
+    bool must_qualify; /* SQLite sees columns in it that the query does not */
+    bool has_window;   /* GROUP BY has Flink's TUMBLE, HOP or SESSION */
+    bool is_condition; /* WHERE or ON is being bound */
+};
+
+/* A WITH query that is being bound. */
+struct binder_recursion {
+    struct binder_recursion *outer;
+    struct syntax_from *from;
+    bool is_used;
+};
+
+/* These two lists outlive a pass. */
+struct binder_use {
+    struct binder_use *next;
+    const struct plan_topic *topic;
+};
+struct binder_field {
+    struct binder_field *next;
+    struct slice topic, name;
+};
+
+struct binder_window_use {
+    struct binder_window_use *next;
+    struct syntax_from *from;
+};
+
+struct binder {
+    const struct plan_request *request;
+    struct plan *plan;
+    struct binder_scope *scope;
+    struct binder_recursion *recursion;
+    struct binder_use *uses, **use_next;
+    struct binder_field *fields;
+    struct binder_window_use *windows, **window_end;
+    struct slice time_column; /* that a window names in the item that is being bound */
+    size_t work;
+    bool needs_pass; /* a field or the type of a parameter became known too late */
+    struct text scratch;
+    enum err err;
+    jmp_buf exit;
+};
+
+/* --- node.c: errors, memory and changes of the tree. Errors leave through binder->exit. --- */
+
+_Noreturn void plan_node_exit(struct binder *binder, enum err err);
+_Noreturn void plan_node_refuse(struct binder *binder, struct syntax_range range,
+                                const char *format, ...) PRINTF_LIKE(3, 4);
+void *plan_node_array(struct binder *binder, size_t count, size_t size);
+void plan_node_charge(struct binder *binder, size_t work);
+/* Returns a copy of binder->scratch, and clears it. */
+struct slice plan_node_take_text(struct binder *binder);
+struct slice plan_node_format(struct binder *binder, const char *format, ...) PRINTF_LIKE(2, 3);
+struct slice plan_node_source(const struct binder *binder, struct syntax_range range);
+/* Returns true if the name is in the list, which is separated by spaces. */
+bool plan_node_is(struct slice name, const char *words);
+size_t plan_node_count(const struct syntax_expr *list);
+bool plan_node_is_null(const struct syntax_expr *expr);
+/* These return the text of a literal, with its sign or without its quotes, or null. */
+struct slice plan_node_number(struct binder *binder, const struct syntax_expr *expr);
+struct slice plan_node_string(struct binder *binder, const struct syntax_expr *expr);
+struct syntax_expr *plan_node_literal(struct binder *binder, struct slice text);
+struct syntax_expr *plan_node_quoted(struct binder *binder, struct slice text);
+struct syntax_expr *plan_node_name(struct binder *binder, struct slice table, struct slice name);
+/* The copy shares its operands with the original, so only its root may be changed. */
+struct syntax_expr *plan_node_copy(struct binder *binder, const struct syntax_expr *expr);
+/* The functions below change a node in place. It keeps its successor, its alias and its range. */
+void plan_node_replace(struct syntax_expr *expr, const struct syntax_expr *by);
+/* Makes the old node the only operand of a new one without a type. */
+void plan_node_enclose(struct binder *binder, struct syntax_expr *expr, enum syntax_expr_kind kind,
+                       const char *text);
+void plan_node_call(struct binder *binder, struct syntax_expr *expr, const char *function);
+void plan_node_operate(struct binder *binder, struct syntax_expr *expr, const char *sign,
+                       const char *literal);
+void plan_node_append(struct syntax_expr *expr, struct syntax_expr *operand);
+void plan_node_append_integer(struct binder *binder, struct syntax_expr *expr, int64_t integer);
+void plan_node_append_zone(struct binder *binder, struct syntax_expr *expr);
+
+/* --- type.c --- */
+
+/* Returns true if SQLite would misread a value of the type. */
+bool plan_type_is_encoded(struct syntax_data_type type);
+const char *plan_type_name(struct syntax_data_type type);
+struct syntax_data_type plan_type_decimal(int digits, int scale);
+/* Returns the DECIMAL that holds an integer, a DECIMAL or a numeric literal, and otherwise ANY. */
+struct syntax_data_type plan_type_exact(struct binder *binder, const struct syntax_expr *expr);
+/* Gives a parameter without a type this one. Returns false for any other expression. */
+bool plan_type_infer(struct binder *binder, struct syntax_expr *expr, struct syntax_data_type type);
+/* Converts values that are alternatives, and returns their type. */
+struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_expr **list,
+                                        size_t count);
+/* Converts values so that SQLite compares them correctly. */
+void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count);
+/* Lets a value without a type be an ISO 8601 string where milliseconds are expected. */
+void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr);
+
+/* --- cast.c --- */
+
+/* Converts a value. Between types that are not encoded, only BOOLEAN needs a conversion. */
+void plan_cast_to(struct binder *binder, struct syntax_expr *expr, struct syntax_data_type type,
+                  bool is_try);
+/* These leave a value unchanged unless it is encoded. */
+void plan_cast_text(struct binder *binder, struct syntax_expr *expr);
+void plan_cast_number(struct binder *binder, struct syntax_expr *expr);
+void plan_cast_json(struct binder *binder, struct syntax_expr *expr);
+void plan_cast_condition(struct binder *binder, struct syntax_expr *expr);
+void plan_cast_bind(struct binder *binder, struct syntax_expr *cast);
+
+/* --- expr.c, arithmetic.c and call.c --- */
+
+void plan_expr_bind(struct binder *binder, struct syntax_expr *expr);
+void plan_expr_bind_condition(struct binder *binder, struct syntax_expr *expr);
+/* The operands of these two are bound. */
+void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr);
+void plan_arithmetic_decimal(struct binder *binder, struct syntax_expr *expr, char sign);
+void plan_call_bind(struct binder *binder, struct syntax_expr *call);
+
+/* --- name.c --- */
+
+/* Returns the index of the first column of that name, or SIZE_MAX. */
+size_t plan_name_find(struct binder *binder, const struct syntax_results *columns,
+                      struct slice name);
+/* Returns a bound name for a column of the item, and marks the column as used. */
+struct syntax_expr *plan_name_column(struct binder *binder, struct binder_item *item,
+                                     size_t column);
+/* Notes a field that an open item may have. Returns false if no single topic is its source. */
+bool plan_name_add_field(struct binder *binder, const struct syntax_from *from, struct slice name);
+/* Makes an alias or a number a copy of the result column that it means. */
+void plan_name_refer(struct binder *binder, struct syntax_expr *expr, size_t column);
+size_t plan_name_find_alias(struct binder *binder, const struct binder_scope *scope,
+                            struct slice name);
+void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
+
+static inline struct syntax_results *plan_name_columns(struct binder_item *item)
+{
+    return item->renamed.list ? &item->renamed : &item->from->columns;
+}
+
+/* --- from.c, window.c and query.c --- */
+
+/* Binds an item that is not a join, and gives it its columns. */
+void plan_from_bind_table(struct binder *binder, struct syntax_from *from);
+/* Adds the items to the scope. */
+void plan_from_bind(struct binder *binder, struct syntax_from *from);
+void plan_from_bind_conditions(struct binder *binder, struct syntax_from *from);
+/* Gives an item the result columns of its query, with unique names. */
+void plan_from_take_columns(struct binder *binder, struct syntax_from *from,
+                            const struct syntax_results *results);
+void plan_from_use(struct syntax_from *from, size_t column);
+void plan_window_bind(struct binder *binder, struct syntax_from *from);
+/* Turns Flink's GROUP BY TUMBLE(...) into an item of FROM. Returns false if there is none. */
+bool plan_window_from_group(struct binder *binder, struct syntax_core *core);
+/* Notes an item whose SQL plan_window_write() must write when the whole query is bound. */
+void plan_window_note(struct binder *binder, struct syntax_from *from);
+void plan_window_write(struct binder *binder);
+void plan_query_bind(struct binder *binder, struct syntax_query *query);
+/* Returns a bound SELECT of each column of a bound query. */
+struct syntax_query *plan_query_enclose(struct binder *binder, struct syntax_query *query);
