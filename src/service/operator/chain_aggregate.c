@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Rows are added to groups in memory, which are stored at the end of the step or of the epoch.
-//   'g' group  ->  the number of rows, the encoded keys, and the accumulators (chain_tally.c)
+//   'g' group  ->  the number of rows, the encoded keys, and the accumulators (chain_totals.c)
 //   'd' group  ->  the greatest timestamp, and the group's row before the epoch or NULL
 #include "service/operator/chain_group.h"
 
 struct group {
     struct group *next;
-    struct operator_tally tally;
+    struct operator_totals totals;
     struct slice keys;    /* as the first row had them */
     struct slice old_row; /* null if it had none */
     int64_t row_count;
@@ -39,25 +39,25 @@ static bool group_decode(struct operator_node *node, struct slice name, struct s
                          struct group *out)
 {
     struct aggregate *own = node->own;
-    *out = (struct group){.tally = {.node = node, .group = name, .arena = &own->arena},
+    *out = (struct group){.totals = {.node = node, .group = name, .arena = &own->arena},
                           .keys = SLICE_LITERAL("")};
     if (stored.data) {
         out->row_count = operator_values_take_integer(&stored);
         out->keys = operator_values_take_bytes(&stored);
         operator_chain_check(node, out->keys);
     }
-    return !node->task->err && operator_chain_tally_take(&out->tally, &stored);
+    return !node->task->err && operator_chain_totals_take(&out->totals, &stored);
 }
 
 static bool exists(const struct group *group)
 {
-    return group->row_count > 0 || group->tally.node->stage->key_count == 0;
+    return group->row_count > 0 || group->totals.node->stage->key_count == 0;
 }
 
 /* Returns the group's row, or null if it has none. An error is a dead letter if origin is set. */
 static struct slice row_of(struct group *group, const struct operator_origin *origin)
 {
-    struct operator_node *node = group->tally.node;
+    struct operator_node *node = group->totals.node;
     struct aggregate *own = node->own;
     const char *problem = NULL;
     if (!exists(group))
@@ -66,7 +66,7 @@ static struct slice row_of(struct group *group, const struct operator_origin *or
     text_add(&own->row, group->keys);
     for (size_t i = 0; i < node->stage->call_count && !problem; i++) {
         struct query_value result;
-        problem = operator_chain_tally_result(&group->tally, i, &result);
+        problem = operator_chain_totals_result(&group->totals, i, &result);
         operator_values_put(&own->row, &result, 1);
     }
     if (problem && origin)
@@ -100,7 +100,7 @@ static struct group *group_get(struct operator_node *node, struct slice name)
         map_init(&own->groups, node->task->options.seed);
     group->next = own->first;
     own->first = group;
-    if (node->task->err || !map_put(&own->groups, group->tally.group, group, NULL))
+    if (node->task->err || !map_put(&own->groups, group->totals.group, group, NULL))
         operator_file_fail(node->task, ERR_NO_MEMORY, NULL);
     return node->task->err ? NULL : group;
 }
@@ -112,15 +112,15 @@ static void group_store(struct operator_node *node, struct group *group)
         query_value_integer(group->timestamp_ms), query_value_blob(group->old_row)};
     text_clear(&node->value);
     operator_values_put(&node->value, values, 2);
-    operator_chain_tally_put(&group->tally, &node->value);
-    operator_chain_store(node, 'g', group->tally.group,
+    operator_chain_totals_put(&group->totals, &node->value);
+    operator_chain_store(node, 'g', group->totals.group,
                          exists(group) ? operator_file_bytes(node->task, &node->value)
                                        : SLICE_NULL);
     if (!writes_changes(node))
         return;
     text_clear(&node->value);
     operator_values_put(&node->value, values + 2, 2);
-    operator_chain_store(node, 'd', group->tally.group,
+    operator_chain_store(node, 'd', group->totals.group,
                          operator_file_bytes(node->task, &node->value));
 }
 
@@ -155,8 +155,8 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     group->timestamp_ms = MAX(group->timestamp_ms, row->origin.timestamp_ms);
     for (size_t i = 0; i < stage->call_count; i++) {
         int column = stage->calls[i].argument;
-        operator_chain_tally_add(&group->tally, i, column < 0 ? &one : &row->values[column],
-                                 row->weight);
+        operator_chain_totals_add(&group->totals, i, column < 0 ? &one : &row->values[column],
+                                  row->weight);
     }
     node->task->produced_size += own->arena.size_total - size;
     return true;
@@ -213,7 +213,8 @@ static bool write_final(struct operator_node *node, struct slice name, struct sl
 static bool close_groups(struct operator_node *node)
 {
     return operator_chain_drain_complete(node, 'g', writes_changes(node) ? NULL : write_final) &&
-           (!operator_chain_tally_has_sets(node) || operator_chain_drain_complete(node, 'm', NULL));
+           (!operator_chain_totals_has_sets(node) ||
+            operator_chain_drain_complete(node, 'm', NULL));
 }
 
 static int64_t pending(struct operator_node *node)

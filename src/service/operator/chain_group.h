@@ -1,4 +1,4 @@
-// What the stages of a chain that keep state for each key have in common.
+// Groups, walks and accumulators for the stages of a chain that keep state for each key.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -60,7 +60,7 @@ int64_t operator_chain_next_complete(struct operator_node *node, char space);
  * yield first. */
 bool operator_chain_purge(struct operator_node *node, char space, struct slice rest);
 
-/* --- Accumulators (chain_tally.c) --- */
+/* --- Accumulators (chain_totals.c) --- */
 
 struct operator_accumulator {
     int64_t count; /* of arguments that are not NULL; for first_value and last_value, of all */
@@ -70,25 +70,25 @@ struct operator_accumulator {
 };
 
 /* The accumulators of one group, one for each call of the stage. They use the space 'm'. */
-struct operator_tally {
+struct operator_totals {
     struct operator_node *node;
     struct slice group;
     struct arena *arena; /* for the accumulators and their values */
     struct operator_accumulator *list;
 };
 
-/* Sets list from the bytes of operator_chain_tally_put(); null bytes give empty accumulators.
+/* Sets list from the bytes of operator_chain_totals_put(); null bytes give empty accumulators.
  * Returns false after an error. */
-bool operator_chain_tally_take(struct operator_tally *tally, struct slice *bytes);
-void operator_chain_tally_put(struct operator_tally *tally, struct text *out);
+bool operator_chain_totals_take(struct operator_totals *totals, struct slice *bytes);
+void operator_chain_totals_put(struct operator_totals *totals, struct text *out);
 /* Adds or retracts an argument of a call. Uses node->key and node->value. */
-void operator_chain_tally_add(struct operator_tally *tally, size_t call,
-                              const struct query_value *argument, int64_t weight);
+void operator_chain_totals_add(struct operator_totals *totals, size_t call,
+                               const struct query_value *argument, int64_t weight);
 /* Returns NULL, or why the call has no result. The result is valid as long as the arena. */
-const char *operator_chain_tally_result(struct operator_tally *tally, size_t call,
-                                        struct query_value *out);
+const char *operator_chain_totals_result(struct operator_totals *totals, size_t call,
+                                         struct query_value *out);
 /* Returns true if the stage uses the space 'm'. */
-bool operator_chain_tally_has_sets(const struct operator_node *node);
+bool operator_chain_totals_has_sets(const struct operator_node *node);
 
 /* --- The table of a PLAN_PARTITION stage (chain_partition.c) --- */
 

@@ -21,7 +21,7 @@ struct over {
 /* The state of one key. */
 struct series {
     struct operator_node *node;
-    struct operator_tally tally;
+    struct operator_totals totals;
     int64_t entered_count; /* rows that have a number; peers get theirs together */
     int64_t written_count;
     int64_t deleted_count;
@@ -44,8 +44,8 @@ static bool is_bounded(const struct plan_call *call)
 struct frames {
     bool has_range;
     bool has_bounded;
-    bool is_lasting; /* a call remembers rows for an unlimited time */
-    int64_t reach;   /* of the longest bounded RANGE frame, or -1 */
+    bool is_unlimited; /* a call remembers rows for an unlimited time */
+    int64_t reach;     /* of the longest bounded RANGE frame, or -1 */
 };
 
 static struct frames frames_of(const struct plan_stage *stage)
@@ -58,7 +58,7 @@ static struct frames frames_of(const struct plan_stage *stage)
         if (is_range(call) && is_bounded(call))
             frames.reach = MAX(frames.reach, call->preceding);
         else
-            frames.is_lasting = true;
+            frames.is_unlimited = true;
     }
     return frames;
 }
@@ -97,7 +97,7 @@ static bool series_load(struct operator_node *node, struct slice keys, struct se
     arena_reset(&own->arena);
     *out = (struct series){
         .node = node,
-        .tally = {.node = node, .group = keys, .arena = &own->arena},
+        .totals = {.node = node, .group = keys, .arena = &own->arena},
         .expiry = OPERATOR_NO_TIME,
         .firsts = arena_alloc_array(&own->arena, count, sizeof(*out->firsts)),
         .values = arena_alloc_array(&own->arena, node->input_counts[0], sizeof(*out->values))};
@@ -116,7 +116,7 @@ static bool series_load(struct operator_node *node, struct slice keys, struct se
             out->firsts[i] = operator_values_take_integer(&stored);
         operator_chain_check(node, stored);
     }
-    return !node->task->err && operator_chain_tally_take(&out->tally, &stored);
+    return !node->task->err && operator_chain_totals_take(&out->totals, &stored);
 }
 
 static void series_store(struct series *series)
@@ -129,15 +129,15 @@ static void series_store(struct series *series)
         operator_values_put_integer(&node->value, numbers[i]);
     for (size_t i = 0; i < node->stage->call_count; i++)
         operator_values_put_integer(&node->value, series->firsts[i]);
-    operator_chain_tally_put(&series->tally, &node->value);
-    operator_chain_store(node, 'k', series->tally.group,
+    operator_chain_totals_put(&series->totals, &node->value);
+    operator_chain_store(node, 'k', series->totals.group,
                          operator_file_bytes(node->task, &node->value));
 }
 
 static struct slice row_name(const struct series *series, int64_t number)
 {
     struct operator_node *node = series->node;
-    (void)operator_chain_name(node, &node->key, 'r', series->tally.group);
+    (void)operator_chain_name(node, &node->key, 'r', series->totals.group);
     operator_chain_put_number(&node->key, number);
     return operator_file_bytes(node->task, &node->key);
 }
@@ -162,7 +162,7 @@ static void expiry_set(struct series *series, int64_t expiry)
             continue;
         (void)operator_chain_name(node, &node->key, 'e', SLICE_NULL);
         operator_chain_put_number(&node->key, operator_chain_time_ms(node, time));
-        text_add(&node->key, series->tally.group);
+        text_add(&node->key, series->totals.group);
         operator_chain_set(node, operator_file_bytes(node->task, &node->key),
                            is_new ? SLICE_LITERAL("") : SLICE_NULL);
     }
@@ -208,7 +208,7 @@ static void enter(struct series *series, struct slice waiting, const struct fram
     for (size_t i = 0; i < stage->call_count; i++) {
         struct query_value argument = argument_of(series, i);
         if (is_range(&stage->calls[i]))
-            operator_chain_tally_add(&series->tally, i, &argument, 1);
+            operator_chain_totals_add(&series->totals, i, &argument, 1);
     }
     if (frames->reach >= 0)
         expiry_set(series,
@@ -250,7 +250,7 @@ static bool leave(struct series *series, size_t index, int64_t time)
     if (is_range(call) && (__int128)time - first_time <= call->preceding)
         return false;
     if (call->function != PLAN_LAG)
-        operator_chain_tally_add(&series->tally, index, &argument, -1);
+        operator_chain_totals_add(&series->totals, index, &argument, -1);
     series->firsts[index]++;
     return true;
 }
@@ -291,9 +291,9 @@ static const char *evaluate(struct series *series, size_t index, struct query_va
         *out = call->fallback < 0 ? QUERY_VALUE_NULL : series->values[call->fallback];
     } else {
         if (call->function != PLAN_LAG && !is_range(call))
-            operator_chain_tally_add(&series->tally, index, out, 1);
+            operator_chain_totals_add(&series->totals, index, out, 1);
         if (call->function != PLAN_LAG && (call->function != PLAN_FIRST_VALUE || !is_bounded(call)))
-            return operator_chain_tally_result(&series->tally, index, out);
+            return operator_chain_totals_result(&series->totals, index, out);
         (void)row_load(series, first, index, out);
     }
     return NULL;
@@ -351,7 +351,7 @@ static bool expire(struct operator_node *node, struct slice name, struct slice v
     bool is_done = slide(&series, series.expiry + (series.expiry < INT64_MAX));
     if (is_done)
         series.expiry = OPERATOR_NO_TIME;
-    if (is_done && !frames_of(node->stage).is_lasting)
+    if (is_done && !frames_of(node->stage).is_unlimited)
         operator_chain_store(node, 'k', keys, SLICE_NULL);
     else
         series_store(&series);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The rank of a row is its ordered sort terms, its other columns, and the forms of all columns.
-//   'r' group rank   ->  count row; over an append-only input, only those that have a place
+//   'r' group rank   ->  count row; over an append-only input, only the rows with a place
 //   'p' group place  ->  the row that had the place at the end of the last epoch
 //   'd' group        ->  the greatest timestamp, and after a yield the position of struct walk
 // A stage that may neither wait nor retract keeps the first rows that arrive:

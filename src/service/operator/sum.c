@@ -6,7 +6,7 @@
 //
 // A stored sum is a list of values (values.c): the number of reals; if that is not 0, the numbers
 // of positive and negative infinities; the position of the first byte that is not zero, counted
-// from the binary point; and a blob of the bytes from there on, without those that repeat the sign.
+// from the binary point; and a blob of the bytes from there on, without repetitions of the sign.
 #include "service/operator/sum.h"
 
 #include <math.h>

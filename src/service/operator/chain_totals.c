@@ -32,7 +32,7 @@ static bool has_set(const struct operator_node *node, const struct plan_call *ca
     return node->stage->kind == PLAN_OVER ? call->preceding >= 0 : operator_chain_may_retract(node);
 }
 
-bool operator_chain_tally_has_sets(const struct operator_node *node)
+bool operator_chain_totals_has_sets(const struct operator_node *node)
 {
     for (size_t i = 0; i < node->stage->call_count; i++)
         if (has_set(node, &node->stage->calls[i]))
@@ -40,67 +40,67 @@ bool operator_chain_tally_has_sets(const struct operator_node *node)
     return false;
 }
 
-static struct query_value keep(const struct operator_tally *tally, struct query_value value)
+static struct query_value keep(const struct operator_totals *totals, struct query_value value)
 {
     if (value.type != SQLITE_TEXT && value.type != SQLITE_BLOB)
         return value;
-    value.bytes = arena_copy(tally->arena, slice_or_empty(value.bytes));
+    value.bytes = arena_copy(totals->arena, slice_or_empty(value.bytes));
     if (value.bytes.data)
         return value;
-    operator_file_fail(tally->node->task, ERR_NO_MEMORY, NULL);
+    operator_file_fail(totals->node->task, ERR_NO_MEMORY, NULL);
     return QUERY_VALUE_NULL;
 }
 
 /* --- multisets -------------------------------------------------------------------------------- */
 
-static void set_name(const struct operator_tally *tally, size_t call)
+static void set_name(const struct operator_totals *totals, size_t call)
 {
     uint8_t number[2];
     be16_put(number, (uint16_t)call);
-    (void)operator_chain_name(tally->node, &tally->node->key, 'm', tally->group);
-    text_add(&tally->node->key, slice_make(number, sizeof(number)));
+    (void)operator_chain_name(totals->node, &totals->node->key, 'm', totals->group);
+    text_add(&totals->node->key, slice_make(number, sizeof(number)));
 }
 
 /* Returns the argument of an entry of a multiset. */
-static struct query_value set_member(const struct operator_tally *tally, struct slice stored)
+static struct query_value set_member(const struct operator_totals *totals, struct slice stored)
 {
     struct query_value values[2];
-    operator_file_take(tally->node->task, &stored, values, COUNT_OF(values));
-    return keep(tally, values[1]);
+    operator_file_take(totals->node->task, &stored, values, COUNT_OF(values));
+    return keep(totals, values[1]);
 }
 
 /* Returns the number of copies afterwards. With DISTINCT, an argument that leaves becomes the one
  * that was added first, so that a sum loses exactly the term that it got. */
-static int64_t set_add(const struct operator_tally *tally, size_t index,
+static int64_t set_add(const struct operator_totals *totals, size_t index,
                        struct query_value *argument, int64_t weight)
 {
-    struct operator_node *node = tally->node;
+    struct operator_node *node = totals->node;
     const struct plan_call *call = &node->stage->calls[index];
     const struct plan_order order = {.is_descending = call->function == PLAN_MAX};
     struct text *bytes = &node->task->json;
-    set_name(tally, index);
+    set_name(totals, index);
     operator_chain_put_ordered(&node->key, argument, &order);
     if (is_extreme(call))
         operator_chain_put_form(&node->key, argument);
     struct slice key = operator_file_bytes(node->task, &node->key);
     if (weight < 0 && adds(call) && !node->task->err)
-        *argument = set_member(tally, operator_chain_get(node, key));
+        *argument = set_member(totals, operator_chain_get(node, key));
     text_clear(bytes);
     operator_values_put(bytes, argument, call->function != PLAN_COUNT);
     return operator_chain_count(node, key, weight, operator_file_bytes(node->task, bytes));
 }
 
-static void refresh(const struct operator_tally *tally, size_t call)
+static void refresh(const struct operator_totals *totals, size_t call)
 {
-    struct operator_accumulator *accumulator = &tally->list[call];
-    struct operator_node *node = tally->node;
+    struct operator_accumulator *accumulator = &totals->list[call];
+    struct operator_node *node = totals->node;
     if (!accumulator->is_stale)
         return;
-    set_name(tally, call);
+    set_name(totals, call);
     struct operator_cursor cursor = {node, operator_file_bytes(node->task, &node->key),
                                      .is_reverse = false};
     bool has_member = accumulator->count > 0 && !node->task->err && operator_chain_next(&cursor);
-    accumulator->value = has_member ? set_member(tally, cursor.value) : QUERY_VALUE_NULL;
+    accumulator->value = has_member ? set_member(totals, cursor.value) : QUERY_VALUE_NULL;
     accumulator->is_stale = false;
     operator_chain_stop(&cursor);
 }
@@ -139,35 +139,35 @@ static void add_term(struct operator_task *task, const struct plan_call *call,
         operator_sum_add_integer(sum, term.integer, weight);
 }
 
-static void add_extreme(struct operator_tally *tally, size_t index, struct query_value argument,
+static void add_extreme(struct operator_totals *totals, size_t index, struct query_value argument,
                         int64_t weight)
 {
-    const struct plan_call *call = &tally->node->stage->calls[index];
-    struct operator_accumulator *to = &tally->list[index];
+    const struct plan_call *call = &totals->node->stage->calls[index];
+    struct operator_accumulator *to = &totals->list[index];
     int order = operator_values_compare(&argument, &to->value);
-    if (has_set(tally->node, call) && set_add(tally, index, &argument, weight) == 0)
+    if (has_set(totals->node, call) && set_add(totals, index, &argument, weight) == 0)
         to->is_stale |= order == 0;
     if (weight > 0 &&
         (to->value.type == SQLITE_NULL || (call->function == PLAN_MIN ? order < 0 : order > 0)))
-        to->value = keep(tally, argument);
+        to->value = keep(totals, argument);
 }
 
-void operator_chain_tally_add(struct operator_tally *tally, size_t call,
-                              const struct query_value *argument, int64_t weight)
+void operator_chain_totals_add(struct operator_totals *totals, size_t call,
+                               const struct query_value *argument, int64_t weight)
 {
-    struct operator_task *task = tally->node->task;
-    const struct plan_call *planned = &tally->node->stage->calls[call];
-    struct operator_accumulator *to = &tally->list[call];
+    struct operator_task *task = totals->node->task;
+    const struct plan_call *planned = &totals->node->stage->calls[call];
+    struct operator_accumulator *to = &totals->list[call];
     struct query_value value = *argument;
     if (is_positional(planned)) {
         if (weight > 0 && (planned->function == PLAN_LAST_VALUE || to->count == 0))
-            to->value = keep(tally, value);
+            to->value = keep(totals, value);
     } else if (value.type == SQLITE_NULL) {
         return;
     } else if (is_extreme(planned)) {
-        add_extreme(tally, call, value, weight);
+        add_extreme(totals, call, value, weight);
     } else if (planned->is_distinct) {
-        if (set_add(tally, call, &value, weight) != MAX(weight, (int64_t)0))
+        if (set_add(totals, call, &value, weight) != MAX(weight, (int64_t)0))
             return;
         weight = weight > 0 ? 1 : -1;
     }
@@ -179,7 +179,7 @@ void operator_chain_tally_add(struct operator_tally *tally, size_t call,
 
 /* --- results ---------------------------------------------------------------------------------- */
 
-static const char *decimal_result(const struct operator_tally *tally,
+static const char *decimal_result(const struct operator_totals *totals,
                                   const struct operator_sum *sum, struct query_value *out)
 {
     uint8_t bytes[FUNCTION_DECIMAL_SIZE];
@@ -188,22 +188,22 @@ static const char *decimal_result(const struct operator_tally *tally,
     function_decimal_pack(unscaled, bytes);
     if (!fits || !function_decimal_unpack(slice_make(bytes, sizeof(bytes)), &unscaled))
         return "The query failed: a sum has more than 38 digits.";
-    *out = keep(tally, query_value_blob(slice_make(bytes, sizeof(bytes))));
+    *out = keep(totals, query_value_blob(slice_make(bytes, sizeof(bytes))));
     return NULL;
 }
 
-const char *operator_chain_tally_result(struct operator_tally *tally, size_t call,
-                                        struct query_value *out)
+const char *operator_chain_totals_result(struct operator_totals *totals, size_t call,
+                                         struct query_value *out)
 {
-    const struct plan_call *planned = &tally->node->stage->calls[call];
-    const struct operator_accumulator *from = &tally->list[call];
+    const struct plan_call *planned = &totals->node->stage->calls[call];
+    const struct operator_accumulator *from = &totals->list[call];
     __int128 integer = 0;
-    refresh(tally, call);
+    refresh(totals, call);
     *out = planned->function == PLAN_COUNT ? query_value_integer(from->count) : from->value;
     if (!adds(planned) || (from->count == 0 && planned->function != PLAN_TOTAL))
         return NULL;
     if (planned->function == PLAN_DECIMAL_SUM)
-        return decimal_result(tally, from->sum, out);
+        return decimal_result(totals, from->sum, out);
     if (planned->function == PLAN_SUM && from->sum->real_count == 0) {
         if (!operator_sum_integer(from->sum, &integer) || integer != (int64_t)integer)
             return "The query failed: integer overflow in sum().";
@@ -220,32 +220,32 @@ const char *operator_chain_tally_result(struct operator_tally *tally, size_t cal
 
 /* --- the stored form -------------------------------------------------------------------------- */
 
-void operator_chain_tally_put(struct operator_tally *tally, struct text *out)
+void operator_chain_totals_put(struct operator_totals *totals, struct text *out)
 {
-    for (size_t i = 0; i < tally->node->stage->call_count; i++) {
-        const struct plan_call *call = &tally->node->stage->calls[i];
-        refresh(tally, i);
-        operator_values_put_integer(out, tally->list[i].count);
+    for (size_t i = 0; i < totals->node->stage->call_count; i++) {
+        const struct plan_call *call = &totals->node->stage->calls[i];
+        refresh(totals, i);
+        operator_values_put_integer(out, totals->list[i].count);
         if (adds(call))
-            operator_sum_put(out, tally->list[i].sum);
+            operator_sum_put(out, totals->list[i].sum);
         else if (is_extreme(call) || is_positional(call))
-            operator_values_put(out, &tally->list[i].value, 1);
+            operator_values_put(out, &totals->list[i].value, 1);
     }
 }
 
-bool operator_chain_tally_take(struct operator_tally *tally, struct slice *bytes)
+bool operator_chain_totals_take(struct operator_totals *totals, struct slice *bytes)
 {
-    const struct plan_stage *stage = tally->node->stage;
-    struct operator_task *task = tally->node->task;
+    const struct plan_stage *stage = totals->node->stage;
+    struct operator_task *task = totals->node->task;
     bool is_stored = bytes->data != NULL;
-    tally->list = arena_alloc_array(tally->arena, stage->call_count, sizeof(*tally->list));
-    bool has_memory = tally->list != NULL;
+    totals->list = arena_alloc_array(totals->arena, stage->call_count, sizeof(*totals->list));
+    bool has_memory = totals->list != NULL;
     for (size_t i = 0; i < stage->call_count && has_memory; i++) {
         const struct plan_call *call = &stage->calls[i];
-        struct operator_accumulator *to = &tally->list[i];
+        struct operator_accumulator *to = &totals->list[i];
         to->value = QUERY_VALUE_NULL;
         if (adds(call)) {
-            to->sum = arena_alloc_array(tally->arena, 1, sizeof(*to->sum));
+            to->sum = arena_alloc_array(totals->arena, 1, sizeof(*to->sum));
             has_memory = to->sum != NULL;
         }
         if (!is_stored || !has_memory)
@@ -255,8 +255,8 @@ bool operator_chain_tally_take(struct operator_tally *tally, struct slice *bytes
             operator_sum_take(bytes, to->sum);
         else if (is_extreme(call) || is_positional(call))
             operator_file_take(task, bytes, &to->value, 1);
-        to->value = keep(tally, to->value);
-        operator_chain_check(tally->node, *bytes);
+        to->value = keep(totals, to->value);
+        operator_chain_check(totals->node, *bytes);
     }
     if (!has_memory)
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
