@@ -191,6 +191,10 @@ static struct answer explain(struct cli *cli, const struct json_node *query)
     const struct json_node *source = sources_of(cli, query);
     if (strcmp(text_of(cli, query, "state"), "running") != 0)
         return explain_state(cli, query);
+    if (*text_of(cli, query, "reason"))
+        return (struct answer){
+            "warning", true,
+            cli_words(cli, "Query %s is running. %s", name, text_of(cli, query, "reason")), NULL};
     if (rate > 0)
         return (struct answer){"producing", false,
                                cli_words(cli, "Query %s is writing %.1f records per second to %s.",

@@ -167,6 +167,7 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .data_dir = pages->data_dir,
         .view_prefix = settings->nats->view_prefix,
         .schemas_find = http->registry.schemas ? server_schemas_http_find : NULL,
+        .schemas_authorize = server_schemas_http_authorize,
         .schemas_arg = &http->registry,
         .describe = describe_topic,
         .describe_arg = http,

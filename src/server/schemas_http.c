@@ -59,15 +59,12 @@ struct schemas *server_schemas_http_find(void *arg, const struct security_princi
 
 /* Applies the topic's ACLs, and a NATS user's permissions on the topic's subject. In other accounts
  * the topic has no subject, so users with subject permissions are denied. */
-static bool is_authorized(const struct server_schemas_http *registry, const struct admin_call *call,
-                          bool is_change)
+static bool is_authorized(const struct server_schemas_http *registry,
+                          const struct broker_caller *caller, bool is_change)
 {
-    static const struct sockaddr_storage nowhere = {0};
-    const struct sockaddr_storage *peer = admin_peer(call);
-    const struct security_principal *principal = admin_principal(call);
+    const struct security_principal *principal = caller->principal;
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
     const struct core *core = reactor_core(registry->reactor, 0);
-    struct broker_caller caller;
     struct slice topic = SLICE_LITERAL(SCHEMAS_TOPIC);
     struct nats_config *config = nats_config_now(registry->login->nats);
     struct slice prefix = config->view_prefix.data ? config->view_prefix : SLICE_LITERAL("kafka");
@@ -78,49 +75,65 @@ static bool is_authorized(const struct server_schemas_http *registry, const stru
         : is_change                 ? security_permissions_publish(principal->permissions, subject)
                     : security_permissions_subscribe(principal->permissions, subject, SLICE_NULL);
     nats_config_unref(config);
-    broker_authorizer_caller(principal, peer ? peer : &nowhere, &caller);
     struct arena arena;
     arena_init(&arena, 0);
     topic = broker_tenant_topic(principal, topic, &arena);
     is_right &=
-        topic.data && (is_change ? broker_mask_may_register(core, &caller, topic)
-                                 : broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC,
+        topic.data && (is_change ? broker_mask_may_register(core, caller, topic)
+                                 : broker_authorizer_allows(core, caller, SECURITY_ACL_TOPIC,
                                                             SECURITY_ACL_READ, topic));
     arena_deinit(&arena);
     return is_right;
 }
 
 /* Copies the topics of the account's masks into the request. Returns false if out of memory. */
-static bool masks_note(struct pending *pending)
+static bool masks_note(const struct core *core, const struct broker_caller *caller,
+                       struct schemas_request *request, struct arena *arena)
 {
-    static const struct sockaddr_storage nowhere = {0};
-    const struct core *core = reactor_core(pending->registry->reactor, 0);
-    const struct sockaddr_storage *peer = admin_peer(pending->call);
-    struct schemas_request *request = &pending->ask.request;
     const struct broker_mask *mask;
-    struct broker_caller caller;
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     size_t count = 0;
-    broker_authorizer_caller(admin_principal(pending->call), peer ? peer : &nowhere, &caller);
-    struct slice account = broker_account_prefix(caller.principal, memory);
+    struct slice account = broker_account_prefix(caller->principal, memory);
     for (size_t at = 0; broker_table_next(core, BROKER_TABLE_MASK, &at);)
         count++;
-    struct schemas_masked *masked = arena_alloc_array(&pending->arena, count + 1, sizeof(*masked));
+    struct schemas_masked *masked = arena_alloc_array(arena, count + 1, sizeof(*masked));
     if (!masked)
         return false;
     for (size_t at = 0; (mask = broker_table_next(core, BROKER_TABLE_MASK, &at));) {
         if (!slice_equal(mask->account, account))
             continue;
-        struct slice topic = arena_copy(&pending->arena, slice_or_empty(mask->topic));
+        struct slice topic = arena_copy(arena, slice_or_empty(mask->topic));
         if (!topic.data)
             return false;
         masked[request->masked_count++] = (struct schemas_masked){topic, mask->is_prefix};
     }
     request->masked = masked;
     request->may_alter_masks =
-        broker_authorizer_allows(core, &caller, SECURITY_ACL_CLUSTER, SECURITY_ACL_ALTER,
+        broker_authorizer_allows(core, caller, SECURITY_ACL_CLUSTER, SECURITY_ACL_ALTER,
                                  SLICE_LITERAL(SECURITY_ACL_CLUSTER_NAME));
     return true;
+}
+
+enum err server_schemas_http_authorize(void *arg, const struct broker_caller *caller,
+                                       struct schemas_request *request, struct arena *arena)
+{
+    const struct server_schemas_http *registry = arg;
+    bool is_change = schemas_routes_is_change(request);
+    if (!is_authorized(registry, caller, is_change))
+        return ERR_ACCESS;
+    return !is_change || masks_note(reactor_core(registry->reactor, 0), caller, request, arena)
+               ? ERR_OK
+               : ERR_NO_MEMORY;
+}
+
+static enum err authorize(struct pending *pending)
+{
+    static const struct sockaddr_storage nowhere = {0};
+    const struct sockaddr_storage *peer = admin_peer(pending->call);
+    struct broker_caller caller;
+    broker_authorizer_caller(admin_principal(pending->call), peer ? peer : &nowhere, &caller);
+    return server_schemas_http_authorize(pending->registry, &caller, &pending->ask.request,
+                                         &pending->arena);
 }
 
 static void pending_free(struct pending *pending)
@@ -240,11 +253,11 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
         pending_free(pending);
         return;
     }
-    bool is_allowed = is_authorized(registry, call, is_change);
+    enum err err = authorize(pending);
     struct schemas *schemas =
-        is_allowed ? server_schemas_http_find(registry, admin_principal(call)) : NULL;
-    if (pending->path.failed || !schemas || (is_change && !masks_note(pending))) {
-        if (is_allowed)
+        err ? NULL : server_schemas_http_find(registry, admin_principal(call));
+    if (pending->path.failed || !schemas) {
+        if (err != ERR_ACCESS)
             respond_error(registry, call, 50301, "The server is out of memory");
         else
             respond_error(registry, call, 40301,

@@ -1,11 +1,11 @@
 // The client for the server's HTTP API: streamed SQL queries and simple requests.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
-import { parse } from './exact'
+import { type Decimal, parseRow } from './exact'
 
 /** Binary values arrive as {base64}. */
 export type Bytes = { base64: string }
-export type Value = string | number | bigint | null | Bytes
+export type Value = string | number | bigint | Decimal | null | Bytes
 export type Row = Record<string, Value>
 export type Column = { name: string; type: string }
 /** Query statistics. note explains why rows or values may be missing. */
@@ -114,7 +114,7 @@ export type Query = {
   sql: string
   params?: Record<string, string | number>
   signal?: AbortSignal
-  /** Return integers beyond 2^53 as bigint instead of rounding them. */
+  /** Return integers beyond 2^53 as bigint, and decimals as Decimal, without rounding. */
   isExact?: boolean
   /** Receives the rows as they arrive; returning false ends the query. */
   onRows?: (rows: Row[], columns: Column[]) => boolean | void
@@ -146,12 +146,17 @@ export async function query({ sql, params, signal, isExact, onRows }: Query): Pr
   })
   const result: Result = { columns: [], rows: [], end: null }
   const parts = onRows ? lines(response) : [(await response.text()).trimEnd().split('\n')]
+  let decimals: string[] = []
   for await (const part of parts) {
     const rows: Row[] = []
     for (const line of part) {
-      const row = isExact ? parse(line) : JSON.parse(line)
-      if ('@columns' in row) result.columns = row['@columns']
-      else if ('@end' in row) result.end = row['@end']
+      const row = isExact ? parseRow(line, decimals) : JSON.parse(line)
+      if ('@columns' in row) {
+        result.columns = row['@columns']
+        decimals = result.columns
+          .filter(({ type }) => type.startsWith('DECIMAL'))
+          .map(({ name }) => name)
+      } else if ('@end' in row) result.end = row['@end']
       else if ('@error' in row) throw new Fault(row['@error'].message)
       else rows.push(row)
     }

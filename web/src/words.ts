@@ -1,7 +1,7 @@
 // Formats numbers, sizes and times for display, and quotes strings for other programs.
 // SPDX-License-Identifier: Apache-2.0
 import type { Bytes, Row, Value } from './api'
-import { stringify } from './exact'
+import { Decimal, stringify } from './exact'
 
 /** Avoids Intl.NumberFormat, which is slow to construct and would delay the first page. */
 const grouped = (digits: string) => digits.replace(/\B(?=(\d{3})+$)/g, ',')
@@ -156,7 +156,7 @@ export function shell(text: string): string {
 
 /** Formats a CSV field so that a spreadsheet does not run it as a formula. */
 export function cell(value: Value): string {
-  if (isNumber(value)) return String(value)
+  if (isNumber(value) || value instanceof Decimal) return String(value)
   let text = isBytes(value) ? value.base64 : (value ?? '')
   if (/^[=+\-@\t\r]/.test(text)) text = `'${text}`
   return /[",\n\r]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text

@@ -153,6 +153,10 @@ static const char *read_member(struct parsed *parsed, const struct query_json_me
         parsed->request.has_statistics = member->value.data[0] == 't';
         return NULL;
     }
+    if (slice_equal_text(member->name, "typed_output") && kind == QUERY_JSON_BOOL) {
+        parsed->request.typed_output = member->value.data[0] == 't';
+        return NULL;
+    }
     if (slice_equal_text(member->name, "format") && slice_equal_text(member->value, "\"csv\"")) {
         parsed->request.format = QUERY_FORMAT_CSV;
         return NULL;
@@ -162,7 +166,7 @@ static const char *read_member(struct parsed *parsed, const struct query_json_me
     if (kind == QUERY_JSON_NULL)
         return NULL;
     return "The body accepts only sql (a string), params (an object), limits (an object), format "
-           "(\"json\" or \"csv\") and stats (true or false).";
+           "(\"json\" or \"csv\"), and stats and typed_output (true or false).";
 }
 
 static const char *parse_body(struct parsed *parsed, struct slice body)

@@ -10,6 +10,7 @@
 #include "service/continuous/rights.h"
 #include "service/continuous/shared.h"
 #include "service/continuous/task.h"
+#include "service/query/computed.h"
 
 static const char *const kinds[] = {
     [SYNTAX_SOURCE] = "source", [SYNTAX_VIEW] = "view", [SYNTAX_SINK] = "sink"};
@@ -425,6 +426,8 @@ static enum err admit(struct continuous_change *change)
     struct continuous_result *result = &change->result;
     struct syntax_error error;
     enum err err = syntax_parse(&change->arena, change->request.sql, &change->statement, &error);
+    if (!err && statement->verb == SYNTAX_CREATE)
+        err = query_computed_check(statement, core_os(change->continuous->core), &error);
     if (err) {
         result->offset = error.offset;
         return continuous_change_fail(change, err, "%s", error.diag.text);

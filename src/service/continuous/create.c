@@ -4,6 +4,7 @@
 
 #include "broker/mask.h"
 #include "service/continuous/change.h"
+#include "service/continuous/format.h"
 #include "service/continuous/port.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/task.h"
@@ -149,6 +150,7 @@ static enum err plan_run(struct continuous_job *job)
                                 .engine = {.options = change->continuous->threads.host.options,
                                            .replies = job->replies,
                                            .meter = &job->meter,
+                                           .typed_output = change->statement.options.typed_output,
                                            .caller = &change->caller}};
     const struct operator_plan_request request = {.statement = &change->statement,
                                                   .describe = describe,
@@ -388,7 +390,7 @@ static void plan_done(struct continuous_job *job, enum err err)
     } else if (check(change) == ERR_OK) {
         const char *note = operator_plan_summary(change->plan)->note;
         diag_set(&change->result.message, "%s", note ? note : "");
-        continuous_settle_store(change);
+        continuous_format_begin(change);
         return;
     }
     continuous_change_end(change);

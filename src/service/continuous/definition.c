@@ -7,7 +7,9 @@
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
 //    "paused":true, "skips":N, "plan":BASE64, "partitions":N,
-//    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...]}
+//    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
+//    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
+//              "direct":true}, ...]}}
 //   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
@@ -20,6 +22,7 @@
 #include "broker/account.h"
 #include "lib/base/base64.h"
 #include "lib/json/json.h"
+#include "service/schemas/reader.h"
 
 #define VERSION          1
 #define ARENA_FIRST_SIZE 2048
@@ -52,6 +55,27 @@ static void topic_encode(struct json_writer *w, const char *key,
     json_end(w);
 }
 
+static void schema_encode(struct json_writer *w, const struct continuous_definition *definition)
+{
+    const struct schemas_source *schema = &definition->schema;
+    if (!schema->text.data)
+        return;
+    json_object(w, "schema");
+    json_int(w, "id", definition->schema_id);
+    json_text(w, "type", schemas_parsed_type_name(schema->type));
+    json_string(w, "text", schema->text);
+    json_array(w, "imports");
+    for (size_t i = 0; i < schema->import_count; i++) {
+        json_object(w, NULL);
+        json_string(w, "name", schema->imports[i].name);
+        json_string(w, "text", schema->imports[i].text);
+        json_flag(w, "direct", schema->imports[i].is_direct);
+        json_end(w);
+    }
+    json_end(w);
+    json_end(w);
+}
+
 void continuous_definition_encode(const struct continuous_definition *definition, struct text *out)
 {
     const struct continuous_creator *creator = &definition->creator;
@@ -78,6 +102,7 @@ void continuous_definition_encode(const struct continuous_definition *definition
         for (size_t i = 0; i < definition->input_count; i++)
             topic_encode(w, NULL, &definition->inputs[i]);
         json_end(w);
+        schema_encode(w, definition);
     }
     json_end(w);
 }
@@ -148,6 +173,28 @@ static enum err topic_decode(const struct json_node *node, struct arena *arena,
     return ERR_OK;
 }
 
+static enum err schema_decode(const struct json_node *node, struct continuous_definition *out)
+{
+    const struct json_node *list = json_get(node, "imports");
+    struct schemas_source *schema = &out->schema;
+    int64_t id = json_get_int(node, "id");
+    schema->text = json_get_string(node, "text");
+    if (!json_is(list, JSON_ARRAY) || !schema->text.data || id < 0 || id > INT32_MAX ||
+        !schemas_parsed_type_read(slice_or_empty(json_get_string(node, "type")), &schema->type))
+        return ERR_CORRUPT;
+    struct schemas_import *imports = arena_alloc_array(&out->arena, list->count, sizeof(*imports));
+    if (!imports)
+        return ERR_NO_MEMORY;
+    for (const struct json_node *item = list->first; item; item = item->next)
+        imports[schema->import_count++] =
+            (struct schemas_import){slice_or_empty(json_get_string(item, "name")),
+                                    slice_or_empty(json_get_string(item, "text")),
+                                    json_is(json_get(item, "direct"), JSON_TRUE)};
+    schema->imports = imports;
+    out->schema_id = (int32_t)id;
+    return schemas_reader_copy_source(schema, &out->arena);
+}
+
 static enum err query_decode(const struct json_node *root, struct continuous_definition *out)
 {
     struct arena *arena = &out->arena;
@@ -169,6 +216,8 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
         err = topic_decode(json_get(root, "state"), arena, &out->state);
     if (!err && dead)
         err = topic_decode(dead, arena, &out->dead);
+    if (!err && out->statement.options.encoding)
+        err = schema_decode(json_get(root, "schema"), out);
     if (!err && by_key)
         err = topic_decode(by_key, arena, &out->by_key);
     for (const struct json_node *input = inputs->first; input && !err; input = input->next)

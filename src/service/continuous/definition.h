@@ -41,6 +41,8 @@ struct continuous_definition {
     struct continuous_topic by_key;  /* only if the query has two stages */
     struct continuous_topic *inputs; /* in the order of operator_summary.inputs */
     size_t input_count;
+    struct schemas_source schema; /* of the output; its text is null for JSON */
+    int32_t schema_id;
 };
 
 void continuous_definition_encode(const struct continuous_definition *definition, struct text *out);

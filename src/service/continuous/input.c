@@ -113,7 +113,11 @@ static enum err record_decode(const struct continuous_partition *partition,
     }
     if (planned->uses_value) {
         decode->has_unknown_schema = false;
-        out->value = query_decode_value(decode, record, &reads->scratch);
+        out->value = query_decode_marked(decode, record, &reads->scratch,
+                                         planned->uses_marks ? &reads->marks : NULL);
+        out->marks =
+            planned->uses_marks && reads->marks.size > 0 ? text_slice(&reads->marks) : SLICE_NULL;
+        is_kept &= keep(reads, record, &out->marks);
         out->has_unknown_schema = decode->has_unknown_schema;
         is_kept &= keep(reads, record, &out->value);
     }
@@ -375,4 +379,5 @@ void continuous_input_release(struct continuous_task *task, struct continuous_re
     query_batches_deinit(&reads->batches);
     codec_output_deinit(&reads->unpacked);
     text_deinit(&reads->scratch);
+    text_deinit(&reads->marks);
 }

@@ -92,6 +92,9 @@ struct building {
     int64_t wall_ms;
     struct arena arena; /* for the headers of one record */
     struct text scratch;
+    struct schemas_parsed *schema; /* parsed for the first row that needs it */
+    struct arena schema_arena;
+    struct text encoded;
     struct broker_subject_place place; /* the subjects of the target */
     struct slice bucket;               /* "$KV.NAME." if the target is a bucket */
     struct slice subject;              /* the target's only subject, if that has no wildcard */
@@ -251,6 +254,27 @@ static uint32_t partition_of(const struct continuous_task *task,
     return task->index % count;
 }
 
+/* Replaces the value by its encoding. Errors: ERR_NO_MEMORY, and ERR_INVALID with the reason. */
+static enum err value_encode(struct building *building, struct slice *value, struct diag *problem)
+{
+    const struct continuous_definition *definition = building->task->query->definition;
+    const struct schemas_encode_input input = {.id = definition->schema_id, .json = *value};
+    struct diag reason = {{0}};
+    if (!definition->schema.text.data || !value->data)
+        return ERR_OK;
+    enum err err = building->schema
+                       ? ERR_OK
+                       : schemas_parsed_create(&definition->schema, true, &building->schema_arena,
+                                               &building->schema, &reason);
+    text_clear(&building->encoded);
+    if (!err && schemas_parsed_encode(building->schema, &input, &building->encoded, &reason)) {
+        *value = text_slice(&building->encoded);
+        return ERR_OK;
+    }
+    diag_set(problem, "The row does not match the schema: %s.", reason.text);
+    return err == ERR_NO_MEMORY || building->encoded.failed ? ERR_NO_MEMORY : ERR_INVALID;
+}
+
 static enum err output_add(struct building *building, const struct operator_output *output)
 {
     struct continuous_task *task = building->task;
@@ -261,12 +285,16 @@ static enum err output_add(struct building *building, const struct operator_outp
     const char *problem = output_problem(building, output);
     if (problem)
         return output_reject(building, output->record, problem);
+    struct diag mismatch;
+    enum err err = value_encode(building, &record.value, &mismatch);
+    if (err)
+        return err == ERR_INVALID ? output_reject(building, output->record, mismatch.text) : err;
     if (subject.value.data) {
         arena_reset(&building->arena);
         if (!headers_prepend(building, &record, &subject, 1))
             return ERR_NO_MEMORY;
     }
-    enum err err = subject_authorize(building, &record);
+    err = subject_authorize(building, &record);
     if (!err && building->message_size_max >= 0)
         err = message_size_check(building, &record);
     if (err == ERR_TOO_LARGE)
@@ -431,6 +459,8 @@ enum err continuous_output_build(struct continuous_task *task)
         err = outbox_add(&building);
     arena_deinit(&building.arena);
     text_deinit(&building.scratch);
+    arena_deinit(&building.schema_arena);
+    text_deinit(&building.encoded);
     destination_end(&task->target);
     destination_end(&task->dead);
     destination_end(&task->state);

@@ -39,6 +39,8 @@ static void task_add(struct summary *summary, const struct continuous_status *st
         summary->state = status->state;
         summary->reason = status->state == CONTINUOUS_STATE_STARTING ? NULL : status->reason.text;
         summary->task_reason = summary->reason;
+    } else if (summary->state == CONTINUOUS_STATE_RUNNING && status->reason.text[0]) {
+        summary->reason = status->reason.text; /* a warning, which quotes no record */
     }
     summary->is_known &= status->is_known;
     summary->counts.records_in += status->counts.records_in;

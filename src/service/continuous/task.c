@@ -109,7 +109,7 @@ static void step_publish(struct continuous_task *task)
     counts_publish(task);
     continuous_task_count_rate(task->core, &before, status);
     status->state = CONTINUOUS_STATE_RUNNING;
-    status->reason.text[0] = 0;
+    diag_set(&status->reason, "%s", result->warning ? result->warning : "");
     status->lag = lag_of(task);
     bool has_idled = status->behind_partition >= 0 && result->behind_partition < 0;
     status->previous_watermark_ms = status->watermark_ms;

@@ -248,6 +248,7 @@ struct continuous_reads {
     struct query_batches batches;
     struct codec_output unpacked;
     struct text scratch;
+    struct text marks;
 };
 /* Moves the operator to the positions at which the step begins. */
 NODISCARD enum err continuous_input_seek(struct continuous_task *task);

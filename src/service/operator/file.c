@@ -316,12 +316,14 @@ void operator_file_open(struct operator_task *task)
     if (!task->err)
         (void)operator_file_check(task, operator_table_add_all(connection));
     schema_check(task);
+    operator_scan_open(task);
     prepare_user(task, task->plan->scan_sql, &task->scan);
     prepare_user(task, task->plan->result_sql, &task->result);
 }
 
 void operator_file_close(struct operator_task *task)
 {
+    operator_scan_close(task);
     sqlite3_finalize(task->scan);
     sqlite3_finalize(task->result);
     task->scan = task->result = NULL;

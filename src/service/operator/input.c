@@ -50,7 +50,8 @@ static bool is_table(const struct operator_task *task, size_t input)
 
 static void copy_record(struct operator_task *task, const struct operator_record *record)
 {
-    if (!record->raw_value.data) {
+    if (!record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
+                                    operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE)) {
         (void)operator_file_query(task,
                                   &(struct operator_query){OPERATOR_SQL_DELETE_KEY, task->row.input,
                                                            .numbers[1] = task->row.partition,
@@ -130,19 +131,16 @@ static bool admit(struct operator_task *task, struct operator_partition *partiti
     struct operator_row *row = &task->row;
     const struct operator_source *source = &plan->sources[row->input];
     task->out->record_count++;
-    if (row->record->has_unknown_schema)
-        return reject(task, "unknown_schema", "The registry does not have the record's schema.");
-    if (source->uses_fields && !query_fields_is_object(row->record->value))
-        return reject(task, "not_json",
-                      "The query uses fields, but the value is not a JSON object.");
-    struct query_value time = operator_scan_column(task, source->time_column);
-    if (time.type != SQLITE_INTEGER || time.integer < -OPERATOR_TIME_MS_MAX ||
-        time.integer > OPERATOR_TIME_MS_MAX)
-        return !(plan->size_ms || plan->kind == OPERATOR_SPANS || plan->statement.options.ttl_ms) ||
+    if (!operator_scan_check(task))
+        return false;
+    if (!operator_scan_time(task, &row->time_ms)) {
+        if (!plan->size_ms && plan->kind != OPERATOR_SPANS && !plan->statement.options.ttl_ms)
+            return true;
+        /* A tombstone has no fields, so it belongs to no window. */
+        return row->record->raw_value.data &&
                reject(task, "no_time",
-                      "The record's time is missing, or is not an integer of "
-                      "milliseconds.");
-    row->time_ms = time.integer;
+                      "The record's time is missing, or is not an integer of milliseconds.");
+    }
     if (!check_lateness(task, partition->watermark_ms))
         return false;
     if (!plan->summary.inputs[row->input].is_watermark_given &&

@@ -6,6 +6,10 @@
 
 #define STEP_SIZE_MIN 4096 /* so that every step makes progress */
 #define PAGE_SIZE     4096
+/* A watermark from 2001 in seconds up to this far after the clock suggests seconds. An idle query's
+ * watermark moves on in milliseconds, so the margin is large. */
+#define SECONDS_LOW   1000000000
+#define SECONDS_AHEAD 800000000
 
 enum meta { META_SCHEMA, META_PROGRESS, META_TABLES, META_MARK };
 
@@ -178,17 +182,6 @@ static void allocate_scratch(struct operator_task *task)
     for (size_t i = 0; i < COUNT_OF(task->values); i++)
         has_memory &=
             (task->values[i] = calloc(OPERATOR_COLUMNS_MAX + 2, sizeof(*task->values[i]))) != NULL;
-    for (size_t input = 0; input < plan->summary.input_count && has_memory; input++) {
-        const struct operator_source *source = &plan->sources[input];
-        struct query_wanted *wanted = &task->wanted[input];
-        wanted->fields = calloc(source->used_count + 1, sizeof(*wanted->fields));
-        wanted->values = calloc(source->used_count + 1, sizeof(*wanted->values));
-        has_memory = wanted->fields && wanted->values;
-        for (size_t i = 0; i < source->used_count && has_memory; i++)
-            if (source->used[i] >= QUERY_COLUMN_FIELDS)
-                wanted->fields[wanted->count++] =
-                    &source->fields.list[source->used[i] - QUERY_COLUMN_FIELDS];
-    }
     if (!has_memory)
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
     if (task->options.stage == OPERATOR_KEYED)
@@ -244,11 +237,8 @@ void operator_close(struct operator_task *task)
         free(task->values[i]);
     for (size_t i = 0; i < COUNT_OF(task->partitions); i++)
         free(task->partitions[i].list);
-    for (size_t i = 0; i < OPERATOR_INPUTS_MAX; i++) {
-        free((void *)task->wanted[i].fields);
-        free(task->wanted[i].values);
+    for (size_t i = 0; i < OPERATOR_INPUTS_MAX; i++)
         text_deinit(&task->pieces[i].rows);
-    }
     map_deinit(&task->groups);
     arena_deinit(&task->group_arena);
     arena_deinit(&task->arena);
@@ -338,6 +328,22 @@ static void evaluate(struct operator_task *task)
             (task->plan->kind == OPERATOR_SESSIONS ? 1 : task->plan->after_ms);
 }
 
+/* Times in another unit would give no output, or windows in 1970, and nothing would fail. */
+static const char *warning_of(const struct operator_task *task, int64_t pending_ms)
+{
+    int64_t watermark_ms = task->progress.watermark_ms;
+    if (!task->plan->summary.uses_watermark)
+        return NULL;
+    if (pending_ms > FUNCTION_TIME_MAX_US / 1000 && pending_ms != OPERATOR_NEVER)
+        return "The times of the waiting records are after the year 9999 as milliseconds, so the "
+               "watermark ignores them. Declare their column in CREATE SOURCE as TIMESTAMP(6) "
+               "FORMAT 'micros' or 'nanos', and create the query again.";
+    if (watermark_ms >= SECONDS_LOW && watermark_ms <= task->step->wall_ms / 1000 + SECONDS_AHEAD)
+        return "The watermark is in January 1970, so the times are probably seconds. Declare their "
+               "column in CREATE SOURCE as TIMESTAMP FORMAT 'seconds', and create the query again.";
+    return NULL;
+}
+
 static void describe(struct operator_task *task, struct operator_result *out)
 {
     int64_t pending_ms = pending_of(task);
@@ -350,6 +356,7 @@ static void describe(struct operator_task *task, struct operator_result *out)
     out->input_watermark_ms = task->progress.watermark_ms;
     out->watermark_ms = task->progress.output_watermark_ms;
     out->has_more = task->progress.has_more;
+    out->warning = warning_of(task, pending_ms);
     out->has_pending = out->has_more || (task->plan->summary.waits && pending_ms != OPERATOR_NEVER);
     /* A step that became full has not noted which partitions are at their ends. */
     out->due_ms = out->has_more || task->read_index < task->step->read_count

@@ -65,6 +65,7 @@ struct operator_input {
     bool uses_value;
     bool uses_subject;
     bool uses_time_types;
+    bool uses_marks;
 };
 
 struct operator_summary {
@@ -173,6 +174,7 @@ struct operator_record {
     struct slice value;
     struct slice subject;
     struct slice time_types;
+    struct slice marks;      /* of the value, from query_decode_marked(); suitably aligned */
     bool has_unknown_schema; /* makes it a dead letter */
 };
 
@@ -216,7 +218,7 @@ struct operator_output {
 
 struct operator_dead_letter {
     struct build_record record; /* with the headers that give its origin and reason */
-    /* "late", "no_time", "not_json", "unknown_schema", "sql_error" or "too_large" */
+    /* "late", "no_time", "not_json", "bad_value", "unknown_schema", "sql_error" or "too_large" */
     const char *reason;
     const char *message;
     size_t input;
@@ -244,6 +246,7 @@ struct operator_result {
     size_t behind_input;
     int32_t behind_partition;
     int64_t watermark_ms; /* of the output, for views that read it */
+    const char *warning;  /* a constant text if the times look wrong, or NULL */
     bool has_pending;     /* state is waiting for the watermark */
     bool has_more;        /* the next step is due at once, and takes no records */
     /* The monotonic time at which a step is due even without new records, or OPERATOR_NEVER. */

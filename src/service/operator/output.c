@@ -92,6 +92,44 @@ static struct slice bytes_of(struct operator_task *task, const struct query_valu
     return keep_json(task);
 }
 
+static struct syntax_data_type shown(const struct operator_plan *plan, size_t column)
+{
+    return query_typed_shown(plan->columns[column].type, plan->statement.options.typed_output);
+}
+
+/* Returns a result as the bytes of a key, a value or a subject. */
+static struct slice part_of(struct operator_task *task, const struct query_value *results,
+                            size_t column)
+{
+    struct query_typed_text text;
+    return query_typed_print(&results[column], shown(task->plan, column), &text)
+               ? operator_file_copy(task, &task->arena, slice_make(text.data, text.size))
+               : bytes_of(task, &results[column]);
+}
+
+static void add_member(struct operator_task *task, const struct query_value *value, size_t column)
+{
+    const struct operator_plan *plan = task->plan;
+    const struct syntax_options *options = &plan->statement.options;
+    enum syntax_type kind = plan->columns[column].type.kind;
+    struct text *out = &task->json;
+    if (kind >= SYNTAX_BOOLEAN && query_typed_add_json(out, value, shown(plan, column)))
+        return;
+    /* A derived schema has a string for JSON. */
+    bool is_string = options->encoding && !options->subject.data &&
+                     (kind == SYNTAX_JSON || kind == SYNTAX_TEXT) && value->type != SQLITE_NULL &&
+                     value->type != SQLITE_BLOB;
+    if (is_string && value->type == SQLITE_TEXT) {
+        query_value_add_json(out, value);
+    } else if (is_string) {
+        text_add_text(out, "\"");
+        add_value(out, value, 0);
+        text_add_text(out, "\"");
+    } else {
+        add_value(out, value, plan->columns[column].mark);
+    }
+}
+
 static struct slice object_of(struct operator_task *task, const struct query_value *results)
 {
     const struct operator_plan *plan = task->plan;
@@ -100,7 +138,7 @@ static struct slice object_of(struct operator_task *task, const struct query_val
         if (plan->columns[i].role == OPERATOR_MEMBER) {
             text_add(&task->json, task->json.size ? SLICE_LITERAL(",") : SLICE_LITERAL("{"));
             text_add(&task->json, plan->columns[i].label);
-            add_value(&task->json, &results[i], plan->columns[i].mark);
+            add_member(task, &results[i], i);
         }
     text_add_text(&task->json, task->json.size ? "}" : "{}");
     return keep_json(task);
@@ -153,7 +191,11 @@ static struct slice held_object(struct operator_task *task, const struct operato
                                   : source->fields.list[column - QUERY_COLUMN_FIELDS].name),
                    JSON_PLAIN);
         text_add_text(&task->json, ":");
-        add_value(&task->json, &row->values[i], 0);
+        if (column < QUERY_COLUMN_FIELDS ||
+            !query_typed_add_json(
+                &task->json, &row->values[i],
+                query_typed_shown(source->fields.list[column - QUERY_COLUMN_FIELDS].type, false)))
+            add_value(&task->json, &row->values[i], 0);
     }
     text_add_text(&task->json, "}");
     return keep_json(task);
@@ -215,7 +257,9 @@ static void set_defaults(struct operator_task *task, const struct operator_defau
             row->record ? row->raw_key : operator_file_copy(task, &task->arena, row->raw_key);
     } else if (defaults->keys) {
         text_clear(&task->json);
-        operator_values_add_record_key(&task->json, defaults->keys, defaults->key_count);
+        operator_values_add_record_key(&task->json, defaults->keys, defaults->key_count,
+                                       task->plan->key_types,
+                                       task->plan->statement.options.typed_output);
         record->key = keep_json(task);
     }
     if (row && task->plan->is_copy) {
@@ -223,6 +267,18 @@ static void set_defaults(struct operator_task *task, const struct operator_defau
         record->headers = copy_headers(task, row->record->whole, 0, &record->header_count);
         task->produced_size += row->record->whole.size;
     }
+}
+
+static bool timestamp_of(const struct query_value *value, struct syntax_data_type type,
+                         int64_t *out_ms)
+{
+    if (value->type != SQLITE_INTEGER || value->integer < 0 ||
+        (type.kind == SYNTAX_DATE && value->integer > FUNCTION_TIME_MAX_US / FUNCTION_TIME_DAY_US))
+        return false;
+    *out_ms = type.kind == SYNTAX_DATE ? value->integer * (FUNCTION_TIME_DAY_US / 1000)
+              : type.kind == SYNTAX_TIMESTAMP && type.precision == 6 ? value->integer / 1000
+                                                                     : value->integer;
+    return true;
 }
 
 /* Returns NULL, or why the columns do not make a record. */
@@ -234,19 +290,18 @@ static const char *set_parts(struct operator_task *task, const struct query_valu
     for (size_t i = 0; i < task->plan->column_count; i++) {
         enum operator_role role = task->plan->columns[i].role;
         if (role == OPERATOR_KEY) {
-            record->key = bytes_of(task, &results[i]);
+            record->key = part_of(task, results, i);
             output->partition = -1;
         } else if (role == OPERATOR_VALUE) {
-            record->value = bytes_of(task, &results[i]);
+            record->value = part_of(task, results, i);
             has_value = true;
         } else if (role == OPERATOR_SUBJECT) {
-            output->subject = bytes_of(task, &results[i]);
+            output->subject = part_of(task, results, i);
         } else if (role == OPERATOR_HEADERS && !set_headers(task, &results[i], record)) {
             return "The column _headers is not a JSON object.";
         } else if (role == OPERATOR_TIMESTAMP && results[i].type != SQLITE_NULL) {
-            if (results[i].type != SQLITE_INTEGER || results[i].integer < 0)
+            if (!timestamp_of(&results[i], task->plan->columns[i].type, &record->timestamp_ms))
                 return "The column _timestamp is not an integer of milliseconds since 1970.";
-            record->timestamp_ms = results[i].integer;
         }
     }
     if (!has_value)

@@ -55,9 +55,10 @@ static void source_save(const struct operator_plan *plan, size_t input, struct t
     operator_values_put(out, head, COUNT_OF(head));
     for (const struct query_field *field = source->fields.list;
          field < source->fields.list + source->fields.count; field++) {
-        const struct query_value values[] = {
-            query_value_blob(slice_text(field->name)), query_value_integer(field->seen),
-            query_value_integer(field->has_fractions), query_value_integer(field->type.kind)};
+        const struct query_value values[] = {query_value_blob(slice_text(field->name)),
+                                             query_value_integer(field->seen),
+                                             query_value_integer(field->has_fractions),
+                                             query_value_integer(query_fields_conversion(field))};
         operator_values_put(out, values, COUNT_OF(values));
     }
 }
@@ -241,11 +242,8 @@ static void source_complete(struct operator_planner *planner, size_t index,
         if (plan->kind >= OPERATOR_WINDOWS && !input->is_table)
             text_add_format(&planner->signature, "%s,",
                             field ? field->name : query_topic_column((size_t)column));
-        input->uses_value |= field || column == QUERY_COLUMN_VALUE;
     }
-    input->uses_key = source->slots[QUERY_COLUMN_KEY] >= 0;
-    input->uses_subject = source->slots[QUERY_COLUMN_SUBJECT] >= 0;
-    input->uses_time_types = source->slots[QUERY_COLUMN_TIME_TYPES] >= 0;
+    operator_scan_needs(source, input);
     text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
                     plan->kind == OPERATOR_PASS ? "" : time);
     if (plan->statement.options.parallelism > 1 && !input->is_table &&

@@ -343,6 +343,16 @@ static void plan_windows(struct operator_planner *planner, const struct syntax_t
 
 /* --- without windows -------------------------------------------------------------------------- */
 
+/* The bytes of a record are not its row if the source computes, unwraps or converts fields. */
+static bool may_copy(const struct operator_planner *planner)
+{
+    const struct query_fields *fields = &planner->plan->sources[planner->stream->tag].fields;
+    bool may = !fields->envelope && !planner->plan->statement.options.encoding;
+    for (size_t i = 0; i < fields->count; i++)
+        may &= fields->list[i].is_inferred || query_row_is_plain(&fields->list[i]);
+    return may;
+}
+
 /* Returns the * of a query that only copies records, and may set their other parts, or 0. */
 static struct syntax_range copied_star(const struct operator_planner *planner)
 {
@@ -370,7 +380,7 @@ static void plan_rows(struct operator_planner *planner)
     struct syntax_range star = copied_star(planner);
     if (held_stream(planner)) {
         operator_plan_spans(planner);
-    } else if (star.end && !planner->err) {
+    } else if (star.end && !planner->err && may_copy(planner)) {
         plan->is_copy = true;
         planner->edits[star.begin] = (struct operator_edit){"0 AS \"_*\"", star.end};
         operator_plan_resolve(planner);

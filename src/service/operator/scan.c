@@ -4,22 +4,62 @@
 // If the new records are the statement's outermost loop, one run reads all of them, and the cursor
 // advances from record to record. Otherwise the statement runs once for each record. An error ends
 // a run; the next one begins after the record that caused it.
+#include <stdlib.h>
+
 #include "service/operator/state.h"
+
+void operator_scan_needs(const struct operator_source *source, struct operator_input *input)
+{
+    uint32_t columns = query_row_columns(&source->fields);
+    for (size_t i = 0; i < source->used_count; i++) {
+        int column = source->used[i];
+        columns |= 1u << (column < QUERY_COLUMN_FIELDS ? column : QUERY_COLUMN_VALUE);
+    }
+    input->uses_key = columns >> QUERY_COLUMN_KEY & 1;
+    input->uses_value = columns >> QUERY_COLUMN_VALUE & 1;
+    input->uses_subject = columns >> QUERY_COLUMN_SUBJECT & 1;
+    input->uses_time_types = columns >> QUERY_COLUMN_TIME_TYPES & 1;
+    for (size_t i = 0; i < source->fields.count; i++)
+        input->uses_marks |= query_fields_conversion(&source->fields.list[i]) > SYNTAX_JSON;
+}
+
+struct query_row *operator_scan_fields(struct operator_task *task)
+{
+    struct query_row *row = &task->fields[task->row.input].row;
+    if (!task->is_extracted)
+        query_row_set(row, task->row.record->value, task->row.record->marks);
+    task->is_extracted = true;
+    return row;
+}
+
+/* A computed column may have met a limit of the meter, or a lack of memory. */
+static void fields_verify(struct operator_task *task, struct query_row *row)
+{
+    struct query_meter *meter = task->options.meter;
+    if (meter->err && meter->err != ERR_LIMIT)
+        operator_file_fail(task, meter->err, meter->diag.text);
+    else if (row->result)
+        (void)operator_file_check(task, row->result);
+}
 
 static struct query_value field_of(struct operator_task *task, int column)
 {
-    const struct operator_source *source = &task->plan->sources[task->row.input];
-    struct query_wanted *wanted = &task->wanted[task->row.input];
-    if (!task->is_extracted && !query_fields_extract(wanted, task->row.record->value))
-        operator_file_fail(task, ERR_NO_MEMORY, NULL);
-    task->is_extracted = true;
-    size_t index = (size_t)source->slots[column] - (source->used_count - wanted->count);
-    return query_value_field(wanted->values[index], query_fields_conversion(wanted->fields[index]),
-                             &task->column);
+    struct query_row *row = operator_scan_fields(task);
+    struct query_value value = query_row_field(row, (size_t)column - QUERY_COLUMN_FIELDS);
+    if (row->result || row->is_bad)
+        fields_verify(task, row);
+    return value;
 }
 
-static struct query_value column_of(struct operator_task *task, int column)
+static bool is_deleted(struct operator_task *task)
 {
+    return task->plan->sources[task->row.input].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM &&
+           operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE;
+}
+
+static struct query_value column_of(void *arg, int column)
+{
+    struct operator_task *task = arg;
     const struct operator_row *row = &task->row;
     const struct operator_record *record = row->record;
     switch (column) {
@@ -34,7 +74,7 @@ static struct query_value column_of(struct operator_task *task, int column)
     case QUERY_COLUMN_KEY:
         return query_value_key(record->key);
     case QUERY_COLUMN_VALUE:
-        return query_value_bytes(record->value);
+        return query_value_bytes(is_deleted(task) ? SLICE_NULL : record->value);
     case QUERY_COLUMN_HEADERS:
         return query_value_headers(record->whole, &task->column);
     case QUERY_COLUMN_SUBJECT:
@@ -44,7 +84,7 @@ static struct query_value column_of(struct operator_task *task, int column)
     case QUERY_COLUMN_RAW_KEY:
         return query_value_blob(record->raw_key);
     case QUERY_COLUMN_RAW_VALUE:
-        return query_value_blob(record->raw_value);
+        return query_value_blob(is_deleted(task) ? SLICE_NULL : record->raw_value);
     case QUERY_COLUMN_RAW_HEADERS:
         return query_value_raw_headers(record->whole, &task->column);
     case QUERY_COLUMN_TIME_TYPES:
@@ -52,6 +92,75 @@ static struct query_value column_of(struct operator_task *task, int column)
     default:
         return field_of(task, column);
     }
+}
+
+void operator_scan_open(struct operator_task *task)
+{
+    const struct operator_plan *plan = task->plan;
+    task->fields = calloc(plan->summary.input_count, sizeof(*task->fields));
+    enum err err = task->fields ? ERR_OK : ERR_NO_MEMORY;
+    for (size_t input = 0; input < plan->summary.input_count && !err; input++) {
+        const struct operator_source *source = &plan->sources[input];
+        struct operator_fields *fields = &task->fields[input];
+        fields->context = (struct query_row_context){
+            .fields = &source->fields, .db = task->connection.db, .os = task->options.meter->os};
+        err = query_row_init(&fields->row, &fields->context, column_of, task);
+        for (size_t i = 0; i < source->used_count && !err; i++)
+            if (source->used[i] >= QUERY_COLUMN_FIELDS)
+                query_row_want(&fields->row, (size_t)source->used[i] - QUERY_COLUMN_FIELDS);
+    }
+    if (err)
+        operator_file_fail(
+            task, err,
+            err == ERR_INVALID ? "This server does not have the time zone of a source." : NULL);
+}
+
+void operator_scan_close(struct operator_task *task)
+{
+    for (size_t input = 0; task->fields && input < task->plan->summary.input_count; input++) {
+        query_row_deinit(&task->fields[input].row);
+        query_row_context_deinit(&task->fields[input].context);
+    }
+    free(task->fields);
+    task->fields = NULL;
+}
+
+bool operator_scan_check(struct operator_task *task)
+{
+    const struct operator_record *record = task->row.record;
+    const char *reason = NULL, *message = NULL;
+    if (record->has_unknown_schema) {
+        reason = "unknown_schema";
+        message = "The registry does not have the record's schema.";
+    } else if (!task->plan->sources[task->row.input].uses_fields) {
+        return true;
+    } else if (record->raw_value.data && !query_fields_is_object(record->value) &&
+               !is_deleted(task)) {
+        reason = "not_json";
+        message = "The query uses fields, but the value is not a JSON object.";
+    } else {
+        struct query_row *row = operator_scan_fields(task);
+        if (query_row_check(row))
+            return true;
+        fields_verify(task, row);
+        task->options.meter->err = task->err ? task->options.meter->err : ERR_OK;
+        reason = "bad_value";
+        message = row->problem.text;
+    }
+    if (!task->err)
+        operator_output_reject(task, &task->row, reason, message);
+    return false;
+}
+
+bool operator_scan_time(struct operator_task *task, int64_t *out_ms)
+{
+    const struct operator_source *source = &task->plan->sources[task->row.input];
+    struct query_value time = operator_scan_column(task, source->time_column);
+    if (time.type != SQLITE_INTEGER || time.integer < -OPERATOR_TIME_MS_MAX ||
+        time.integer > OPERATOR_TIME_MS_MAX)
+        return false;
+    *out_ms = function_time_floor(time.integer, operator_state_time_unit(source));
+    return true;
 }
 
 struct query_value operator_scan_column(struct operator_task *task, int column)

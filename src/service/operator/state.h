@@ -7,6 +7,7 @@
 #include "service/operator/values.h"
 #include "service/plan/chain.h"
 #include "service/query/plan.h"
+#include "service/query/row.h"
 #include "service/query/sandbox.h"
 #include "service/syntax/select.h"
 
@@ -112,6 +113,8 @@ struct operator_plan {
     bool is_final;
     struct operator_column *columns;
     size_t column_count;
+    /* The types of operator_defaults.keys, or NULL. Like those of columns, they decide the form. */
+    const struct syntax_data_type *key_types;
     int64_t timestamp_lag_ms; /* like operator_column.lag_ms, for the records' timestamps */
     int64_t size_ms;          /* of windows, or the gap of sessions; 0 without them */
     int64_t slide_ms;
@@ -215,6 +218,11 @@ struct operator_kind_ops {
 };
 extern const struct operator_kind_ops operator_fold_ops, operator_rank_ops, operator_hold_ops;
 
+struct operator_fields {
+    struct query_row_context context;
+    struct query_row row;
+};
+
 /* Functions that take a task record their first error in err, and do nothing useful after it. */
 struct operator_task {
     struct operator_options options;
@@ -231,7 +239,7 @@ struct operator_task {
     struct text stored; /* the record 'p' as the changelog has it */
     /* The inputs, then the by-key topic, then the tasks that write it. */
     struct operator_partitions partitions[OPERATOR_INPUTS_MAX + 2];
-    struct query_wanted wanted[OPERATOR_INPUTS_MAX];
+    struct operator_fields *fields; /* for each input, while the file is open */
     /* The step */
     const struct operator_step *step;
     struct operator_result *out;
@@ -279,6 +287,16 @@ enum operator_scratch { OPERATOR_SCANNED, OPERATOR_HELD, OPERATOR_LOADED, OPERAT
 static inline int64_t operator_state_floor(int64_t time_ms, int64_t unit_ms)
 {
     return time_ms - (time_ms % unit_ms + unit_ms) % unit_ms;
+}
+
+/* Returns the units of an input's time column in one millisecond. */
+static inline int64_t operator_state_time_unit(const struct operator_source *source)
+{
+    int field = source->time_column - QUERY_COLUMN_FIELDS;
+    return field >= 0 && source->fields.list[field].type.kind == SYNTAX_TIMESTAMP &&
+                   source->fields.list[field].type.precision == 6
+               ? 1000
+               : 1;
 }
 
 static inline bool operator_state_is_full(const struct operator_task *task)
@@ -352,7 +370,18 @@ int64_t operator_progress_open_from(const struct operator_task *task);
 int64_t operator_progress_window_end(const struct operator_task *task, int64_t time_ms);
 
 /* scan.c */
+/* Sets which members of struct operator_record the used columns need. */
+void operator_scan_needs(const struct operator_source *source, struct operator_input *input);
+/* Prepare and end the reading of fields, for one connection. */
+void operator_scan_open(struct operator_task *task);
+void operator_scan_close(struct operator_task *task);
+/* Returns the fields of the current record. */
+struct query_row *operator_scan_fields(struct operator_task *task);
 struct query_value operator_scan_column(struct operator_task *task, int column);
+/* Writes a dead letter and returns false if the fields of the current record cannot be read. */
+bool operator_scan_check(struct operator_task *task);
+/* Returns false if the current record has no time. */
+NODISCARD bool operator_scan_time(struct operator_task *task, int64_t *out_ms);
 /* Appends the origin of the current row, or its used columns. */
 void operator_scan_put_origin(struct operator_task *task, struct text *out);
 void operator_scan_put_columns(struct operator_task *task, struct text *out);

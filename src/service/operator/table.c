@@ -220,12 +220,13 @@ static int held_load(struct cursor *cursor, sqlite3_stmt *rows)
     return task->err ? SQLITE_ERROR : SQLITE_OK;
 }
 
-static void narrow(struct operator_query *query, int number, sqlite3_value **values)
+static void narrow(struct operator_query *query, int64_t unit, int number, sqlite3_value **values)
 {
     for (int side = 0; side < 2; side++) {
         if (!(number & TABLE_HAS_LOW << side) || sqlite3_value_type(*values++) != SQLITE_INTEGER)
             continue;
-        int64_t bound = sqlite3_value_int64(values[-1]), *old = &query->numbers[side];
+        int64_t bound = function_time_floor(sqlite3_value_int64(values[-1]), unit),
+                *old = &query->numbers[side];
         *old = side ? MIN(*old, bound) : MAX(*old, bound);
     }
 }
@@ -251,7 +252,7 @@ static int held_start(struct cursor *cursor, int number, sqlite3_value **values)
             return SQLITE_NOMEM;
         query.numbers[2] = (int64_t)operator_values_hash((uint64_t)query.numbers[2], &value);
     }
-    narrow(&query, number, values);
+    narrow(&query, operator_state_time_unit(&plan->sources[input]), number, values);
     if (!is_table && task->only_id >= 0) {
         query.sql = OPERATOR_SQL_ROW_ONE;
         query.numbers[2] = input == task->only_input ? task->only_id : -1;

@@ -118,7 +118,8 @@ void operator_values_put_key(struct text *out, const struct query_value *values,
 }
 
 void operator_values_add_record_key(struct text *out, const struct query_value *values,
-                                    size_t count)
+                                    size_t count, const struct syntax_data_type *types,
+                                    bool typed_output)
 {
     /* A compacted topic needs a key, so NULL is written as [null]. */
     bool is_array = count != 1 || values[0].type == SQLITE_NULL;
@@ -126,9 +127,16 @@ void operator_values_add_record_key(struct text *out, const struct query_value *
     for (size_t i = 0; i < count; i++) {
         struct query_value value = normalize(values[i]);
         text_add_text(out, i ? "," : "");
-        if (!is_array && has_bytes(&value))
+        struct syntax_data_type type =
+            query_typed_shown(types ? types[i] : (struct syntax_data_type){0}, typed_output);
+        struct query_typed_text text;
+        /* A BOOLEAN of a source has always been 1 or 0 in a key. */
+        type.kind = type.kind == SYNTAX_BOOLEAN && !typed_output ? SYNTAX_ANY : type.kind;
+        if (!is_array && query_typed_print(&value, type, &text))
+            text_add(out, slice_make(text.data, text.size));
+        else if (!is_array && has_bytes(&value))
             text_add(out, value.bytes);
-        else
+        else if (!query_typed_add_json(out, &value, type))
             query_value_add_json(out, &value);
     }
     text_add_text(out, is_array ? "]" : "");

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "service/query/value.h"
+#include "service/query/typed.h"
 
 void operator_values_put(struct text *out, const struct query_value *values, size_t count);
 void operator_values_put_integer(struct text *out, int64_t integer);
@@ -15,9 +15,11 @@ struct slice operator_values_take_bytes(struct slice *bytes);
 /* Appends bytes that are the same exactly if GROUP BY puts the values into the same group. They
  * can be read with operator_values_take(). */
 void operator_values_put_key(struct text *out, const struct query_value *values, size_t count);
-/* Appends the key of an output record: the text of one value, or a JSON array. */
+/* Appends the key of an output record: the text of one value, or a JSON array. types may be NULL.
+ */
 void operator_values_add_record_key(struct text *out, const struct query_value *values,
-                                    size_t count);
+                                    size_t count, const struct syntax_data_type *types,
+                                    bool typed_output);
 /* Compares as ORDER BY does: < 0, 0 or > 0. */
 int operator_values_compare(const struct query_value *a, const struct query_value *b);
 /* Extends a hash. Values that are equal under any affinity have the same hash. */

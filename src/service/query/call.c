@@ -141,6 +141,7 @@ static enum err begin(struct query_call *call)
     call->engine.meter = &call->meter;
     call->engine.caller = &call->caller;
     call->engine.is_tail = call->is_tail;
+    call->engine.typed_output = call->request.typed_output;
     /* CSV cannot carry an error. Delay the first output so that an early failure gets an error
      * status. */
     if (call->request.format == QUERY_FORMAT_CSV)
@@ -154,7 +155,7 @@ static enum err begin(struct query_call *call)
         err = query_tail_begin(call);
     if (err)
         return err;
-    if (query_output_init(&call->output, call->request.format, call->statement))
+    if (query_output_init(&call->output, call->request.format, &call->engine, call->statement))
         return call_fail(call, ERR_NO_MEMORY, err_text(ERR_NO_MEMORY));
     if (call->request.has_statistics && call->request.format == QUERY_FORMAT_JSON)
         query_output_add_columns(&call->output, call->statement);

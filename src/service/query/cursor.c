@@ -32,21 +32,13 @@ static void parts_close(struct query_cursor *cursor)
     cursor->at = NULL;
 }
 
-static void wanted_free(struct query_cursor *cursor)
-{
-    free((void *)cursor->wanted.fields);
-    free(cursor->wanted.values);
-    free(cursor->positions);
-    cursor->positions = NULL;
-    cursor->wanted = (struct query_wanted){0};
-}
-
 void query_cursor_deinit(struct query_cursor *cursor)
 {
     parts_close(cursor);
     sqlite3_finalize(cursor->found);
     query_recent_close(cursor->recent);
-    wanted_free(cursor);
+    query_row_deinit(&cursor->row);
+    text_deinit(&cursor->marks);
     text_deinit(&cursor->key);
     text_deinit(&cursor->equal);
     text_deinit(&cursor->scratch);
@@ -236,26 +228,30 @@ static enum err next_merged(struct query_cursor *cursor)
 static struct slice value_of(struct query_cursor *cursor)
 {
     if (!cursor->is_decoded)
-        cursor->value = query_decode_value(&cursor->topic->decode, &cursor->at->reader.record,
-                                           &cursor->decoded);
+        cursor->value =
+            query_decode_marked(&cursor->topic->decode, &cursor->at->reader.record,
+                                &cursor->decoded, cursor->row.needs_marks ? &cursor->marks : NULL);
     cursor->is_decoded = true;
     return cursor->value;
 }
 
-static struct slice field_of(struct query_cursor *cursor, size_t index)
+static struct query_row *row_of(struct query_cursor *cursor)
 {
-    if (!cursor->is_extracted)
-        cursor->has_failed |= !query_fields_extract(&cursor->wanted, value_of(cursor));
+    if (!cursor->is_extracted) {
+        struct slice value = value_of(cursor);
+        query_row_set(&cursor->row, value, text_slice(&cursor->marks));
+    }
     cursor->is_extracted = true;
-    return cursor->wanted.values[cursor->positions[index]];
+    return &cursor->row;
 }
 
 /* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
 static bool field_matches(struct query_cursor *cursor)
 {
-    struct slice value = field_of(cursor, (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
+    struct slice value =
+        query_row_json(row_of(cursor), (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
-        return value.data != NULL || cursor->has_failed;
+        return value.data != NULL || cursor->row.result;
     struct slice text = slice_make(value.data + 1, value.size - 2);
     return slice_equal(text, text_slice(&cursor->equal)) ||
            (text.size > 0 && memchr(text.data, '\\', text.size));
@@ -268,24 +264,23 @@ static bool is_wanted(uint64_t columns, size_t field)
     return columns >> MIN(QUERY_COLUMN_FIELDS + field, 63) & 1;
 }
 
-static enum err wanted_fill(struct query_cursor *cursor)
+static struct query_value column_of(void *arg, int column);
+
+static enum err row_open(struct query_cursor *cursor)
 {
-    const struct query_fields *fields = &cursor->topic->fields;
-    struct query_wanted *wanted = &cursor->wanted;
-    wanted_free(cursor);
-    if (cursor->plan.columns >> QUERY_COLUMN_FIELDS == 0 || fields->count == 0)
-        return ERR_OK;
-    wanted->fields = calloc(fields->count, sizeof(*wanted->fields));
-    wanted->values = calloc(fields->count, sizeof(*wanted->values));
-    cursor->positions = calloc(fields->count, sizeof(*cursor->positions));
-    if (!wanted->fields || !wanted->values || !cursor->positions)
-        return ERR_NO_MEMORY;
-    for (size_t i = 0; i < fields->count; i++) {
-        cursor->positions[i] = (uint32_t)wanted->count;
-        if (is_wanted(cursor->plan.columns, i))
-            wanted->fields[wanted->count++] = &fields->list[i];
+    struct query_topic *topic = cursor->topic;
+    struct query_meter *meter = topic->engine->meter;
+    query_row_deinit(&cursor->row);
+    enum err err = query_row_init(&cursor->row, &topic->context, column_of, cursor);
+    if (err == ERR_INVALID) {
+        diag_set(&meter->diag, "This server does not have the time zone %s.",
+                 topic->fields.time_zone);
+        meter->err = err;
     }
-    return ERR_OK;
+    for (size_t i = 0; i < topic->fields.count && !err; i++)
+        if (is_wanted(cursor->plan.columns, i))
+            query_row_want(&cursor->row, i);
+    return err;
 }
 
 /* Returns whether the value is a string that does not look like a number. Only such a string can be
@@ -318,9 +313,10 @@ static enum err key_fill(struct query_cursor *cursor)
 static enum err equal_fill(struct query_cursor *cursor)
 {
     const struct query_plan *plan = &cursor->plan;
+    size_t field = (size_t)plan->equal_column - QUERY_COLUMN_FIELDS;
     cursor->has_equal = plan->equal && plan->equal_column >= QUERY_COLUMN_FIELDS &&
-                        is_plain_text(plan->equal) &&
-                        is_wanted(plan->columns, (size_t)plan->equal_column - QUERY_COLUMN_FIELDS);
+                        is_plain_text(plan->equal) && is_wanted(plan->columns, field) &&
+                        query_row_is_plain(&cursor->topic->fields.list[field]);
     return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
 }
 
@@ -388,7 +384,7 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan
     enum err err = key_fill(cursor);
     if (err || lookup_start(cursor, &err))
         return err;
-    err = wanted_fill(cursor);
+    err = row_open(cursor);
     if (!err)
         err = equal_fill(cursor);
     if (err)
@@ -513,8 +509,48 @@ static struct slice subject_of(struct query_cursor *cursor)
     return query_cursor_subject(&origin, reader->record.whole, &cursor->scratch);
 }
 
-static struct query_value column_of(struct query_cursor *cursor, int column)
+static void note(struct query_cursor *cursor, const char *words)
 {
+    struct diag *note = &cursor->topic->engine->note;
+    struct slice name = query_source_name(&cursor->topic->source);
+    if (!note->text[0])
+        diag_set(note, "Offset %lld of partition %d of %.*s: %s",
+                 (long long)cursor->at->reader.offset, cursor->at->reader.options.partition,
+                 (int)name.size, (const char *)name.data, words);
+}
+
+/* Debezium's event for a delete counts as a tombstone. */
+static bool is_deleted(struct query_cursor *cursor)
+{
+    if (cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return false;
+    enum query_envelope_change change = row_of(cursor)->change;
+    if (change == QUERY_ENVELOPE_TRUNCATE)
+        note(cursor, "The table was truncated, but the result still has its earlier rows.");
+    else if (change == QUERY_ENVELOPE_INVALID)
+        note(cursor, "The value is not a change event of Debezium, so its fields are NULL.");
+    return change == QUERY_ENVELOPE_DELETE;
+}
+
+static struct query_value field_of(struct query_cursor *cursor, size_t field)
+{
+    struct query_row *row = row_of(cursor);
+    struct query_value value = query_row_field(row, field);
+    if (row->is_bad && !cursor->topic->engine->note.text[0]) {
+        struct diag words;
+        diag_set(&words, "%s Such values are NULL.", row->problem.text);
+        note(cursor, words.text);
+    } else if (cursor->topic->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM &&
+               query_row_is_unchanged(row, field)) {
+        note(cursor,
+             "Debezium has left out an unchanged value. Only a materialized view restores it.");
+    }
+    return value;
+}
+
+static struct query_value column_of(void *arg, int column)
+{
+    struct query_cursor *cursor = arg;
     const struct query_reader *reader = &cursor->at->reader;
     struct query_topic *topic = cursor->topic;
     size_t field = (size_t)column - QUERY_COLUMN_FIELDS;
@@ -531,15 +567,17 @@ static struct query_value column_of(struct query_cursor *cursor, int column)
     case QUERY_COLUMN_KEY:
         return query_value_key(query_decode_key(&topic->decode, &reader->record, &cursor->scratch));
     case QUERY_COLUMN_RAW_KEY:
+        if (!reader->record.key.data) /* LATEST looks at nothing else of such a record */
+            (void)is_deleted(cursor);
         return query_value_blob(reader->record.key);
     case QUERY_COLUMN_RAW_VALUE:
-        return query_value_blob(reader->record.value);
+        return query_value_blob(is_deleted(cursor) ? SLICE_NULL : reader->record.value);
     case QUERY_COLUMN_RAW_HEADERS:
         return query_value_raw_headers(reader->record.whole, &cursor->scratch);
     case QUERY_COLUMN_TIME_TYPES:
         return query_value_bytes(time_types_of(cursor));
     case QUERY_COLUMN_VALUE:
-        return query_value_bytes(value_of(cursor));
+        return query_value_bytes(is_deleted(cursor) ? SLICE_NULL : value_of(cursor));
     case QUERY_COLUMN_HEADERS:
         return query_value_headers(reader->record.whole, &cursor->scratch);
     case QUERY_COLUMN_SUBJECT:
@@ -547,9 +585,7 @@ static struct query_value column_of(struct query_cursor *cursor, int column)
     case QUERY_COLUMN_SIZE:
         return query_value_integer((int64_t)reader->record.whole.size);
     default:
-        return query_value_field(field_of(cursor, field),
-                                 query_fields_conversion(&topic->fields.list[field]),
-                                 &cursor->scratch);
+        return field_of(cursor, field);
     }
 }
 
@@ -563,8 +599,10 @@ void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, 
         return;
     }
     struct query_value value = column_of(cursor, column);
-    if (cursor->has_failed || cursor->scratch.failed)
+    if (cursor->row.result == SQLITE_NOMEM || cursor->scratch.failed)
         sqlite3_result_error_nomem(context);
+    else if (cursor->row.result)
+        sqlite3_result_error_code(context, cursor->row.result);
     else
         query_value_result(context, &value);
 }

@@ -29,13 +29,12 @@ struct query_cursor {
     uint32_t partition; /* next partition to open */
     struct heap heap;
     struct query_cursor_part *at; /* the part that holds the current record */
-    struct query_wanted wanted;
-    uint32_t *positions; /* index of each field in wanted; UINT32_MAX if not wanted */
-    bool is_extracted;
-    bool has_failed; /* out of memory while extracting fields */
+    struct query_row row;
+    bool is_extracted; /* row shows the current record */
     bool is_decoded;
     struct slice value; /* if is_decoded: the record's value, or its JSON in decoded */
     struct text decoded;
+    struct text marks;
     const struct query_lookup *lookup; /* source of the rows; NULL: the log */
     sqlite3_stmt *found;               /* statement that reads from lookup */
     struct query_recent *recent;       /* source of the rows for a newest-first plan, or NULL */

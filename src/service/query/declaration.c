@@ -39,7 +39,7 @@ static enum err declare(struct query_fields *fields, struct slice text)
     return err;
 }
 
-enum err query_declaration_apply(struct query_topic *topic)
+enum err query_declaration_apply(struct query_topic *topic, struct query_fields *written)
 {
     if (!topic->engine->options->describe)
         return ERR_OK;
@@ -52,12 +52,12 @@ enum err query_declaration_apply(struct query_topic *topic)
     query_core_call_send(topic->engine->replies, &fetch->core_call);
     if (!query_core_call_wait(&fetch->core_call))
         return ERR_CLOSED; /* fetch must not be freed */
-    topic->is_changing = fetch->is_changing;
     enum err err = fetch->source.failed ? ERR_NO_MEMORY : fetch->err;
     if (!err)
-        err = query_fields_merge(&topic->fields, &fetch->fields);
+        err = query_fields_merge(written, &fetch->fields);
     if (!err)
         err = declare(&topic->fields, text_slice(&fetch->source));
+    topic->is_changing = fetch->is_changing || topic->fields.envelope != SYNTAX_ENVELOPE_NONE;
     text_deinit(&fetch->source);
     query_fields_deinit(&fetch->fields);
     free(fetch);

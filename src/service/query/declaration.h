@@ -4,5 +4,6 @@
 
 #include "service/query/topic.h"
 
-/* Sets the topic's declared fields and is_changing. Errors: ERR_NO_MEMORY, ERR_CLOSED. */
-NODISCARD enum err query_declaration_apply(struct query_topic *topic);
+/* Sets the topic's declared fields and is_changing, and adds the fields of the view that writes it
+ * to written. Errors: ERR_NO_MEMORY, ERR_CLOSED, ERR_INVALID. */
+NODISCARD enum err query_declaration_apply(struct query_topic *topic, struct query_fields *written);

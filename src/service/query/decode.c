@@ -105,11 +105,11 @@ static struct slice header_find(const struct record *record, struct slice name)
 
 /* Returns false if no schema decodes the key or value. */
 static bool part_decode(struct query_decode *decode, const struct record *record, bool is_key,
-                        bool names_times, struct text *out)
+                        struct schemas_decode_input input, struct text *out)
 {
     struct slice bytes = is_key ? record->key : record->value;
     struct schemas_decode_id id;
-    struct schemas_decode_input input = {.payload = bytes, .names_times = names_times};
+    input.payload = bytes;
     if (!bytes.data || !decode->options->schemas_find)
         return false;
     input.indexes =
@@ -128,23 +128,37 @@ static bool part_decode(struct query_decode *decode, const struct record *record
     return schemas_reader_read(reader, &input, out);
 }
 
+struct slice query_decode_marked(struct query_decode *decode, const struct record *record,
+                                 struct text *scratch, struct text *marks)
+{
+    if (marks)
+        text_clear(marks);
+    if (part_decode(decode, record, false, (struct schemas_decode_input){.marks = marks}, scratch))
+        return slice_or_empty(text_slice(scratch));
+    if (marks)
+        text_clear(marks);
+    return record->value;
+}
+
 struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch)
 {
-    return part_decode(decode, record, false, false, scratch) ? slice_or_empty(text_slice(scratch))
-                                                              : record->value;
+    return query_decode_marked(decode, record, scratch, NULL);
 }
 
 struct slice query_decode_time_types(struct query_decode *decode, const struct record *record,
                                      struct text *scratch)
 {
-    return part_decode(decode, record, false, true, scratch) ? text_slice(scratch) : SLICE_NULL;
+    return part_decode(decode, record, false, (struct schemas_decode_input){.names_times = true},
+                       scratch)
+               ? text_slice(scratch)
+               : SLICE_NULL;
 }
 
 struct slice query_decode_key(struct query_decode *decode, const struct record *record,
                               struct text *scratch)
 {
-    if (!part_decode(decode, record, true, false, scratch))
+    if (!part_decode(decode, record, true, (struct schemas_decode_input){0}, scratch))
         return record->key;
     struct slice json = text_slice(scratch);
     if (json.size < 2 || json.data[0] != '"' || json.data[json.size - 1] != '"')

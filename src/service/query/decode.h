@@ -47,6 +47,9 @@ void query_decode_deinit(struct query_decode *decode);
  * from query_skim_record(). */
 struct slice query_decode_value(struct query_decode *decode, const struct record *record,
                                 struct text *scratch);
+/* The same, and replaces the contents of marks with the struct schemas_mark of the JSON. */
+struct slice query_decode_marked(struct query_decode *decode, const struct record *record,
+                                 struct text *scratch, struct text *marks);
 /* Returns the value's JSON with each date or timestamp replaced by the name of its type, or null if
  * no schema decodes the value. */
 struct slice query_decode_time_types(struct query_decode *decode, const struct record *record,

@@ -23,12 +23,19 @@ static const struct syntax_data_type types[QUERY_COLUMN_FIELDS] = {
 enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,
                         struct plan_topic *out)
 {
-    if (!time_column.data)
+    bool has_window = time_column.data != NULL;
+    if (!has_window)
         time_column = slice_text(fields->time_column ? fields->time_column : "_timestamp");
     query_topic_drop_fields(fields);
     if (!fields->is_declared && !query_topic_is_column(time_column) &&
         !query_fields_find(fields, time_column) && !query_fields_add(fields, time_column))
         return ERR_NO_MEMORY;
+    /* Windows need milliseconds, whatever unit the schema has. */
+    struct query_field *time = has_window ? query_fields_find(fields, time_column) : NULL;
+    if (time && time->type.kind == SYNTAX_ANY && time->schema_type.kind == SYNTAX_TIMESTAMP) {
+        time->type = time->schema_type;
+        time->type.is_numeric = time->is_inferred = true;
+    }
     size_t count = QUERY_COLUMN_FIELDS + fields->count;
     struct syntax_result *list = arena_alloc_array(arena, count, sizeof(*list));
     size_t *key = arena_alloc_array(arena, fields->key_count, sizeof(*key));

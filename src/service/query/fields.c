@@ -5,7 +5,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "service/query/computed.h"
+#include "service/query/envelope.h"
 #include "service/query/json_scan.h"
+#include "service/query/typed.h"
+#include "service/syntax/token.h"
 
 void query_fields_remove(struct query_fields *fields, size_t index)
 {
@@ -87,7 +91,7 @@ static bool name_set(char **name, struct slice text)
     return *name || !text.data;
 }
 
-enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source)
+static enum err declare(struct query_fields *fields, const struct syntax_statement *source)
 {
     if (source->column_count > 0) {
         query_fields_deinit(fields);
@@ -117,6 +121,20 @@ enum err query_fields_declare(struct query_fields *fields, const struct syntax_s
     return ERR_OK;
 }
 
+enum err query_fields_declare_checked(struct query_fields *fields,
+                                      const struct syntax_statement *source,
+                                      struct syntax_error *error)
+{
+    return declare(fields, source) ? syntax_token_no_memory(&(struct syntax_tokens){.error = error})
+                                   : query_computed_bind(fields, source, error);
+}
+
+enum err query_fields_declare(struct query_fields *fields, const struct syntax_statement *source)
+{
+    struct syntax_error error;
+    return query_fields_declare_checked(fields, source, &error);
+}
+
 enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more)
 {
     for (size_t i = 0; i < more->count; i++) {
@@ -130,6 +148,7 @@ enum err query_fields_merge(struct query_fields *fields, const struct query_fiel
                 return ERR_NO_MEMORY;
             field->seen = from->seen;
             field->has_fractions = from->has_fractions;
+            field->schema_type = from->schema_type;
         }
         if (from->is_inferred) {
             field->type = from->type;
@@ -146,7 +165,8 @@ static struct slice name_of(const struct query_json_member *member, struct text 
     return query_json_text(slice_make(member->name.data - 1, member->name.size + 2), scratch);
 }
 
-static bool learn_member(struct query_fields *fields, struct slice name, struct slice value)
+static bool learn_member(struct query_fields *fields, struct slice name, struct slice value,
+                         const struct schemas_mark *mark)
 {
     int64_t integer;
     enum query_json_kind kind = query_json_kind(value);
@@ -162,25 +182,49 @@ static bool learn_member(struct query_fields *fields, struct slice name, struct 
     field->has_spellings |= !slice_equal_text(name, field->name);
     field->is_ambiguous |= field->has_spellings && field->record == fields->record_count;
     field->record = fields->record_count;
+    struct syntax_data_type type = query_typed_of_mark(mark), *known = &field->schema_type;
+    if (!(field->seen & ~(1u << QUERY_JSON_NULL)))
+        *known = type;
+    else if (kind != QUERY_JSON_NULL &&
+             (type.kind != known->kind || type.is_numeric != known->is_numeric ||
+              type.precision != known->precision || type.scale != known->scale))
+        *known = (struct syntax_data_type){0};
     field->seen |= 1u << kind;
     field->has_fractions |= kind == QUERY_JSON_NUMBER && !query_json_integer(value, &integer);
     return true;
 }
 
-enum err query_fields_discover(struct query_fields *fields, struct slice value)
+enum err query_fields_discover(struct query_fields *fields, struct slice value, struct slice marks)
 {
     struct query_json_member member;
     struct text scratch;
     bool has_memory = true;
-    if (!object_begin(&value))
+    struct slice rest;
+    (void)query_envelope_open(fields->envelope, value, &rest);
+    if (!object_begin(&rest))
         return ERR_OK;
     fields->record_count++;
     text_init(&scratch);
-    while (has_memory && query_json_next(&value, &member))
-        has_memory =
-            learn_member(fields, name_of(&member, &scratch), member.value) && !scratch.failed;
+    while (has_memory && query_json_next(&rest, &member))
+        has_memory = learn_member(fields, name_of(&member, &scratch), member.value,
+                                  query_typed_mark(marks, value, member.value)) &&
+                     !scratch.failed;
     text_deinit(&scratch);
     return has_memory ? ERR_OK : ERR_NO_MEMORY;
+}
+
+void query_fields_infer(struct query_fields *fields, bool typed_output)
+{
+    for (size_t i = 0; i < fields->count; i++) {
+        struct query_field *field = &fields->list[i];
+        if (field->schema_type.kind == SYNTAX_ANY ||
+            (!typed_output && !field->schema_type.is_numeric))
+            continue;
+        field->type = field->schema_type;
+        field->type.is_numeric = !typed_output;
+        field->type.precision = typed_output ? field->type.precision : 3;
+        field->is_inferred = true;
+    }
 }
 
 /* --- types ------------------------------------------------------------------------------------ */

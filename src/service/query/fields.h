@@ -23,8 +23,10 @@ struct query_field {
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
     uint32_t key_place; /* in the primary key, from 1; 0 if it is no part of it */
-    /* The type comes from a view. INTEGER, REAL, TEXT, BOOLEAN and JSON then convert nothing. */
+    /* The type comes from a view or a schema; see query_fields_conversion(). */
     bool is_inferred;
+    /* The type that the schemas of all sampled records give the field, or ANY. */
+    struct syntax_data_type schema_type;
     bool has_fractions;
     bool has_spellings; /* the sample has variants of the name that differ in case */
     bool is_ambiguous;  /* a single record has variants that differ in case */
@@ -49,15 +51,23 @@ void query_fields_deinit(struct query_fields *fields);
 /* Removes a field, which moves the later ones. */
 void query_fields_remove(struct query_fields *fields, size_t index);
 /* Records the names and types of the value's members; a value that is not an object is ignored.
- * Errors: ERR_NO_MEMORY. */
-NODISCARD enum err query_fields_discover(struct query_fields *fields, struct slice value);
+ * marks are those of query_decode_marked(), or null. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err query_fields_discover(struct query_fields *fields, struct slice value,
+                                         struct slice marks);
+/* Gives the sampled fields the types of their schemas. Without typed_output that applies only to
+ * timestamps in milliseconds, whose values stay as they are. */
+void query_fields_infer(struct query_fields *fields, bool typed_output);
 /* Finds a field, ignoring ASCII case as SQL does. Returns NULL if it is not found. */
 struct query_field *query_fields_find(const struct query_fields *fields, struct slice name);
 /* Adds a field, which may move the others in memory. Returns NULL if out of memory. */
 struct query_field *query_fields_add(struct query_fields *fields, struct slice name);
-/* Applies a source. If it has columns, they replace the fields. Errors: ERR_NO_MEMORY. */
+/* Applies a source. If it has columns, they replace the fields. Errors: ERR_NO_MEMORY, and
+ * ERR_INVALID for a wrong computed column; the second function describes them in error. */
 NODISCARD enum err query_fields_declare(struct query_fields *fields,
                                         const struct syntax_statement *source);
+NODISCARD enum err query_fields_declare_checked(struct query_fields *fields,
+                                                const struct syntax_statement *source,
+                                                struct syntax_error *error);
 /* Adds the fields of another list that the first one lacks, and takes over the inferred types of
  * all. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_merge(struct query_fields *fields, const struct query_fields *more);
@@ -66,10 +76,14 @@ void query_fields_save(const struct query_fields *fields, struct text *out);
 /* Fills empty fields from the whole output of query_fields_save(). The caller deinitializes them
  * also after an error. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err query_fields_load(struct query_fields *fields, struct slice bytes);
-/* Returns the type to which the field's values are converted. */
+/* Returns the type to which the field's values are converted. An inferred type converts only values
+ * that have another form in SQL than in JSON. */
 static inline enum syntax_type query_fields_conversion(const struct query_field *field)
 {
-    return field->is_inferred && field->type.kind <= SYNTAX_JSON ? SYNTAX_ANY : field->type.kind;
+    struct syntax_data_type type = field->type;
+    bool is_plain = type.kind <= SYNTAX_JSON || type.kind == SYNTAX_SPAN ||
+                    (type.is_numeric && type.precision == 3);
+    return field->is_inferred && is_plain ? SYNTAX_ANY : type.kind;
 }
 /* Returns false if the value does not begin like a JSON object. */
 bool query_fields_is_object(struct slice value);

@@ -51,7 +51,7 @@ void query_fields_save(const struct query_fields *fields, struct text *out)
     }
 }
 
-/* After the first error it gives only zeros and null texts. */
+/* After the first error it gives only zeros and null strings. */
 struct loader {
     struct slice rest;
     enum err err;

@@ -39,7 +39,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (query_json_begin_array(&text))
         while (query_json_next_element(&text, &element))
             look(element, &scratch);
-    if (query_fields_discover(&fields, slice_make(data, size)) == ERR_OK && fields.count > 0) {
+    if (query_fields_discover(&fields, slice_make(data, size), SLICE_NULL) == ERR_OK &&
+        fields.count > 0) {
         const struct query_field *one = &fields.list[fields.count - 1];
         struct slice value;
         struct query_wanted wanted = {.fields = &one, .values = &value, .count = 1};

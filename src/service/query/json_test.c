@@ -50,11 +50,13 @@ static void fields_are_learnt_and_found(void **state)
     struct slice values[2];
     struct query_wanted wanted = {.fields = asked, .values = values, .count = 2};
     static const char first[] = "{\"id\":1, \"Name\" : \"x\",\"n\":null,\"deep\":{\"id\":[\"}\"]}}";
-    assert_int_equal(query_fields_discover(&fields, slice_text(first)), ERR_OK);
-    assert_int_equal(query_fields_discover(&fields, SLICE_LITERAL("{\"id\":2.5,\"name\":7}")),
+    assert_int_equal(query_fields_discover(&fields, slice_text(first), SLICE_NULL), ERR_OK);
+    assert_int_equal(
+        query_fields_discover(&fields, SLICE_LITERAL("{\"id\":2.5,\"name\":7}"), SLICE_NULL),
+        ERR_OK);
+    assert_int_equal(query_fields_discover(&fields, SLICE_LITERAL("no object"), SLICE_NULL),
                      ERR_OK);
-    assert_int_equal(query_fields_discover(&fields, SLICE_LITERAL("no object")), ERR_OK);
-    assert_int_equal(query_fields_discover(&fields, SLICE_NULL), ERR_OK);
+    assert_int_equal(query_fields_discover(&fields, SLICE_NULL, SLICE_NULL), ERR_OK);
     assert_int_equal(fields.count, 4);
     assert_string_equal(query_fields_reported_type(query_fields_type(&fields.list[0])), "REAL");
     assert_string_equal(query_fields_reported_type(query_fields_type(&fields.list[1])), "");

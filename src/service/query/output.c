@@ -6,7 +6,7 @@
 
 #include "lib/base/base64.h"
 #include "lib/json/json.h"
-#include "service/query/value.h"
+#include "service/query/typed.h"
 
 /* Makes a column name unique: a second id becomes id:1, as in SQLite's subqueries. */
 static void unique_name(sqlite3_stmt *statement, int column, struct text *out)
@@ -52,16 +52,23 @@ void query_output_add_csv_text(struct text *out, struct slice text)
 }
 
 enum err query_output_init(struct query_output *output, enum query_format format,
-                           sqlite3_stmt *statement)
+                           const struct query_engine *engine, sqlite3_stmt *statement)
 {
     *output = (struct query_output){.format = format, .count = sqlite3_column_count(statement)};
     text_init(&output->text);
     output->names = calloc((size_t)output->count + 1, sizeof(*output->names));
-    if (!output->names)
+    output->types = calloc((size_t)output->count + 1, sizeof(*output->types));
+    if (!output->names || !output->types)
         return ERR_NO_MEMORY;
     struct text name;
     text_init(&name);
     for (int i = 0; i < output->count; i++) {
+        if (engine->types) {
+            /* Without the option, even a declared BOOLEAN is 1 or 0. */
+            output->types[i] = engine->types[i];
+            output->types[i].is_numeric |= engine->types[i].kind == SYNTAX_BOOLEAN;
+            output->types[i] = query_typed_shown(output->types[i], engine->typed_output);
+        }
         text_clear(&name);
         unique_name(statement, i, &name);
         text_init(&output->names[i]);
@@ -85,6 +92,7 @@ void query_output_deinit(struct query_output *output)
     for (int i = 0; i < output->count && output->names; i++)
         text_deinit(&output->names[i]);
     free(output->names);
+    free(output->types);
     text_deinit(&output->text);
     *output = (struct query_output){0};
 }
@@ -92,70 +100,61 @@ void query_output_deinit(struct query_output *output)
 void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement)
 {
     struct json_writer *w = JSON_WRITER(&output->text, JSON_PLAIN);
+    struct text shown = {0};
     json_object(w, NULL);
     json_array(w, "@columns");
     for (int i = 0; i < output->count; i++) {
         const struct text *name = &output->names[i];
         const char *type = sqlite3_column_decltype(statement, i);
+        /* The declaration of a column also has the type that the sample suggests. */
+        text_clear(&shown);
+        if (output->types[i].kind > SYNTAX_JSON || output->types[i].kind == SYNTAX_BOOLEAN || !type)
+            query_typed_add_name(&shown, output->types[i]);
+        else
+            text_add_text(&shown, query_fields_reported_type(type));
+        output->text.failed |= shown.failed;
         json_object(w, NULL);
         json_raw(w, "name", slice_make(name->data + 1, name->size - 2));
-        json_text(w, "type", type ? query_fields_reported_type(type) : "");
+        json_string(w, "type", slice_or_empty(text_slice(&shown)));
         json_end(w);
     }
     json_end(w);
     json_end(w);
     text_add_text(w->out, "\n");
+    text_deinit(&shown);
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-static struct slice text_of(sqlite3_stmt *statement, int column)
+static void add_csv(struct text *out, const struct query_value *value, struct syntax_data_type type)
 {
-    const void *data = sqlite3_column_type(statement, column) == SQLITE_BLOB
-                           ? sqlite3_column_blob(statement, column)
-                           : sqlite3_column_text(statement, column);
-    return slice_make(data ? data : "", (size_t)sqlite3_column_bytes(statement, column));
-}
-
-static void add_json(struct text *out, sqlite3_stmt *statement, int column)
-{
-    struct query_value value;
-    if (query_value_read(sqlite3_column_value(statement, column), &value))
-        query_value_add_json(out, &value);
-    else
-        out->failed = true;
-}
-
-static void add_csv(struct text *out, sqlite3_stmt *statement, int column)
-{
-    switch (sqlite3_column_type(statement, column)) {
-    case SQLITE_INTEGER:
-        add_json(out, statement, column);
-        break;
-    case SQLITE_FLOAT:
-        query_value_add_real(out, sqlite3_column_double(statement, column));
-        break;
-    case SQLITE_TEXT:
-        query_output_add_csv_text(out, text_of(statement, column));
-        break;
-    case SQLITE_BLOB:
-        base64_add(out, text_of(statement, column), BASE64_PADDED);
-        break;
-    default:
-        break;
-    }
+    struct query_typed_text text;
+    if (query_typed_print(value, type, &text))
+        text_add(out, slice_make(text.data, text.size));
+    else if (value->type == SQLITE_INTEGER)
+        query_value_add_json(out, value);
+    else if (value->type == SQLITE_FLOAT)
+        query_value_add_real(out, value->real);
+    else if (value->type == SQLITE_TEXT)
+        query_output_add_csv_text(out, value->bytes);
+    else if (value->type == SQLITE_BLOB)
+        base64_add(out, value->bytes, BASE64_PADDED);
 }
 
 void query_output_add_row(struct query_output *output, sqlite3_stmt *statement)
 {
     struct text *out = &output->text;
     for (int i = 0; i < output->count; i++) {
-        if (output->format == QUERY_FORMAT_CSV) {
+        struct query_value value;
+        if (!query_value_read(sqlite3_column_value(statement, i), &value)) {
+            out->failed = true;
+        } else if (output->format == QUERY_FORMAT_CSV) {
             text_add_text(out, i ? "," : "");
-            add_csv(out, statement, i);
+            add_csv(out, &value, output->types[i]);
         } else {
             text_add(out, text_slice(&output->names[i]));
-            add_json(out, statement, i);
+            if (!query_typed_add_json(out, &value, output->types[i]))
+                query_value_add_json(out, &value);
         }
     }
     text_add_text(out, output->format == QUERY_FORMAT_CSV ? "\r\n" : "}\n");

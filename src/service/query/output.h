@@ -5,18 +5,19 @@
 #include <sqlite3.h>
 
 #include "lib/base/text.h"
-#include "service/query/query.h"
+#include "service/query/engine.h"
 
 struct query_output {
     enum query_format format;
-    struct text *names; /* JSON: each column's key, with quotes and colon */
+    struct text *names;             /* JSON: each column's key, with quotes and colon */
+    struct syntax_data_type *types; /* that decide the form of each column */
     int count;
     struct text text; /* output that has not been sent yet */
 };
 
 /* Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_output_init(struct query_output *output, enum query_format format,
-                                     sqlite3_stmt *statement);
+                                     const struct query_engine *engine, sqlite3_stmt *statement);
 void query_output_deinit(struct query_output *output);
 /* Appends the column list, such as {"@columns":[{"name":"total","type":"REAL"}]}. */
 void query_output_add_columns(struct query_output *output, sqlite3_stmt *statement);

@@ -79,6 +79,10 @@ struct query_options {
     /* Returns the schema registry that decodes values for this principal; runs on core 0. If the
      * callback or its result is NULL, values are not decoded. */
     struct schemas *(*schemas_find)(void *arg, const struct security_principal *principal);
+    /* Checks that the caller may send the request to that registry, and completes it with memory
+     * from the arena. Errors: ERR_ACCESS, ERR_NO_MEMORY. It is set if schemas_find is. */
+    enum err (*schemas_authorize)(void *arg, const struct broker_caller *caller,
+                                  struct schemas_request *request, struct arena *arena);
     void *schemas_arg;
     /* Fills in the zeroed declaration of a topic; runs on core 0. May be NULL. */
     void (*describe)(void *arg, const struct broker_topic *topic, struct query_declaration *out);
@@ -123,6 +127,7 @@ struct query_request {
     struct slice parameters; /* JSON object with the values of :name parameters, or null; copied */
     enum query_format format;
     struct query_limits limits;
+    bool typed_output;   /* booleans are true and false, and all timestamps are ISO 8601 */
     bool has_statistics; /* JSON: add a first line "@columns" and a last line "@end" */
     const struct broker_caller *caller; /* copied, with a reference to the principal */
     /* Delivers an output chunk. bytes stay valid, and no further chunk is delivered, until

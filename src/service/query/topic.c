@@ -98,16 +98,14 @@ static bool sample_begin(struct query_topic *topic, uint32_t partition, struct s
 
 static void sample_discover(struct query_topic *topic, struct sample *sample)
 {
-    struct text scratch;
-    enum err err = ERR_OK;
-    text_init(&scratch);
-    for (unsigned i = 0; i < SAMPLE_RECORDS && !err; i++) {
-        err = query_reader_next(&sample->reader);
-        if (!err)
-            err = query_fields_discover(
-                &topic->fields,
-                query_decode_value(&topic->decode, &sample->reader.record, &scratch));
+    struct text scratch = {0}, marks = {0};
+    for (unsigned i = 0; i < SAMPLE_RECORDS && !query_reader_next(&sample->reader); i++) {
+        struct slice value =
+            query_decode_marked(&topic->decode, &sample->reader.record, &scratch, &marks);
+        if (query_fields_discover(&topic->fields, value, text_slice(&marks)))
+            break;
     }
+    text_deinit(&marks);
     text_deinit(&scratch);
     query_reader_close(&sample->reader);
 }
@@ -120,11 +118,12 @@ static void discover_fields(struct query_topic *topic)
     for (uint32_t i = 0; i < topic->source.topic->partition_count; i++) {
         const struct query_span *span = &topic->source.spans[i];
         topic->record_count += span->high - span->low;
-        if (span->high > span->low && count < COUNT_OF(samples))
+        if (span->high > span->low && !topic->fields.is_declared && count < COUNT_OF(samples))
             count += sample_begin(topic, i, &samples[count]);
     }
     for (unsigned i = 0; i < count; i++)
         sample_discover(topic, &samples[i]);
+    query_fields_infer(&topic->fields, topic->engine->typed_output);
 }
 
 static enum query_topic_search sample_search(struct query_topic *topic, struct sample *sample,
@@ -135,9 +134,12 @@ static enum query_topic_search sample_search(struct query_topic *topic, struct s
     text_init(&scratch);
     while (!err && !wanted->values[0].data && query_meter_check(topic->engine->meter)) {
         err = query_reader_next(&sample->reader);
-        if (!err &&
-            !query_fields_extract(
-                wanted, query_decode_value(&topic->decode, &sample->reader.record, &scratch)))
+        struct slice object = SLICE_NULL;
+        if (!err)
+            (void)query_envelope_open(
+                topic->fields.envelope,
+                query_decode_value(&topic->decode, &sample->reader.record, &scratch), &object);
+        if (!query_fields_extract(wanted, object))
             err = ERR_NO_MEMORY;
     }
     text_deinit(&scratch);
@@ -193,9 +195,14 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
         query_topic_close(topic);
         return status;
     }
-    discover_fields(topic);
+    struct query_fields written = {0};
     topic->table = strdup(table);
-    enum err err = topic->table ? query_declaration_apply(topic) : ERR_NO_MEMORY;
+    enum err err = topic->table ? query_declaration_apply(topic, &written) : ERR_NO_MEMORY;
+    if (!err)
+        discover_fields(topic);
+    if (!err && !topic->fields.is_declared)
+        err = query_fields_merge(&topic->fields, &written);
+    query_fields_deinit(&written);
     if (err) {
         diag_set(&engine->meter->diag, "The topic cannot be opened: %s.", err_text(err));
         query_topic_close(topic);
@@ -208,6 +215,7 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
 void query_topic_close(struct query_topic *topic)
 {
     query_lookup_drop(topic);
+    query_row_context_deinit(&topic->context);
     for (size_t i = 0; i < COUNT_OF(topic->cache); i++)
         query_reader_cache_deinit(&topic->cache[i]);
     query_source_close(&topic->source);
@@ -280,6 +288,9 @@ static int table_connect(sqlite3 *db, void *arg, int count, const char *const *w
     if (!table)
         return SQLITE_NOMEM;
     table->topic = topic;
+    query_row_context_deinit(&topic->context);
+    topic->context =
+        (struct query_row_context){.fields = &topic->fields, .db = db, .os = engine->meter->os};
     query_topic_drop_fields(&topic->fields);
     int result = declare(db, topic);
     if (result)
@@ -299,7 +310,9 @@ static int table_create(sqlite3 *db, void *arg, int count, const char *const *wo
 
 static int table_disconnect(sqlite3_vtab *base)
 {
-    free(CONTAINER_OF(base, struct topic_table, base));
+    struct topic_table *table = CONTAINER_OF(base, struct topic_table, base);
+    query_row_context_deinit(&table->topic->context);
+    free(table);
     return SQLITE_OK;
 }
 

@@ -6,6 +6,7 @@
 #include "service/query/engine.h"
 #include "service/query/fields.h"
 #include "service/query/reader.h"
+#include "service/query/row.h"
 
 #define QUERY_TOPIC_CACHE 8 /* number of partitions with a batch cache */
 
@@ -18,9 +19,10 @@ struct query_topic {
     struct query_source source;
     struct query_decode decode;
     struct query_fields fields;
-    char *table;                  /* table name in the database */
-    struct query_lookup *lookups; /* see service/query/lookup.h */
-    int64_t record_count;         /* estimate */
+    struct query_row_context context; /* while the table exists */
+    char *table;                      /* table name in the database */
+    struct query_lookup *lookups;     /* see service/query/lookup.h */
+    int64_t record_count;             /* estimate */
     bool is_recent; /* a newest-first scan (recent.h) is reading the topic, so any order will do */
     bool is_changing;               /* a view that replaces rows writes the topic */
     bool is_changed;                /* fields were added since the table was created */

@@ -442,6 +442,40 @@ static enum schemas_avro_logical logical_find(struct schemas_avro_type *type)
     return SCHEMAS_AVRO_PLAIN;
 }
 
+/* Debezium names its types of time only in the attribute connect.name. */
+static struct schemas_mark mark_find(const struct schemas_avro_type *type)
+{
+    static const struct {
+        const char *logical, *connect;
+        uint8_t kind, scale;
+    } times[] = {
+        {"date", "io.debezium.time.Date", SCHEMAS_MARK_DATE, 0},
+        {"timestamp-millis", "org.apache.kafka.connect.data.Timestamp", SCHEMAS_MARK_TIME, 3},
+        {"timestamp-micros", NULL, SCHEMAS_MARK_TIME, 6},
+        {"timestamp-nanos", NULL, SCHEMAS_MARK_TIME, 9},
+        {"local-timestamp-millis", "io.debezium.time.Timestamp", SCHEMAS_MARK_LOCAL_TIME, 3},
+        {"local-timestamp-micros", "io.debezium.time.MicroTimestamp", SCHEMAS_MARK_LOCAL_TIME, 6},
+        {"local-timestamp-nanos", "io.debezium.time.NanoTimestamp", SCHEMAS_MARK_LOCAL_TIME, 9}};
+    struct slice logical = slice_or_empty(json_get_string(type->json, "logicalType"));
+    struct slice connect = slice_or_empty(json_get_string(type->json, "connect.name"));
+    const struct json_node *member = json_get(type->json, "precision");
+    int64_t precision = 0;
+    for (size_t i = 0; i < COUNT_OF(times); i++)
+        if (type->kind == (times[i].scale ? SCHEMAS_AVRO_LONG : SCHEMAS_AVRO_INT) &&
+            (slice_equal_text(logical, times[i].logical) ||
+             (times[i].connect && slice_equal_text(connect, times[i].connect))))
+            return (struct schemas_mark){
+                .kind = times[i].kind, .precision = times[i].scale, .scale = times[i].scale};
+    if (type->logical == SCHEMAS_AVRO_DECIMAL && member && json_to_int(member, &precision) &&
+        type->scale >= 0 && type->scale <= precision && precision <= UINT8_MAX)
+        return (struct schemas_mark){.kind = SCHEMAS_MARK_DECIMAL,
+                                     .precision = (uint8_t)precision,
+                                     .scale = (uint8_t)type->scale};
+    bool is_bytes = type->kind == SCHEMAS_AVRO_BYTES || type->kind == SCHEMAS_AVRO_FIXED;
+    return (struct schemas_mark){.kind = is_bytes && !type->logical ? SCHEMAS_MARK_BYTES
+                                                                    : SCHEMAS_MARK_NONE};
+}
+
 static enum err type_parse(struct parser *parser, struct json_node *json,
                            struct schemas_avro_type **out)
 {
@@ -466,9 +500,11 @@ static enum err type_parse(struct parser *parser, struct json_node *json,
         return union_parse(parser, json, type);
     type->json = json->kind == JSON_OBJECT ? json : NULL;
     enum err err = definition_parse(parser, type);
-    if (!err)
-        type->logical = logical_find(type);
-    return err;
+    if (err)
+        return err;
+    type->logical = logical_find(type);
+    type->mark = mark_find(type);
+    return ERR_OK;
 }
 
 /* Returns the size of the comment at the start of `text`, or 0 if none or unterminated. */

@@ -66,6 +66,7 @@ struct schemas_avro_type {
     struct slice default_value;          /* the default symbol of an enum, or null */
     enum schemas_avro_logical logical;
     int32_t scale; /* scale of a decimal */
+    struct schemas_mark mark;
 };
 
 struct schemas_avro {

@@ -11,6 +11,7 @@
 struct reader {
     struct slice rest;
     struct text *out;
+    struct text *marks;
     size_t items_left; /* elements can be empty, so the input size does not bound their count */
     unsigned depth;
     bool names_times;
@@ -171,6 +172,7 @@ static bool scalar_read(struct reader *reader, const struct schemas_avro_type *t
 {
     struct slice bytes;
     int64_t number;
+    schemas_decode_mark(reader->marks, reader->out, type->mark);
     switch (type->kind) {
     case SCHEMAS_AVRO_NULL:
         text_add_text(reader->out, "null");
@@ -236,6 +238,7 @@ bool schemas_avro_decode(const struct schemas_avro *avro, const struct schemas_d
     struct slice payload = input->payload;
     struct reader reader = {.rest = payload,
                             .out = out,
+                            .marks = input->marks,
                             .items_left = payload.size + 1000,
                             .names_times = input->names_times};
     if (avro->root->kind == SCHEMAS_AVRO_BYTES) /* Confluent's serializers omit the size */

@@ -32,6 +32,15 @@ void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECO
         text_add_format(out, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", uuid[i]);
 }
 
+void schemas_decode_mark(struct text *marks, struct text *out, struct schemas_mark mark)
+{
+    if (!marks || !mark.kind)
+        return;
+    mark.offset = (uint32_t)out->size;
+    text_add(marks, slice_make(&mark, sizeof(mark)));
+    out->failed |= marks->failed;
+}
+
 void schemas_decode_bytes_write(struct text *out, struct slice bytes)
 {
     if (text_is_utf8(bytes)) {

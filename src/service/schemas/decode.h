@@ -27,6 +27,8 @@ static inline bool schemas_decode_id_equal(const struct schemas_decode_id *a,
 void schemas_decode_uuid_write(struct text *out, const uint8_t uuid[SCHEMAS_DECODE_UUID_SIZE]);
 
 /* --- helpers for the per-type decoders --- */
+/* Marks the value that will be written to out next. marks may be NULL. */
+void schemas_decode_mark(struct text *marks, struct text *out, struct schemas_mark mark);
 /* Writes valid UTF-8 as a JSON string, and other bytes as {"base64": "..."}. */
 void schemas_decode_bytes_write(struct text *out, struct slice bytes);
 /* Writes the shortest digits that round-trip. Infinities are 9e999 and -9e999; NaN is null. */

@@ -57,6 +57,24 @@ struct slice schemas_parsed_without_bom(struct slice text);
 /* Sets `diag` to the message, with '%' replaced by the name, and returns ERR_INVALID. */
 enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct slice name);
 
+/* The logical type of a decoded value, which its JSON does not show. */
+enum schemas_mark_kind {
+    SCHEMAS_MARK_NONE,
+    SCHEMAS_MARK_BYTES,      /* a string has the bytes themselves, not their base64 */
+    SCHEMAS_MARK_DECIMAL,    /* with a fixed scale */
+    SCHEMAS_MARK_DATE,       /* days since 1970 */
+    SCHEMAS_MARK_TIME,       /* since 1970, in units of 10^-scale seconds */
+    SCHEMAS_MARK_LOCAL_TIME, /* the same, as a reading of local clocks */
+};
+struct schemas_mark {
+    uint32_t offset; /* of the value in the JSON */
+    uint8_t kind;
+    uint8_t
+        precision; /* the digits of a decimal, or those of a time after the second; 0: unknown */
+    uint8_t scale;
+    uint32_t rest_ns; /* the part of a time that the JSON omits */
+};
+
 /* A record key or value, without its schema id. */
 struct schemas_decode_input {
     struct slice payload;
@@ -65,6 +83,8 @@ struct schemas_decode_input {
     struct slice indexes;
     /* Write each date or timestamp as the name of its Avro logical type instead of a number. */
     bool names_times;
+    /* Optional. Receives an array of struct schemas_mark, in the order of their offsets. */
+    struct text *marks;
 };
 /* Appends the payload as JSON. Returns false, leaving partial output, if the payload does not match
  * the schema. */

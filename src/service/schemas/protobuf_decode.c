@@ -22,6 +22,7 @@ struct reader {
     const struct schemas_protobuf *file;
     struct arena arena;
     struct text *out;
+    struct text *marks;
     unsigned depth;
     bool names_times;
     bool lacks_memory;
@@ -192,6 +193,8 @@ static bool value_write(struct reader *reader, const struct schemas_protobuf_typ
     switch (type->kind) {
     case SCHEMAS_PROTOBUF_STRING:
     case SCHEMAS_PROTOBUF_BYTES:
+        schemas_decode_mark(type->kind == SCHEMAS_PROTOBUF_BYTES ? reader->marks : NULL,
+                            reader->out, (struct schemas_mark){.kind = SCHEMAS_MARK_BYTES});
         schemas_decode_bytes_write(reader->out, slice_or_empty(entry->bytes));
         return !is_number;
     case SCHEMAS_PROTOBUF_MESSAGE:
@@ -384,6 +387,11 @@ static bool time_write(struct reader *reader, const struct schemas_protobuf_bloc
         text_add_text(reader->out, "\"timestamp-millis\"");
         return true;
     }
+    const struct schemas_mark mark = {.kind = SCHEMAS_MARK_TIME,
+                                      .precision = 9,
+                                      .scale = 3,
+                                      .rest_ns = (uint32_t)(last_of(entries, 2).value % 1000000)};
+    schemas_decode_mark(reader->marks, reader->out, mark);
     /* Unsigned arithmetic is also correct for negative seconds. */
     uint64_t milliseconds = last_of(entries, 1).value * 1000 + last_of(entries, 2).value / 1000000;
     text_add_format(reader->out, "%" PRId64, (int64_t)milliseconds);
@@ -677,7 +685,8 @@ enum err schemas_protobuf_message_take(const struct schemas_protobuf *file, stru
 bool schemas_protobuf_decode(const struct schemas_protobuf *file,
                              const struct schemas_decode_input *input, struct text *out)
 {
-    struct reader reader = {.file = file, .out = out, .names_times = input->names_times};
+    struct reader reader = {
+        .file = file, .out = out, .marks = input->marks, .names_times = input->names_times};
     struct slice payload = input->payload;
     struct slice indexes = input->indexes;
     struct path path;

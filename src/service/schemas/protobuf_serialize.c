@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/base/date.h"
 #include "lib/base/varint.h"
 #include "service/schemas/encode.h"
 #include "service/schemas/protobuf.h"
@@ -399,6 +400,20 @@ static bool timestamp_write(struct writer *writer, const struct json_node *value
     return true;
 }
 
+static bool date_write(struct writer *writer, const struct json_node *value)
+{
+    int64_t seconds;
+    int32_t nanos;
+    if (value->text.size != sizeof("2026-11-22") - 1 || value->text.data[4] != '-' ||
+        !schemas_encode_time(value->text, false, &seconds, &nanos))
+        return schemas_encode_expected(writer->encoder, "a date such as 2026-11-22", value);
+    struct date date = date_of(seconds * 1000);
+    nonzero_write(writer->out, 1, date.year);
+    nonzero_write(writer->out, 2, date.month);
+    nonzero_write(writer->out, 3, date.day);
+    return true;
+}
+
 static bool duration_write(struct writer *writer, const struct json_node *value)
 {
     static const int32_t scale = 9;
@@ -468,6 +483,8 @@ static bool message_write(struct writer *writer, BLOCK *block, const struct json
         [JSON_NULL] = 1,  [JSON_NUMBER] = 2, [JSON_STRING] = 3, [JSON_TRUE] = 4,
         [JSON_FALSE] = 4, [JSON_OBJECT] = 5, [JSON_ARRAY] = 6};
     const struct json_node *cell = schemas_encode_cell(writer->encoder, value);
+    if (cell->kind == JSON_STRING && slice_equal_text(block->full, "google.type.Date"))
+        return date_write(writer, cell);
     if (!schemas_protobuf_decode_is_mapped(block))
         return object_write(writer, block, cell);
     if (slice_equal_text(block->full, "google.protobuf.Timestamp"))

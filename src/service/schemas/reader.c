@@ -8,31 +8,41 @@
 
 struct schemas_reader {
     struct arena arena;
+    struct schemas_source source;
     struct schemas_parsed *parsed;
     bool is_of_topic;
 };
+
+enum err schemas_reader_copy_source(struct schemas_source *source, struct arena *arena)
+{
+    struct schemas_import *imports =
+        arena_alloc_array(arena, source->import_count, sizeof(*imports));
+    source->text = arena_copy(arena, source->text);
+    if (!imports || !source->text.data)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < source->import_count; i++) {
+        imports[i] = source->imports[i];
+        imports[i].name = arena_copy(arena, source->imports[i].name);
+        imports[i].text = arena_copy(arena, source->imports[i].text);
+        if (!imports[i].name.data || !imports[i].text.data)
+            return ERR_NO_MEMORY;
+    }
+    source->imports = imports;
+    return ERR_OK;
+}
 
 /* Copies the schema, which may be deleted later, and parses it. */
 static enum err reader_fill(struct schemas_reader *reader, const struct schemas_state *state,
                             const struct schemas_schema *schema)
 {
     struct arena *arena = &reader->arena;
-    struct schemas_source source = {.type = schema->type, .seed = state->seed};
-    enum err err = schemas_candidate_imports(state, schema->references, arena, &source, NULL);
-    struct schemas_import *imports =
-        arena_alloc_array(arena, source.import_count, sizeof(*imports));
-    source.text = arena_copy(arena, schema->text);
-    if (err || !imports || !source.text.data)
-        return err ? err : ERR_NO_MEMORY;
-    for (size_t i = 0; i < source.import_count; i++) {
-        imports[i] = source.imports[i];
-        imports[i].name = arena_copy(arena, source.imports[i].name);
-        imports[i].text = arena_copy(arena, source.imports[i].text);
-        if (!imports[i].name.data || !imports[i].text.data)
-            return ERR_NO_MEMORY;
-    }
-    source.imports = imports;
-    return schemas_parsed_create(&source, true, arena, &reader->parsed, NULL);
+    struct schemas_source *source = &reader->source;
+    *source = (struct schemas_source){.type = schema->type, .seed = state->seed};
+    enum err err = schemas_candidate_imports(state, schema->references, arena, source, NULL);
+    source->text = schema->text;
+    if (!err)
+        err = schemas_reader_copy_source(source, arena);
+    return err ? err : schemas_parsed_create(source, true, arena, &reader->parsed, NULL);
 }
 
 static const struct schemas_schema *schema_of(const struct schemas_context *context,
@@ -87,10 +97,26 @@ static const struct schemas_schema *schema_choose(const struct schemas_state *st
     return is_ambiguous ? NULL : best;
 }
 
+static const struct schemas_schema *version_choose(const struct schemas_state *state,
+                                                   struct schemas_reader_find *find)
+{
+    const struct schemas_subject *subject = schemas_state_subject(state, find->subject);
+    if (!subject)
+        return NULL;
+    const struct schemas_version *version = find->version
+                                                ? schemas_state_version(subject, find->version)
+                                                : schemas_state_latest(subject);
+    if (!version || version->is_deleted)
+        return NULL;
+    find->id.number = version->schema->id;
+    return version->schema;
+}
+
 static void find_run(struct schemas_job *job, struct schemas_state *state)
 {
     struct schemas_reader_find *find = CONTAINER_OF(job, struct schemas_reader_find, job);
-    const struct schemas_schema *schema = schema_choose(state, find);
+    const struct schemas_schema *schema =
+        find->subject.data ? version_choose(state, find) : schema_choose(state, find);
     struct schemas_reader *reader = schema ? calloc(1, sizeof(*reader)) : NULL;
     find->has_failed = schema && !reader;
     if (!reader)
@@ -126,9 +152,10 @@ struct schemas_reader *schemas_reader_new(enum schemas_type type, struct slice t
         return NULL;
     arena_init(&reader->arena, 0);
     reader->is_of_topic = true;
-    const struct schemas_source source = {.type = type, .text = arena_copy(&reader->arena, text)};
-    if (source.text.data &&
-        schemas_parsed_create(&source, true, &reader->arena, &reader->parsed, NULL) == ERR_OK)
+    reader->source =
+        (struct schemas_source){.type = type, .text = arena_copy(&reader->arena, text)};
+    if (reader->source.text.data && schemas_parsed_create(&reader->source, true, &reader->arena,
+                                                          &reader->parsed, NULL) == ERR_OK)
         return reader;
     schemas_reader_free(reader);
     return NULL;
@@ -137,6 +164,11 @@ struct schemas_reader *schemas_reader_new(enum schemas_type type, struct slice t
 const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader)
 {
     return reader->parsed;
+}
+
+const struct schemas_source *schemas_reader_source(const struct schemas_reader *reader)
+{
+    return &reader->source;
 }
 
 bool schemas_reader_read(const struct schemas_reader *reader,

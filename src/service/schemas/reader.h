@@ -14,6 +14,9 @@ struct schemas_reader_find {
      * TOPIC-key or TOPIC-value is preferred. The slice must stay valid until done() is called. */
     struct slice topic;
     bool is_key;
+    /* Optional. Finds a version of this subject instead, and sets id. */
+    struct slice subject;
+    int32_t version; /* 0: the latest */
     /* Called once, on core 0. The callee owns the reader, which is NULL if there is no such
      * schema. */
     void (*done)(struct schemas_reader_find *find, struct schemas_reader *take_reader);
@@ -35,5 +38,8 @@ NODISCARD bool schemas_reader_read(const struct schemas_reader *reader,
 /* Returns true if the schema is a version of the subject TOPIC-key or TOPIC-value. */
 bool schemas_reader_is_of_topic(const struct schemas_reader *reader);
 const struct schemas_parsed *schemas_reader_parsed(const struct schemas_reader *reader);
+const struct schemas_source *schemas_reader_source(const struct schemas_reader *reader);
+/* Makes the source refer to copies of its text and its imports. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err schemas_reader_copy_source(struct schemas_source *source, struct arena *arena);
 /* Accepts NULL. */
 void schemas_reader_free(struct schemas_reader *reader);

@@ -136,11 +136,12 @@ static struct syntax_data_type take_type(struct parser *parser)
     if (take(parser, "ANY") || syntax_token_is(peek(parser), "NOT PRIMARY"))
         return type;
     uint32_t at = parser->at;
-    if (!syntax_type_parse(&parser->tokens, &parser->at, &type))
-        expected(parser,
-                 "INTEGER, REAL, TEXT, BOOLEAN, TIMESTAMP, DATE, DECIMAL(p, s), BLOB, JSON or ANY");
-    if (type.kind == SYNTAX_SPAN)
-        refuse(parser, at, "A source has no intervals. Declare an INTEGER of milliseconds.");
+    if (!syntax_type_parse(&parser->tokens, &parser->at, &type) || type.kind == SYNTAX_SPAN)
+        refuse(parser, at,
+               "Syntax error: expected INTEGER, REAL, TEXT, BOOLEAN, JSON, TIMESTAMP(p), DATE, "
+               "DECIMAL(p, s) with p up to 38, BYTES or ANY.");
+    else if (type.kind == SYNTAX_DECIMAL && type.precision == 0)
+        refuse(parser, at, "A DECIMAL needs its precision and scale, as in DECIMAL(12, 2).");
     return type;
 }
 
@@ -456,7 +457,8 @@ static void take_options(struct parser *parser)
             parser->at++;
     } while (take(parser, ","));
     require(parser, ")");
-    const struct syntax_options *options = &parser->statement->options;
+    struct syntax_options *options = &parser->statement->options;
+    options->typed_output |= options->encoding != SYNTAX_ENCODING_JSON;
     if ((options->subject.data && !options->encoding) ||
         (options->version && !options->subject.data))
         refuse(

@@ -78,7 +78,7 @@ struct syntax_options {
     enum syntax_encoding encoding; /* the option format */
     struct slice subject;          /* of the schema to write with; null: derive a schema */
     int32_t version;               /* of the subject; 0: the latest */
-    bool typed_output;
+    bool typed_output;             /* also set by an encoding other than JSON */
     bool rebuild;
 };
 

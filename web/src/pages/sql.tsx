@@ -4,6 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Column, Fault, type Result, type Row, query, quoted } from '../api'
 import { Chart } from '../chart'
 import { Confirm } from '../confirm'
+import { Decimal } from '../exact'
 import { Mark } from '../icons'
 import { topics, useLive } from '../live'
 import { copy, Pick, save } from '../parts'
@@ -35,6 +36,8 @@ const isTime = ({ name }: Column, row: Row | undefined) =>
   typeof row?.[name] === 'number' &&
   (row[name] as number) > 1e11
 
+const isAmount = (value: unknown) => isNumber(value) || value instanceof Decimal
+
 function shown(column: Column, row: Row) {
   const value = row[column.name]
   if (value === null) return <span class="quiet">null</span>
@@ -47,7 +50,7 @@ function Plot({ result }: { result: Result }) {
   const { columns, rows: all } = result
   const [first, ...others] = columns
   const numbers = others.filter(({ name }) =>
-    all.every((row) => isNumber(row[name]) || row[name] === null),
+    all.every((row) => isAmount(row[name]) || row[name] === null),
   )
   if (!first || numbers.length === 0 || all.length < 2 || all.length > 500) return null
   const name = numbers.find((column) => column.name === chosen)?.name ?? numbers[0].name
@@ -81,7 +84,7 @@ function Plot({ result }: { result: Result }) {
 
 function Rows({ result }: { result: Result }) {
   const { columns, rows: all } = result
-  const hasNumbers = ({ name }: Column) => isNumber(all[0]?.[name])
+  const hasNumbers = ({ name }: Column) => isAmount(all[0]?.[name])
   return (
     <table class="table">
       <thead>

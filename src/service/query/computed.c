@@ -1,0 +1,161 @@
+// Translates the computed columns of a source into expressions for SQLite.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/query/computed.h"
+
+#include "lib/os/zones.h"
+#include "service/query/describe.h"
+#include "service/query/plan.h"
+#include "service/query/topic.h"
+
+#define ARENA_SIZE_MAX (64 << 20)
+
+bool query_computed_next(struct slice *rest, int *out_column)
+{
+    int64_t place;
+    for (struct syntax_token token; rest->data && (token = syntax_token_next(rest)).kind;)
+        if (token.kind == SYNTAX_OTHER && token.text.data[0] == '?' &&
+            text_parse_i64(slice_make(token.text.data + 1, token.text.size - 1), &place) &&
+            place > 0 && place <= INT_MAX) {
+            *out_column = (int)place - 1;
+            return true;
+        }
+    return false;
+}
+
+static enum err refuse(struct syntax_error *error, size_t offset, const char *message)
+{
+    diag_set(&error->diag, "%s", message);
+    error->offset = offset;
+    return ERR_INVALID;
+}
+
+static enum err no_memory(struct syntax_error *error)
+{
+    return syntax_token_no_memory(&(struct syntax_tokens){.error = error});
+}
+
+/* Replaces each PROCTIME() by _timestamp, which is not longer, so that offsets stay the same.
+ * Returns false if the expression has a subquery or a parameter. */
+static bool translate(struct slice text, uint8_t *copy)
+{
+    struct slice rest = text;
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;) {
+        struct slice ahead = rest;
+        struct syntax_token open = syntax_token_next(&ahead), close = syntax_token_next(&ahead);
+        if (syntax_token_is(&token, "SELECT VALUES") ||
+            (token.kind == SYNTAX_OTHER && strchr("?:@$#", token.text.data[0])))
+            return false;
+        if (!syntax_token_is(&token, "PROCTIME") || !syntax_token_is(&open, "(") ||
+            !syntax_token_is(&close, ")"))
+            continue;
+        uint8_t *at = copy + (token.text.data - text.data);
+        memset(at, ' ', (size_t)(ahead.data - token.text.data));
+        (void)slice_put(at, SLICE_LITERAL("_timestamp"));
+    }
+    return true;
+}
+
+static bool print_name(void *arg, const struct syntax_expr *expr, struct text *out)
+{
+    if (expr->kind != SYNTAX_EXPR_NAME)
+        return false;
+    text_add_format(out, " ?%zu ", expr->column + 1);
+    return true;
+}
+
+static enum err column_bind(struct plan_request request, const struct syntax_results *earlier,
+                            struct query_field *field)
+{
+    struct plan plan = {0};
+    struct syntax_expr *expr = NULL;
+    struct text sql = {0};
+    uint8_t *copy = arena_alloc_array(request.arena, request.text.size + 1, 1);
+    if (!copy)
+        return no_memory(request.error);
+    (void)slice_put(copy, request.text);
+    if (!translate(request.text, copy))
+        return refuse(request.error, 0, "A computed column has no subqueries or parameters.");
+    request.text.data = copy;
+    enum err err = refuse(request.error, 0, "Computed columns are not available.");
+    if (err)
+        return err;
+    if (!plan.is_deterministic)
+        return refuse(request.error, 0,
+                      "A computed column must depend only on its record. For the time of the "
+                      "record, use _timestamp.");
+    const struct syntax_printer printer = {
+        .tree = &plan.tree, .out = &sql, .is_canonical = true, .replace = print_name};
+    syntax_tree_print_expr(&printer, expr);
+    field->computed = sql.data;
+    field->type = expr->type;
+    field->type.is_numeric = false;
+    return sql.failed ? no_memory(request.error) : ERR_OK;
+}
+
+enum err query_computed_bind(struct query_fields *fields, const struct syntax_statement *source,
+                             struct syntax_error *error)
+{
+    struct arena arena, scratch;
+    struct plan_topic topic = {0};
+    enum err err = ERR_OK;
+    arena_init(&arena, 0);
+    arena_init(&scratch, ARENA_SIZE_MAX);
+    for (size_t i = 0; i < source->column_count && !err; i++) {
+        const struct syntax_column *column = &source->columns[i];
+        if (!column->computed.data)
+            continue;
+        if (query_topic_is_column(column->name)) {
+            err = refuse(error, column->offset, "Every topic has a column of this name.");
+        } else if (!topic.columns.list && query_describe(fields, SLICE_NULL, &arena, &topic)) {
+            err = no_memory(error);
+        } else {
+            struct query_field *field = query_fields_find(fields, column->name);
+            const struct plan_request request = {.text = column->computed,
+                                                 .arena = &scratch,
+                                                 .error = error,
+                                                 .time_zone = source->options.time_zone};
+            topic.columns.count = QUERY_COLUMN_FIELDS + (size_t)(field - fields->list);
+            err = column_bind(request, &topic.columns, field);
+            topic.columns.list[topic.columns.count].type = field->type;
+            if (err && error->offset != SIZE_MAX)
+                error->offset += (size_t)(column->computed.data - source->text.data);
+            arena_reset(&scratch);
+        }
+    }
+    arena_deinit(&scratch);
+    arena_deinit(&arena);
+    return err;
+}
+
+static enum err source_check(const struct syntax_statement *source, struct syntax_error *error)
+{
+    struct query_fields fields = {0};
+    for (size_t i = 0; i < source->key_count; i++)
+        if (query_topic_is_column(source->key[i]))
+            return refuse(error, SIZE_MAX, "A PRIMARY KEY consists of fields, or of _key alone.");
+    enum err err = query_fields_declare_checked(&fields, source, error);
+    const struct query_field *time =
+        source->time_column.data ? query_fields_find(&fields, source->time_column) : NULL;
+    if (!err && time && time->type.kind != SYNTAX_TIMESTAMP && time->type.kind != SYNTAX_INTEGER &&
+        time->type.kind != SYNTAX_ANY)
+        err = refuse(error, SIZE_MAX, "A WATERMARK needs a column of type TIMESTAMP or INTEGER.");
+    query_fields_deinit(&fields);
+    return err;
+}
+
+enum err query_computed_check(const struct syntax_statement *statement, struct os *os,
+                              struct syntax_error *error)
+{
+    struct slice name = statement->options.time_zone;
+    struct function_time_zone zone;
+    struct map zones;
+    map_init(&zones, 0);
+    bool is_known = function_time_zone_find(os, &zones, name, &zone);
+    os_zones_deinit(&zones);
+    if (is_known)
+        return statement->object == SYNTAX_SOURCE ? source_check(statement, error) : ERR_OK;
+    diag_set(&error->diag, "There is no time zone %s. Write a name such as 'Europe/Berlin'.",
+             (const char *)name.data);
+    error->offset = SIZE_MAX;
+    return ERR_INVALID;
+}

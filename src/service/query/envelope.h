@@ -1,0 +1,22 @@
+// Tells what a record of a changing topic does, and finds the row in Debezium's change events.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/syntax/syntax.h"
+
+enum query_envelope_change {
+    QUERY_ENVELOPE_UPSERT,
+    QUERY_ENVELOPE_DELETE, /* a tombstone, or Debezium's operation d */
+    QUERY_ENVELOPE_TRUNCATE,
+    QUERY_ENVELOPE_INVALID, /* the envelope is Debezium's, but the value is no change of a row */
+};
+
+/* value is the record's decoded value. Sets out_row to the part of it that has the fields of an
+ * upsert, and otherwise to null. */
+enum query_envelope_change query_envelope_open(enum syntax_envelope envelope, struct slice value,
+                                               struct slice *out_row);
+/* Returns the JSON inside the wrapper {"schema": ..., "payload": ...} of Kafka Connect, or the JSON
+ * itself if it has none. */
+struct slice query_envelope_payload(struct slice json);
+/* Returns true if the JSON is Debezium's placeholder for a large value that has not changed. */
+bool query_envelope_is_unchanged(struct slice json);

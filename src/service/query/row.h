@@ -1,0 +1,72 @@
+// Reads the fields of a record as SQL values: from its envelope and its key, converted and
+// computed. SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/query/envelope.h"
+#include "service/query/typed.h"
+
+/* The state that the rows of a topic share on a connection. The caller sets the first three members
+ * and zeroes the rest. Deinitialize it before the fields change or the connection closes. */
+struct query_row_context {
+    const struct query_fields *fields;
+    sqlite3 *db; /* evaluates the computed columns */
+    struct os *os;
+    bool has_zones;
+    struct map zones;
+    struct function_time_zone zone;
+    sqlite3_stmt **statements; /* for each field; prepared on first use */
+    size_t statement_count;
+};
+void query_row_context_deinit(struct query_row_context *context); /* it may be used again */
+
+/* Returns a column of every topic (enum query_column) for the current record. */
+typedef struct query_value (*query_row_column_fn)(void *arg, int column);
+
+struct query_row {
+    /* Of the current record */
+    enum query_envelope_change change;
+    int result;          /* SQLite's code for a failure that is not the fault of the record, or 0 */
+    bool is_bad;         /* a field that was read does not fit its type, and is NULL */
+    struct diag problem; /* if is_bad: the first reason */
+    bool needs_marks;    /* a wanted field depends on the marks of a schema */
+    /* private */
+    struct query_row_context *context;
+    query_row_column_fn column;
+    void *arg;
+    struct query_wanted wanted;
+    struct query_row_slot *slots; /* for each field */
+    uint32_t *checked;            /* the wanted fields that can be bad, in ascending order */
+    size_t checked_count;
+    size_t checked_next; /* the computed fields before it are evaluated */
+    bool is_ready;
+    bool is_extracted;
+    uint64_t generation; /* counts the records */
+    struct slice value, object, marks;
+    struct text scratch;
+};
+
+/* Call query_row_deinit() also after an error. Errors: ERR_NO_MEMORY, and ERR_INVALID if the time
+ * zone of the fields is unknown. */
+NODISCARD enum err query_row_init(struct query_row *row, struct query_row_context *context,
+                                  query_row_column_fn column, void *arg);
+void query_row_deinit(struct query_row *row); /* a zeroed row is allowed */
+/* Announces a field that will be read. Call it before the first record. */
+void query_row_want(struct query_row *row, size_t field);
+/* Returns the columns of every topic that reading the fields may ask for, as a bit for each. */
+uint32_t query_row_columns(const struct query_fields *fields);
+
+/* Moves to a record. Both slices are from query_decode_marked(), and are borrowed. */
+void query_row_set(struct query_row *row, struct slice value, struct slice marks);
+/* Returns a wanted field. Its bytes are valid until the next call with this row. A column of the
+ * primary key that the value lacks comes from the record's key. */
+struct query_value query_row_field(struct query_row *row, size_t field);
+/* Reads all wanted fields that can be bad. Returns false if it sets is_bad or result. A value that
+ * does not have the declared envelope is bad too. */
+NODISCARD bool query_row_check(struct query_row *row);
+/* Returns true if the field is always query_value_field() of its member. */
+bool query_row_is_plain(const struct query_field *field);
+/* Returns the member of a wanted field, or null if it is absent or computed. */
+struct slice query_row_json(struct query_row *row, size_t field);
+/* Returns true if Debezium has left out the value of a wanted field because it has not changed, or
+ * if the field is computed from such a value. */
+bool query_row_is_unchanged(struct query_row *row, size_t field);
