@@ -90,13 +90,14 @@ class FormatsTest(sql.SqlCase):
             "type": "record", "name": "Row",
             "fields": [{"name": name, "type": ["null", kind]} for name, kind in TYPES.items()]}))
         producer = confluent_kafka.Producer(case.connect(self.server.address))
+        context = SerializationContext(topic, MessageField.VALUE)
         for row in rows:
-            producer.produce(topic, serializer(row, SerializationContext(topic, MessageField.VALUE)))
+            producer.produce(topic, serializer(row, context))
         self.assertEqual(producer.flush(TIMEOUT_S), 0)
         self.rows(f'CREATE SOURCE "{topic}" ({COLUMNS})')
-        for name, form, source in (("first", "protobuf", f'"{topic}"'), ("second", "avro", "first")):
+        for name, form, source in (("first", "protobuf", topic), ("second", "avro", "first")):
             self.rows(f"CREATE MATERIALIZED VIEW {name} WITH (format = '{form}') AS "
-                      f"SELECT {', '.join(TYPES)} FROM {source}")
+                      f"SELECT {', '.join(TYPES)} FROM \"{source}\"")
 
         read = ProtobufDeserializer(self.message_class(SchemaRegistryClient(url), "first-value"),
                                     {"use.deprecated.format": False})

@@ -75,8 +75,8 @@ class SchemaInputTest(EncodedCase):
         self.assertEqual(self.table(f"SELECT at, at / 1000, ms FROM {topic} "
                                     f"WHERE ms = '{typed.ISO}' LIMIT 1"),
                          [[time, typed.MS, typed.MS]])
-        self.assertEqual(self.table(f"SELECT at, ms, price FROM {topic} LIMIT 1", typed_output=True),
-                         [[MICROS, typed.ISO, price]])
+        self.assertEqual(self.table(f"SELECT at, ms, price FROM {topic} LIMIT 1",
+                                    typed_output=True), [[MICROS, typed.ISO, price]])
         select = (f"SELECT window_start, count(*) AS n FROM TUMBLE({topic}, at, "
                   "INTERVAL '1' SECOND) GROUP BY 1")
         self.assertEqual(self.table(select)[0], [typed.MS - 123, 1])

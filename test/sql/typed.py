@@ -218,7 +218,8 @@ class EnvelopeTest(TypedCase):
                                     "source": {"op": "d"}, "op": operation}
         key, wrapped = event("r", 3, total=base64.b64encode(b"\1\0").decode())
         events = (event("c", 1, total="AQ=="), event("c", 2, total="Ag=="), event("d", 2),
-                  event("u", 1, total="MDk=", at=MS * 1000), (key, {"schema": {}, "payload": wrapped}))
+                  event("u", 1, total="MDk=", at=MS * 1000),
+                  (key, {"schema": {}, "payload": wrapped}))
         topic = self.source("(id INT PRIMARY KEY, total DECIMAL(10, 2) FORMAT 'base64', "
                             "at TIMESTAMP FORMAT 'micros') WITH (envelope = 'debezium')", *events)
         select = f"SELECT id, total, at FROM {topic} ORDER BY id"
@@ -227,11 +228,18 @@ class EnvelopeTest(TypedCase):
         self.assertEqual(self.table(f"SELECT count(*) FROM {topic}"), [[2]])
         stream = self.source(None, *({"n": n} for n in (1, 2, 3)))
         records = self.view("looked_up", f"SELECT n, total FROM {stream} s "
-                            f"JOIN LATEST({topic}) t ON t.id = s.n", records_in=3, records_out=2)
+                            f"LEFT JOIN LATEST({topic}) t ON t.id = s.n WHERE n <> 2 OR total > 0",
+                            records_in=3, records_out=2)
         self.assertEqual([record.value() for record in records],
                          [b'{"n":1,"total":123.45}', b'{"n":3,"total":2.56}'])
-        self.put(topic.strip('"'), {"op": "t"})
-        self.assertIn("truncated", self.sql(select, stats=True).end["note"])
+        for count, change, note, total in (
+                (4, event("u", 1, total="__debezium_unavailable_value"), "unchanged", 123.45),
+                (5, {"op": "t"}, "truncated", None)):
+            self.put(topic.strip('"'), change)
+            self.assertIn(note, self.sql(select, stats=True).end["note"])
+            self.put(stream.strip('"'), {"n": 1})
+            self.until("looked_up", records_in=count, records_out=count - 1)
+            self.assertEqual(json.loads(self.consume("looked_up")[-1].value())["total"], total)
 
         sampled = self.source("WITH (envelope = 'debezium')", *events)
         row = self.rows(f"SELECT * FROM {sampled} WHERE id = 1")[0]
@@ -275,8 +283,9 @@ class OutputTest(TypedCase):
                 ("plain", "", {"ok": True, "big": 1, "seen": MS}),
                 ("typed", ", typed_output = true", {"ok": True, "big": True, "seen": ISO})):
             record, = self.view(name, select, options, records_out=1)
-            self.assertEqual((record.key().decode(), record.timestamp()[1], record.value().decode()),
-                             (self.LARGE, MS + 1000, json.dumps(value, separators=(",", ":"))))
+            self.assertEqual((record.key().decode(), record.timestamp()[1]),
+                             (self.LARGE, MS + 1000))
+            self.assertEqual(record.value().decode(), json.dumps(value, separators=(",", ":")))
             self.assertEqual(self.table(f"SELECT big, seen FROM {name} WHERE seen = '{ISO}'",
                                         typed_output=True), [[True, ISO]])
 
@@ -284,8 +293,8 @@ class OutputTest(TypedCase):
         topic = self.prices()
         for name, terms, key in (("by_day", "day", "1970-01-02"),
                                  ("by_both", "price, day", f'[{self.LARGE},"1970-01-02"]')):
-            record, = self.view(name, f"SELECT {terms}, count(*) AS n FROM {topic} GROUP BY {terms}",
-                                records_out=1)
+            select = f"SELECT {terms}, count(*) AS n FROM {topic} GROUP BY {terms}"
+            record, = self.view(name, select, records_out=1)
             self.assertEqual(record.key().decode(), key)
 
     def test_types_survive_a_restart(self):

@@ -48,6 +48,45 @@ static bool is_table(const struct operator_task *task, size_t input)
     return input < task->plan->summary.input_count && task->plan->summary.inputs[input].is_table;
 }
 
+/* Like operator_scan_put_columns(), but a value that Debezium has left out keeps its stored one. */
+static void put_merged(struct operator_task *task, struct text *out)
+{
+    const struct operator_source *source = &task->plan->sources[task->row.input];
+    struct query_value *old = task->values[OPERATOR_LOADED];
+    sqlite3_stmt *rows = NULL;
+    for (size_t i = 0; i < source->used_count && !task->err; i++) {
+        int column = source->used[i];
+        bool is_unchanged = column >= QUERY_COLUMN_FIELDS &&
+                            query_row_is_unchanged(operator_scan_fields(task),
+                                                   (size_t)column - QUERY_COLUMN_FIELDS);
+        if (is_unchanged && !rows &&
+            (rows = operator_file_query(
+                 task, &(struct operator_query){OPERATOR_SQL_ROW_KEY, task->row.input,
+                                                .numbers[1] = task->row.partition,
+                                                .blobs = {task->row.raw_key}}))) {
+            struct slice data = operator_file_data(task, rows, 0);
+            struct operator_row origin;
+            operator_scan_take_origin(task, &data, &origin);
+            operator_file_take(task, &data, old, source->used_count);
+        }
+        struct query_value value =
+            is_unchanged && rows ? old[i] : operator_scan_column(task, column);
+        operator_values_put(out, &value, 1);
+    }
+    (void)sqlite3_reset(rows);
+}
+
+/* The event has no key, so it is ordered only with the records of its own partition. */
+static void truncate_table(struct operator_task *task)
+{
+    if (task->partitions[task->row.input].count > 1)
+        operator_file_fail(task, ERR_INVALID,
+                           "A table with several partitions has a truncate event of Debezium. "
+                           "Take a new snapshot into another topic.");
+    (void)operator_file_query(task, &(struct operator_query){.sql = OPERATOR_SQL_DELETE_PARTITION,
+                                                             .input = task->row.input});
+}
+
 static void copy_record(struct operator_task *task, const struct operator_record *record)
 {
     if (!record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
@@ -60,7 +99,7 @@ static void copy_record(struct operator_task *task, const struct operator_record
     }
     text_clear(&task->value);
     operator_scan_put_origin(task, &task->value);
-    operator_scan_put_columns(task, &task->value);
+    put_merged(task, &task->value);
     operator_held_insert(task, -1, operator_file_bytes(task, &task->value));
 }
 
@@ -88,6 +127,8 @@ static bool read_tables(struct operator_task *task)
             set_row(task, read, &read->records[i]);
             if (read->records[i].raw_key.data)
                 copy_record(task, &read->records[i]);
+            else if (operator_scan_fields(task)->change == QUERY_ENVELOPE_TRUNCATE)
+                truncate_table(task);
         }
         finish_read(task, read);
     }

@@ -124,6 +124,32 @@ static void compare(struct binder *binder, struct syntax_expr *operands,
         query_convert(query, converted[count]);
 }
 
+static int digit_value(uint8_t digit)
+{
+    return isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10;
+}
+
+/* A key is text if it is UTF-8 without a zero byte, so a blob with such bytes must become text to
+ * equal it. */
+static void match_key(struct binder *binder, struct syntax_expr *operands)
+{
+    bool has_key = false;
+    for (const struct syntax_expr *key = operands; key; key = key->next)
+        has_key |= key->kind == SYNTAX_EXPR_NAME && key->type.kind == SYNTAX_ANY &&
+                   plan_node_is(key->names[key->name_count - 1], "_key");
+    for (struct syntax_expr *blob = operands; blob && has_key; blob = blob->next) {
+        if (blob->kind != SYNTAX_EXPR_LITERAL || tolower(blob->text.data[0]) != 'x')
+            continue;
+        const uint8_t *digits = blob->text.data + 2;
+        size_t size = (blob->text.size - 3) / 2, at = 0;
+        uint8_t *bytes = plan_node_array(binder, size + 1, 1);
+        for (; at < size && isxdigit(digits[0]) && isxdigit(digits[1]); at++, digits += 2)
+            bytes[at] = (uint8_t)(digit_value(digits[0]) * 16 + digit_value(digits[1]));
+        if (*digits == '\'' && !memchr(bytes, 0, size) && text_is_utf8(slice_make(bytes, size)))
+            plan_node_replace(blob, plan_node_quoted(binder, slice_make(bytes, size)));
+    }
+}
+
 static void bind_case(struct binder *binder, struct syntax_expr *expr)
 {
     size_t count = plan_node_count(expr->operands), test_count = 0, result_count = 0;
@@ -165,6 +191,8 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
                                                  : BINDER_CONDITION;
     bool is_logic = is_test || plan_node_is(sign, "AND OR");
     if (!is_logic && (sign.data[0] == 'I' || plan_node_is(sign, "= == <> != < <= > >="))) {
+        if (!plan_node_is(sign, "< <= > >="))
+            match_key(binder, expr->operands);
         compare(binder, expr->operands, NULL);
         return;
     }
@@ -200,6 +228,8 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
         break;
     case SYNTAX_EXPR_BETWEEN:
     case SYNTAX_EXPR_IN:
+        if (expr->kind == SYNTAX_EXPR_IN)
+            match_key(binder, expr->operands);
         compare(binder, expr->operands, expr->query ? &expr->query : NULL);
         expr->type = BINDER_CONDITION;
         break;

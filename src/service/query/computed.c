@@ -34,25 +34,13 @@ static enum err no_memory(struct syntax_error *error)
     return syntax_token_no_memory(&(struct syntax_tokens){.error = error});
 }
 
-/* Replaces each PROCTIME() by _timestamp, which is not longer, so that offsets stay the same.
- * Returns false if the expression has a subquery or a parameter. */
-static bool translate(struct slice text, uint8_t *copy)
+static bool has_subquery_or_parameter(struct slice rest)
 {
-    struct slice rest = text;
-    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;) {
-        struct slice ahead = rest;
-        struct syntax_token open = syntax_token_next(&ahead), close = syntax_token_next(&ahead);
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
         if (syntax_token_is(&token, "SELECT VALUES") ||
             (token.kind == SYNTAX_OTHER && strchr("?:@$#", token.text.data[0])))
-            return false;
-        if (!syntax_token_is(&token, "PROCTIME") || !syntax_token_is(&open, "(") ||
-            !syntax_token_is(&close, ")"))
-            continue;
-        uint8_t *at = copy + (token.text.data - text.data);
-        memset(at, ' ', (size_t)(ahead.data - token.text.data));
-        (void)slice_put(at, SLICE_LITERAL("_timestamp"));
-    }
-    return true;
+            return true;
+    return false;
 }
 
 static bool print_name(void *arg, const struct syntax_expr *expr, struct text *out)
@@ -66,17 +54,12 @@ static bool print_name(void *arg, const struct syntax_expr *expr, struct text *o
 static enum err column_bind(struct plan_request request, const struct syntax_results *earlier,
                             struct query_field *field)
 {
-    struct plan plan = {0};
-    struct syntax_expr *expr = NULL;
+    struct plan plan;
+    struct syntax_expr *expr;
     struct text sql = {0};
-    uint8_t *copy = arena_alloc_array(request.arena, request.text.size + 1, 1);
-    if (!copy)
-        return no_memory(request.error);
-    (void)slice_put(copy, request.text);
-    if (!translate(request.text, copy))
+    if (has_subquery_or_parameter(request.text))
         return refuse(request.error, 0, "A computed column has no subqueries or parameters.");
-    request.text.data = copy;
-    enum err err = refuse(request.error, 0, "Computed columns are not available.");
+    enum err err = plan_bind_expr(&request, earlier, &plan, &expr);
     if (err)
         return err;
     if (!plan.is_deterministic)

@@ -1,5 +1,5 @@
-// Reads the fields of a record as SQL values: from its envelope and its key, converted and
-// computed. SPDX-License-Identifier: Apache-2.0
+// Reads the fields of a record as SQL values, from its envelope, its key and expressions.
+// SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "service/query/envelope.h"

@@ -36,8 +36,8 @@ void query_typed_add_name(struct text *out, struct syntax_data_type type);
 static inline struct syntax_data_type query_typed_shown(struct syntax_data_type type,
                                                         bool typed_output)
 {
-    return type.is_numeric && !typed_output ? (struct syntax_data_type){.kind = SYNTAX_INTEGER}
-                                            : type;
+    const struct syntax_data_type integer = {.kind = SYNTAX_INTEGER};
+    return type.is_numeric && !typed_output ? integer : type;
 }
 
 struct query_typed_text {
