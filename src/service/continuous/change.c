@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/registry/node.h"
 #include "broker/tenant.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/shared.h"
@@ -312,6 +313,23 @@ static enum err check_server(struct continuous_change *change)
     return ERR_OK;
 }
 
+/* A node of an earlier release would ignore a definition that it cannot parse. */
+static enum err check_releases(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    struct diag why;
+    enum err err = continuous->shared && change->statement.verb == SYNTAX_CREATE
+                       ? broker_registry_node_check_levels(
+                             continuous->core, "The statement uses a newer option or type", &why)
+                       : ERR_OK;
+    change->is_legacy = err != ERR_OK;
+    if (err == ERR_NO_MEMORY)
+        return fail_for_memory(change);
+    return err && syntax_is_extended(&change->statement)
+               ? continuous_change_fail(change, ERR_INVALID, "%s.", why.text)
+               : ERR_OK;
+}
+
 static enum err look_up(struct continuous_change *change, struct continuous_topic *out_name)
 {
     bool is_source = change->statement.object == SYNTAX_SOURCE;
@@ -336,6 +354,8 @@ static void begin(struct continuous_change *change)
     const struct syntax_statement *statement = &change->statement;
     struct continuous_topic name;
     enum err err = check_server(change);
+    if (!err)
+        err = check_releases(change);
     if (!err)
         err = look_up(change, &name);
     if (statement->is_explain)

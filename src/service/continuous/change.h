@@ -23,6 +23,7 @@ struct continuous_change {
     struct operator_plan *plan;         /* replaces the query's plan when the draft is stored */
     struct continuous_job job;
     struct diag diag;  /* the reason why a job or a call failed */
+    bool is_legacy;    /* a node of the cluster runs a release that lacks the newer forms */
     bool is_stopping;  /* waits for the query's tasks to stop */
     bool is_removing;  /* writes a tombstone instead of the draft */
     size_t step;       /* the next topic to create or delete, or the next task to fence */

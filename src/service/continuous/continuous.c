@@ -64,6 +64,7 @@ void continuous_define(struct continuous_query *query,
     if (take_definition) {
         budget_charge_always(budget, take_definition->arena.size_total);
         query->damage = continuous_damage(continuous);
+        continuous->serial = MAX(continuous->serial, take_definition->serial);
         return;
     }
     continuous_task_free_all(query);

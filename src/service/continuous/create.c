@@ -155,7 +155,8 @@ static enum err plan_run(struct continuous_job *job)
     const struct operator_plan_request request = {.statement = &change->statement,
                                                   .describe = describe,
                                                   .arg = &planning,
-                                                  .meter = &job->meter};
+                                                  .meter = &job->meter,
+                                                  .is_legacy = change->is_legacy};
     struct syntax_error error;
     enum err err = operator_plan_new(&request, &change->plan, &error);
     if (err) {
@@ -244,6 +245,8 @@ static enum err topics_choose(struct continuous_change *change)
 {
     struct continuous_definition *draft = &change->draft;
     draft->phase = CONTINUOUS_CREATING;
+    /* The time exceeds the numbers of dropped queries, which a restart forgets. */
+    draft->serial = MAX(draft->created_ms, change->continuous->serial + 1);
     if (!hidden_reserve(change, "", &draft->state) ||
         (operator_plan_summary(change->plan)->is_split &&
          !hidden_reserve(change, ".by-key", &draft->by_key)))

@@ -6,7 +6,7 @@
 //
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
-//    "paused":true, "skips":N, "plan":BASE64, "partitions":N,
+//    "paused":true, "serial":N, "skips":N, "plan":BASE64, "partitions":N,
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
 //              "direct":true}, ...]}}
@@ -14,7 +14,7 @@
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
-//   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "topics":[UUID, ...]}
+//   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "frontier":N, "topics":[UUID, ...]}
 #include "service/continuous/definition.h"
 
 #include <stdlib.h>
@@ -91,6 +91,7 @@ void continuous_definition_encode(const struct continuous_definition *definition
     json_base64(w, "address", slice_make(creator->address, sizeof(creator->address)));
     if (definition->statement.object != SYNTAX_SOURCE) {
         json_flag(w, "paused", definition->is_paused);
+        json_int_nonzero(w, "serial", definition->serial);
         json_int(w, "skips", definition->skip_count);
         json_base64(w, "plan", definition->plan);
         json_int(w, "partitions", definition->partition_count);
@@ -117,6 +118,7 @@ void continuous_definition_encode_progress(const struct continuous_progress *pro
     json_int(w, "dead", progress->counts.dead_letters);
     json_int(w, "skipped", progress->counts.skipped);
     json_int(w, "skips", progress->skip_count);
+    json_int(w, "frontier", progress->frontier);
     json_array(w, "topics");
     for (size_t i = 0; i < input_count; i++)
         id_encode(w, NULL, &progress->topic_ids[i]);
@@ -206,6 +208,7 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
         return ERR_CORRUPT;
     out->is_paused = json_is(json_get(root, "paused"), JSON_TRUE);
     out->skip_count = json_get_int(root, "skips");
+    out->serial = MIN(json_get_int(root, "serial"), INT64_MAX / 2);
     out->partition_count = (int32_t)partition_count;
     out->inputs = arena_alloc_array(arena, inputs->count, sizeof(*out->inputs));
     enum err err = out->inputs ? bytes_decode(json_get_string(root, "plan"), arena, &out->plan)
@@ -297,7 +300,8 @@ static enum err progress_decode(const struct json_node *root, size_t input_count
                                                       .records_out = json_get_int(root, "out"),
                                                       .dead_letters = json_get_int(root, "dead"),
                                                       .skipped = json_get_int(root, "skipped")},
-                                           .skip_count = json_get_int(root, "skips")};
+                                           .skip_count = json_get_int(root, "skips"),
+                                           .frontier = json_get_int(root, "frontier")};
     struct uuid *id = progress.topic_ids;
     if (!json_is(topics, JSON_ARRAY) || topics->count != input_count)
         return ERR_CORRUPT;

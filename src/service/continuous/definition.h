@@ -32,6 +32,7 @@ struct continuous_definition {
     enum continuous_phase phase;
     /* The rest is for views and sinks. */
     bool is_paused;
+    int64_t serial; /* greater than that of every earlier query; 0 if an old release stored it */
     int64_t skip_count;      /* how often a user has agreed to skip input that is lost */
     struct slice plan;       /* for operator_plan_load() */
     int32_t partition_count; /* of a view's topic */
@@ -65,6 +66,7 @@ struct continuous_counts {
 struct continuous_progress {
     struct continuous_counts counts;
     int64_t skip_count; /* the agreements to skip that it has used */
+    int64_t frontier;   /* see frontier.c */
     /* The topics to which the positions belong: the inputs, and then the by-key topic. */
     struct uuid topic_ids[OPERATOR_INPUTS_MAX + 1];
 };

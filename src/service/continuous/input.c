@@ -47,8 +47,12 @@ static enum err position_check(struct continuous_task *task, struct continuous_p
         return ERR_OK;
     bool is_deleted = partition->position < partition->log_start;
     /* This node's metadata may be late, and name a deposed leader whose log ends earlier. */
-    bool may_pass =
-        !is_deleted && task->query->continuous->shared && task->failure_count < STALE_END_RETRIES;
+    bool may_pass = task->query->continuous->shared && task->failure_count < STALE_END_RETRIES;
+    /* Only the task itself trims the by-key topic, so a successor has run meanwhile. */
+    if (may_pass && is_deleted && input->index == task->query->definition->input_count)
+        return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
+                                    "Another node has continued the query.");
+    may_pass &= !is_deleted;
     return continuous_task_fail(task, may_pass ? CONTINUOUS_HALT_RETRY : CONTINUOUS_HALT_LOSS,
                                 "Offsets %" PRId64 " to %" PRId64
                                 " of partition %u of %s were %s. RESUME continues without "
@@ -269,21 +273,6 @@ static enum err records_read(struct continuous_partition *partition, struct cont
 
 /* --- partitions ------------------------------------------------------------------------------- */
 
-/* A view's watermark applies only after everything that the view had written by then. A promise is
- * kept until it is fulfilled, so that a reader that always lags still gets watermarks. */
-static int64_t watermark_given(struct continuous_partition *partition, int64_t offset_next)
-{
-    if (partition->position >= partition->promised_end) {
-        partition->given_ms = MAX(partition->given_ms, partition->promised_ms);
-        partition->promised_ms = partition->input->view_watermark_ms;
-        partition->promised_end = partition->end;
-    }
-    if (offset_next >= partition->end)
-        return MAX(partition->promised_ms, partition->input->view_watermark_ms);
-    return offset_next >= partition->promised_end ? MAX(partition->given_ms, partition->promised_ms)
-                                                  : partition->given_ms;
-}
-
 static enum err partition_read(struct continuous_partition *partition,
                                struct continuous_reads *reads, bool may_fetch)
 {
@@ -296,13 +285,9 @@ static enum err partition_read(struct continuous_partition *partition,
     enum err err = may_fetch && partition->position < partition->stable
                        ? records_read(partition, reads, read)
                        : ERR_OK;
-    reads->is_whole &= read->offset_next >= partition->stable;
-    /* An open transaction in a table must not stop the streams that are joined with it. */
-    read->is_at_end = input->planned->is_table
-                          ? read->offset_next >= partition->stable
-                          : read->offset_next >= partition->end && !input->is_view_pending;
-    if (input->planned->is_watermark_given)
-        read->watermark_ms = watermark_given(partition, read->offset_next);
+    continuous_frontier_describe(partition, read);
+    reads->is_whole &=
+        input->planned->is_table ? read->is_at_end : read->offset_next >= partition->stable;
     return err;
 }
 

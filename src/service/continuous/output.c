@@ -247,6 +247,11 @@ static uint32_t partition_of(const struct continuous_task *task,
                              const struct operator_output *output)
 {
     uint32_t count = task->target.topic->partition_count;
+    const struct continuous_definition *definition = task->query->definition;
+    /* A row must replace the previous one of its key, also after partitions were added. */
+    if (definition->statement.object == SYNTAX_VIEW &&
+        operator_plan_summary(task->query->plan)->is_changing)
+        count = MIN(count, (uint32_t)definition->partition_count);
     if (output->partition >= 0)
         return (uint32_t)output->partition % count;
     if (output->record.key.data)

@@ -10,6 +10,12 @@ enum operator_stage continuous_parallel_role(const struct continuous_definition 
     return index < definition->statement.options.parallelism ? OPERATOR_SPLIT : OPERATOR_KEYED;
 }
 
+bool continuous_parallel_is_idle(const struct continuous_task *task)
+{
+    return task->role == OPERATOR_WHOLE && !task->status.has_pending &&
+           task->status.behind_partition < 0;
+}
+
 /* Idle tasks are left out like idle partitions. A keyed task has done that for the first stage. */
 int64_t continuous_parallel_watermark(const struct continuous_query *query, bool is_output)
 {
@@ -21,7 +27,7 @@ int64_t continuous_parallel_watermark(const struct continuous_query *query, bool
         if (task->role == OPERATOR_SPLIT)
             continue;
         greatest_ms = MAX(greatest_ms, watermark_ms);
-        if (task->role == OPERATOR_KEYED || status->has_pending || status->behind_partition >= 0)
+        if (!continuous_parallel_is_idle(task))
             least_ms = MIN(least_ms, watermark_ms);
     }
     return MIN(least_ms, greatest_ms);

@@ -279,6 +279,10 @@ static void looks_done(struct broker_routed_batch *looks)
         }
         int64_t end = high == look ? look->read.high_watermark : MAX(high->end, look->end);
         task->port.has_news |= partition->stable != look->end || partition->end != end;
+        int32_t leader = broker_routed_leader(task->core, &look->topic->id, look->partition);
+        if (partition->leader >= 0 && partition->leader != leader)
+            continuous_task_disturb(task);
+        partition->leader = leader;
         partition->log_start = look->log_start;
         partition->stable = look->end;
         partition->end = end;
@@ -287,16 +291,15 @@ static void looks_done(struct broker_routed_batch *looks)
     continuous_task_done(task, err);
 }
 
-void continuous_port_look(struct continuous_task *task)
+/* Returns false if out of memory. */
+static bool looks_begin(struct continuous_task *task, size_t count,
+                        void (*done)(struct broker_routed_batch *looks))
 {
     struct broker_routed_batch *looks = &task->port.looks;
-    size_t count = task->partition_count * (task->query->continuous->shared ? 2 : 1);
     *looks = (struct broker_routed_batch){
-        .done = looks_done, .list = calloc(count + 1, sizeof(*looks->list)), .count = count};
-    if (!looks->list) {
-        continuous_task_done(task, ERR_NO_MEMORY);
-        return;
-    }
+        .done = done, .list = calloc(count + 1, sizeof(*looks->list)), .count = count};
+    if (!looks->list)
+        return false;
     for (size_t i = 0; i < count; i++) {
         const struct continuous_partition *partition =
             &task->partitions[i < task->partition_count ? i : i - task->partition_count];
@@ -307,6 +310,31 @@ void continuous_port_look(struct continuous_task *task)
                                                      .is_cancelled = &task->job.meter.is_cancelled};
     }
     broker_routed_all_ends(task->core, looks);
+    return true;
+}
+
+void continuous_port_look(struct continuous_task *task)
+{
+    if (!looks_begin(task, task->partition_count * (task->query->continuous->shared ? 2 : 1),
+                     looks_done))
+        continuous_task_done(task, ERR_NO_MEMORY);
+}
+
+static void measure_done(struct broker_routed_batch *looks)
+{
+    struct continuous_task *task = TASK_OF(looks, looks);
+    int64_t growth = 0;
+    for (size_t i = 0; i < looks->count; i++)
+        if (!looks->list[i].err && task->partitions[i].is_read)
+            growth += looks->list[i].end - task->partitions[i].stable;
+    free(looks->list);
+    continuous_task_measured(task, growth);
+}
+
+void continuous_port_measure(struct continuous_task *task)
+{
+    if (!looks_begin(task, task->partition_count, measure_done))
+        continuous_task_measured(task, 0);
 }
 
 static void watch_done(struct broker_call *call)

@@ -69,6 +69,8 @@ void continuous_port_deliver(struct continuous_task *task);
 /* Deletes the records of the by-key topic that a keyed task has committed. */
 void continuous_port_trim(struct continuous_task *task);
 
+/* Finds the current offsets during a step, and ends with continuous_task_measured(). */
+void continuous_port_measure(struct continuous_task *task);
 /* Has continuous_task_wake() called when an input grows beyond what the last look found. Returns
  * false if some partitions must be polled instead, because other brokers lead them. */
 bool continuous_port_watch(struct continuous_task *task);

@@ -24,6 +24,7 @@ struct summary {
     const char *reason;
     const char *task_reason; /* it may quote a record */
     bool is_known;
+    int64_t frontier;
     struct continuous_counts counts;
     int64_t lag;
     int64_t state_size;
@@ -43,6 +44,7 @@ static void task_add(struct summary *summary, const struct continuous_status *st
         summary->reason = status->reason.text; /* a warning, which quotes no record */
     }
     summary->is_known &= status->is_known;
+    summary->frontier = MIN(summary->frontier, status->frontier);
     summary->counts.records_in += status->counts.records_in;
     summary->counts.records_out += status->counts.records_out;
     summary->counts.dead_letters += status->counts.dead_letters;
@@ -68,6 +70,7 @@ static struct summary summary_of(struct continuous_query *query)
     struct summary summary = {.state =
                                   has_tasks ? CONTINUOUS_STATE_RUNNING : CONTINUOUS_STATE_STARTING,
                               .is_known = has_tasks,
+                              .frontier = has_tasks ? INT64_MAX : 0,
                               .lag = has_tasks ? 0 : -1,
                               .watermark_ms = continuous_parallel_watermark(query, false)};
     for (size_t i = 0; i < query->task_count; i++)
@@ -198,6 +201,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     number_add(rows, is_held, is_held ? summary.behind->behind_partition : 0);
     number_add(rows, summary.is_known, summary.state_size);
     creation_add(rows, definition);
+    query_rows_add_integer(rows, summary.frontier < definition->serial);
 }
 
 static bool is_source(const struct continuous_query *query)

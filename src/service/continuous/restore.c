@@ -4,6 +4,7 @@
 // The file's mark points at the last progress record, not after it. A start therefore always reads
 // the progress and the outbox, which the file does not contain.
 #include <errno.h>
+#include <malloc.h>
 
 #include "service/continuous/task.h"
 #include "service/query/skim.h"
@@ -52,6 +53,7 @@ enum err continuous_restore_remove_files(const struct continuous_query *query)
     if (result == 0 || result == -ENOENT)
         result = directory_sync(query->continuous, &path);
     text_deinit(&path);
+    (void)malloc_trim(0); /* free() keeps the small blocks of the closed connections */
     return result == 0 || result == -ENOENT ? ERR_OK : err_from_errno(-result);
 }
 
@@ -92,6 +94,7 @@ enum err continuous_restore_sweep(const struct continuous *continuous)
         result = os->ops->unlink(os, sweep.paths.data + at);
     text_deinit(&sweep.paths);
     text_deinit(&directory);
+    (void)malloc_trim(0);
     return result == 0 || result == -ENOENT ? ERR_OK : err_from_errno(-result);
 }
 

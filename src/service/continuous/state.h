@@ -24,7 +24,10 @@ struct continuous_query {
     size_t task_count;
     struct diag problem; /* why its tasks cannot start, or why its phase does not end */
     uint64_t damage;     /* continuous_damage() when its definition was read or stored */
-    bool has_readers;    /* another query takes its watermark from this view */
+    int64_t requested;   /* continuous.serial when its tasks were last woken for a reader */
+    uint64_t waking_ns;  /* until then, readers get no watermark from this view */
+    bool was_idle;       /* when a reader last looked */
+    bool has_readers;    /* another query follows the status of this view */
     bool is_reached;     /* used in the search for cycles */
     struct slice key;
     uint8_t key_bytes[1 + BROKER_TOPIC_NAME_SIZE_MAX];
@@ -47,6 +50,7 @@ struct continuous {
     struct list waiters;
     struct core_task next;   /* begins the next change */
     struct core_timer retry; /* for delayed, and for a failed load */
+    int64_t serial;          /* the greatest of all definitions that this node has seen */
     size_t task_count;       /* of all queries */
     size_t active_count;     /* tasks that have not stopped */
     size_t reserved_size;    /* of SQLite's memory, for the tasks that have not stopped */

@@ -5,7 +5,7 @@
 // query. The value is a JSON object, in which "id" is that of the state topic:
 //
 //   {"id":UUID, "node":N, "state":N, "reason":"...", "loss":true, "known":true, "pending":true,
-//    "input":N, "partition":N, "size":N, and the members of the table "numbers"}
+//    "behind":true, "input":N, "partition":N, "size":N, and the members of the table "numbers"}
 #include "broker/routed.h"
 #include "cluster/query_nodes.h"
 #include "lib/base/crc32c.h"
@@ -26,6 +26,7 @@ static const struct {
                {"dead", offsetof(struct continuous_status, counts.dead_letters)},
                {"skipped", offsetof(struct continuous_status, counts.skipped)},
                {"lag", offsetof(struct continuous_status, lag)},
+               {"frontier", offsetof(struct continuous_status, frontier)},
                {"watermark", offsetof(struct continuous_status, watermark_ms)},
                {"output_watermark", offsetof(struct continuous_status, output_watermark_ms)}};
 
@@ -45,6 +46,7 @@ static void encode(const struct continuous_task *task, struct text *out)
     json_flag(w, "loss", task->halt == CONTINUOUS_HALT_LOSS);
     json_flag(w, "known", status->is_known);
     json_flag(w, "pending", status->has_pending);
+    json_flag(w, "behind", status->is_behind);
     json_int(w, "input", (int64_t)status->behind_input);
     json_int(w, "partition", status->behind_partition);
     json_int(w, "size", (int64_t)status->state_size);
@@ -70,6 +72,7 @@ static enum err root_decode(const struct json_node *root, struct continuous_publ
     diag_set(&status->reason, "%.*s", (int)reason.size, (const char *)reason.data);
     status->is_known = json_is(json_get(root, "known"), JSON_TRUE);
     status->has_pending = json_is(json_get(root, "pending"), JSON_TRUE);
+    status->is_behind = json_is(json_get(root, "behind"), JSON_TRUE);
     status->behind_input = (size_t)json_get_int(root, "input");
     status->behind_partition = (int32_t)json_get_int(root, "partition");
     status->state_size = (uint64_t)json_get_int(root, "size");
@@ -77,6 +80,8 @@ static enum err root_decode(const struct json_node *root, struct continuous_publ
         int64_t number = json_get_int(root, numbers[i].name);
         memcpy((uint8_t *)status + numbers[i].offset, &number, sizeof(number));
     }
+    if (!json_get(root, "frontier")) /* an earlier release, for which no reader can wait */
+        status->frontier = INT64_MAX;
     return status->counts.records_in < 0 || status->counts.records_out < 0 ? ERR_CORRUPT : ERR_OK;
 }
 
@@ -208,7 +213,8 @@ enum err continuous_status_apply(struct continuous_shared *shared, struct slice 
     bool is_news = next.status.output_watermark_ms != before->output_watermark_ms ||
                    next.status.has_pending != before->has_pending ||
                    next.status.behind_partition != before->behind_partition ||
-                   next.node != task->published.node;
+                   next.status.is_behind != before->is_behind ||
+                   next.status.frontier != before->frontier || next.node != task->published.node;
     task->published = next;
     if (next.node == broker_node_id(broker_of(task->core)))
         return ERR_OK;
@@ -217,7 +223,7 @@ enum err continuous_status_apply(struct continuous_shared *shared, struct slice 
     if (task->stage != CONTINUOUS_STAGE_STOPPED)
         continuous_status_publish(shared);
     else if (is_news)
-        continuous_topics_wake_readers(task);
+        continuous_frontier_wake_readers(task);
     return ERR_OK;
 }
 
@@ -239,7 +245,7 @@ static void task_refresh(struct continuous_task *task)
         return;
     status->state = CONTINUOUS_STATE_STARTING;
     status->lag = -1;
-    status->has_pending = true;
+    status->has_pending = status->is_behind = true;
     if (node < 0 && task->query->definition->phase == CONTINUOUS_READY) {
         status->state = CONTINUOUS_STATE_RETRYING;
         diag_set(&status->reason, "Partition %u of the state topic %s has no leader.", task->index,

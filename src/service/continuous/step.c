@@ -31,7 +31,8 @@ void continuous_step_note(struct continuous_task *task)
         bool has_start = partition->index < input->stored->start_count &&
                          uuid_equal(&input->stored->id, &input->source.topic->id);
         task->has_moved |= position.offset_next != partition->position;
-        partition->is_read = position.is_read;
+        if (partition->is_read != position.is_read) /* core 0 reads it during a step */
+            partition->is_read = position.is_read;
         partition->position = position.offset_next < 0 && has_start
                                   ? input->stored->starts[partition->index]
                                   : position.offset_next;
@@ -55,6 +56,7 @@ static bool read_cut(struct continuous_reads *reads, const struct operator_dead_
         read->offset_next = bad->offset;
         read->is_at_end = reads->is_whole = false;
         read->watermark_ms = OPERATOR_NO_TIME;
+        read->is_backfill = true;
         return true;
     }
     return false;
@@ -67,7 +69,8 @@ static enum err evaluate(struct continuous_task *task, struct continuous_reads *
     const struct operator_step step = {.reads = reads->list,
                                        .read_count = reads->count,
                                        .wall_ms = os->ops->wall_ms(os),
-                                       .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS)};
+                                       .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS),
+                                       .idle_from_ms = (int64_t)(task->idle_from_ns / NS_PER_MS)};
     bool pauses = task->query->definition->statement.options.on_error == SYNTAX_PAUSE_ON_ERROR;
     for (;;) {
         enum err err = operator_step(task->evaluator, &step, &task->result);
@@ -109,8 +112,9 @@ enum err continuous_step_run(struct continuous_task *task)
     bool ends_skipping = reads.is_whole && task->progress.skip_count != skip_count;
     if (ends_skipping)
         task->progress.skip_count = skip_count;
-    task->has_moved = ends_skipping || result->change_count > 0 || result->output_count > 0 ||
-                      result->dead_letter_count > 0;
+    bool ends_backfill = !err && continuous_frontier_note(task);
+    task->has_moved = ends_skipping || ends_backfill || result->change_count > 0 ||
+                      result->output_count > 0 || result->dead_letter_count > 0;
     /* A step that only copies a table changes nothing but the file. */
     if (!err)
         err = task->has_moved ? continuous_output_build(task) : commit(task);

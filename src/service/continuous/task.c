@@ -51,6 +51,10 @@
 #define STEP_SHARE        64 /* the steps on all threads read 1/n of the memory budget */
 #define STEP_SIZE_MIN     ((size_t)64 << 10)
 #define STEP_SIZE_MAX     ((size_t)8 << 20)
+#define DELAY_NS_MAX      (2 * NS_PER_S) /* a look that is later or slower suggests a frozen node */
+#define DISTURBED_IDLES                                                                            \
+    3 /* after that, no partition is idle for this many times the option idle                      \
+       */
 
 static void advance(struct continuous_task *task);
 
@@ -70,63 +74,6 @@ enum err continuous_task_fail(struct continuous_task *task, enum continuous_halt
     return ERR_CANCELLED;
 }
 
-/* --- the status ------------------------------------------------------------------------------- */
-
-static int64_t lag_of(const struct continuous_task *task)
-{
-    int64_t lag = 0;
-    for (size_t i = 0; i < task->partition_count; i++) {
-        const struct continuous_partition *partition = &task->partitions[i];
-        int64_t position = MAX(partition->position, partition->log_start);
-        lag += partition->is_read ? MAX(partition->stable - position, (int64_t)0) : 0;
-    }
-    return lag;
-}
-
-static void counts_publish(struct continuous_task *task)
-{
-    task->status.counts = task->progress.counts;
-    task->status.state_size = task->state_size;
-    task->status.is_known = true;
-}
-
-void continuous_task_count_rate(struct core *core, const struct continuous_counts *before,
-                                struct continuous_status *status)
-{
-    int64_t now = (int64_t)(core_now_ns(core) / NS_PER_S);
-    struct continuous_second *second = &status->seconds[now % CONTINUOUS_TASK_RATE_SECONDS];
-    if (second->second != now)
-        *second = (struct continuous_second){.second = now};
-    second->records_in += MAX(status->counts.records_in - before->records_in, (int64_t)0);
-    second->records_out += MAX(status->counts.records_out - before->records_out, (int64_t)0);
-}
-
-static void step_publish(struct continuous_task *task)
-{
-    struct continuous_status *status = &task->status;
-    const struct operator_result *result = &task->result;
-    const struct continuous_counts before = status->counts;
-    counts_publish(task);
-    continuous_task_count_rate(task->core, &before, status);
-    status->state = CONTINUOUS_STATE_RUNNING;
-    diag_set(&status->reason, "%s", result->warning ? result->warning : "");
-    status->lag = lag_of(task);
-    bool has_idled = status->behind_partition >= 0 && result->behind_partition < 0;
-    status->previous_watermark_ms = status->watermark_ms;
-    status->watermark_ms = result->input_watermark_ms;
-    status->behind_input = result->behind_input;
-    status->behind_partition = result->behind_partition;
-    bool has_pending = result->has_pending || result->has_more || status->lag > 0;
-    bool is_news =
-        status->output_watermark_ms != result->watermark_ms || status->has_pending != has_pending;
-    status->output_watermark_ms = result->watermark_ms;
-    status->has_pending = has_pending;
-    task->failure_count = 0;
-    if (is_news || has_idled)
-        continuous_topics_wake_readers(task);
-    continuous_parallel_wake(task);
-}
-
 static void halt(struct continuous_task *task, enum err err)
 {
     struct continuous_status *status = &task->status;
@@ -143,7 +90,7 @@ static void halt(struct continuous_task *task, enum err err)
                  is_retry ? "retrying" : "paused", task->diag.text);
     status->state = is_retry ? CONTINUOUS_STATE_RETRYING : CONTINUOUS_STATE_PAUSED;
     status->reason = task->diag;
-    status->has_pending = true;
+    status->has_pending = status->is_behind = true;
     continuous_status_publish(task->query->continuous->shared);
 }
 
@@ -237,7 +184,8 @@ static void start(struct continuous_task *task)
     task->stage = CONTINUOUS_STAGE_CLAIM;
     task->halt = task->failure = CONTINUOUS_HALT_NONE;
     task->must_stop = task->must_restart = false;
-    task->limit_check_ns = 0;
+    task->limit_check_ns = task->due_ns = 0;
+    task->status.has_pending = task->status.is_behind = true;
     task->published_crc = 0;
     task->result = (struct operator_result){0};
     atomic_store(&task->job.meter.is_cancelled, false);
@@ -346,12 +294,23 @@ static enum err admit(struct continuous_task *task)
     return err ? err : continuous_topics_check(task);
 }
 
+void continuous_task_disturb(struct continuous_task *task)
+{
+    uint64_t idle_ms =
+        (uint64_t)MIN(task->query->definition->statement.options.idle_ms, (int64_t)INT32_MAX);
+    task->idle_from_ns = core_now_ns(task->core) + DISTURBED_IDLES * idle_ms * NS_PER_MS;
+}
+
 static void look(struct continuous_task *task)
 {
     core_timer_cancel(task->core, &task->timer);
     task->is_woken = false;
     task->look_ns = core_now_ns(task->core);
-    continuous_topics_follow(task);
+    if (task->due_ns && task->look_ns > task->due_ns + DELAY_NS_MAX)
+        continuous_task_disturb(task);
+    task->due_ns = 0;
+    task->serial = task->query->continuous->serial;
+    (void)continuous_frontier_follow(task);
     call(task, continuous_port_look);
 }
 
@@ -366,7 +325,7 @@ static uint64_t due_ns(const struct continuous_task *task)
         return 0;
     if (task->status.lag > 0)
         return task->look_ns + MAX(commit_ns, BACKOFF_NS);
-    if (task->is_woken)
+    if (task->is_woken || task->awaits_view)
         return task->look_ns + commit_ns;
     if (result->due_ms >= (int64_t)(UINT64_MAX / NS_PER_MS))
         return UINT64_MAX;
@@ -391,6 +350,7 @@ static bool wait_for_step(struct continuous_task *task)
     at_ns = task->is_polling ? poll_ns(task) : at_ns;
     if (at_ns <= now_ns)
         return true;
+    task->due_ns = at_ns == UINT64_MAX ? 0 : at_ns;
     if (at_ns != UINT64_MAX)
         core_timer_set(task->core, &task->timer, at_ns);
     return false;
@@ -406,6 +366,10 @@ static void stall_watch(struct continuous_task *task)
 static void stall_report(struct continuous_task *task)
 {
     stall_watch(task);
+    if (task->stage == CONTINUOUS_STAGE_STEP && task->is_busy && !task->is_measuring) {
+        task->is_measuring = true;
+        continuous_port_measure(task);
+    }
     if (!budget_is_full(threads_of(task)->host.memory->budget))
         return;
     task->status.state = CONTINUOUS_STATE_RETRYING;
@@ -462,9 +426,19 @@ static bool stage_begin(struct continuous_task *task)
 static void advance(struct continuous_task *task)
 {
     bool goes_on = true;
-    while (goes_on && !task->is_busy && task->stage != CONTINUOUS_STAGE_STOPPED)
+    while (goes_on && !task->is_busy && !task->is_measuring &&
+           task->stage != CONTINUOUS_STAGE_STOPPED)
         goes_on = task->must_stop || task->stage == CONTINUOUS_STAGE_CLOSE ? wind_down(task)
                                                                            : stage_begin(task);
+}
+
+void continuous_task_measured(struct continuous_task *task, int64_t growth)
+{
+    task->is_measuring = false;
+    if (task->stage == CONTINUOUS_STAGE_STEP)
+        task->status.lag = MAX(task->status.lag, task->step_lag + growth);
+    continuous_status_publish(task->query->continuous->shared);
+    advance(task);
 }
 
 /* A step counts when its output has reached the target. */
@@ -475,7 +449,7 @@ static enum continuous_stage step_end(struct continuous_task *task)
     continuous_output_clear(task);
     held_update(task);
     if (task->is_stepping)
-        step_publish(task);
+        continuous_status_note_step(task);
     task->is_stepping = false;
     return CONTINUOUS_STAGE_WAIT;
 }
@@ -489,19 +463,26 @@ static enum continuous_stage stage_after(struct continuous_task *task)
     case CONTINUOUS_STAGE_RESTORE:
         if (task->restore_offset >= 0)
             return CONTINUOUS_STAGE_RESTORE;
-        counts_publish(task);
+        continuous_status_note_progress(task);
+        if (task->mark.offset > 0) /* it has run before */
+            continuous_task_disturb(task);
         task->is_stepping = false;
         task->look_ns = 0;
         return step_end(task);
     case CONTINUOUS_STAGE_LOOK:
+        if (core_now_ns(task->core) > task->look_ns + DELAY_NS_MAX)
+            continuous_task_disturb(task);
         if (task->is_polling && !task->port.has_news)
             return CONTINUOUS_STAGE_WAIT;
         task->step_ns = task->look_ns;
         task->is_stepping = true;
-        task->status.lag = lag_of(task);
+        task->status.lag = task->step_lag = continuous_status_lag(task);
         return CONTINUOUS_STAGE_STEP;
     case CONTINUOUS_STAGE_STEP:
     case CONTINUOUS_STAGE_FINISH:
+        /* Readers must know that output is out of order before they can see it. */
+        task->is_behind |= task->stage == CONTINUOUS_STAGE_STEP && continuous_frontier_follow(task);
+        task->status.is_behind |= task->is_behind;
         if (task->stage == CONTINUOUS_STAGE_STEP && !list_empty(&task->batches))
             return CONTINUOUS_STAGE_COMMIT;
         /* An empty step trims too, in case a crash came between a commit and its trim. */
@@ -518,7 +499,7 @@ void continuous_task_done(struct continuous_task *task, enum err err)
     task->is_busy = false;
     continuous_status_publish(task->query->continuous->shared);
     if (task->stage == CONTINUOUS_STAGE_HALTED) {
-        task->status.lag = err ? -1 : lag_of(task);
+        task->status.lag = err ? -1 : continuous_status_lag(task);
         halted_wait(task);
     } else if (!task->must_stop && task->stage != CONTINUOUS_STAGE_CLOSE) {
         if (err)
@@ -581,7 +562,8 @@ enum err continuous_task_new_all(struct continuous_query *query)
                                                   .watermark_ms = OPERATOR_NO_TIME,
                                                   .behind_partition = -1,
                                                   .output_watermark_ms = OPERATOR_NO_TIME,
-                                                  .has_pending = true};
+                                                  .has_pending = true,
+                                                  .is_behind = true};
         task->published = (struct continuous_published){.status = task->status, .node = -1};
         task->job.run = job_run;
         task->job.done = job_done;
@@ -607,6 +589,7 @@ enum err continuous_task_start_all(struct continuous_query *query)
         start(task);
         advance(task);
     }
+    continuous_frontier_request(query);
     return ERR_OK;
 }
 

@@ -47,6 +47,8 @@ struct continuous_status {
     int32_t behind_partition;    /* holds the watermark back; -1: none */
     int64_t output_watermark_ms; /* for queries that read the view */
     bool has_pending;            /* output is waiting for the watermark, or input to be read */
+    bool is_behind;              /* see frontier.c for these two */
+    int64_t frontier;
     struct continuous_second {
         int64_t second;
         int64_t records_in;
@@ -72,9 +74,22 @@ struct continuous_input {
     struct query_source source; /* its topic is NULL if there is none of this name */
     struct query_decode decode;
     uint64_t mask; /* the creator's, as of the last look; 0 if none */
-    /* With planned->is_watermark_given: the status of the view before the last look. */
-    int64_t view_watermark_ms;
-    bool is_view_pending;
+    /* The status of the view, or of the first stage, that writes it, before the last look. */
+    struct continuous_view {
+        bool is_present;
+        bool is_pending;
+        bool is_behind;
+        bool is_waking; /* its watermark is withheld for a while */
+        int64_t watermark_ms;
+        int64_t frontier;
+    } view;
+};
+
+/* A number that only grows. It is fulfilled, and becomes value at the offset end. */
+struct continuous_promise {
+    int64_t fulfilled;
+    int64_t value;
+    int64_t end;
 };
 
 struct continuous_partition {
@@ -87,10 +102,13 @@ struct continuous_partition {
     int64_t log_start;
     int64_t stable;
     int64_t end;
-    /* The view's watermark is given_ms, and becomes promised_ms at the offset promised_end. */
-    int64_t given_ms;
-    int64_t promised_ms;
-    int64_t promised_end;
+    int32_t leader;
+    /* frontier.c */
+    struct continuous_promise frontier;
+    struct continuous_promise watermark;
+    int64_t given_ms;     /* the watermark of the last read */
+    int64_t candidate_ms; /* the watermark of its own records at candidate_ns */
+    uint64_t candidate_ns;
 };
 
 /* A topic that the task writes. */
@@ -137,6 +155,9 @@ struct continuous_task {
     unsigned failure_count;
     uint64_t step_ns;        /* when the last step began */
     uint64_t limit_check_ns; /* when the account's limit is to be checked again */
+    uint64_t due_ns;         /* when the waiting task should look again; 0 if it need not */
+    bool is_measuring;       /* a look for the lag is pending beside a long step */
+    int64_t step_lag;        /* when the step began */
     size_t held_size;        /* the size reported to continuous_threads_hold() */
     struct core_timer timer;
     /* The rest belongs to the thread while a job runs. Every failure discards it. */
@@ -163,6 +184,10 @@ struct continuous_task {
     struct continuous_progress progress;
     uint64_t state_size;
     uint64_t look_ns;              /* 0 before the first look */
+    uint64_t idle_from_ns;         /* no partition is idle before this time */
+    int64_t serial;                /* continuous.serial before the last look */
+    bool is_behind;                /* after the last step */
+    bool awaits_view;              /* a view's watermark will apply without further news */
     size_t rotation;               /* gives partitions with equal watermarks their turns */
     struct operator_result result; /* of the last step; only its numbers stay valid */
     bool has_moved;                /* the last step changed something */
@@ -189,6 +214,10 @@ void continuous_task_count_rate(struct core *core, const struct continuous_count
                                 struct continuous_status *status);
 /* Has a step run as soon as the option commit allows. */
 void continuous_task_wake(struct continuous_task *task);
+/* Ends continuous_port_measure(), which found that the inputs have grown by this much. */
+void continuous_task_measured(struct continuous_task *task, int64_t growth);
+/* Keeps partitions from becoming idle for a while, because producers may not have reached them. */
+void continuous_task_disturb(struct continuous_task *task);
 /* Ends the pending call. An error without continuous_task_fail() counts as a shortage. */
 void continuous_task_done(struct continuous_task *task, enum err err);
 /* Records why the job or call fails, on the thread that runs it. Returns an error. */
@@ -206,14 +235,33 @@ NODISCARD enum err continuous_topics_check(struct continuous_task *task);
 const char *continuous_topics_refusal(const struct broker_topic *topic);
 /* Returns the max_msg_size of a stream, or -1 if the topic has none. On any thread. */
 int64_t continuous_topics_message_size_max(const struct broker_topic *topic);
-/* Notes the watermarks of the views that the task reads. Call it before a look. */
-void continuous_topics_follow(struct continuous_task *task);
-/* Wakes the tasks that take their watermark from this task. */
-void continuous_topics_wake_readers(const struct continuous_task *task);
+
+/* --- frontier.c: on core 0 --- */
+/* Notes the status of the views that the task reads. Call it before a look. Returns whether one
+ * that is read as a stream is behind. */
+bool continuous_frontier_follow(struct continuous_task *task);
+/* Wakes the tasks that follow the status of this task. */
+void continuous_frontier_wake_readers(const struct continuous_task *task);
+/* Wakes the views before the query, so that their frontiers reach its serial number. */
+void continuous_frontier_request(const struct continuous_query *query);
+/* --- frontier.c: on a thread --- */
+/* Completes a read whose offset_next is set. */
+void continuous_frontier_describe(struct continuous_partition *partition,
+                                  struct operator_read *read);
+/* Moves the frontier in the progress after a step. Returns true if the backfill has just ended. */
+bool continuous_frontier_note(struct continuous_task *task);
+
+/* --- status_task.c: on core 0 --- */
+int64_t continuous_status_lag(const struct continuous_task *task);
+/* Copies the counts and the frontier, which must be committed, to the status. */
+void continuous_status_note_progress(struct continuous_task *task);
+/* Updates the status when the output of a step has reached the target. */
+void continuous_status_note_step(struct continuous_task *task);
 
 /* --- parallel.c: on core 0 --- */
 enum operator_stage continuous_parallel_role(const struct continuous_definition *definition,
                                              uint32_t index);
+bool continuous_parallel_is_idle(const struct continuous_task *task);
 /* Combines the watermarks of the query's tasks: those of their input, or of their output. */
 int64_t continuous_parallel_watermark(const struct continuous_query *query, bool is_output);
 /* Returns true if the task must let another task of the first stage catch up in event time. */

@@ -6,9 +6,13 @@
 
 #include "lib/os/priority.h"
 
-#define THREADS_MIN 2  /* so that one slow step does not stop all queries */
-#define HELD_SHARE  32 /* held output may use 1/n of the memory budget */
-#define JOB_NS      (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
+#define THREADS_MIN  2   /* so that one slow step does not stop all queries */
+#define SLOW_MAX     256 /* further slow jobs count like others */
+#define URGENT_EXTRA 1   /* threads that only urgent jobs can use */
+#define SLOW_NS      UINT64_C(1000000000)
+#define SLICE_NS     (SLOW_NS / 4)
+#define HELD_SHARE   32 /* held output may use 1/n of the memory budget */
+#define JOB_NS       (QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000))
 
 struct continuous_thread {
     struct os_queue *queue;
@@ -21,6 +25,7 @@ static void job_run(struct continuous_thread *thread, struct continuous_job *job
     struct query_meter *meter = &job->meter;
     job->replies = &thread->replies;
     meter->err = ERR_OK;
+    meter->slice_ns = SLICE_NS;
     meter->deadline_ns = meter->os->ops->mono_ns(meter->os) + JOB_NS;
     job->err = job->run(job);
     query_meter_settle(meter->memory);
@@ -58,10 +63,14 @@ static bool thread_start(struct continuous_threads *threads)
     return true;
 }
 
+static void timer_run(struct core *core, struct core_timer *timer);
+
 void continuous_threads_init(struct continuous_threads *threads, struct core *core)
 {
     *threads = (struct continuous_threads){
         .core = core, .count_max = MAX(reactor_core_count(core_reactor(core)), THREADS_MIN)};
+    core_timer_init(&threads->timer, timer_run);
+    list_init(&threads->running);
     list_init(&threads->urgent);
     list_init(&threads->waiting);
 }
@@ -71,7 +80,8 @@ enum err continuous_threads_start(struct continuous_threads *threads, struct que
     if (threads->count > 0)
         return ERR_OK;
     if (!threads->list)
-        threads->list = calloc(threads->count_max, sizeof(*threads->list));
+        threads->list =
+            calloc(threads->count_max + SLOW_MAX + URGENT_EXTRA, sizeof(*threads->list));
     if (!threads->queue)
         threads->queue = os_queue_new(core_os(threads->core));
     return threads->list && threads->queue && query_host_get(query, &threads->host) &&
@@ -83,6 +93,7 @@ enum err continuous_threads_start(struct continuous_threads *threads, struct que
 void continuous_threads_deinit(struct continuous_threads *threads)
 {
     struct os *os = core_os(threads->core);
+    core_timer_cancel(threads->core, &threads->timer);
     if (threads->queue)
         os_queue_close(threads->queue);
     for (size_t i = 0; i < threads->count; i++) {
@@ -101,13 +112,39 @@ static void dispatch(struct continuous_threads *threads)
     for (;;) {
         struct list *jobs =
             list_empty(&threads->urgent) && has_room ? &threads->waiting : &threads->urgent;
-        if (list_empty(jobs) || (threads->running_count == threads->count &&
-                                 (threads->count == threads->count_max || !thread_start(threads))))
+        if (list_empty(jobs))
             return;
+        size_t count_max = threads->count_max + threads->slow_count +
+                           (jobs == &threads->urgent ? URGENT_EXTRA : 0);
+        if (threads->running_count >= count_max ||
+            (threads->running_count == threads->count && !thread_start(threads))) {
+            if (!core_timer_is_set(&threads->timer))
+                core_timer_set(threads->core, &threads->timer,
+                               core_now_ns(threads->core) + SLICE_NS);
+            return;
+        }
+        struct continuous_job *job = LIST_ENTRY(list_pop_front(jobs), struct continuous_job, node);
+        job->begun_ns = core_now_ns(threads->core);
+        job->is_slow = false;
+        list_push_back(&threads->running, &job->node);
         threads->running_count++;
-        os_queue_push(threads->queue,
-                      &LIST_ENTRY(list_pop_front(jobs), struct continuous_job, node)->work);
+        os_queue_push(threads->queue, &job->work);
     }
+}
+
+/* Runs while jobs wait for a thread. */
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct continuous_threads *threads = CONTAINER_OF(timer, struct continuous_threads, timer);
+    list_for_each_safe (node, following, &threads->running) {
+        struct continuous_job *job = LIST_ENTRY(node, struct continuous_job, node);
+        if (threads->slow_count == SLOW_MAX || core_now_ns(core) < job->begun_ns + SLOW_NS)
+            break;
+        list_remove(node);
+        job->is_slow = true;
+        threads->slow_count++;
+    }
+    dispatch(threads);
 }
 
 static void job_returns(struct core *core, struct core_message *message)
@@ -115,6 +152,10 @@ static void job_returns(struct core *core, struct core_message *message)
     struct continuous_job *job = CONTAINER_OF(message, struct continuous_job, message);
     struct continuous_threads *threads = job->threads;
     threads->running_count--;
+    if (job->is_slow)
+        threads->slow_count--;
+    else
+        list_remove(&job->node);
     job->done(job, job->err);
     dispatch(threads);
 }

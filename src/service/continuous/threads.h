@@ -16,18 +16,24 @@ struct continuous_job {
     struct os_work work;
     struct core_message message;
     struct list node;
+    uint64_t begun_ns;
+    bool is_slow;
     enum err err;
 };
 
-/* All functions run on core 0. */
+/* All functions run on core 0. A job that has run for a second is slow: it keeps its thread, and
+ * another one is started for the other jobs. */
 struct continuous_threads {
     struct core *core;
     struct query_host host; /* valid after continuous_threads_start() */
     struct os_queue *queue;
     struct continuous_thread *list;
     size_t count;
-    size_t count_max;
+    size_t count_max;     /* of steps that run and are not slow */
     size_t running_count; /* jobs on threads */
+    size_t slow_count;    /* among them */
+    struct list running;  /* the others, oldest first */
+    struct core_timer timer;
     struct list urgent;
     struct list waiting;
     size_t held_size; /* output that has been computed and not yet written */

@@ -1,10 +1,9 @@
-// Holds the topics of a task for one start, and passes watermarks from views to their readers.
+// Holds the topics of a task for one start.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
 #include "broker/stream_config.h"
 #include "lib/json/json.h"
-#include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -83,8 +82,9 @@ static bool inputs_open(struct continuous_task *task)
                 (struct continuous_partition){.input = &task->inputs[i],
                                               .index = j,
                                               .position = -1,
-                                              .given_ms = OPERATOR_NO_TIME,
-                                              .promised_ms = OPERATOR_NO_TIME};
+                                              .leader = -1,
+                                              .watermark = {OPERATOR_NO_TIME, OPERATOR_NO_TIME, 0},
+                                              .candidate_ms = OPERATOR_NO_TIME};
     }
     budget_charge_always(reactor_budget(core_reactor(task->core)), inputs_size(task));
     return task->partitions != NULL;
@@ -173,48 +173,4 @@ enum err continuous_topics_check(struct continuous_task *task)
             return continuous_task_fail(task, halt, "The source %s was deleted.",
                                         task->inputs[i].stored->name);
     return ERR_OK;
-}
-
-/* --- views over views ------------------------------------------------------------------------- */
-
-static void input_follow(struct continuous_input *input)
-{
-    struct continuous_query *view =
-        continuous_view_of(input->task->query->continuous, input->source.topic);
-    input->view_watermark_ms = OPERATOR_NO_TIME;
-    input->is_view_pending = view && view->task_count == 0;
-    if (!view)
-        return;
-    view->has_readers = true;
-    continuous_status_refresh(view);
-    input->view_watermark_ms = continuous_parallel_watermark(view, true);
-    for (size_t i = 0; i < view->task_count; i++)
-        input->is_view_pending |= view->tasks[i].status.has_pending;
-}
-
-void continuous_topics_follow(struct continuous_task *task)
-{
-    for (size_t i = 0; i < task->input_count; i++)
-        if (task->inputs[i].planned->is_watermark_given)
-            input_follow(&task->inputs[i]);
-}
-
-static bool follows(const struct continuous_query *reader, const struct continuous_query *view)
-{
-    for (size_t i = 0; reader->plan && i < reader->definition->input_count; i++)
-        if (operator_plan_summary(reader->plan)->inputs[i].is_watermark_given &&
-            slice_equal(reader->definition->inputs[i].stored, view->definition->target.stored))
-            return true;
-    return false;
-}
-
-void continuous_topics_wake_readers(const struct continuous_task *task)
-{
-    if (!task->query->has_readers)
-        return;
-    list_for_each (node, &task->query->continuous->queries) {
-        struct continuous_query *reader = LIST_ENTRY(node, struct continuous_query, node);
-        for (size_t i = 0; i < reader->task_count && follows(reader, task->query); i++)
-            continuous_task_wake(&reader->tasks[i]);
-    }
 }

@@ -7,6 +7,7 @@
 //   meta     the schema, the progress, and the caller's mark
 //   entries  the changelog records 'g'
 //   rows_I   the rows in the changelog records 'h' of input I, or the copy of a table
+//   tombstones  the keys that were deleted from tables since these were last read to their ends
 //   spool    result rows of a window that did not fit into one step
 //   results  the same for a stage PLAN_PARTITION of a chain
 #include <stdlib.h>
@@ -316,6 +317,11 @@ void operator_file_open(struct operator_task *task)
     if (!task->err)
         (void)operator_file_check(task, operator_table_add_all(connection));
     schema_check(task);
+    /* It is no part of the checked schema, so that the files of earlier releases stay valid. */
+    for (size_t i = 0; i < task->plan->summary.input_count; i++)
+        if (task->plan->summary.inputs[i].is_table)
+            operator_file_execute(task, "CREATE TABLE IF NOT EXISTS tombstones (input, key, part, "
+                                        "time, PRIMARY KEY (input, key)) WITHOUT ROWID");
     operator_scan_open(task);
     prepare_user(task, task->plan->scan_sql, &task->scan);
     prepare_user(task, task->plan->result_sql, &task->result);

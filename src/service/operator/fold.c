@@ -2,11 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A group is an entry whose time is the start of its slide, and whose key is its encoded keys. Its
-// value has whether the output contains it, the keys and extra values of its first row, and its
+// value has its flags, the keys and extra values of its first row, and its
 // accumulators. Each value of a count(DISTINCT) is an empty entry whose key is that of its group,
 // the number of the aggregate and the value, so it is sorted directly after its group.
 #include "service/operator/state.h"
 
+#define VISIBLE   1 /* the flags of a stored group */
+#define RENAMED   2
 #define TIME_SIZE 8 /* the key in the hash table begins with the entry's time */
 
 struct accumulator {
@@ -25,6 +27,7 @@ struct group {
     int64_t time_ms;     /* the greatest of the step */
     int64_t timestamp_ms;
     bool is_visible;
+    bool is_renamed; /* its output key is a JSON array, because its twin has the plain key */
     struct accumulator accumulators[];
 };
 
@@ -137,7 +140,8 @@ static struct slice encode(struct operator_task *task, const struct group *group
 {
     struct text *out = &task->value;
     text_clear(out);
-    operator_values_put_integer(out, group->is_visible);
+    operator_values_put_integer(out, (group->is_visible ? VISIBLE : 0) |
+                                         (group->is_renamed ? RENAMED : 0));
     text_add(out, group->first);
     for (size_t i = 0; i < task->plan->function_count; i++) {
         const struct accumulator *from = &group->accumulators[i];
@@ -152,7 +156,9 @@ static struct slice encode(struct operator_task *task, const struct group *group
 static void merge(struct operator_task *task, struct group *group, struct slice stored)
 {
     const struct operator_plan *plan = task->plan;
-    group->is_visible = operator_values_take_integer(&stored);
+    int64_t flags = operator_values_take_integer(&stored);
+    group->is_visible = flags & VISIBLE;
+    group->is_renamed = flags & RENAMED;
     struct slice first = stored;
     operator_file_take(task, &stored, task->values[OPERATOR_LOADED],
                        plan->key_count + plan->extra_count);
@@ -202,6 +208,53 @@ static bool evaluate(struct operator_task *task, const struct operator_defaults 
     return result == SQLITE_ROW;
 }
 
+/* A number and the text that spells it are twins: two groups with the same output key. Returns
+ * whether the twin of a new group has that key. */
+static bool has_twin(struct operator_task *task, struct slice key)
+{
+    struct query_value value, twin = {.type = SQLITE_INTEGER};
+    if (task->plan->size_ms || task->plan->term_count != 1)
+        return false;
+    operator_file_take(task, &key, &value, 1);
+    bool is_text = value.type == SQLITE_TEXT;
+    if (is_text && !text_parse_i64(value.bytes, &twin.integer)) {
+        twin.type = SQLITE_FLOAT;
+        if (!text_parse_double(value.bytes, &twin.real))
+            return false;
+    } else if (!is_text && value.type != SQLITE_INTEGER && value.type != SQLITE_FLOAT) {
+        return false;
+    }
+    text_clear(&task->json);
+    operator_values_add_record_key(&task->json, is_text ? &twin : &value, 1);
+    struct slice spelled = operator_file_bytes(task, &task->json);
+    if (!is_text)
+        twin = (struct query_value){.type = SQLITE_TEXT, .bytes = spelled};
+    else if (!slice_equal(spelled, value.bytes))
+        return false;
+    text_clear(&task->key);
+    operator_values_put_key(&task->key, &twin, 1);
+    struct slice stored =
+        operator_entry_get(task, OPERATOR_FOREVER, operator_file_bytes(task, &task->key));
+    return stored.data && !(operator_values_take_integer(&stored) & RENAMED);
+}
+
+/* Changes the key of the last output, unless the column _key has given it another one. */
+static void rename_output(struct operator_task *task, const struct query_value *term)
+{
+    struct operator_output *output =
+        (struct operator_output *)(task->outputs.data + task->outputs.size) - 1;
+    text_clear(&task->json);
+    operator_values_add_record_key(&task->json, term, 1);
+    if (!slice_equal(operator_file_bytes(task, &task->json), output->record.key))
+        return;
+    text_clear(&task->json);
+    text_add_text(&task->json, term->type == SQLITE_TEXT ? "[\"" : "[");
+    text_add(&task->json, output->record.key);
+    text_add_text(&task->json, term->type == SQLITE_TEXT ? "\"]" : "]");
+    output->record.key =
+        operator_file_copy(task, &task->arena, operator_file_bytes(task, &task->json));
+}
+
 static void emit(struct operator_task *task, struct group *group, int64_t start_ms)
 {
     const struct operator_plan *plan = task->plan;
@@ -224,11 +277,14 @@ static void emit(struct operator_task *task, struct group *group, int64_t start_
     if (plan->size_ms && !plan->is_final)
         defaults.timestamp_ms = MIN(defaults.timestamp_ms, task->step->wall_ms);
     task->result_row = row;
+    size_t outputs_size = task->outputs.size;
     bool is_visible = evaluate(task, &defaults);
     defaults.is_tombstone = true;
     if (group->is_visible && !is_visible)
         (void)evaluate(task, &defaults);
     group->is_visible = is_visible;
+    if (group->is_renamed && task->outputs.size > outputs_size && !task->err)
+        rename_output(task, keys);
 }
 
 static void flush_group(struct operator_task *task, struct group *group)
@@ -244,6 +300,8 @@ static void flush_group(struct operator_task *task, struct group *group)
     }
     if (stored.data)
         merge(task, group, stored);
+    else
+        group->is_renamed = has_twin(task, key);
     if (!task->plan->is_final)
         emit(task, group, time_ms);
     operator_entry_set(task, time_ms, key, encode(task, group));
@@ -301,6 +359,8 @@ static bool emit_window(struct operator_task *task, int64_t end_ms)
                                                                        : OPERATOR_SQL_ENTRY_SLIDES,
                                        .numbers = {end_ms - plan->size_ms, end_ms},
                                        .blobs = {text_slice(done_key)}});
+    if (task->options.meter->is_overdue) /* the slides took long to sort */
+        query_meter_begin_slice(task->options.meter);
     while (rows && !operator_state_is_full(task)) {
         struct group *group = group_new(task, plan->function_count);
         if (!group)

@@ -55,7 +55,7 @@ static int evaluate(struct operator_task *task)
     int64_t skipped = task->progress.emitted_count, index = 0;
     int result;
     for (; (result = operator_scan_step(task, task->scan, results)) == SQLITE_ROW; index++) {
-        if (index >= skipped && !operator_state_is_full(task)) {
+        if (index >= skipped && !operator_state_is_large(task)) {
             emit(task, results);
         } else if (index >= skipped) {
             text_clear(&task->value);

@@ -33,6 +33,7 @@ static void finish_read(struct operator_task *task, const struct operator_read *
     struct operator_partition *partition = partition_of(task, read);
     partition->offset_next = read->offset_next;
     partition->is_at_end = read->is_at_end;
+    partition->cap_ms = MAX(partition->cap_ms, read->watermark_ms);
     if (read->input < task->plan->summary.input_count &&
         task->plan->summary.inputs[read->input].is_watermark_given &&
         read->watermark_ms >= -OPERATOR_TIME_MS_MAX && read->watermark_ms <= OPERATOR_TIME_MS_MAX)
@@ -87,10 +88,46 @@ static void truncate_table(struct operator_task *task)
                                                              .input = task->row.input});
 }
 
+/* Added partitions move keys. Among partitions the later timestamp wins, and then the higher
+ * partition. Returns false if the current record loses, and otherwise deletes the losing rows. */
+static bool supersede(struct operator_task *task, const struct operator_record *record, bool is_deleted)
+{
+    const struct operator_row *row = &task->row;
+    struct operator_query query = {
+        OPERATOR_SQL_TOMBSTONE_LATER, row->input,
+        .numbers = {(int64_t)row->input, row->partition, row->timestamp_ms},
+        .blobs = {record->raw_key}};
+    bool wins = !task->has_tombstones || operator_file_number(task, &query) == OPERATOR_NEVER,
+         has_others = false;
+    query.sql = OPERATOR_SQL_ROW_ELSEWHERE;
+    for (sqlite3_stmt *rows = operator_file_query(task, &query); rows;
+         rows = operator_file_next(task, rows)) {
+        struct slice data = operator_file_data(task, rows, 0);
+        struct operator_row other;
+        operator_scan_take_origin(task, &data, &other);
+        has_others = true;
+        wins &= row->timestamp_ms > other.timestamp_ms ||
+                (row->timestamp_ms == other.timestamp_ms && row->partition > other.partition);
+    }
+    query.sql = OPERATOR_SQL_DELETE_ELSEWHERE;
+    if (wins && has_others)
+        (void)operator_file_query(task, &query);
+    /* An older row of the key may be in a partition that has yet to be read. */
+    query.sql = OPERATOR_SQL_TOMBSTONE_SET;
+    if (wins && is_deleted) {
+        (void)operator_file_query(task, &query);
+        task->has_tombstones = true;
+    }
+    return wins;
+}
+
 static void copy_record(struct operator_task *task, const struct operator_record *record)
 {
-    if (!record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
-                                    operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE)) {
+    bool is_deleted = !record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
+                                    operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE);
+    if (task->partitions[task->row.input].count > 1 && !supersede(task, record, is_deleted))
+        return;
+    if (is_deleted) {
         (void)operator_file_query(task,
                                   &(struct operator_query){OPERATOR_SQL_DELETE_KEY, task->row.input,
                                                            .numbers[1] = task->row.partition,
@@ -137,6 +174,10 @@ static bool read_tables(struct operator_task *task)
             if (operator_progress_reads(task, input, i) &&
                 !task->partitions[input].list[i].is_at_end)
                 return false;
+    if (task->has_tombstones)
+        (void)operator_file_query(task,
+                                  &(struct operator_query){.sql = OPERATOR_SQL_TOMBSTONE_CLEAR});
+    task->has_tombstones = false;
     return true;
 }
 
@@ -155,7 +196,13 @@ static bool check_lateness(struct operator_task *task, int64_t watermark_ms)
     if (plan->size_ms && plan->kind != OPERATOR_SESSIONS) {
         task->window_start_ms = operator_state_floor(time_ms, plan->slide_ms);
         task->window_end_ms = task->window_start_ms + plan->slide_ms;
-        time_ms = task->window_end_ms - 1;
+        time_ms = task->window_start_ms + plan->size_ms - 1;
+        /* A record counts only in its open windows, so those that were passed empty stay closed. */
+        if (time_ms >= task->progress.watermark_ms &&
+            task->window_end_ms <= task->progress.watermark_ms)
+            task->progress.done_ms =
+                MAX(task->progress.done_ms,
+                    operator_state_floor(task->progress.watermark_ms, plan->slide_ms));
     } else if (plan->kind < OPERATOR_WINDOWS) {
         return true;
     }
@@ -182,7 +229,7 @@ static bool admit(struct operator_task *task, struct operator_partition *partiti
                reject(task, "no_time",
                       "The record's time is missing, or is not an integer of milliseconds.");
     }
-    if (!check_lateness(task, partition->watermark_ms))
+    if (!check_lateness(task, operator_state_watermark(partition)))
         return false;
     if (!plan->summary.inputs[row->input].is_watermark_given &&
         row->time_ms <= task->step->wall_ms + FUTURE_MS_MAX)
@@ -207,6 +254,8 @@ static bool receive(struct operator_task *task)
         operator_file_fail(task, ERR_INVALID, "The by-key topic has a record that no task wrote.");
         return false;
     }
+    if (!is_idle)
+        operator_progress_wake(task);
     senders->list[sender].watermark_ms = watermark_ms;
     senders->list[sender].is_idle = is_idle;
     return false;

@@ -64,6 +64,8 @@ static void load(struct operator_task *task)
     task->mark.time_ms = operator_values_take_integer(&mark);
     task->swept_ms = OPERATOR_NO_TIME;
     task->only_id = -1;
+    for (size_t i = 0; i < task->plan->summary.input_count; i++)
+        task->has_tombstones |= task->plan->summary.inputs[i].is_table;
     task->has_row = false;
     measure(task);
 }
@@ -319,6 +321,7 @@ static void evaluate(struct operator_task *task)
         return;
     /* Closing gets at least half a step, so that a backlog of input cannot starve it. */
     task->produced_size = MIN(task->produced_size, task->options.step_size / 2);
+    query_meter_begin_slice(task->options.meter);
     if (ops->close)
         ops->close(task);
     progress->has_more = ops->close && operator_state_is_full(task);
@@ -371,6 +374,7 @@ enum err operator_step(struct operator_task *task, const struct operator_step *s
     task->step = step;
     task->out = &result;
     task->produced_size = 0;
+    query_meter_begin_slice(task->options.meter);
     task->read_index = step->read_count;
     arena_reset(&task->arena);
     text_clear(&task->outputs);

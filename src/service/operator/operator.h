@@ -38,6 +38,7 @@ struct operator_plan_request {
                          struct diag *diag);
     void *arg;
     struct query_meter *meter;
+    bool is_legacy; /* a node of the cluster can load only plans of version 1 */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
  * a query that is wrong or refused, ERR_NO_MEMORY, and those of describe and of the meter. */
@@ -189,6 +190,12 @@ struct operator_read {
      * its end. For an input with is_watermark_given, set it only while the view has no pending
      * output (operator_result.has_pending), because it allows the partition to become idle. */
     bool is_at_end;
+    /* The partition has not been read up to where it, or the sources of its view, ended when the
+     * query was created. */
+    bool is_backfill;
+    /* A view writes the partition, but gives no watermark for the time column. The watermark of the
+     * partition's records then counts only up to watermark_ms. */
+    bool is_capped;
     /* For an input with is_watermark_given: the least operator_result.watermark_ms of the view's
      * tasks whose output up to then is below offset_next, or OPERATOR_NO_TIME. */
     int64_t watermark_ms;
@@ -201,6 +208,7 @@ struct operator_step {
     size_t read_count;
     int64_t wall_ms;      /* since 1970 */
     int64_t monotonic_ms; /* measures idle time */
+    int64_t idle_from_ms; /* no partition is idle before this monotonic time */
 };
 
 struct operator_output {

@@ -430,14 +430,14 @@ static void example(const char *options, const char *select, const char *script,
     struct topic input = {0}, output = {0};
     struct text got = {0};
     struct job job;
-    struct operator_plan *plan = plan_of(options, select, &error);
+    struct operator_plan *plan =
+        plan_of(*options ? options : "WITH (on_idle = 'advance')", select, &error);
     if (!plan)
         fail_msg("%s: %s", select, error.diag.text);
     job_init(&job, plan, 0, &output);
     job.inputs[0] = &input;
     job_start(&job, 0);
     job_run(&job, 100, false);
-    job.now_ms = 10000; /* the other partitions are idle */
     for (size_t size; (size = strcspn(script, " ")) > 0; script += size + (script[size] != 0)) {
         int64_t wait_ms = 0;
         if (!text_parse_i64(slice_make(script, size), &wait_ms))
@@ -494,7 +494,7 @@ static void examples_give_their_records(void **state)
     example("WITH (ttl = '1s')",
             "SELECT v AS _value FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY "
             "_offset) AS n FROM t) WHERE n = 1",
-            R(a, 1, 1) R(a, 2, 2) R(b, 3, 2000) R(a, 4, 2001), "=1 =3 =4 ");
+            R(a, 1, 1) "5000 " R(a, 2, 2) "5000 " R(b, 3, 2000) R(a, 4, 2001), "=1 =3 =4 ");
 }
 
 static void state_stays_level_over_100_spans(void **state)

@@ -10,8 +10,10 @@
 
 #define VERSION 1
 
-static const struct operator_partition unread = {
-    .offset_next = -1, .watermark_ms = OPERATOR_NO_TIME, .arrival_ms = OPERATOR_NO_TIME};
+static const struct operator_partition unread = {.offset_next = -1,
+                                                 .watermark_ms = OPERATOR_NO_TIME,
+                                                 .arrival_ms = OPERATOR_NO_TIME,
+                                                 .cap_ms = OPERATOR_NO_TIME};
 
 void operator_progress_resize(struct operator_task *task, size_t input, uint32_t count)
 {
@@ -133,9 +135,50 @@ void operator_progress_decode(struct operator_task *task, bool is_tables, struct
 
 /* --- time ------------------------------------------------------------------------------------- */
 
+/* Silence in all partitions suggests that the producers have stalled, and they will not reach all
+ * partitions at the same moment again. It therefore counts as at most half of the idle time. */
+static void silence_end(struct operator_task *task)
+{
+    int64_t newest_ms = OPERATOR_NO_TIME;
+    size_t count = task->plan->summary.input_count;
+    for (size_t input = 0; input < count; input++)
+        for (uint32_t i = 0; !is_table(task, input) && i < task->partitions[input].count; i++)
+            newest_ms = MAX(newest_ms, task->partitions[input].list[i].arrival_ms);
+    int64_t excess_ms =
+        task->step->monotonic_ms - newest_ms - task->plan->statement.options.idle_ms / 2;
+    for (size_t input = 0; excess_ms > 0 && input < count; input++)
+        for (uint32_t i = 0; i < task->partitions[input].count; i++)
+            task->partitions[input].list[i].arrival_ms += excess_ms;
+}
+
+void operator_progress_wake(struct operator_task *task)
+{
+    const struct operator_partitions *senders =
+        &task->partitions[task->plan->summary.input_count + 1];
+    for (uint32_t i = 0; i < senders->count; i++)
+        if (!senders->list[i].is_idle)
+            return;
+    for (uint32_t i = 0; i < senders->count; i++)
+        senders->list[i].arrival_ms =
+            MAX(senders->list[i].arrival_ms,
+                task->step->monotonic_ms - task->plan->statement.options.idle_ms / 2);
+}
+
+/* A view whose watermark moves is active, even if it writes nothing. */
+static bool has_arrival(const struct operator_task *task, const struct operator_read *read)
+{
+    return read->count > 0 ||
+           (read->input < task->plan->summary.input_count &&
+            task->plan->summary.inputs[read->input].is_watermark_given &&
+            read->watermark_ms >= -OPERATOR_TIME_MS_MAX &&
+            read->watermark_ms - task->plan->sources[read->input].delay_ms >
+                task->partitions[read->input].list[read->partition].watermark_ms);
+}
+
 void operator_progress_begin(struct operator_task *task)
 {
     const struct operator_step *step = task->step;
+    bool is_silent = task->options.stage != OPERATOR_KEYED;
     for (size_t input = 0; input < task->plan->summary.input_count + 2; input++)
         for (uint32_t i = 0; i < task->partitions[input].count; i++) {
             struct operator_partition *partition = &task->partitions[input].list[i];
@@ -146,8 +189,14 @@ void operator_progress_begin(struct operator_task *task)
     for (const struct operator_read *read = step->reads; read < step->reads + step->read_count;
          read++) {
         CHECK(read->partition < task->partitions[read->input].count);
-        if (read->count > 0)
-            task->partitions[read->input].list[read->partition].arrival_ms = step->monotonic_ms;
+        struct operator_partition *partition = &task->partitions[read->input].list[read->partition];
+        partition->is_capped = read->is_capped;
+        if (!has_arrival(task, read) || is_table(task, read->input))
+            continue;
+        if (is_silent)
+            silence_end(task);
+        is_silent = false;
+        partition->arrival_ms = step->monotonic_ms;
     }
 }
 
@@ -164,10 +213,11 @@ struct survey {
 static void survey_watermark(struct survey *survey, const struct operator_partition *partition,
                              size_t input, int32_t index)
 {
-    survey->greatest_ms = MAX(survey->greatest_ms, partition->watermark_ms);
-    if (partition->is_idle || partition->watermark_ms >= survey->least_ms)
+    int64_t watermark_ms = operator_state_watermark(partition);
+    survey->greatest_ms = MAX(survey->greatest_ms, watermark_ms);
+    if (partition->is_idle || watermark_ms >= survey->least_ms)
         return;
-    survey->least_ms = partition->watermark_ms;
+    survey->least_ms = watermark_ms;
     survey->behind_input = input;
     survey->behind_partition = index;
 }
@@ -186,7 +236,8 @@ static void survey_sender(const struct operator_task *task, struct survey *surve
 {
     struct operator_partition sender =
         task->partitions[task->plan->summary.input_count + 1].list[index];
-    int64_t due_ms = sender.arrival_ms + task->plan->statement.options.idle_ms;
+    int64_t due_ms =
+        MAX(sender.arrival_ms + task->plan->statement.options.idle_ms, task->step->idle_from_ms);
     if (sender.is_idle && task->step->monotonic_ms < due_ms && has_partitions(task, index)) {
         sender.is_idle = false;
         survey->due_ms = due_ms;
@@ -221,10 +272,10 @@ static struct survey survey_take(const struct operator_task *task)
             if (is_table(task, input) || !operator_progress_reads(task, input, i))
                 continue;
             bool may_idle = idle_ms > 0 && partition->is_at_end;
-            partition->is_idle =
-                may_idle && task->step->monotonic_ms >= partition->arrival_ms + idle_ms;
+            int64_t due_ms = MAX(partition->arrival_ms + idle_ms, task->step->idle_from_ms);
+            partition->is_idle = may_idle && task->step->monotonic_ms >= due_ms;
             if (may_idle && !partition->is_idle)
-                survey.due_ms = MIN(survey.due_ms, partition->arrival_ms + idle_ms);
+                survey.due_ms = MIN(survey.due_ms, due_ms);
             survey.arrival_ms = MAX(survey.arrival_ms, partition->arrival_ms);
             survey_watermark(&survey, partition, input, (int32_t)i);
         }
@@ -237,7 +288,8 @@ void operator_progress_advance(struct operator_task *task, int64_t pending_ms)
     bool is_idle = survey.least_ms == OPERATOR_NEVER;
     int64_t watermark_ms = is_idle ? survey.greatest_ms : survey.least_ms;
     /* The clock moves the watermark only if something waits, so an idle query writes nothing. */
-    if (is_idle && watermark_ms != OPERATOR_NO_TIME &&
+    if (is_idle && task->plan->statement.options.advances_when_idle &&
+        watermark_ms != OPERATOR_NO_TIME &&
         watermark_ms + (task->step->monotonic_ms - survey.arrival_ms) >= pending_ms)
         watermark_ms += task->step->monotonic_ms - survey.arrival_ms;
     task->progress.watermark_ms = MAX(task->progress.watermark_ms, watermark_ms);
@@ -250,7 +302,7 @@ int64_t operator_progress_due(const struct operator_task *task, int64_t pending_
 {
     struct survey survey = survey_take(task);
     if (survey.least_ms != OPERATOR_NEVER || pending_ms == OPERATOR_NEVER ||
-        survey.greatest_ms == OPERATOR_NO_TIME)
+        survey.greatest_ms == OPERATOR_NO_TIME || !task->plan->statement.options.advances_when_idle)
         return survey.due_ms;
     return survey.arrival_ms + (pending_ms - survey.greatest_ms);
 }

@@ -252,6 +252,11 @@ bool operator_scan_advance(struct operator_task *task)
             task->consume(task, rows);
         text_clear(&task->rows);
     }
+    /* The first row includes the subqueries that SQLite evaluates once for each run. */
+    if (task->has_row && task->is_first_row) {
+        task->is_first_row = false;
+        query_meter_begin_slice(task->options.meter);
+    }
     task->has_row = !operator_state_is_full(task) && task->next(task);
     return task->has_row;
 }
@@ -300,6 +305,8 @@ static void run_once(struct operator_task *task, sqlite3_stmt *statement)
 void operator_scan_run(struct operator_task *task, sqlite3_stmt *statement, operator_next_fn next,
                        operator_consume_fn consume)
 {
+    query_meter_begin_slice(task->options.meter);
+    task->is_first_row = true;
     task->next = next;
     task->consume = consume;
     text_clear(&task->rows);

@@ -170,6 +170,8 @@ struct operator_partition {
     int64_t offset_next;
     int64_t watermark_ms;
     int64_t arrival_ms; /* monotonic; OPERATOR_NO_TIME before the first step */
+    int64_t cap_ms;     /* with is_capped: see operator_read.is_capped */
+    bool is_capped;
     bool is_at_end;
     bool is_idle;
     bool must_clear; /* of a table */
@@ -240,6 +242,7 @@ struct operator_task {
     /* The inputs, then the by-key topic, then the tasks that write it. */
     struct operator_partitions partitions[OPERATOR_INPUTS_MAX + 2];
     struct operator_fields *fields; /* for each input, while the file is open */
+    bool has_tombstones; /* the file's table of that name may have rows */
     /* The step */
     const struct operator_step *step;
     struct operator_result *out;
@@ -253,6 +256,7 @@ struct operator_task {
     /* The current row (scan.c) */
     struct operator_row row;
     bool has_row;
+    bool is_first_row; /* of operator_scan_run() */
     bool is_extracted;
     operator_next_fn next;
     operator_consume_fn consume;
@@ -299,9 +303,22 @@ static inline int64_t operator_state_time_unit(const struct operator_source *sou
                : 1;
 }
 
-static inline bool operator_state_is_full(const struct operator_task *task)
+static inline int64_t operator_state_watermark(const struct operator_partition *partition)
+{
+    return partition->is_capped ? MIN(partition->watermark_ms, partition->cap_ms)
+                                : partition->watermark_ms;
+}
+
+static inline bool operator_state_is_large(const struct operator_task *task)
 {
     return task->err || task->produced_size + task->groups.count * 256 >= task->options.step_size;
+}
+
+/* Whether the step should end, because of its size or its time. Work that a later step would have
+ * to repeat is followed by query_meter_begin_slice(), so that each step makes progress. */
+static inline bool operator_state_is_full(const struct operator_task *task)
+{
+    return operator_state_is_large(task) || task->options.meter->is_overdue;
 }
 
 /* file.c */
@@ -361,6 +378,8 @@ void operator_progress_encode(const struct operator_task *task, bool is_tables, 
 void operator_progress_decode(struct operator_task *task, bool is_tables, struct slice bytes);
 /* Notes which partitions have records and which are at their end. */
 void operator_progress_begin(struct operator_task *task);
+/* KEYED: notes that a task of the first stage is not idle, before that is stored. */
+void operator_progress_wake(struct operator_task *task);
 /* Moves the watermark after the input of a step. */
 void operator_progress_advance(struct operator_task *task, int64_t pending_ms);
 int64_t operator_progress_due(const struct operator_task *task, int64_t pending_ms);

@@ -65,6 +65,9 @@ bool query_meter_check(struct query_meter *meter)
     uint64_t now_ns = meter->os->ops->mono_ns(meter->os);
     if (meter->err || !is_wanted(meter, now_ns))
         return false;
+    if (meter->slice_end_ns == 0)
+        meter->slice_end_ns = now_ns + meter->slice_ns;
+    meter->is_overdue = meter->slice_ns > 0 && now_ns > meter->slice_end_ns;
     if (meter->on_tick)
         meter->on_tick(meter, now_ns);
     return follow_sqlite(meter->memory, false) ||

@@ -21,6 +21,11 @@ struct query_meter {
     uint64_t deadline_ns;      /* 0: no deadline */
     /* Called periodically while the query runs. May be NULL. */
     void (*on_tick)(struct query_meter *meter, uint64_t now_ns);
+    /* For work that can stop and continue later: is_overdue is set when a slice has lasted
+     * slice_ns, unless that is 0. */
+    uint64_t slice_ns;
+    uint64_t slice_end_ns;
+    bool is_overdue;
     uint64_t records; /* records scanned */
     uint64_t bytes;
     uint64_t bytes_max;
@@ -28,6 +33,12 @@ struct query_meter {
     struct diag diag;
 };
 
+/* Begins a slice, whose time counts from the next check. */
+static inline void query_meter_begin_slice(struct query_meter *meter)
+{
+    meter->slice_end_ns = 0;
+    meter->is_overdue = false;
+}
 /* Returns false if the query must stop; err and diag then have the reason. */
 NODISCARD bool query_meter_check(struct query_meter *meter);
 /* SQLite checks for an interrupt only in loops, so it would not stop a long sequence of function

@@ -39,9 +39,10 @@ bool syntax_select_names(const struct syntax_select *select, const char *name)
 #define HAS_TIME " WHERE typeof($t) = 'integer'"
 static const char *const templates[] = {
     [SYNTAX_TABLE_LATEST] =
-        "(SELECT *$h FROM $n WHERE (+_partition, +_offset) IN (SELECT _partition, max(_offset) "
-        "FROM $n WHERE _raw_key IS NOT NULL GROUP BY _partition, _raw_key) AND _raw_value IS NOT "
-        "NULL)",
+        "(SELECT *$h FROM $n WHERE (+_partition, +_offset) IN (SELECT _p, _o FROM (SELECT _p, _o, "
+        "max(printf('%020d%010d', _t, _p)) FROM (SELECT _raw_key AS _k, _partition AS _p, "
+        "max(_offset) AS _o, _timestamp AS _t FROM $n WHERE _raw_key IS NOT NULL GROUP BY "
+        "_raw_key, _partition) GROUP BY _k)) AND _raw_value IS NOT NULL)",
     [SYNTAX_TABLE_TUMBLE] =
         "(SELECT " FLOOR " AS window_start, " FLOOR " + $s AS window_end, *$h FROM $n" HAS_TIME ")",
     [SYNTAX_TABLE_HOP] =

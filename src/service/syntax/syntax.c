@@ -359,8 +359,18 @@ static const char *option_set(struct syntax_options *options, const struct synta
         return read_duration(value, &options->commit_ms) && options->commit_ms <= COMMIT_MS_MAX
                    ? NULL
                    : "The option commit is a duration from '1ms' to '30s'.";
+    if (is_value(name, "on_idle")) {
+        options->has_on_idle = true;
+        options->advances_when_idle = is_value(value, "advance");
+        return options->advances_when_idle || is_value(value, "wait")
+                   ? NULL
+                   : "The option on_idle is 'wait' or 'advance'.";
+    }
+    /* Statements that name idle were written for a clock that moves the watermark. */
+    options->advances_when_idle |= is_value(name, "idle") && !options->has_on_idle;
     if (!is_value(name, "idle") && !is_value(name, "ttl"))
-        return "The options are start, idle, on_error, parallelism, ttl, commit, typed_output, "
+        return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
+               "typed_output, "
                "time_zone, format, subject, version, envelope and rebuild.";
     return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
                    is_value(value, "off")

@@ -71,6 +71,8 @@ struct syntax_options {
     int64_t idle_ms;  /* 0: partitions never become idle */
     int64_t ttl_ms;   /* 0: keys are kept forever */
     int64_t commit_ms;
+    bool advances_when_idle; /* the clock moves the watermark while all partitions are idle */
+    bool has_on_idle;
     enum syntax_on_error on_error;
     uint32_t parallelism;
     struct slice time_zone;        /* null: UTC */
