@@ -62,7 +62,7 @@ static struct operator_plan *plan_of(const char *options, const char *select,
             SLICE_LITERAL("CREATE SOURCE t (k, v, ts INTEGER, WATERMARK FOR ts AS ts - 20)"),
             &source, error),
         ERR_OK);
-    const struct operator_plan_request request = {&statement, describe, &source, &meter};
+    const struct operator_plan_request request = {&statement, describe, &source, .meter = &meter};
     if (syntax_parse(&arena,
                      slice_text(format("CREATE MATERIALIZED VIEW v %s AS %s", options, select)),
                      &statement, error) ||
@@ -201,7 +201,7 @@ static void job_run(struct job *job, int64_t size_max, bool has_faults)
                                        count,
                                        (int64_t)(from + count),
                                        count == left,
-                                       OPERATOR_NO_TIME};
+                                       .watermark_ms = OPERATOR_NO_TIME};
             is_done &= left == 0;
         }
         if (operator_step(job->task, &step, &result))
@@ -529,7 +529,7 @@ static void a_full_step_is_followed_by_another(void **state)
     static const uint8_t bytes[5000] = {0};
     const struct slice bad = slice_make(bytes, sizeof(bytes));
     const struct operator_record record = {.whole = bad, .value = bad, .raw_value = bad};
-    const struct operator_read read = {0, 0, &record, 1, 1, true, OPERATOR_NO_TIME};
+    const struct operator_read read = {0, 0, &record, 1, 1, true, .watermark_ms = OPERATOR_NO_TIME};
     struct syntax_error error;
     const struct operator_step step = {&read, .read_count = 1};
     struct operator_result result;
