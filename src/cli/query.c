@@ -35,6 +35,7 @@ static const struct {
     {"watermark", CLI_DOC_TIME, true},
     {"held_by_topic", CLI_DOC_TEXT, false},
     {"held_by_partition", CLI_DOC_NUMBER, false},
+    {"backfilling", CLI_DOC_NUMBER, false},
     {"state_size", CLI_DOC_BYTES, false},
     {"creator", CLI_DOC_TEXT, false},
     {"created", CLI_DOC_TIME, false},
@@ -207,6 +208,11 @@ static struct answer explain(struct cli *cli, const struct json_node *query)
                       rejected),
             *dead_topic ? cli_words(cli, "leat consume %s -e -f json shows the reasons", dead_topic)
                         : "with on_error = 'dead_letter', the query keeps them with their reasons"};
+    if (json_get_int(query, "backfilling"))
+        return (struct answer){
+            "behind", false,
+            cli_words(cli, "Query %s has not yet processed the history of its sources.", name),
+            "if it reads a view, leat query list shows whether that is paused or behind"};
     if (lag > 0)
         return (struct answer){
             "behind", false,

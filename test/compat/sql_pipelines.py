@@ -81,10 +81,10 @@ class Round:
         self.fed += count
 
     def add(self, template, source, **forms):
-        """Each form is a pair of texts, for Leat and for DuckDB. Returns the name of the view."""
+        """Each form is a pair of strings, for Leat and for DuckDB. Returns the name of the view."""
         name = f"v{self.number}_{len(self.views)}"
         self.views[name] = [
-            template.format(s=source, **self.topics, **{key: pair[i] for key, pair in forms.items()})
+            template.format(s=source, **self.topics, **{k: pair[i] for k, pair in forms.items()})
             for i in (0, 1)]
         self.views[name][1] = self.views[name][1].replace("k AS _key, ", "").replace(" / ", " // ")
         return name

@@ -449,7 +449,7 @@ static enum continuous_stage step_end(struct continuous_task *task)
     continuous_output_clear(task);
     held_update(task);
     if (task->is_stepping)
-        continuous_status_note_step(task);
+        continuous_task_note_step(task);
     task->is_stepping = false;
     return CONTINUOUS_STAGE_WAIT;
 }
@@ -463,7 +463,7 @@ static enum continuous_stage stage_after(struct continuous_task *task)
     case CONTINUOUS_STAGE_RESTORE:
         if (task->restore_offset >= 0)
             return CONTINUOUS_STAGE_RESTORE;
-        continuous_status_note_progress(task);
+        continuous_task_note_progress(task);
         if (task->mark.offset > 0) /* it has run before */
             continuous_task_disturb(task);
         task->is_stepping = false;
@@ -476,7 +476,7 @@ static enum continuous_stage stage_after(struct continuous_task *task)
             return CONTINUOUS_STAGE_WAIT;
         task->step_ns = task->look_ns;
         task->is_stepping = true;
-        task->status.lag = task->step_lag = continuous_status_lag(task);
+        task->status.lag = task->step_lag = continuous_task_lag(task);
         return CONTINUOUS_STAGE_STEP;
     case CONTINUOUS_STAGE_STEP:
     case CONTINUOUS_STAGE_FINISH:
@@ -499,7 +499,7 @@ void continuous_task_done(struct continuous_task *task, enum err err)
     task->is_busy = false;
     continuous_status_publish(task->query->continuous->shared);
     if (task->stage == CONTINUOUS_STAGE_HALTED) {
-        task->status.lag = err ? -1 : continuous_status_lag(task);
+        task->status.lag = err ? -1 : continuous_task_lag(task);
         halted_wait(task);
     } else if (!task->must_stop && task->stage != CONTINUOUS_STAGE_CLOSE) {
         if (err)

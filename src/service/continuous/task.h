@@ -251,12 +251,12 @@ void continuous_frontier_describe(struct continuous_partition *partition,
 /* Moves the frontier in the progress after a step. Returns true if the backfill has just ended. */
 bool continuous_frontier_note(struct continuous_task *task);
 
-/* --- status_task.c: on core 0 --- */
-int64_t continuous_status_lag(const struct continuous_task *task);
+/* --- task_status.c: on core 0 --- */
+int64_t continuous_task_lag(const struct continuous_task *task);
 /* Copies the counts and the frontier, which must be committed, to the status. */
-void continuous_status_note_progress(struct continuous_task *task);
+void continuous_task_note_progress(struct continuous_task *task);
 /* Updates the status when the output of a step has reached the target. */
-void continuous_status_note_step(struct continuous_task *task);
+void continuous_task_note_step(struct continuous_task *task);
 
 /* --- parallel.c: on core 0 --- */
 enum operator_stage continuous_parallel_role(const struct continuous_definition *definition,

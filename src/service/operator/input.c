@@ -90,7 +90,8 @@ static void truncate_table(struct operator_task *task)
 
 /* Added partitions move keys. Among partitions the later timestamp wins, and then the higher
  * partition. Returns false if the current record loses, and otherwise deletes the losing rows. */
-static bool supersede(struct operator_task *task, const struct operator_record *record, bool is_deleted)
+static bool supersede(struct operator_task *task, const struct operator_record *record,
+                      bool is_deleted)
 {
     const struct operator_row *row = &task->row;
     struct operator_query query = {
@@ -123,7 +124,8 @@ static bool supersede(struct operator_task *task, const struct operator_record *
 
 static void copy_record(struct operator_task *task, const struct operator_record *record)
 {
-    bool is_deleted = !record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
+    bool is_deleted =
+        !record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
                                     operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE);
     if (task->partitions[task->row.input].count > 1 && !supersede(task, record, is_deleted))
         return;
@@ -197,7 +199,7 @@ static bool check_lateness(struct operator_task *task, int64_t watermark_ms)
         task->window_start_ms = operator_state_floor(time_ms, plan->slide_ms);
         task->window_end_ms = task->window_start_ms + plan->slide_ms;
         time_ms = task->window_start_ms + plan->size_ms - 1;
-        /* A record counts only in its open windows, so those that were passed empty stay closed. */
+        /* A record counts only in its open windows, so the passed empty ones stay closed. */
         if (time_ms >= task->progress.watermark_ms &&
             task->window_end_ms <= task->progress.watermark_ms)
             task->progress.done_ms =

@@ -240,7 +240,7 @@ static void generate(sqlite3 *db, const char *name, struct topic *topic,
     assert_int_equal(
         sqlite3_exec(db,
                      format("CREATE TABLE %s (k %s, v, ts INTEGER, _key TEXT, _raw_key, "
-                            "_raw_value, _partition, _offset)",
+                            "_raw_value, _partition, _offset, _timestamp AS (0))",
                             name, affinity),
                      NULL, NULL, NULL),
         0);
@@ -248,6 +248,9 @@ static void generate(sqlite3 *db, const char *name, struct topic *topic,
         size_t partition = is_table || plan->is_first_only ? 0 : (size_t)draw(PARTITIONS);
         int64_t ts = i * 4 - 200 - draw(draw(8) ? DELAY_MS : 100),
                 at = slide_ms ? operator_state_floor(ts, slide_ms) + slide_ms - 1 : ts;
+        /* The steps decide which windows are open for a record that is late for some of them. */
+        if (slide_ms && at < greatest[partition] - DELAY_MS)
+            ts -= plan->size_ms - slide_ms;
         const char *key = format("%d", (int)draw(9)), *k = keys[draw(COUNT_OF(keys))];
         const char *value = format("{\"k\":%s,\"v\":%s,\"ts\":%d}", k,
                                    draw(9) ? format("%d", (int)draw(30) - 9) : "null", (int)ts);
@@ -316,7 +319,8 @@ static void check(const char *kind, const char *select, bool is_parallel)
     size_t late_count = 0, letters_size = 0;
     sqlite3 *db;
     struct operator_plan *plan =
-        plan_of(is_parallel ? "WITH (parallelism = 3)" : "", select, &error);
+        plan_of(format("WITH (on_idle = 'advance', parallelism = %d)", is_parallel ? 3 : 1), select,
+                &error);
     if (!plan)
         fail_msg("%s: %s", select, error.diag.text);
     assert_string_equal(plan->summary.kind, kind);

@@ -3,7 +3,7 @@
 #include "lib/base/units.h"
 #include "service/continuous/task.h"
 
-int64_t continuous_status_lag(const struct continuous_task *task)
+int64_t continuous_task_lag(const struct continuous_task *task)
 {
     int64_t lag = 0;
     for (size_t i = 0; i < task->partition_count; i++) {
@@ -14,7 +14,7 @@ int64_t continuous_status_lag(const struct continuous_task *task)
     return lag;
 }
 
-void continuous_status_note_progress(struct continuous_task *task)
+void continuous_task_note_progress(struct continuous_task *task)
 {
     task->status.counts = task->progress.counts;
     task->status.state_size = task->state_size;
@@ -33,7 +33,7 @@ void continuous_task_count_rate(struct core *core, const struct continuous_count
     second->records_out += MAX(status->counts.records_out - before->records_out, (int64_t)0);
 }
 
-void continuous_status_note_step(struct continuous_task *task)
+void continuous_task_note_step(struct continuous_task *task)
 {
     struct continuous_status *status = &task->status;
     const struct operator_result *result = &task->result;
@@ -41,11 +41,11 @@ void continuous_status_note_step(struct continuous_task *task)
     bool is_news =
         status->frontier != task->progress.frontier || status->is_behind != task->is_behind;
     status->is_behind = task->is_behind;
-    continuous_status_note_progress(task);
+    continuous_task_note_progress(task);
     continuous_task_count_rate(task->core, &before, status);
     status->state = CONTINUOUS_STATE_RUNNING;
     diag_set(&status->reason, "%s", result->warning ? result->warning : "");
-    status->lag = continuous_status_lag(task);
+    status->lag = continuous_task_lag(task);
     bool has_idled = status->behind_partition >= 0 && result->behind_partition < 0;
     status->previous_watermark_ms = status->watermark_ms;
     status->watermark_ms = result->input_watermark_ms;
