@@ -225,7 +225,7 @@ static bool has_twin(struct operator_task *task, struct slice key)
         return false;
     }
     text_clear(&task->json);
-    operator_values_add_record_key(&task->json, is_text ? &twin : &value, 1);
+    operator_values_add_record_key(&task->json, is_text ? &twin : &value, 1, NULL, false);
     struct slice spelled = operator_file_bytes(task, &task->json);
     if (!is_text)
         twin = (struct query_value){.type = SQLITE_TEXT, .bytes = spelled};
@@ -244,7 +244,7 @@ static void rename_output(struct operator_task *task, const struct query_value *
     struct operator_output *output =
         (struct operator_output *)(task->outputs.data + task->outputs.size) - 1;
     text_clear(&task->json);
-    operator_values_add_record_key(&task->json, term, 1);
+    operator_values_add_record_key(&task->json, term, 1, NULL, false);
     if (!slice_equal(operator_file_bytes(task, &task->json), output->record.key))
         return;
     text_clear(&task->json);
