@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/regex_class.h"
+#include "lib/base/text.h"
 
 enum step_kind { STEP_SET, STEP_SPLIT, STEP_JUMP, STEP_ASSERT, STEP_MARK, STEP_MATCH };
 
@@ -12,7 +13,8 @@ struct step {
     enum step_kind kind;
     enum regex_kind assertion;
     uint32_t set;
-    uint32_t to; /* SPLIT, JUMP */
+    uint32_t node; /* SET */
+    uint32_t to;   /* SPLIT, JUMP */
     uint32_t or_to;
     bool is_lazy;  /* SPLIT: or_to is the better way */
     uint32_t mark; /* MARK: 2n where group n begins, 2n + 1 where it ends */
@@ -105,7 +107,7 @@ static enum err split_add(struct regex *regex, const struct regex_node *node)
 
 static enum err emit_group(struct regex *regex, const struct regex_node *node)
 {
-    bool is_marked = regex->has_marks && node->group > 0;
+    bool is_marked = regex->has_marks && node->group > 0 && node->group < REGEX_GROUPS_MAX;
     struct step mark = {.kind = STEP_MARK, .mark = 2 * node->group};
     enum err err = is_marked ? step_add(regex, mark) : ERR_OK;
     if (!err)
@@ -160,7 +162,7 @@ static enum err emit(struct regex *regex, uint32_t index)
     case REGEX_EMPTY:
         return ERR_OK;
     case REGEX_SET:
-        return step_add(regex, (struct step){.kind = STEP_SET, .set = node.set});
+        return step_add(regex, (struct step){.kind = STEP_SET, .set = node.set, .node = index});
     case REGEX_ALL:
         for (uint32_t child = node.child; child != REGEX_NONE && !err;
              child = regex->tree.nodes[child].next)
@@ -192,14 +194,16 @@ static enum err scratch_make(struct regex *regex)
     return regex->marked ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err make(struct slice text, bool has_marks, struct regex **out, struct diag *diag)
+static enum err make(struct slice text, bool has_marks, unsigned options, struct regex **out,
+                     struct diag *diag)
 {
     struct regex *regex = calloc(1, sizeof(*regex));
     if (!regex)
         return ERR_NO_MEMORY;
     regex->has_marks = has_marks;
-    enum err err = regex_parse(text, &regex->tree, diag);
-    if (!err && has_marks && regex->tree.group_count >= REGEX_GROUPS_MAX) {
+    enum err err = regex_parse(text, options, &regex->tree, diag);
+    if (!err && has_marks && !(options & REGEX_UTF8) &&
+        regex->tree.group_count >= REGEX_GROUPS_MAX) {
         diag_set(diag, "more than %d groups", REGEX_GROUPS_MAX - 1);
         err = ERR_INVALID;
     }
@@ -222,12 +226,29 @@ static enum err make(struct slice text, bool has_marks, struct regex **out, stru
 
 enum err regex_new(struct slice text, struct regex **out, struct diag *diag)
 {
-    return make(text, false, out, diag);
+    return make(text, false, 0, out, diag);
 }
 
 enum err regex_new_with_groups(struct slice text, struct regex **out, struct diag *diag)
 {
-    return make(text, true, out, diag);
+    return make(text, true, 0, out, diag);
+}
+
+enum err regex_new_for_search(struct slice text, unsigned options, struct regex **out,
+                              struct diag *diag)
+{
+    return make(text, true, options | REGEX_UTF8, out, diag);
+}
+
+size_t regex_size(const struct regex *regex)
+{
+    const struct regex_tree *tree = &regex->tree;
+    size_t step_size = 4 * sizeof(uint32_t) + sizeof(uint64_t);
+    step_size += regex->has_marks ? 4 * sizeof(struct way) : 0;
+    return sizeof(*regex) + regex->step_count * step_size +
+           regex->step_capacity * sizeof(struct step) + tree->node_capacity * sizeof(*tree->nodes) +
+           tree->set_capacity * sizeof(*tree->sets) +
+           (tree->ranges ? REGEX_SIZE_MAX / 2 * sizeof(*tree->ranges) : 0);
 }
 
 void regex_delete(struct regex *regex)
@@ -432,4 +453,58 @@ bool regex_groups(struct regex *regex, struct slice text, struct slice out[REGEX
         return true;
     }
     return false;
+}
+
+/* --- search: the same by characters, with a new way at each position until one matches --- */
+
+/* An invalid sequence of UTF-8 is one character, which is in no range. */
+static bool step_takes(const struct regex *regex, const struct step *step, int32_t rune)
+{
+    const struct regex_tree *tree = &regex->tree;
+    if (rune >= 0 && rune < 0x80)
+        return regex_set_has(&tree->sets[step->set], (uint8_t)rune);
+    const struct regex_node *node = &tree->nodes[step->node];
+    for (uint32_t i = node->ranges_begin; i < node->ranges_end; i++)
+        if ((uint32_t)rune >= tree->ranges[i].first && (uint32_t)rune <= tree->ranges[i].last)
+            return !node->is_negated;
+    return regex_set_has(&tree->sets[step->set], 0x80);
+}
+
+bool regex_search(struct regex *regex, struct regex_search *search)
+{
+    struct marked now = {regex->marked, 0};
+    struct marked next = {regex->marked + regex->step_count, 0};
+    struct slice text = search->text;
+    uint64_t steps = regex->step_count * (1 + (uint64_t)regex->tree.range_count);
+    bool is_found = false;
+    CHECK(regex->has_marks && text.size < UINT32_MAX && search->from <= text.size);
+    regex->round++;
+    for (size_t at = search->from, end = at; !is_found || now.count > 0; at = end) {
+        if (!search->may_continue(search->arg, steps))
+            return false;
+        if (!is_found)
+            marked_follow(regex, &now, &(struct way){.marks = {(uint32_t)at + 1}}, text, at);
+        int32_t rune = at < text.size ? text_utf8_next(text, &end) : -1;
+        regex->round++;
+        next.count = 0;
+        for (size_t i = 0; i < now.count; i++) {
+            struct way *way = &now.items[i];
+            const struct step *step = &regex->steps[way->step++];
+            if (step->kind == STEP_MATCH) { /* the ways after this one are worse */
+                size_t begin = way->marks[0] - 1;
+                groups_take(way, text, search->groups);
+                search->groups[0] = slice_make(text.data + begin, at - begin);
+                is_found = true;
+                break;
+            }
+            if (at < text.size && step_takes(regex, step, rune))
+                marked_follow(regex, &next, way, text, end);
+        }
+        if (at == text.size || (is_found && search->wants_any))
+            break;
+        struct marked ways = now;
+        now = next;
+        next = ways;
+    }
+    return is_found;
 }

@@ -6,6 +6,7 @@
 
 #include "lib/base/regex.h"
 #include "lib/base/regex_class.h"
+#include "lib/base/text.h"
 
 struct parser {
     struct slice rest;
@@ -15,6 +16,7 @@ struct parser {
     bool is_folding; /* flag i */
     bool is_lines;   /* flag m */
     bool is_dot_all; /* flag s */
+    bool is_utf8;
     unsigned depth;
 };
 
@@ -100,6 +102,58 @@ static bool take_if(struct parser *p, const char *text)
     return true;
 }
 
+/* Takes the character of UTF-8 at the front. */
+static uint32_t take_rune(struct parser *p)
+{
+    size_t size = 0;
+    int32_t rune = text_utf8_next(p->rest, &size);
+    p->rest = slice_make(p->rest.data + size, p->rest.size - size);
+    return rune < 0 ? fail(p, "invalid UTF-8") : (uint32_t)rune;
+}
+
+/* Each range takes at least two bytes of the expression, which bounds their number. */
+static void range_add(struct parser *p, uint32_t first, uint32_t last)
+{
+    struct regex_tree *tree = p->tree;
+    if (p->err)
+        return;
+    if (!tree->ranges)
+        tree->ranges = reallocarray(NULL, p->rest.size / 2 + 1, sizeof(*tree->ranges));
+    if (tree->ranges)
+        tree->ranges[tree->range_count++] = (struct regex_range){first, last};
+    else
+        p->err = ERR_NO_MEMORY;
+}
+
+/* A set with the ranges that were added since ranges_begin. */
+static uint32_t ranges_node(struct parser *p, const struct regex_set *set, uint32_t ranges_begin,
+                            bool is_negated)
+{
+    uint32_t node = set_node(p, set);
+    if (p->err)
+        return REGEX_NONE;
+    p->tree->nodes[node].ranges_begin = ranges_begin;
+    p->tree->nodes[node].ranges_end = p->tree->range_count;
+    p->tree->nodes[node].is_negated = is_negated;
+    return node;
+}
+
+static uint32_t rune_node(struct parser *p, uint32_t rune)
+{
+    const struct regex_set nothing = {{0}}; /* no byte of ASCII */
+    uint32_t ranges_begin = p->tree->range_count;
+    if (rune < 0x80)
+        return byte_node(p, (uint8_t)rune);
+    if (p->is_utf8)
+        range_add(p, rune, rune);
+    return ranges_node(p, &nothing, ranges_begin, false);
+}
+
+static bool is_rune_next(const struct parser *p)
+{
+    return p->is_utf8 && p->rest.size > 0 && p->rest.data[0] >= 0x80;
+}
+
 /* --- escapes --- */
 
 static int hex_of(uint8_t c)
@@ -143,6 +197,8 @@ static uint32_t escape_rune(struct parser *p)
 {
     if (p->rest.size == 0)
         return fail(p, "trailing backslash");
+    if (is_rune_next(p))
+        return take_rune(p);
     uint8_t c = take(p);
     switch (c) {
     case 'a':
@@ -190,8 +246,9 @@ static bool escape_unicode(struct parser *p, bool negate, struct regex_set *out)
         name = slice_make(name.data + 1, name.size - 1);
     }
     struct regex_set set;
-    if (!regex_class_unicode(name, &set)) {
-        fail(p, "unknown Unicode class");
+    if (p->is_utf8 || !regex_class_unicode(name, &set)) {
+        fail(p, p->is_utf8 ? "Unicode classes are not supported; list the characters in [...]"
+                           : "unknown Unicode class");
         return false;
     }
     regex_class_merge(out, &set, negate);
@@ -244,6 +301,8 @@ static uint32_t class_rune(struct parser *p)
 {
     if (p->rest.size == 0)
         return fail(p, "missing closing ]");
+    if (is_rune_next(p))
+        return take_rune(p);
     uint8_t byte = take(p);
     if (byte == '\\')
         return escape_rune(p);
@@ -266,6 +325,8 @@ static void class_range(struct parser *p, struct regex_set *set)
     }
     if (!p->err && first < 0x80)
         regex_class_add(set, (uint8_t)first, (uint8_t)MIN(last, 0x7fu));
+    if (p->is_utf8 && last >= 0x80)
+        range_add(p, first, last);
 }
 
 static uint32_t parse_class(struct parser *p)
@@ -273,6 +334,7 @@ static uint32_t parse_class(struct parser *p)
     struct regex_set set = {{0}};
     bool negate = take_if(p, "^");
     bool is_first = true;
+    uint32_t ranges_begin = p->tree->range_count;
     while (!p->err && (is_first || !is_next(p, ']'))) {
         if (p->rest.size == 0)
             return fail(p, "missing closing ]");
@@ -287,7 +349,7 @@ static uint32_t parse_class(struct parser *p)
         regex_class_fold(&set);
     struct regex_set whole = {{0}};
     regex_class_merge(&whole, &set, negate);
-    return set_node(p, &whole);
+    return ranges_node(p, &whole, ranges_begin, negate);
 }
 
 /* --- (...) --- */
@@ -307,7 +369,7 @@ static bool group_flags(struct parser *p)
             value = false;
         else if (c == ':' || c == ')')
             return c == ')';
-        else if (c != 'U')
+        else if (c != 'U' || p->is_utf8) /* a search would have to obey it */
             break;
     }
     fail(p, "invalid group: unknown flags after (?");
@@ -381,12 +443,7 @@ static uint32_t parse_escape(struct parser *p)
         return node_add(p, REGEX_END);
     take(p);
     uint32_t rune = escape_rune(p);
-    if (p->err)
-        return REGEX_NONE;
-    if (rune < 0x80)
-        return byte_node(p, (uint8_t)rune);
-    struct regex_set nothing = {{0}}; /* no byte of ASCII */
-    return set_node(p, &nothing);
+    return p->err ? REGEX_NONE : rune_node(p, rune);
 }
 
 static uint32_t parse_item(struct parser *p)
@@ -394,6 +451,8 @@ static uint32_t parse_item(struct parser *p)
     struct regex_set any = {{~UINT64_C(0), ~UINT64_C(0), ~UINT64_C(0), ~UINT64_C(0)}};
     if (is_next(p, '\\'))
         return parse_escape(p);
+    if (is_rune_next(p))
+        return rune_node(p, take_rune(p));
     uint8_t c = take(p);
     switch (c) {
     case '(':
@@ -508,7 +567,8 @@ static void child_add(struct parser *p, uint32_t parent, uint32_t *last, uint32_
 static void parse_quoted(struct parser *p, uint32_t parent, uint32_t *last)
 {
     while (!p->err && p->rest.size > 0 && !take_if(p, "\\E"))
-        child_add(p, parent, last, byte_node(p, take(p)));
+        child_add(p, parent, last,
+                  is_rune_next(p) ? rune_node(p, take_rune(p)) : byte_node(p, take(p)));
 }
 
 static uint32_t parse_all(struct parser *p)
@@ -534,10 +594,16 @@ static uint32_t parse_any(struct parser *p)
     return node;
 }
 
-enum err regex_parse(struct slice text, struct regex_tree *out, struct diag *diag)
+enum err regex_parse(struct slice text, unsigned options, struct regex_tree *out, struct diag *diag)
 {
     *out = (struct regex_tree){.root = REGEX_NONE};
-    struct parser p = {.rest = text, .tree = out, .diag = diag};
+    struct parser p = {.rest = text,
+                       .tree = out,
+                       .diag = diag,
+                       .is_folding = options & REGEX_FOLD,
+                       .is_lines = options & REGEX_LINES,
+                       .is_dot_all = options & REGEX_DOT_ALL,
+                       .is_utf8 = options & REGEX_UTF8};
     if (text.size > REGEX_SIZE_MAX)
         fail(&p, "expression too long");
     out->root = parse_any(&p);
@@ -550,5 +616,6 @@ void regex_parse_free(struct regex_tree *tree)
 {
     free(tree->nodes);
     free(tree->sets);
+    free(tree->ranges);
     *tree = (struct regex_tree){.root = REGEX_NONE};
 }

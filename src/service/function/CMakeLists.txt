@@ -1,1 +1,1 @@
-leat_room(function LIBS sqlite3 m)
+leat_room(function LIBS sqlite3 crypto m)

@@ -15,12 +15,14 @@ enum {
     INTERNAL = FUNCTION_INTERNAL,
     ORDERED = FUNCTION_ORDERED,
     NULLS = FUNCTION_NULLS,
+    GROUPED = FUNCTION_GROUPED,
 };
 
 static const struct function functions[] = {
 #define ALIAS(name, arguments, result, flags, target)                                              \
     {name, target, arguments, FUNCTION_GIVES_##result, flags},
-#define SQLITE(name, arguments, result, flags)       ALIAS(name, arguments, result, flags, name)
+#define SQLITE(name, arguments, result, flags)                                                     \
+    ALIAS(name, arguments, result, (flags) | FUNCTION_SQLITE, name)
 #define SCALAR(name, arguments, result, flags, call) ALIAS(name, arguments, result, flags, name)
 #define AGGREGATE(name, arguments, result, flags, kind)                                            \
     ALIAS(name, arguments, result, (flags) | FUNCTION_AGGREGATE, name)

@@ -50,6 +50,8 @@ enum function_flag {
     FUNCTION_INTERNAL = 1 << 6, /* only the binder writes calls of it */
     FUNCTION_ORDERED = 1 << 7,  /* an aggregate whose result depends on the order of its rows */
     FUNCTION_NULLS = 1 << 8,    /* is also called with NULL arguments */
+    FUNCTION_SQLITE = 1 << 9,   /* SQLite has it under this name */
+    FUNCTION_GROUPED = 1 << 10, /* an aggregate for which OVER needs the one named leat_over_... */
 };
 
 struct function {

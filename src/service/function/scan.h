@@ -33,6 +33,11 @@ static inline bool function_scan_word(struct slice *rest, const char *word)
     return true;
 }
 
+static inline bool function_scan_is(struct slice text, const char *word)
+{
+    return function_scan_word(&text, word) && text.size == 0;
+}
+
 /* Takes between 1 and 9 digits. */
 static inline bool function_scan_number(struct slice *rest, size_t digits_min, size_t digits_max,
                                         int *out)

@@ -78,6 +78,11 @@ int64_t function_time_from_local(struct function_time_zone zone, int64_t local_u
     return resolve(zone, local_us, false);
 }
 
+int64_t function_time_first_at(struct function_time_zone zone, int64_t local_us)
+{
+    return resolve(zone, local_us, true);
+}
+
 bool function_time_window(struct function_time_zone zone, int64_t time_ms, int64_t size_ms,
                           int64_t offset_ms, int64_t out_bounds_ms[2])
 {
@@ -126,6 +131,19 @@ struct function_time_fields function_time_split(int64_t local_us)
                                          date.minute,
                                          date.second,
                                          (int)(local_us - local_s * SECOND_US)};
+}
+
+/* A week belongs to the year of its Thursday. */
+struct function_time_week function_time_week(int64_t local_us)
+{
+    int64_t days = function_time_floor(local_us, FUNCTION_TIME_DAY_US);
+    int64_t thursday = function_time_floor(days + 3, 7) * 7; /* 1970-01-01 was one */
+    int year = function_time_split(thursday * FUNCTION_TIME_DAY_US).year;
+    return (struct function_time_week){
+        .year = year,
+        .week = (int)((thursday - function_time_days(year, 1, 1)) / 7) + 1,
+        .weekday = (int)(days - thursday) + 4,
+        .day_of_year = (int)(days - function_time_days(function_time_split(local_us).year, 1, 0))};
 }
 
 bool function_time_join(const struct function_time_fields *fields, int64_t *out_local_us)

@@ -26,6 +26,12 @@ struct function_time_fields {
     int year, month, day, hour, minute, second, us;
 };
 
+struct function_time_week {
+    int year, week; /* of ISO 8601 */
+    int weekday;    /* 1 is Monday */
+    int day_of_year;
+};
+
 static inline bool function_time_is_valid(int64_t time_us)
 {
     return time_us >= FUNCTION_TIME_MIN_US && time_us <= FUNCTION_TIME_MAX_US;
@@ -44,12 +50,16 @@ NODISCARD bool function_time_zone_find(struct os *os, struct map *cache, struct 
                                        struct function_time_zone *out);
 /* Takes Z, UTC, GMT or an offset from the front of a text. */
 NODISCARD bool function_time_take_offset(struct slice *rest, int32_t *out_s);
-/* The times of these two must be within a few days of the valid range. */
+/* The times of these three must be within a few days of the valid range. */
 int64_t function_time_to_local(struct function_time_zone zone, int64_t time_us);
 /* A skipped local time takes the offset before the transition, and a repeated one the offset after
  * it, as in PostgreSQL. */
 int64_t function_time_from_local(struct function_time_zone zone, int64_t local_us);
 
+/* The same, but returns the first instant of a repeated local time, which is where a day begins. */
+int64_t function_time_first_at(struct function_time_zone zone, int64_t local_us);
+
+struct function_time_week function_time_week(int64_t local_us);
 /* Returns the days since 1970. The year is at least -399; the day may be outside the month. */
 int64_t function_time_days(int year, int month, int day);
 struct function_time_fields function_time_split(int64_t local_us);

@@ -372,6 +372,8 @@ int operator_table_add_all(struct operator_connection *connection)
     if (!result && connection->plan->row_columns)
         result = table_add(connection, TABLE_ROW, 0);
     return result ? result
-                  : sqlite3_exec(connection->db, "SELECT 1 FROM json_each('[]'), json_tree('[]')",
+                  : sqlite3_exec(connection->db,
+                                 "SELECT 1 FROM json_each('[]'), json_tree('[]'), "
+                                 "generate_series(1, 0)",
                                  NULL, NULL, NULL);
 }

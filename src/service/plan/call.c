@@ -400,6 +400,8 @@ void plan_call_bind(struct binder *binder, struct syntax_expr *call)
     bind_parts(binder, call, function);
     if (function) {
         bind_known(binder, call, function);
+        if (call->over && is(call, "arg_min arg_max"))
+            rename_call(call, is(call, "arg_min") ? "leat_over_arg_min" : "leat_over_arg_max");
         return;
     }
     for (struct syntax_expr *argument = call->operands; argument; argument = argument->next)

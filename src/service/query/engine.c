@@ -62,10 +62,11 @@ static int configure(struct query_engine *engine)
     if (!result)
         result = sqlite3_create_module(db, "leat_system", &query_system_module, engine);
     if (!result)
-        result = execute(engine, "ATTACH ':memory:' AS sys; PRAGMA temp_store = FILE;"
-                                 /* use these tables once now: their first use creates them, which
-                                  * the authorizer would deny to a query */
-                                 "SELECT 1 FROM json_each('[]'), json_tree('[]')");
+        result = execute(engine,
+                         "ATTACH ':memory:' AS sys; PRAGMA temp_store = FILE;"
+                         /* use these tables once now: their first use creates them, which
+                          * the authorizer would deny to a query */
+                         "SELECT 1 FROM json_each('[]'), json_tree('[]'), generate_series(1, 0)");
     return result ? result : set_sort_size(engine);
 }
 

@@ -1,10 +1,12 @@
-// Lists the allowed SQL functions, and replaces the functions with quadratic cost.
+// Checks the names of SQL functions, and replaces SQLite's functions with quadratic cost.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/functions.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "service/function/function.h"
 
 /* The cost of a call is its number of byte comparisons in the worst case. */
 #define COST_MAX (UINT64_C(1) << 31) /* a few seconds */
@@ -19,34 +21,11 @@
 
 /* --- allowed functions ------------------------------------------------------------------------ */
 
-/* SQLite's documented core, aggregate, window, date, math and JSON functions. Extensions are
- * excluded: fts3_tokenizer, for example, reads and writes pointers. */
-static const char allowed[] =
-    " abs changes char coalesce concat concat_ws format glob hex if ifnull iif instr"
-    " last_insert_rowid length like likelihood likely lower ltrim max min nullif octet_length"
-    " printf quote random randomblob replace round rtrim sign soundex sqlite_compileoption_get"
-    " sqlite_compileoption_used sqlite_source_id sqlite_version substr substring total_changes trim"
-    " typeof unhex unicode unistr unistr_quote unlikely upper zeroblob"
-    " avg count group_concat median percentile percentile_cont percentile_disc string_agg sum total"
-    " cume_dist dense_rank first_value lag last_value lead nth_value ntile percent_rank rank"
-    " row_number"
-    " current_date current_time current_timestamp date datetime julianday strftime time timediff"
-    " unixepoch"
-    " acos acosh asin asinh atan atan2 atanh ceil ceiling cos cosh degrees exp floor ln log log10"
-    " log2 mod pi pow power radians sin sinh sqrt tan tanh trunc"
-    " -> ->> json json_array json_array_length json_error_position json_extract json_group_array"
-    " json_group_object json_insert json_object json_patch json_pretty json_quote json_remove"
-    " json_replace json_set json_type json_valid jsonb jsonb_array jsonb_extract jsonb_group_array"
-    " jsonb_group_object jsonb_insert jsonb_object jsonb_patch jsonb_remove jsonb_replace"
-    " jsonb_set ";
-
+/* Stored queries may call the SQLite function that has the name of an alias, such as current_date.
+ */
 bool query_functions_allows(const char *name)
 {
-    size_t size = strlen(name);
-    for (const char *word = allowed + 1; *word; word = strchr(word, ' ') + 1)
-        if (strcspn(word, " ") == size && sqlite3_strnicmp(word, name, (int)size) == 0)
-            return true;
-    return false;
+    return function_find_name(slice_text(name)) != NULL;
 }
 
 /* --- searches in linear time ------------------------------------------------------------------ */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/sandbox.h"
 
+#include "service/function/function.h"
 #include "service/query/functions.h"
 #include "service/syntax/syntax.h"
 
@@ -31,6 +32,12 @@ static int progress(void *arg)
     return !query_meter_check(sandbox->meter);
 }
 
+static bool may_continue(void *arg)
+{
+    const struct query_sandbox *sandbox = arg;
+    return query_meter_check(sandbox->meter);
+}
+
 static void set_limits(sqlite3 *db)
 {
     /* The thread's stack bounds how deep expressions may nest. */
@@ -44,6 +51,7 @@ static void set_limits(sqlite3 *db)
 int query_sandbox_apply(struct query_sandbox *sandbox, sqlite3 *db)
 {
     const char *modules[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree", NULL};
+    const struct function_host host = {sandbox->meter->os, may_continue, sandbox};
     set_limits(db);
     sqlite3_progress_handler(db, PROGRESS_STEPS, progress, sandbox);
     int result = sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
@@ -55,5 +63,7 @@ int query_sandbox_apply(struct query_sandbox *sandbox, sqlite3 *db)
         result = sqlite3_drop_modules(db, modules); /* keeps only these modules */
     if (!result)
         result = query_functions_bound(db, sandbox->meter);
+    if (!result)
+        result = function_register(db, &host);
     return result;
 }

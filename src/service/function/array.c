@@ -1,0 +1,175 @@
+// The functions of arrays, which are JSON text.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/json/json.h"
+#include "service/function/call.h"
+
+/* Reads the elements or members of the first argument. */
+struct walk {
+    struct function_call *call;
+    struct json_reader reader;
+    enum json_kind kind; /* JSON_NULL if it is neither an array nor an object */
+    struct json_token key, value;
+    struct text scratch;
+};
+
+static void walk_init(struct walk *walk, struct function_call *call)
+{
+    struct json_token token;
+    *walk = (struct walk){.call = call, .kind = JSON_NULL};
+    text_init(&walk->scratch);
+    json_reader_init(&walk->reader, function_call_text(call, 0));
+    if (json_next(&walk->reader, &token) && (token.kind == JSON_ARRAY || token.kind == JSON_OBJECT))
+        walk->kind = token.kind;
+}
+
+static bool walk_next(struct walk *walk)
+{
+    struct json_reader *reader = &walk->reader;
+    size_t before = reader->position;
+    bool has_next = false;
+    if (walk->kind == JSON_OBJECT)
+        has_next = json_next_member(reader, &walk->key, &walk->value);
+    else if (walk->kind == JSON_ARRAY)
+        has_next = json_next(reader, &walk->value) && walk->value.kind != JSON_END &&
+                   json_skip(reader, &walk->value) == ERR_OK;
+    if (walk->kind != JSON_NULL && reader->error)
+        function_call_reject(walk->call, 0, "valid JSON of at most 64 levels");
+    return has_next && function_call_spend(walk->call, reader->position - before);
+}
+
+/* Returns a string without its escapes, and any other value as written, until the next call. */
+static struct slice walk_text(struct walk *walk, const struct json_token *token)
+{
+    if (token->kind != JSON_STRING || !token->escaped)
+        return token->kind == JSON_STRING ? token->raw : token->source;
+    text_clear(&walk->scratch);
+    if (!json_unescape_add(&walk->scratch, token->raw) || walk->scratch.failed)
+        function_call_fail_memory(walk->call);
+    return slice_or_empty(text_slice(&walk->scratch));
+}
+
+/* Returns false if the element is neither a number nor a boolean. */
+static bool walk_number(const struct walk *walk, long double *out, bool *out_is_integer)
+{
+    int64_t integer = walk->value.kind == JSON_TRUE;
+    if (walk->value.kind != JSON_NUMBER && walk->value.kind != JSON_FALSE && !integer)
+        return false;
+    *out_is_integer = walk->value.kind != JSON_NUMBER || text_parse_i64(walk->value.raw, &integer);
+    double real = 0;
+    if (!*out_is_integer && !text_parse_double(walk->value.raw, &real))
+        function_call_fail(walk->call, "a number in the JSON is too large");
+    *out = *out_is_integer ? (long double)integer : real;
+    return !walk->call->has_failed;
+}
+
+/* Returns the element as the operator ->> does. */
+static void give_element(struct walk *walk)
+{
+    sqlite3_context *context = walk->call->context;
+    long double number = 0;
+    bool is_integer = false;
+    if (walk_number(walk, &number, &is_integer)) {
+        if (is_integer)
+            sqlite3_result_int64(context, (int64_t)number);
+        else
+            sqlite3_result_double(context, (double)number);
+        if (walk->value.kind != JSON_NUMBER)
+            sqlite3_result_subtype(context, FUNCTION_BOOLEAN_SUBTYPE);
+    } else if (walk->value.kind != JSON_NULL) {
+        function_call_give_text(walk->call, walk_text(walk, &walk->value));
+        if (walk->value.kind != JSON_STRING)
+            sqlite3_result_subtype(context, FUNCTION_JSON_SUBTYPE);
+    }
+}
+
+void function_array_subscript(struct function_call *call)
+{
+    struct walk walk;
+    walk_init(&walk, call);
+    bool is_found = false;
+    int64_t left = 0;
+    if (walk.kind == JSON_OBJECT) {
+        struct slice key = function_call_text(call, 1);
+        while (!is_found && walk_next(&walk))
+            is_found = slice_equal(walk_text(&walk, &walk.key), key);
+    } else if (sqlite3_value_numeric_type(call->values[1]) != SQLITE_TEXT &&
+               function_call_integer(call, 1, &left)) {
+        while (left > 0 && walk_next(&walk))
+            is_found = --left == 0;
+    }
+    if (is_found && !call->has_failed)
+        give_element(&walk);
+    text_deinit(&walk.scratch);
+}
+
+void function_array_cardinality(struct function_call *call)
+{
+    struct walk walk;
+    int64_t count = 0;
+    walk_init(&walk, call);
+    while (walk_next(&walk))
+        count++;
+    if (walk.kind != JSON_NULL && !call->has_failed)
+        sqlite3_result_int64(call->context, count);
+}
+
+/* Returns the position from 1, 0 if the element is missing, and -1 if the result is not a number.
+ */
+static int64_t position_of(struct function_call *call)
+{
+    struct walk walk;
+    int64_t position = 0;
+    bool is_found = false, is_integer = false;
+    long double number = 0;
+    sqlite3_value *wanted = call->values[1];
+    int type = sqlite3_value_type(wanted);
+    long double wanted_number = type == SQLITE_INTEGER ? (long double)sqlite3_value_int64(wanted)
+                                                       : sqlite3_value_double(wanted);
+    walk_init(&walk, call);
+    for (; walk.kind == JSON_ARRAY && !is_found && walk_next(&walk); position++) {
+        if (type == SQLITE_INTEGER || type == SQLITE_FLOAT)
+            is_found = walk_number(&walk, &number, &is_integer) && number == wanted_number;
+        else
+            is_found = walk.value.kind != JSON_NULL &&
+                       slice_equal(walk_text(&walk, &walk.value), function_call_text(call, 1));
+    }
+    text_deinit(&walk.scratch);
+    if (walk.kind != JSON_ARRAY || call->has_failed)
+        return -1;
+    return is_found ? position : 0;
+}
+
+void function_array_contains(struct function_call *call)
+{
+    int64_t position = position_of(call);
+    if (position >= 0)
+        sqlite3_result_int(call->context, position > 0);
+}
+
+void function_array_position(struct function_call *call)
+{
+    int64_t position = position_of(call);
+    if (position > 0)
+        sqlite3_result_int64(call->context, position);
+}
+
+void function_array_join(struct function_call *call)
+{
+    struct walk walk;
+    walk_init(&walk, call);
+    if (walk.kind != JSON_ARRAY)
+        return;
+    sqlite3_str *out = function_call_begin(call);
+    struct slice before = SLICE_NULL;
+    while (walk_next(&walk)) {
+        struct slice text = walk.value.kind == JSON_NULL ? function_call_text(call, 2)
+                                                         : walk_text(&walk, &walk.value);
+        if (!text.data)
+            continue;
+        function_call_add(out, before);
+        function_call_add(out, text);
+        before = function_call_text(call, 1);
+    }
+    function_call_end(call, out);
+    text_deinit(&walk.scratch);
+}
