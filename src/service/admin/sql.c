@@ -109,6 +109,7 @@ struct parsed {
     struct query_request request;
     struct broker_caller caller;
     struct text sql;
+    struct text time_zone;
     struct text scratch;
 };
 
@@ -143,6 +144,13 @@ static const char *read_member(struct parsed *parsed, const struct query_json_me
         parsed->request.sql = text_slice(&parsed->sql);
         return sql.data ? NULL : "The member sql is not a valid string.";
     }
+    if (slice_equal_text(member->name, "time_zone") && kind == QUERY_JSON_TEXT) {
+        struct slice zone = query_json_text(member->value, &parsed->scratch);
+        text_clear(&parsed->time_zone);
+        text_add(&parsed->time_zone, slice_or_empty(zone));
+        parsed->request.time_zone = text_slice(&parsed->time_zone);
+        return parsed->time_zone.size > 0 ? NULL : "The member time_zone is not a valid name.";
+    }
     if (slice_equal_text(member->name, "params") && kind == QUERY_JSON_NESTED) {
         parsed->request.parameters = member->value;
         return NULL;
@@ -166,7 +174,8 @@ static const char *read_member(struct parsed *parsed, const struct query_json_me
     if (kind == QUERY_JSON_NULL)
         return NULL;
     return "The body accepts only sql (a string), params (an object), limits (an object), format "
-           "(\"json\" or \"csv\"), and stats and typed_output (true or false).";
+           "(\"json\" or \"csv\"), time_zone (a string), and stats and typed_output (true or "
+           "false).";
 }
 
 static const char *parse_body(struct parsed *parsed, struct slice body)
@@ -217,6 +226,7 @@ static void serve(const struct admin_sql *sql, struct admin_call *call)
 {
     struct parsed parsed = {.request.format = QUERY_FORMAT_JSON};
     text_init(&parsed.sql);
+    text_init(&parsed.time_zone);
     text_init(&parsed.scratch);
     const char *error = parse_body(&parsed, admin_body(call));
     if (error)
@@ -226,6 +236,7 @@ static void serve(const struct admin_sql *sql, struct admin_call *call)
     else
         start(sql, &parsed, call);
     text_deinit(&parsed.sql);
+    text_deinit(&parsed.time_zone);
     text_deinit(&parsed.scratch);
 }
 

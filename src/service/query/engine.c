@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "service/query/binding.h"
 #include "service/query/column_names.h"
 #include "service/query/count.h"
 #include "service/query/error.h"
@@ -86,6 +87,7 @@ void query_engine_close(struct query_engine *engine)
     CHECK(sqlite3_close(engine->db) == SQLITE_OK);
     engine->db = NULL;
     free(engine->text);
+    query_binding_close(engine);
     arena_deinit(&engine->arena);
     while (engine->topics) {
         struct query_topic *topic = engine->topics;
@@ -125,6 +127,7 @@ enum err query_engine_fail(struct query_engine *engine, int result)
         query_error_explain(engine, sqlite3_errmsg(engine->db));
         if (at >= 0 && engine->select.has_additions)
             engine->error_at = syntax_select_origin(&engine->select, (size_t)at);
+        engine->error_at = query_binding_origin(engine, engine->error_at);
         return fail(engine, ERR_INVALID);
     }
 }
@@ -149,7 +152,7 @@ static enum err text_parse(struct query_engine *engine, struct slice sql)
 {
     struct syntax_error error;
     struct syntax_tokens *tokens = &engine->select.tokens;
-    arena_init(&engine->arena, engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE);
+    engine->select = (struct syntax_select){0};
     *tokens = (struct syntax_tokens){.text = sql, .arena = &engine->arena, .error = &error};
     enum err err = syntax_select_parse(&engine->select);
     tokens->error = NULL;
@@ -160,7 +163,7 @@ static enum err text_parse(struct query_engine *engine, struct slice sql)
     if (!err || (err == ERR_INVALID && !is_ours))
         return text_set(engine, sql);
     engine->meter->diag = error.diag;
-    engine->error_at = error.offset;
+    engine->error_at = query_binding_origin(engine, error.offset);
     return fail(engine, err);
 }
 
@@ -171,6 +174,18 @@ static void text_disambiguate(struct query_engine *engine, const struct query_to
         text_disambiguate(engine, topic->next);
     query_table_names_disambiguate(engine->text, topic->table, engine->spellings,
                                    &engine->spelling_count);
+}
+
+static enum err text_bind(struct query_engine *engine)
+{
+    enum err err = query_binding_bind(engine);
+    if (!err)
+        err = text_parse(engine, engine->plan.sql.data ? engine->plan.sql : engine->written);
+    engine->has_new_fields = false;
+    engine->spelling_count = 0;
+    if (!err && engine->topics)
+        text_disambiguate(engine, engine->topics);
+    return err;
 }
 
 /* Makes each use of the newest topic, whose name is written as given, a use of LATEST. */
@@ -201,7 +216,7 @@ static enum err create_table(struct query_engine *engine, const char *schema, co
     return result ? query_engine_fail(engine, result) : ERR_OK;
 }
 
-static const struct query_table *find_system(const struct query_engine *engine, const char *name)
+const struct query_table *query_engine_find_system(const struct query_engine *engine, const char *name)
 {
     for (size_t i = 0; i < QUERY_TABLES_COUNT; i++)
         if (sqlite3_stricmp(query_tables[i].name, name) == 0)
@@ -214,7 +229,7 @@ static const struct query_table *find_system(const struct query_engine *engine, 
 
 static enum err create_system_table(struct query_engine *engine, const char *name)
 {
-    const struct query_table *table = find_system(engine, name);
+    const struct query_table *table = query_engine_find_system(engine, name);
     if (!table) {
         diag_set(
             &engine->meter->diag,
@@ -235,7 +250,7 @@ static enum err refuse_topic(struct query_engine *engine, enum query_source_stat
     const struct query_source source = {.replies = engine->replies, .caller = engine->caller};
     if (status == QUERY_SOURCE_FAILED || status == QUERY_SOURCE_FORBIDDEN)
         return fail(engine, status == QUERY_SOURCE_FAILED ? ERR_IO : ERR_ACCESS);
-    if (find_system(engine, name))
+    if (query_engine_find_system(engine, name))
         diag_set(&meter->diag, "There is no topic %s. Did you mean sys.%s?", name, name);
     else if (query_source_suggest(&source, slice_text(name), near, sizeof(near)))
         diag_set(&meter->diag, "There is no topic %s. Did you mean %s?", name, near);
@@ -254,7 +269,6 @@ static bool is_created(const struct query_engine *engine, const char *name)
 
 static enum err create_topic_table(struct query_engine *engine, const char *name)
 {
-    struct query_topic *topic;
     char real[NAME_SIZE_MAX];
     size_t spelling = (uint8_t)name[0] - (size_t)QUERY_TABLE_NAMES_FIRST;
     (void)snprintf(real, sizeof(real), "%s", name);
@@ -264,13 +278,17 @@ static enum err create_topic_table(struct query_engine *engine, const char *name
         diag_set(&engine->meter->diag, "Put the topic name in double quotes: \"%s\".", name);
         return fail(engine, ERR_INVALID);
     }
-    enum query_source_status status = query_topic_open(engine, slice_text(real), name, &topic);
+    struct query_topic *topic = query_binding_take(engine, real);
+    enum query_source_status status =
+        topic ? QUERY_SOURCE_OK : query_topic_open(engine, slice_text(real), name, &topic);
     if (status)
         return refuse_topic(engine, status, real);
+    topic->table[0] = name[0];
     query_table_names_disambiguate(engine->text, name, engine->spellings, &engine->spelling_count);
     topic->next = engine->topics;
     engine->topics = topic;
-    enum err err = topic->is_changing && !engine->is_tail ? text_use_latest(engine, real) : ERR_OK;
+    bool needs_latest = topic->is_changing && !engine->is_tail && !engine->plan.sql.data;
+    enum err err = needs_latest ? text_use_latest(engine, real) : ERR_OK;
     if (!err)
         err = query_column_names_apply(&topic->fields, engine->text, engine->meter);
     return err ? err : create_table(engine, "main", name, "leat_topic");
@@ -307,6 +325,7 @@ static enum err create_column(struct query_engine *engine, struct slice name, in
     enum err err = query_column_names_add(engine, name);
     if (err)
         return query_engine_fail(engine, err == ERR_NO_MEMORY ? SQLITE_NOMEM : result);
+    engine->has_new_fields = engine->plan.sql.data != NULL;
     for (struct query_topic *topic = engine->topics; topic && !err; topic = topic->next)
         if (topic->is_changed)
             err = recreate_topic_table(engine, topic);
@@ -372,22 +391,24 @@ static bool begins_counting(struct query_engine *engine)
 
 enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
 {
-    if (text_parse(engine, sql))
-        return engine->meter->err;
-    while (query_meter_check(engine->meter)) {
+    engine->written = sql;
+    arena_init(&engine->arena, engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE);
+    enum err err = text_bind(engine);
+    while (!err && query_meter_check(engine->meter)) {
         const char *rest;
         sqlite3_stmt *statement;
         int result = sqlite3_prepare_v3(engine->db, engine->text, (int)engine->sql.size, 0,
                                         &statement, &rest);
-        enum err err =
-            result ? create_missing(engine, result) : check_statement(engine, statement, rest);
-        if (!err && !result && !begins_counting(engine)) {
+        err = result ? create_missing(engine, result) : check_statement(engine, statement, rest);
+        if (!err && !result && engine->has_new_fields) {
+            err = text_bind(engine); /* a * now has more columns */
+        } else if (!err && !result && !begins_counting(engine) &&
+                   !(err = query_binding_finish(engine, statement))) {
             *out = statement;
             return ERR_OK;
         }
         sqlite3_finalize(statement);
-        if (err)
-            return err;
     }
+    query_binding_choose_error(engine);
     return engine->meter->err;
 }

@@ -28,12 +28,18 @@ struct query_engine {
     struct slice time_zone;
     const struct syntax_data_type *parameters;
     size_t parameter_count;
+    bool has_untyped_parameters;
     /* query_engine_prepare() sets these. types has an entry for each column of the statement, and
      * is NULL if all are SYNTAX_ANY. plan is zeroed if only SQLite understands the text. */
     const struct syntax_data_type *types;
     struct plan plan;
     /* private to the engine */
     sqlite3 *db;
+    struct slice written; /* the query as the user wrote it */
+    struct arena plan_arena;
+    struct syntax_error plan_error;
+    struct query_binding_topic *bound_topics; /* see service/query/binding.h */
+    bool has_new_fields;                      /* since the query was bound */
     char *text; /* copy of the query text; table names in it may be rewritten */
     struct slice sql;
     char spellings[QUERY_TABLE_NAMES_MAX];
@@ -50,7 +56,7 @@ struct query_engine {
     struct diag note;  /* warning that the result may be incomplete; empty if none */
     struct query_sandbox sandbox;
     struct arena arena;          /* holds select */
-    struct syntax_select select; /* the query as written; has_additions if text differs from it */
+    struct syntax_select select; /* the bound query; has_additions if text differs from it */
     bool is_trusted;             /* the engine's own statements bypass the authorizer */
 };
 
@@ -60,5 +66,8 @@ void query_engine_close(struct query_engine *engine);
 /* Prepares the query, creating a table for each topic that it uses. Call it once per engine. */
 NODISCARD enum err query_engine_prepare(struct query_engine *engine, struct slice sql,
                                         sqlite3_stmt **out);
+/* Returns the system table of that name, or NULL. */
+const struct query_table *query_engine_find_system(const struct query_engine *engine,
+                                                   const char *name);
 /* Converts a failed SQLite result code into the meter's error, and returns that error. */
 enum err query_engine_fail(struct query_engine *engine, int result);

@@ -51,9 +51,8 @@ static void add_table(const struct query_engine *engine, struct text *out)
         text_add_format(out, " in sys.%s", engine->systems[0]->name);
 }
 
-/* Suggests customer ->> 'name' for "customer.name" and "customer -> name". */
-static bool explain_path(const struct query_engine *engine, const char *column, const char *point,
-                         struct text *out)
+/* Suggests customer ->> 'name' for "customer -> name". */
+static bool explain_path(const struct query_engine *engine, const char *column, struct text *out)
 {
     size_t at = MIN(engine->error_at, engine->sql.size);
     while (at > 0 && isspace(engine->sql.data[at - 1]))
@@ -63,14 +62,6 @@ static bool explain_path(const struct query_engine *engine, const char *column, 
         text_add_format(out, " Put strings in single quotes: '%s'.", column);
         return true;
     }
-    struct slice object = slice_make(column, point ? (size_t)(point - column) : 0);
-    for (const struct query_topic *topic = engine->topics; point && topic; topic = topic->next)
-        for (size_t i = 0; i < topic->fields.count; i++)
-            if (slice_equal_text(object, topic->fields.list[i].name)) {
-                text_add_format(out, " Use ->> to access a field of an object: %.*s ->> '%s'.",
-                                (int)object.size, column, point + 1);
-                return true;
-            }
     return false;
 }
 
@@ -84,7 +75,7 @@ static void explain_column(const struct query_engine *engine, const char *column
     text_add_format(out, "There is no column %s", column);
     add_table(engine, out);
     text_add_text(out, ".");
-    if (explain_path(engine, column, point, out))
+    if (explain_path(engine, column, out))
         return;
     if (nearest.best.data)
         text_add_format(out, " Did you mean %.*s?", (int)nearest.best.size,

@@ -27,9 +27,7 @@ static const struct hint syntax[] = {
 };
 
 static const char *const time_functions[] = {
-    "now",       "date_trunc", "date_add",      "date_sub",       "dateadd",
-    "timestamp", "getdate",    "from_unixtime", "unix_timestamp", "to_timestamp",
-};
+"date_sub", "timestamp", "getdate", "sysdate"};
 
 static bool is_word(struct slice bytes, const char *word)
 {

@@ -5,7 +5,8 @@
 #include "lib/base/slice.h"
 
 #define QUERY_HINTS_TIME                                                                           \
-    "Times are milliseconds since 1970: unixepoch('now', '-1 hour') * 1000 is an hour ago."
+    "Write a time as '2026-12-24 18:00:00', as now() - INTERVAL '1' HOUR, or as milliseconds " \
+    "since 1970."
 
 /* Returns a hint for the syntax error at byte offset at, or NULL. */
 const char *query_hints_syntax(struct slice sql, size_t at);

@@ -135,6 +135,7 @@ static void call_free(struct query_call *call)
     security_principal_unref(call->caller.principal);
     free((void *)call->request.sql.data);
     free((void *)call->request.parameters.data);
+    free((void *)call->request.time_zone.data);
     text_deinit(&call->chunk);
     free(call);
 }
@@ -192,6 +193,7 @@ struct query_call *query_start(struct query *query, const struct query_request *
     text_init(&call->output.text);
     bool is_copied = copy(&call->request.sql);
     is_copied &= copy(&call->request.parameters);
+    is_copied &= copy(&call->request.time_zone);
     if (!is_copied) {
         call_free(call);
         return NULL;

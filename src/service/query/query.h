@@ -125,6 +125,7 @@ struct query_end {
 struct query_request {
     struct slice sql;        /* copied */
     struct slice parameters; /* JSON object with the values of :name parameters, or null; copied */
+    struct slice time_zone;  /* of times without an offset, or null for UTC; copied */
     enum query_format format;
     struct query_limits limits;
     bool typed_output;   /* booleans are true and false, and all timestamps are ISO 8601 */

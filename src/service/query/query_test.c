@@ -108,8 +108,8 @@ static void mistakes_are_explained(void **state)
 
 static void other_dialects_get_advice(void **state)
 {
-    const char *time = "Times are milliseconds since 1970: unixepoch('now', '-1 hour') * 1000 is "
-                       "an hour ago.";
+    const char *time = "Write a time as '2026-12-24 18:00:00', as now() - INTERVAL '1' HOUR, or as "
+                       "milliseconds since 1970.";
     const char *const faults[][2] = {
         {"SHOW TOPICS", "Syntax error near \"SHOW\". To list the topics, use "
                         "SELECT name FROM sys.topics."},
@@ -120,20 +120,14 @@ static void other_dialects_get_advice(void **state)
         {"SELECT * FROM orders EMIT CHANGES LIMIT 5",
          "Syntax error near \"CHANGES\". EMIT CHANGES must end the query and cannot be "
          "combined with LIMIT."},
-        {"SELECT status.code FROM orders",
-         "There is no column status.code in orders. Use ->> to access a field of an object: "
-         "status ->> 'code'."},
         {"SELECT status -> code FROM orders",
          "There is no column code in orders. Put strings in single quotes: 'code'."},
     };
     const char *const times[][2] = {
-        {"SELECT * FROM orders WHERE _timestamp > now()", "There is no function now."},
+        {"SELECT * FROM orders WHERE _timestamp > getdate()", "There is no function getdate."},
         {"SELECT * FROM orders WHERE _timestamp > 5 - INTERVAL hour",
          "Syntax error near \"hour\"."},
-        {"SELECT * FROM orders WHERE _timestamp < '2026-12-24'",
-         "_timestamp is a number, not a string."},
-        {"SELECT * FROM orders WHERE _timestamp > datetime('now', '-1 hour')",
-         "_timestamp is a number, not a string."},
+        {"SELECT * FROM orders WHERE _timestamp > lower('Yesterday')", "_timestamp is a time."},
     };
     for (size_t i = 0; i < COUNT_OF(faults); i++)
         expect_error(faults[i][0], ERR_INVALID, faults[i][1]);

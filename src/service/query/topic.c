@@ -316,8 +316,8 @@ static int table_disconnect(sqlite3_vtab *base)
     return SQLITE_OK;
 }
 
-/* A string such as '2026-12-24' sorts after all numbers, so the condition would match all records
- * or none. */
+/* A string that is no time sorts after all numbers, so the condition would match all records or
+ * none. */
 static bool is_text_time(sqlite3_value *value)
 {
     return sqlite3_value_numeric_type(value) == SQLITE_TEXT;
@@ -327,7 +327,7 @@ static int refuse_text_time(const struct query_topic *topic)
 {
     struct query_meter *meter = topic->engine->meter;
     meter->err = ERR_INVALID;
-    diag_set(&meter->diag, "_timestamp is a number, not a string. " QUERY_HINTS_TIME);
+    diag_set(&meter->diag, "_timestamp is a time. " QUERY_HINTS_TIME);
     return SQLITE_ERROR;
 }
 

@@ -1,0 +1,19 @@
+// Binds an ad-hoc query, and relates SQLite's view of the bound query to the user's.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/query/topic.h"
+
+/* Sets engine->plan from engine->written, and opens the topics that the query names. If the parser
+ * fails, this succeeds without a plan, because SQLite may accept the text or explain it better.
+ * Errors are in the meter. */
+NODISCARD enum err query_binding_bind(struct query_engine *engine);
+/* Returns the topic that the binder opened under this name, or NULL. The caller then owns it. */
+struct query_topic *query_binding_take(struct query_engine *engine, const char *name);
+/* Sets engine->types for the prepared statement. Errors are in the meter. */
+NODISCARD enum err query_binding_finish(struct query_engine *engine, sqlite3_stmt *statement);
+/* After SQLite has refused a text that the parser refused too, keeps the error that is later. */
+void query_binding_choose_error(struct query_engine *engine);
+/* Converts an offset in plan.sql into one in the written text, or SIZE_MAX. */
+size_t query_binding_origin(const struct query_engine *engine, size_t offset);
+void query_binding_close(struct query_engine *engine);
