@@ -231,7 +231,7 @@ static void serve(const struct admin_sql *sql, struct admin_call *call)
     const char *error = parse_body(&parsed, admin_body(call));
     if (error)
         admin_refuse(call, 400, error);
-    else if (parsed.sql.failed)
+    else if (parsed.sql.failed || parsed.time_zone.failed)
         admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
     else
         start(sql, &parsed, call);

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/binding.h"
 
+#include "lib/os/zones.h"
+#include "service/function/time.h"
 #include "service/query/describe.h"
 
 /* A topic under one spelling of its name. */
@@ -128,6 +130,23 @@ void query_binding_close(struct query_engine *engine)
 
 /* --- the query -------------------------------------------------------------------------------- */
 
+static enum err check_zone(struct query_engine *engine)
+{
+    struct slice name = engine->time_zone;
+    struct function_time_zone zone;
+    struct map zones;
+    map_init(&zones, 0);
+    bool is_known = function_time_zone_find(engine->meter->os, &zones, name, &zone);
+    os_zones_deinit(&zones);
+    if (is_known)
+        return ERR_OK;
+    diag_set(&engine->meter->diag,
+             "There is no time zone %.*s. Use a name such as Europe/Berlin, or an offset such as "
+             "+05:30.",
+             (int)MIN(name.size, (size_t)80), (const char *)name.data);
+    return engine->meter->err = ERR_INVALID;
+}
+
 enum err query_binding_bind(struct query_engine *engine)
 {
     const struct plan_request request = {.text = engine->written,
@@ -140,6 +159,8 @@ enum err query_binding_bind(struct query_engine *engine)
                                          .parameter_count = engine->parameter_count,
                                          .has_untyped_parameters = engine->has_untyped_parameters,
                                          .is_ad_hoc = true};
+    if (engine->time_zone.data && check_zone(engine))
+        return engine->meter->err;
     arena_deinit(&engine->plan_arena);
     arena_init(&engine->plan_arena, engine->arena.size_max);
     enum err err = plan_bind(&request, &engine->plan);
