@@ -1,7 +1,4 @@
-"""Compares random typed expressions and queries with DuckDB.
-
-LEAT_SEED repeats a run, and LEAT_SQL_ROUNDS multiplies the number of queries.
-"""
+"""Compares random typed expressions and queries with DuckDB."""
 # SPDX-License-Identifier: Apache-2.0
 import datetime
 import decimal
@@ -15,6 +12,7 @@ import duckdb
 from lib import batch
 from lib import sql
 
+# LEAT_SEED repeats a run, and LEAT_SQL_ROUNDS multiplies the number of queries.
 SEED = int(os.environ.get("LEAT_SEED", random.randrange(1 << 32)))
 ROUNDS = int(os.environ.get("LEAT_SQL_ROUNDS", 1))
 COLUMNS = {"id": "BIGINT", "i": "BIGINT", "a": "DECIMAL(7, 2)", "b": "DECIMAL(6, 4)",
@@ -102,13 +100,13 @@ class Generator:
         return self.fill(self.random.choice(FORMS[kind]), depth - 1, kind)
 
     def fill(self, form, depth, own=None):
-        """Returns the texts for Leat and for DuckDB."""
-        texts = list(form) if isinstance(form, tuple) else [form, form]
-        while "{" in texts[0]:
-            hole = texts[0][texts[0].index("{"):][:3]
+        """Returns the SQL for Leat and for DuckDB."""
+        pair = list(form) if isinstance(form, tuple) else [form, form]
+        while "{" in pair[0]:
+            hole = pair[0][pair[0].index("{"):][:3]
             parts = self.expression(own if hole == "{x}" else hole[1], depth)
-            texts = [text.replace(hole, part, 1) for text, part in zip(texts, parts)]
-        return texts
+            pair = [text.replace(hole, part, 1) for text, part in zip(pair, parts)]
+        return pair
 
 
 def comparable(value):

@@ -71,9 +71,9 @@ class DialectTest(sql.SqlCase):
             ("datetime('now', '+1 hour') > CURRENT_TIMESTAMP", 1),
             ("datetime('now', '-1 hour') > CURRENT_TIMESTAMP", 0),
             ("strftime('%s', '2020-01-01') + 1", NEW_YEAR // 1000 + 1)))
-        before = datetime.datetime.now(datetime.timezone.utc).date().isoformat()
+        before = datetime.datetime.now(datetime.UTC).date().isoformat()
         row = self.tuples("SELECT date(CURRENT_TIMESTAMP), CURRENT_DATE")[0]
-        after = datetime.datetime.now(datetime.timezone.utc).date().isoformat()
+        after = datetime.datetime.now(datetime.UTC).date().isoformat()
         self.assertLessEqual(set(row), {before, after})
 
     def test_a_request_names_its_time_zone(self):
@@ -102,13 +102,15 @@ class DialectTest(sql.SqlCase):
                 (f"TUMBLE({t}, ts, 10, 5)", [(-5, 5, 2), (5, 15, 2), (15, 25, 1)]),
                 (f"CUMULATE({t}, ts, 5, 10)",
                  [(0, 5, 2), (0, 10, 3), (10, 15, 1), (10, 20, 1), (20, 25, 1), (20, 30, 1)]),
-                (f"HOP({micros}, ts, 10, 20)", [(-10, 10, 3), (0, 20, 4), (10, 30, 2), (20, 40, 1)]),
+                (f"HOP({micros}, ts, 10, 20)",
+                 [(-10, 10, 3), (0, 20, 4), (10, 30, 2), (20, 40, 1)]),
                 (f"SESSION({micros} PARTITION BY k, ts, 5)", [(1, 19, 4), (20, 25, 1)]),
                 (f"TUMBLE({t}, ts, INTERVAL '1' DAY, 'Asia/Tokyo')", [(-9 * HOUR, 15 * HOUR, 5)])):
             self.assertEqual(self.tuples("SELECT epoch_ms(window_start), epoch_ms(window_end), "
                                          f"count(*) FROM {table} GROUP BY 1, 2"), expected, table)
-        self.assertEqual(self.tuples(f"SELECT TUMBLE_START(ts, 10), TUMBLE_ROWTIME(ts, 10), count(*) "
-                                     f"FROM {t} x WHERE x.ts < 20 GROUP BY TUMBLE(ts, 10)"),
+        self.assertEqual(self.tuples("SELECT TUMBLE_START(ts, 10), TUMBLE_ROWTIME(ts, 10), "
+                                     f"count(*) FROM {t} x WHERE x.ts < 20 "
+                                     "GROUP BY TUMBLE(ts, 10)"),
                          [(0, 9, 3), (10, 19, 1)])
         self.assertEqual(self.tuples(f"SELECT SESSION_START(ts, 5), count(*) FROM {t} "
                                      "WHERE ts <> 9 GROUP BY k, SESSION(ts, 5)"),

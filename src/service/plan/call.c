@@ -7,7 +7,7 @@
 
 #define DAY_MS INT64_C(86400000)
 
-/* What the arguments were before their conversion. */
+/* The properties of the arguments before their conversion. */
 struct arguments {
     struct syntax_data_type common;
     struct syntax_time time; /* of the first time */

@@ -10,6 +10,11 @@ struct match {
     size_t count;
 };
 
+struct syntax_results *plan_name_columns(struct binder_item *item)
+{
+    return item->renamed.list ? &item->renamed : &item->from->columns;
+}
+
 size_t plan_name_find(struct binder *binder, const struct syntax_results *columns,
                       struct slice name)
 {

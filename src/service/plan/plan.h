@@ -25,7 +25,7 @@ struct plan_request {
                          const struct plan_topic **out, struct diag *diag);
     void *arg;
     struct slice time_zone; /* of times without an offset; null means UTC */
-    /* The declared types of $1, $2 and so on. Those that are SYNTAX_ANY are inferred. */
+    /* The declared types of $1, $2 and so on. SYNTAX_ANY asks for an inferred type. */
     const struct syntax_data_type *parameters;
     size_t parameter_count;
     bool has_untyped_parameters; /* none is inferred: their values are converted like fields */

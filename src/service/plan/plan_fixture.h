@@ -13,10 +13,14 @@ static inline enum err plan_fixture_describe(void *arg, const struct syntax_from
         const char *name;
         struct syntax_data_type type;
     } columns[] = {
-        {"_timestamp", {SYNTAX_TIMESTAMP, 3, 0, true}}, {"id", {SYNTAX_INTEGER, 0, 0, false}},
-        {"ts", {SYNTAX_ANY, 0, 0, false}},              {"us", {SYNTAX_TIMESTAMP, 6, 0, false}},
-        {"price", {SYNTAX_DECIMAL, 10, 2, false}},      {"day", {SYNTAX_DATE, 0, 0, false}},
-        {"name", {SYNTAX_TEXT, 0, 0, false}},           {"_raw_key", {SYNTAX_BLOB, 0, 0, false}},
+        {"_timestamp", {SYNTAX_TIMESTAMP, 3, 0, true}},
+        {"id", {SYNTAX_INTEGER, 0, 0, false}},
+        {"ts", {SYNTAX_ANY, 0, 0, false}},
+        {"us", {SYNTAX_TIMESTAMP, 6, 0, false}},
+        {"price", {SYNTAX_DECIMAL, 10, 2, false}},
+        {"day", {SYNTAX_DATE, 0, 0, false}},
+        {"name", {SYNTAX_TEXT, 0, 0, false}},
+        {"_raw_key", {SYNTAX_BLOB, 0, 0, false}},
     };
     struct plan_topic *topic = arena_alloc_array(arg, 1, sizeof(*topic));
     struct syntax_result *list = arena_alloc_array(arg, COUNT_OF(columns), sizeof(*list));

@@ -138,7 +138,8 @@ static void types_are_inferred(void **state)
 static void time_attributes_pass_through(void **state)
 {
     check(report_times, "SELECT * FROM (SELECT t.* FROM t WHERE id > 1)", "ts=0 ");
-    check(report_times, "SELECT ts + 5 a, ts / 2 b, date_trunc('second', ts) c, ts::timestamp d FROM t",
+    check(report_times,
+          "SELECT ts + 5 a, ts / 2 b, date_trunc('second', ts) c, ts::timestamp d FROM t",
           "a=-5 c=999 d=0 ");
     check(report_times, "SELECT ts FROM a UNION ALL SELECT ts - INTERVAL '1' SECOND FROM b",
           "ts=1000 ");

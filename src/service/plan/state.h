@@ -22,7 +22,7 @@ enum binder_window { BINDER_START, BINDER_END, BINDER_TIME, BINDER_BOUNDS };
 #define BINDER_MILLIS                                                                              \
     ((struct syntax_data_type){.kind = SYNTAX_TIMESTAMP, .precision = 3, .is_numeric = true})
 
-/* What USING has done to a column. */
+/* The effect of USING on a column. */
 struct binder_merge {
     bool is_skipped;           /* by * and by names without a table */
     struct syntax_expr *value; /* stands for the column there, or NULL */
@@ -179,11 +179,7 @@ void plan_name_refer(struct binder *binder, struct syntax_expr *expr, size_t col
 size_t plan_name_find_alias(struct binder *binder, const struct binder_scope *scope,
                             struct slice name);
 void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
-
-static inline struct syntax_results *plan_name_columns(struct binder_item *item)
-{
-    return item->renamed.list ? &item->renamed : &item->from->columns;
-}
+struct syntax_results *plan_name_columns(struct binder_item *item);
 
 /* --- from.c, window.c and query.c --- */
 

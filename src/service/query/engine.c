@@ -216,7 +216,8 @@ static enum err create_table(struct query_engine *engine, const char *schema, co
     return result ? query_engine_fail(engine, result) : ERR_OK;
 }
 
-const struct query_table *query_engine_find_system(const struct query_engine *engine, const char *name)
+const struct query_table *query_engine_find_system(const struct query_engine *engine,
+                                                   const char *name)
 {
     for (size_t i = 0; i < QUERY_TABLES_COUNT; i++)
         if (sqlite3_stricmp(query_tables[i].name, name) == 0)

@@ -26,8 +26,7 @@ static const struct hint syntax[] = {
     {"join", BEFORE, "If this is a topic name, put it in double quotes."},
 };
 
-static const char *const time_functions[] = {
-"date_sub", "timestamp", "getdate", "sysdate"};
+static const char *const time_functions[] = {"date_sub", "timestamp", "getdate", "sysdate"};
 
 static bool is_word(struct slice bytes, const char *word)
 {

@@ -5,7 +5,7 @@
 #include "lib/base/slice.h"
 
 #define QUERY_HINTS_TIME                                                                           \
-    "Write a time as '2026-12-24 18:00:00', as now() - INTERVAL '1' HOUR, or as milliseconds " \
+    "Write a time as '2026-12-24 18:00:00', as now() - INTERVAL '1' HOUR, or as milliseconds "     \
     "since 1970."
 
 /* Returns a hint for the syntax error at byte offset at, or NULL. */
