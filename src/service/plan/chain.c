@@ -21,13 +21,11 @@ static void declare(struct chain_builder *builder, const struct syntax_from *fro
 
 static void require_equalities(struct chain_builder *builder, const struct chain_link *link)
 {
-    for (size_t i = 0; link && i < link->filters.count; i++)
-        if (!link->filters.list[i]->is_recheck)
-            plan_chain_refuse(
-                builder, NULL,
-                "A subquery with aggregates, DISTINCT or LIMIT can be correlated only "
-                "by equalities, such as b.id = a.id. Write a join with GROUP BY "
-                "instead.");
+    if (link && !plan_chain_has_only_keys(link))
+        plan_chain_refuse(builder, NULL,
+                          "A subquery with aggregates, DISTINCT or OFFSET can be correlated only "
+                          "by equalities, such as b.id = a.id. Write a join with GROUP BY "
+                          "instead.");
 }
 
 static struct result build_core(struct chain_builder *builder, struct chain_select *select,
@@ -178,7 +176,7 @@ static struct result combine(struct chain_builder *builder, struct result *sides
 /* --- queries ---------------------------------------------------------------------------------- */
 
 static void apply_limit(struct chain_builder *builder, const struct syntax_query *query,
-                        struct result *result)
+                        struct chain_link *link, struct result *result)
 {
     int64_t limit = 0, offset = 0;
     if (!query->limit || !plan_chain_constant(query->limit, &limit) || limit < 1 ||
@@ -192,6 +190,11 @@ static void apply_limit(struct chain_builder *builder, const struct syntax_query
                             .order = query->order,
                             .order_columns = result->order_columns,
                             .limit = limit + offset};
+    if (link && !plan_chain_has_only_keys(link) && offset == 0) {
+        link->top = top;
+        return;
+    }
+    require_equalities(builder, link);
     struct chain_column *place = plan_chain_top(builder, &result->rows, &top);
     place->is_constant = limit == 1;
     if (offset > 0)
@@ -223,10 +226,8 @@ static struct result build_query(struct chain_builder *builder, const struct syn
         plan_chain_add(builder, &result.order_columns,
                        plan_chain_at(builder, result.columns, order->expr->column));
     }
-    if (has_limit) {
-        require_equalities(builder, request->link);
-        apply_limit(builder, query, &result);
-    }
+    if (has_limit)
+        apply_limit(builder, query, request->link, &result);
     result.rows.is_sorted =
         query->order && !plan_chain_is_unique(builder, &result.rows, result.keys, false);
     return result;
@@ -325,6 +326,8 @@ static void describe_output(struct chain_builder *builder, struct result *result
     *out = (struct plan_chain){.columns = {list, layout.count, query->columns.is_open},
                                .key = positions,
                                .key_count = key.count,
+                               .has_record_key = !plan_chain_is_changing(rows) && key.count == 1 &&
+                                                 key.list[0]->is_record_key,
                                .timestamp_column = stamp ? plan_chain_find(layout, stamp) : -1};
 }
 

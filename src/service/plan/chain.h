@@ -131,6 +131,8 @@ struct plan_chain {
      * at the end of each epoch; there are none if it has at most one row. */
     const int *key;
     size_t key_count;
+    bool
+        has_record_key; /* the key is the _key of an input record, so NULL means that it has none */
     int timestamp_column; /* gives the timestamp of an output record in milliseconds, or -1 */
     bool uses_watermark;
 };

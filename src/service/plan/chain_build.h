@@ -111,6 +111,13 @@ struct chain_condition {
     bool is_done;
 };
 
+struct chain_top {
+    struct chain_columns keys;
+    const struct syntax_order *order;
+    struct chain_columns order_columns;
+    int64_t limit;
+};
+
 /* How the rows of two relations are matched, in a join or by a correlated subquery. */
 struct chain_link {
     struct chain_scope *outer;
@@ -118,6 +125,9 @@ struct chain_link {
     struct chain_columns originals[2]; /* the keys before their conversion */
     struct chain_columns filters;
     const struct chain_fact *facts;
+    /* Unless its limit is 0, each outer row keeps only its first matches. This is the LIMIT of a
+     * subquery whose correlation has more than equalities. */
+    struct chain_top top;
     bool is_total; /* the subquery is an aggregate without GROUP BY, which now has keys */
 };
 
@@ -295,6 +305,8 @@ void plan_chain_pair(struct chain_builder *builder, struct chain_link *link,
 /* Adds a condition over the outer and the inner rows to the link. */
 void plan_chain_link(struct chain_builder *builder, struct chain_link *link,
                      struct chain_scope *inner, const struct syntax_expr *condition);
+/* Returns true if the link has no other conditions than the equality of its keys. */
+bool plan_chain_has_only_keys(const struct chain_link *link);
 /* Joins the inner rows to those of link->outer. */
 void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
                      struct chain_relation *inner, enum plan_join join);
@@ -335,12 +347,6 @@ void plan_chain_group(struct chain_builder *builder, struct chain_scope *scope,
 bool plan_chain_over(struct chain_builder *builder, struct chain_scope *scope,
                      const struct chain_select *select);
 
-struct chain_top {
-    struct chain_columns keys;
-    const struct syntax_order *order;
-    struct chain_columns order_columns;
-    int64_t limit;
-};
 /* Returns the place. */
 struct chain_column *plan_chain_top(struct chain_builder *builder, struct chain_relation *rows,
                                     const struct chain_top *top);

@@ -103,6 +103,14 @@ void plan_chain_link(struct chain_builder *builder, struct chain_link *link,
     plan_chain_learn(builder, inner, condition, &link->facts);
 }
 
+bool plan_chain_has_only_keys(const struct chain_link *link)
+{
+    for (size_t i = 0; i < link->filters.count; i++)
+        if (!link->filters.list[i]->is_recheck)
+            return false;
+    return true;
+}
+
 /* --- joins ------------------------------------------------------------------------------------ */
 
 /* Finds a time after which no later row of the other side can match a row of this one. */
@@ -228,6 +236,11 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
     }
     rows->is_table &= inner->is_table;
     rows->is_small &= inner->is_small || join >= PLAN_SEMI;
+    if (link->top.limit > 0 && join < PLAN_SEMI) {
+        link->top.keys = left.key;
+        (void)plan_chain_top(builder, rows, &link->top);
+        rows->key = link->top.limit == 1 ? left.key : rows->key;
+    }
 }
 
 /* --- items ------------------------------------------------------------------------------------ */
@@ -397,18 +410,23 @@ static void join_inline(struct chain_builder *builder, struct chain_scope *scope
     scope->rows.is_small = false;
 }
 
-static void join_lateral(struct chain_builder *builder, struct chain_link *link,
-                         const struct syntax_from *join, struct chain_scope *inner)
+/* Returns true if it has also joined the subquery, so that the conditions apply afterwards. */
+static bool build_lateral(struct chain_builder *builder, struct chain_link *link,
+                          const struct syntax_from *join, struct chain_scope *inner)
 {
     const struct syntax_from *item = join->right;
     struct chain_request request = {.link = link};
     struct chain_columns columns = plan_chain_query(builder, item->query, &request, &inner->rows);
+    bool is_joined = link->is_total || link->top.limit > 0;
     if (link->is_total)
         columns = plan_chain_join_single(builder, link, &inner->rows, item->query, columns);
+    else if (is_joined)
+        plan_chain_join(builder, link, &inner->rows, (enum plan_join)join->join);
     (void)plan_chain_bind(builder, item, columns);
-    if (link->is_total && join->join != SYNTAX_JOIN_INNER && join->on &&
+    if (is_joined && join->join != SYNTAX_JOIN_INNER && join->on &&
         !slice_equal_text(join->on->text, "TRUE"))
-        plan_chain_refuse(builder, join->on, "Join this aggregate with ON TRUE.");
+        plan_chain_refuse(builder, join->on, "Join this subquery with ON TRUE.");
+    return is_joined;
 }
 
 /* Builds the right side of a join, and joins it. own has the terms of ON, and in an inner join also
@@ -420,15 +438,12 @@ static void join_item(struct chain_builder *builder, struct chain_scope *scope,
     struct chain_link link = {.outer = scope};
     struct chain_scope inner = {0};
     bool is_inner = join->join == SYNTAX_JOIN_INNER;
-    if (join->right->is_lateral && join->right->kind == SYNTAX_FROM_QUERY &&
-        join->join <= SYNTAX_JOIN_LEFT)
-        join_lateral(builder, &link, join, &inner);
-    else
+    if (!join->right->is_lateral || !join->right->query || join->join > SYNTAX_JOIN_LEFT)
         inner.rows = plan_chain_from(builder, join->right,
                                      join->join <= SYNTAX_JOIN_LEFT    ? own
                                      : join->join == SYNTAX_JOIN_RIGHT ? above
                                                                        : NULL);
-    if (link.is_total)
+    else if (build_lateral(builder, &link, join, &inner))
         return;
     for (struct chain_condition *each = own; each && !builder->err; each = each->next) {
         if (each->is_done)

@@ -34,9 +34,8 @@ static struct chain_columns inner_keys(struct chain_builder *builder, const stru
     struct chain_columns keys = {0};
     plan_chain_merge(builder, &keys, link->keys[1]);
     plan_chain_merge(builder, &keys, link->originals[1]);
-    for (size_t i = 0; i < link->filters.count; i++)
-        if (!link->filters.list[i]->is_recheck)
-            plan_chain_refuse(builder, NULL, NEEDS_EQUALITY);
+    if (!plan_chain_has_only_keys(link))
+        plan_chain_refuse(builder, NULL, NEEDS_EQUALITY);
     return keys;
 }
 
@@ -45,7 +44,10 @@ struct chain_columns plan_chain_join_single(struct chain_builder *builder, struc
                                             const struct syntax_query *query,
                                             struct chain_columns columns)
 {
-    if (!plan_chain_is_unique(builder, inner, link->originals[1], false))
+    bool is_unique = plan_chain_is_unique(builder, inner, link->originals[1], false);
+    if (is_unique || !plan_chain_has_only_keys(link))
+        link->top.limit = !is_unique;
+    else
         (void)plan_chain_top(builder, inner,
                              &(struct chain_top){.keys = inner_keys(builder, link), .limit = 1});
     struct chain_column *found = plan_chain_compute(builder, inner, "1");
@@ -75,6 +77,8 @@ static void link_operands(struct chain_builder *builder, struct subquery *subque
     const struct syntax_expr *value = in->operands;
     bool is_row = value->kind == SYNTAX_EXPR_ROW;
     size_t count = 0;
+    if (subquery->link.top.limit > 0)
+        plan_chain_refuse(builder, in, NEEDS_EQUALITY);
     for (value = is_row ? value->operands : value; value && count < subquery->columns.count;
          value = is_row ? value->next : NULL) {
         struct chain_column *left = plan_chain_value(builder, subquery->link.outer, value);
@@ -146,7 +150,7 @@ static bool lift_one(void *arg, const struct syntax_expr *expr)
         struct subquery subquery = build(builder, scope, expr);
         if (subquery.columns.count != 1)
             plan_chain_refuse(builder, expr, "This subquery must have one column.");
-        if (subquery.rows.is_sorted)
+        if (subquery.rows.is_sorted && subquery.link.top.limit == 0)
             plan_chain_refuse(builder, expr, "Add LIMIT 1 to this subquery.");
         column = plan_chain_at(builder,
                                plan_chain_join_single(builder, &subquery.link, &subquery.rows,

@@ -99,6 +99,15 @@ static struct shifted shifted_of(struct chain_builder *builder, const struct cha
     int64_t number = 0;
     if (shifted.column)
         shifted.units_per_ms = plan_chain_units(shifted.column->type);
+    if (!shifted.column && expr->kind == SYNTAX_EXPR_CALL && expr->operands) {
+        /* The binder aligns the precisions of times with these functions. */
+        bool gives_micros = slice_equal_text(expr->text, "leat_to_timestamp");
+        if (gives_micros || slice_equal_text(expr->text, "epoch_ms") ||
+            slice_equal_text(expr->text, "leat_millis"))
+            shifted = shifted_of(builder, scope, expr->operands);
+        shifted.units_per_ms = gives_micros ? 1000 : 1;
+        return shifted;
+    }
     if (shifted.column || !is_operator(expr, "+ - *"))
         return shifted;
     const struct syntax_expr *a = expr->operands, *b = a->next;
