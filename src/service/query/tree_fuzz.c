@@ -1,5 +1,5 @@
-// Fuzzes the parser of syntax trees against SQLite, which this room links and the parser's does
-// not. SPDX-License-Identifier: Apache-2.0
+// Fuzzes the parser of syntax trees against SQLite.
+// SPDX-License-Identifier: Apache-2.0
 //
 // The parser must accept every SELECT that SQLite accepts, and a canonical print of it must parse
 // again and give the same rows.

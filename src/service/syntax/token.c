@@ -228,6 +228,8 @@ static bool part_add(struct slice *text, struct slice unit, struct syntax_token 
     struct slice sign = take_while(text, "+-", false);
     struct slice count = take_while(text, "0123456789.", false);
     int64_t direction = slice_equal_text(sign, "-") ? -1 : 1, ms = 0, months = 0;
+    if (count.size == 0)
+        return false;
     if (slice_has_prefix_text(*text, ":")) {
         const char *field = is_listed(unit, "minute") ? "ms" : "hms";
         for (; *field && count.size > 0; field++) {
