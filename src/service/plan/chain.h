@@ -105,6 +105,9 @@ struct plan_stage {
      * input, a complete row can match no later row and is forgotten. If both are set, the join is
      * append-only: it writes a pair at once, and a row without a match when that is complete. */
     struct plan_time time[2];
+    /* With both times: the lag of each input's time attribute. A row below the watermark minus this
+     * is late, and its partners are at most time[side].lag_ms - late_lag_ms[!side] after it. */
+    int64_t late_lag_ms[2];
     /* SCAN */
     const struct plan_topic *topic;
     const struct slice *names;
@@ -131,8 +134,7 @@ struct plan_chain {
      * at the end of each epoch; there are none if it has at most one row. */
     const int *key;
     size_t key_count;
-    bool
-        has_record_key; /* the key is the _key of an input record, so NULL means that it has none */
+    bool has_record_key;  /* the key is an input record's _key, which may be NULL */
     int timestamp_column; /* gives the timestamp of an output record in milliseconds, or -1 */
     bool uses_watermark;
 };

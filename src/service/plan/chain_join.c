@@ -113,25 +113,47 @@ bool plan_chain_has_only_keys(const struct chain_link *link)
 
 /* --- joins ------------------------------------------------------------------------------------ */
 
-/* Finds a time after which no later row of the other side can match a row of this one. */
-static void bound_side(struct chain_builder *builder, const struct chain_link *link,
-                       struct chain_relation *const *sides, size_t side, struct chain_node *join)
+/* Returns the time attribute of a side that the link compares and that is complete first. */
+static struct chain_column *find_time(struct chain_builder *builder, const struct chain_link *link,
+                                      const struct chain_relation *rows, int64_t *out_lag_ms)
 {
-    const struct chain_fact *facts = sides[!side]->facts;
-    plan_chain_copy_facts(builder, &facts, sides[side]->facts, false);
-    plan_chain_copy_facts(builder, &facts, link->facts, false);
+    struct chain_column *best = NULL;
+    *out_lag_ms = CHAIN_UNBOUNDED;
     for (const struct chain_fact *fact = link->facts; fact; fact = fact->next) {
-        int64_t own_ms = plan_chain_lag(builder, sides[side]->facts, fact->low);
-        if (own_ms == CHAIN_UNBOUNDED)
-            continue;
-        int64_t lag_ms = plan_chain_lag(builder, facts, fact->low);
-        /* A row that is complete on arrival is late, so the lag is at least that of the input. */
-        lag_ms = MAX(lag_ms, own_ms);
-        if (lag_ms != CHAIN_UNBOUNDED &&
-            (!join->times[side] || lag_ms < join->stage.time[side].lag_ms)) {
-            join->times[side] = fact->low;
-            join->stage.time[side].lag_ms = lag_ms;
+        int64_t lag_ms = plan_chain_lag(builder, rows->facts, fact->low);
+        if (lag_ms < *out_lag_ms) {
+            best = fact->low;
+            *out_lag_ms = lag_ms;
         }
+    }
+    return best;
+}
+
+/* Lets the join forget rows if its conditions bound the distance of two times in both directions.
+ * With one bound, rows of the other side would never be late, and could miss their partners. */
+static void find_span(struct chain_builder *builder, const struct chain_link *link,
+                      struct chain_relation *const *sides, struct chain_node *join)
+{
+    const struct chain_fact *differences = link->facts;
+    struct chain_column *times[2];
+    int64_t own_ms[2], lags_ms[2];
+    for (size_t side = 0; side < 2; side++) {
+        plan_chain_copy_facts(builder, &differences, sides[side]->facts, false);
+        times[side] = find_time(builder, link, sides[side], &own_ms[side]);
+        if (!times[side])
+            return;
+    }
+    for (size_t side = 0; side < 2; side++) {
+        const struct chain_fact *facts = differences;
+        plan_chain_fact(builder, &facts, NULL, times[!side], own_ms[!side]);
+        lags_ms[side] = plan_chain_lag(builder, facts, times[side]);
+        if (lags_ms[side] == CHAIN_UNBOUNDED)
+            return;
+    }
+    for (size_t side = 0; side < 2; side++) {
+        join->times[side] = times[side];
+        join->stage.time[side].lag_ms = MAX(lags_ms[side], own_ms[side]);
+        join->stage.late_lag_ms[side] = own_ms[side];
     }
 }
 
@@ -209,12 +231,11 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
     node->filters = link->filters;
     node->stage.join = join;
     node->stage.is_lookup = is_lookup;
-    for (size_t side = 0; side < 2; side++) {
-        node->keys[side] = link->keys[side];
-        if (!is_changing && !is_lookup)
-            bound_side(builder, link, sides, side, node);
-    }
-    bool is_bounded = node->times[0] && node->times[1];
+    node->keys[0] = link->keys[0];
+    node->keys[1] = link->keys[1];
+    if (!is_changing && !is_lookup)
+        find_span(builder, link, sides, node);
+    bool is_bounded = node->times[0] != NULL;
     node->stage.is_changing =
         !is_lookup && (is_changing || (join != PLAN_INNER && join != PLAN_SEMI && !is_bounded));
     if (is_lookup)

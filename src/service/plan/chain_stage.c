@@ -250,7 +250,7 @@ void plan_chain_finish(struct chain_builder *builder, struct plan_chain *out)
         complete(builder, node);
         node->stage_index = out->stage_count++;
         stages[node->stage_index] = node->stage;
-        out->uses_watermark |= node->times[0] || node->times[1];
+        out->uses_watermark |= node->times[0] != NULL;
     }
     out->stages = stages;
 }
@@ -275,10 +275,8 @@ static const char *state_of(const struct plan_chain *chain, const struct plan_st
     case PLAN_JOIN:
         if (stage->is_lookup)
             return "the rows of the table";
-        return has_time && stage->time[1].column >= 0 ? "rows until the watermark passes their span"
-               : has_time                             ? "every row on the right, without a bound"
-               : stage->time[1].column >= 0           ? "every row on the left, without a bound"
-                                                      : "every row of both inputs, without a bound";
+        return has_time ? "rows until the watermark passes their span"
+                        : "every row of both inputs, without a bound";
     case PLAN_OVER:
         return stage->call_count > 0
                    ? "rows until the watermark passes them, and a frame for each key"

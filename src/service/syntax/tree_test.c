@@ -105,7 +105,7 @@ static void errors_have_a_position(void **state)
         {"SELECT a FROM", "13: The query is incomplete: expected a name."},
         {"SELECT a, FROM t", "10: Syntax error near \"FROM\": expected an expression."},
         {"SELECT INTERVAL ':'", "*7: An interval is"},
-{"SELECT 'a", "7: This quote is not closed."},
+        {"SELECT 'a", "7: This quote is not closed."},
         {"SELECT sum(a) OVER w", "19: The WINDOW clause does not define this name."},
         {"SELECT * FROM TUMBLE(t, ts)", "*14: Write TUMBLE("},
         {"SELECT * FROM TUMBLE(t, ts, INTERVAL '1' MONTH)", "*28: A window cannot be measured"},
