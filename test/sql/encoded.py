@@ -10,10 +10,10 @@ import subprocess
 import unittest
 import urllib.request
 
-from confluent_kafka import admin
-
 import continuous
 import typed
+from confluent_kafka import admin
+
 from lib import case
 
 MICROS = "2024-03-05T10:00:00.123456Z"

@@ -9,8 +9,8 @@ import subprocess
 import unittest
 
 import confluent_kafka
-
 import continuous
+
 from lib import case
 
 MS = 1709632800123

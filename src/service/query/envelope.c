@@ -1,4 +1,4 @@
-// Tells what a record of a changing topic does, and finds the row in Debezium's change events.
+// Classifies the records of a changing topic, and finds the row in a change event of Debezium.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/envelope.h"
 

@@ -1,4 +1,4 @@
-// Tells what a record of a changing topic does, and finds the row in Debezium's change events.
+// Classifies the records of a changing topic, and finds the row in a change event of Debezium.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,7 +8,7 @@ enum query_envelope_change {
     QUERY_ENVELOPE_UPSERT,
     QUERY_ENVELOPE_DELETE, /* a tombstone, or Debezium's operation d */
     QUERY_ENVELOPE_TRUNCATE,
-    QUERY_ENVELOPE_INVALID, /* the envelope is Debezium's, but the value is no change of a row */
+    QUERY_ENVELOPE_INVALID, /* the value does not have the declared envelope */
 };
 
 /* value is the record's decoded value. Sets out_row to the part of it that has the fields of an

@@ -22,7 +22,7 @@ struct query_field {
     enum syntax_format format;
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
-    uint32_t key_place; /* in the primary key, from 1; 0 if it is no part of it */
+    uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
     /* The type comes from a view or a schema; see query_fields_conversion(). */
     bool is_inferred;
     /* The type that the schemas of all sampled records give the field, or ANY. */
