@@ -79,9 +79,10 @@ class SchemaInputTest(EncodedCase):
                                     typed_output=True), [[MICROS, typed.ISO, price]])
         select = (f"SELECT window_start, count(*) AS n FROM TUMBLE({topic}, at, "
                   "INTERVAL '1' SECOND) GROUP BY 1")
-        self.assertEqual(self.table(select)[0], [typed.MS - 123, 1])
+        self.assertEqual(self.table(select)[0], [(typed.MS - 123) * 1000, 1])
         written, = self.view("by_second", select, ", idle = 'off'", records_out=1)
-        self.assertEqual(json.loads(written.value()), {"window_start": typed.MS - 123, "n": 1})
+        self.assertEqual(json.loads(written.value()),
+                         {"window_start": (typed.MS - 123) * 1000, "n": 1})
 
     def test_protobuf(self):
         head = self.register("proto", 'syntax = "proto3"; import "google/protobuf/timestamp.proto";'
@@ -168,6 +169,7 @@ class FormatTest(EncodedCase):
 @continuous.needs_leat
 class FormatRightsTest(EncodedCase):
     user = "admin"
+    settings = "authorization { users: [{ user: other, password: secret }] }"
     kafka = EncodedCase.kafka + """
         super.users: "User:admin"
         authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
@@ -196,7 +198,8 @@ class FormatRightsTest(EncodedCase):
             self.assertEqual(self.registry("/subjects"), ["secret"])
             self.allow(operation, "_schemas")
             self.user = "alice"
-            case.eventually(lambda create=create: self.sql(create).status == 200)
+            case.eventually(lambda create=create: self.sql(create).status == 200,
+                            continuous.TIMEOUT_S)
             self.user = "admin"
 
 
