@@ -1,67 +1,17 @@
-// Makes plans: finds the inputs, completes what the operators need, and saves and explains them.
+// Makes plans: finds the inputs, completes what the operators need, and explains them.
 // SPDX-License-Identifier: Apache-2.0
-//
-// A saved plan is a list of values (values.c): the version and the statement; for each use of a
-// topic its exact name; and after the first use of an input, its time and fields.
 #include "service/operator/plan.h"
 
 #include <stdlib.h>
 
 #include "lib/base/duration.h"
 
-#define VERSION          1
+#define VERSION          2
 #define DELAY_MS_DEFAULT 5000
 #define PLAN_SIZE_MAX    (64 << 20)
 #define PROPERTIES_MAX   (8 + OPERATOR_INPUTS_MAX)
 
 /* --- inputs ----------------------------------------------------------------------------------- */
-
-static void source_load(struct operator_planner *planner, size_t input)
-{
-    struct operator_source *source = &planner->plan->sources[input];
-    struct slice *saved = &planner->saved;
-    source->declared_time = operator_values_take_bytes(saved);
-    if (source->declared_time.data)
-        source->declared_time = slice_text(operator_plan_format(
-            planner, "%.*s", (int)source->declared_time.size, source->declared_time.data));
-    source->delay_ms = operator_values_take_integer(saved);
-    if (source->delay_ms < 0 || source->delay_ms > OPERATOR_TIME_MS_MAX) {
-        source->delay_ms = 0;
-        *saved = SLICE_NULL;
-    }
-    planner->plan->summary.inputs[input].is_watermark_given = operator_values_take_integer(saved);
-    for (int64_t count = operator_values_take_integer(saved);
-         count > 0 && saved->data && !planner->err; count--) {
-        struct query_field *field =
-            query_fields_add(&source->fields, slice_or_empty(operator_values_take_bytes(saved)));
-        if (!field || source->fields.count > QUERY_FIELDS_NAMED_MAX) {
-            planner->err = syntax_token_no_memory(&planner->select.tokens);
-            return;
-        }
-        field->seen = (uint32_t)operator_values_take_integer(saved);
-        field->has_fractions = operator_values_take_integer(saved);
-        field->type.kind =
-            (enum syntax_type)((uint64_t)operator_values_take_integer(saved) % (SYNTAX_JSON + 1));
-    }
-}
-
-static void source_save(const struct operator_plan *plan, size_t input, struct text *out)
-{
-    const struct operator_source *source = &plan->sources[input];
-    const struct query_value head[] = {
-        query_value_blob(source->declared_time), query_value_integer(source->delay_ms),
-        query_value_integer(plan->summary.inputs[input].is_watermark_given),
-        query_value_integer((int64_t)source->fields.count)};
-    operator_values_put(out, head, COUNT_OF(head));
-    for (const struct query_field *field = source->fields.list;
-         field < source->fields.list + source->fields.count; field++) {
-        const struct query_value values[] = {query_value_blob(slice_text(field->name)),
-                                             query_value_integer(field->seen),
-                                             query_value_integer(field->has_fractions),
-                                             query_value_integer(query_fields_conversion(field))};
-        operator_values_put(out, values, COUNT_OF(values));
-    }
-}
 
 static void source_describe(struct operator_planner *planner, struct operator_source *source,
                             const struct operator_topic *topic)
@@ -72,11 +22,8 @@ static void source_describe(struct operator_planner *planner, struct operator_so
             slice_text(operator_plan_format(planner, "%s", topic->source->time_column.data));
         source->delay_ms = topic->source->delay_ms;
     }
-    if ((topic->sample && query_fields_merge(&source->fields, topic->sample)) ||
-        (topic->view && query_fields_merge(&source->fields, &topic->view->fields)) ||
-        (topic->source && query_fields_declare(&source->fields, topic->source)))
+    if (operator_plan_describe(topic, &source->fields))
         planner->err = syntax_token_no_memory(&planner->select.tokens);
-    query_topic_drop_fields(&source->fields);
 }
 
 static void input_add(struct operator_planner *planner, struct syntax_table *table,
@@ -122,7 +69,7 @@ static void input_add(struct operator_planner *planner, struct syntax_table *tab
     if (planner->request)
         source_describe(planner, source, &topic);
     else
-        source_load(planner, table->tag);
+        operator_plan_load_source(planner, table->tag);
 }
 
 /* The time and the keys of a window are fields even if no sampled record has them. */
@@ -144,9 +91,7 @@ static void inputs_add(struct operator_planner *planner, const struct operator_p
          table = table->next) {
         if (table->kind == SYNTAX_TABLE_OTHER &&
             !operator_plan_is(planner, table->name_at, "json_each json_tree"))
-            OPERATOR_REFUSE(planner, table->range.begin,
-                            "A continuous query reads only topics, json_each and json_tree. "
-                            "Put a topic name that contains a dot in double quotes.");
+            OPERATOR_REFUSE(planner, table->range.begin, OPERATOR_PLAN_ONLY_TOPICS);
         if (table->kind >= SYNTAX_TABLE_SUBQUERY)
             continue;
         if (table->body)
@@ -198,7 +143,14 @@ static int64_t lag_of(const struct operator_plan *view, const char *name)
     for (size_t i = 0; i < view->column_count; i++)
         if (sqlite3_stricmp(view->columns[i].name, name) == 0)
             return view->columns[i].lag_ms;
-    return sqlite3_stricmp(name, "_timestamp") == 0 ? view->timestamp_lag_ms : -1;
+    if (sqlite3_stricmp(name, "_timestamp") == 0)
+        return view->timestamp_lag_ms;
+    /* A copy has one stream, and all of its fields. */
+    for (size_t i = 0; view->is_copy && i < view->summary.input_count; i++)
+        if (!view->summary.inputs[i].is_table &&
+            operator_plan_column(&view->sources[i], name) == view->sources[i].time_column)
+            return 0;
+    return -1;
 }
 
 static void source_complete(struct operator_planner *planner, size_t index,
@@ -352,26 +304,6 @@ static void explain(struct operator_planner *planner)
                                       : "final records");
 }
 
-static void save(struct operator_planner *planner)
-{
-    struct operator_plan *plan = planner->plan;
-    struct text out = {0};
-    size_t count = 0;
-    const struct query_value head[] = {query_value_integer(VERSION),
-                                       query_value_blob(plan->statement.text)};
-    operator_values_put(&out, head, COUNT_OF(head));
-    for (const struct syntax_table *table = planner->select.tables; table; table = table->next) {
-        if (table->kind >= SYNTAX_TABLE_SUBQUERY)
-            continue;
-        struct query_value name = query_value_blob(plan->summary.inputs[table->tag].name);
-        operator_values_put(&out, &name, 1);
-        if (table->tag == count)
-            source_save(plan, count++, &out);
-    }
-    plan->saved.size = out.size;
-    plan->saved.data = (const uint8_t *)operator_plan_keep(planner, &out);
-}
-
 static void complete(struct operator_planner *planner, const struct operator_plan **views)
 {
     struct operator_plan *plan = planner->plan;
@@ -400,7 +332,6 @@ static void complete(struct operator_planner *planner, const struct operator_pla
     for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
         text_add_format(&words, "%.*s ", (int)token.text.size, token.text.data);
     plan->summary.signature = slice_text(operator_plan_keep(planner, &words));
-    save(planner);
 }
 
 static void plan_select(struct operator_planner *planner)
@@ -432,25 +363,66 @@ static void plan_select(struct operator_planner *planner)
         complete(planner, views);
 }
 
+/* Version 1 saves no types or lags. A query that the binder does not understand, or understands
+ * differently, keeps those that its text shows. */
+static void annotate_again(struct operator_planner *planner)
+{
+    struct operator_binding binding = {.loaded = planner->plan};
+    struct syntax_error error;
+    enum err err = operator_plan_bind(&binding, &planner->plan->statement, &error);
+    if (err == ERR_NO_MEMORY)
+        planner->err = syntax_token_no_memory(&planner->select.tokens);
+    else if (!err && !binding.is_rewritten)
+        operator_plan_annotate(planner, &binding);
+    arena_deinit(&binding.arena);
+}
+
+static void plan_statement(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    struct syntax_tokens *tokens = &planner->select.tokens;
+    struct slice written =
+        plan->statement.select.data ? plan->statement.select : plan->statement.text;
+    tokens->arena = &plan->arena;
+    tokens->text = written;
+    if (planner->version > 1)
+        tokens->text = arena_copy(
+            &plan->arena, planner->binding
+                              ? planner->binding->bound.sql
+                              : slice_or_empty(operator_values_take_bytes(&planner->saved)));
+    if (!tokens->text.data) {
+        planner->err = syntax_token_no_memory(tokens);
+        return;
+    }
+    plan_select(planner);
+    if (!planner->err && planner->binding)
+        operator_plan_annotate(planner, planner->binding);
+    else if (!planner->err && planner->version > 1)
+        operator_plan_load_types(planner);
+    else if (!planner->err && plan->statement.select.data)
+        annotate_again(planner);
+    if (!planner->err)
+        operator_plan_type_fields(plan);
+    operator_plan_save(planner);
+    /* A position in the binder's text means nothing to the user. */
+    if (planner->err && tokens->error->offset != SIZE_MAX)
+        tokens->error->offset = (slice_equal(tokens->text, written) ? tokens->error->offset : 0) +
+                                (size_t)(written.data - plan->statement.text.data);
+}
+
 static enum err plan_make(struct operator_planner *planner, struct slice text,
                           struct operator_plan **out, struct syntax_error *error)
 {
     struct operator_plan *plan = planner->plan = calloc(1, sizeof(*plan));
     planner->select.tokens.error = error;
+    error->offset = SIZE_MAX;
     if (!plan)
         return syntax_token_no_memory(&planner->select.tokens);
     arena_init(&plan->arena, PLAN_SIZE_MAX);
     plan->summary.statement = &plan->statement;
     planner->err = syntax_parse(&plan->arena, text, &plan->statement, error);
-    if (!planner->err) {
-        struct slice select =
-            plan->statement.select.data ? plan->statement.select : plan->statement.text;
-        planner->select.tokens.text = select;
-        planner->select.tokens.arena = &plan->arena;
-        plan_select(planner);
-        if (planner->err && error->offset != SIZE_MAX)
-            error->offset += (size_t)(select.data - plan->statement.text.data);
-    }
+    if (!planner->err)
+        plan_statement(planner);
     CHECK(sqlite3_close(planner->connection.db) == SQLITE_OK);
     text_deinit(&planner->signature);
     if (planner->err)
@@ -460,11 +432,48 @@ static enum err plan_make(struct operator_planner *planner, struct slice text,
     return planner->err;
 }
 
+static enum err refuse(struct syntax_error *error, const char *message)
+{
+    diag_set(&error->diag, "%s", message);
+    error->offset = SIZE_MAX;
+    return ERR_INVALID;
+}
+
+/* The planner knows the forms that replace those of other dialects, so its message is preferred to
+ * that of the parser. */
+static void explain_refusal(const struct operator_plan_request *request, struct syntax_error *error)
+{
+    struct operator_planner planner = {.request = request, .meter = request->meter, .version = 1};
+    struct operator_plan *plan = NULL;
+    struct syntax_error own;
+    if (plan_make(&planner, request->statement->text, &plan, &own) == ERR_INVALID)
+        *error = own;
+    operator_plan_free(plan);
+}
+
 enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
                            struct syntax_error *error)
 {
-    struct operator_planner planner = {.request = request, .meter = request->meter};
-    return plan_make(&planner, request->statement->text, out, error);
+    struct operator_binding binding = {.request = request};
+    if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
+        return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
+    enum err err = operator_plan_bind(&binding, request->statement, error);
+    if (err == ERR_INVALID && !binding.bound.is_parsed)
+        explain_refusal(request, error);
+    const char *misfit = err ? NULL : operator_plan_misfit(&binding.bound.tree);
+    struct operator_planner planner = {.request = request,
+                                       .binding = &binding,
+                                       .meter = request->meter,
+                                       .version = binding.is_extended ? VERSION : 1};
+    if (misfit)
+        err = refuse(error, misfit);
+    else if (!err && binding.is_extended && request->is_legacy)
+        err = refuse(error, "This query needs types or functions that a node of the cluster does "
+                            "not have. Upgrade all nodes first.");
+    else if (!err)
+        err = plan_make(&planner, request->statement->text, out, error);
+    arena_deinit(&binding.arena);
+    return err;
 }
 
 enum err operator_plan_load(struct slice saved, struct query_meter *meter,
@@ -472,7 +481,8 @@ enum err operator_plan_load(struct slice saved, struct query_meter *meter,
 {
     struct operator_planner planner = {.saved = saved, .meter = meter};
     struct operator_plan *plan = NULL;
-    bool is_known = operator_values_take_integer(&planner.saved) == VERSION;
+    planner.version = operator_values_take_integer(&planner.saved);
+    bool is_known = planner.version >= 1 && planner.version <= VERSION;
     enum err err =
         is_known ? plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)
                  : ERR_OK;

@@ -11,11 +11,28 @@ struct operator_edit {
     uint32_t end;
 };
 
+#define OPERATOR_PLAN_ONLY_TOPICS                                                                  \
+    "A continuous query reads only topics, json_each and json_tree. "                              \
+    "Put a topic name that contains a dot in double quotes."
+#define OPERATOR_PLAN_UNKNOWN_FIELDS 1 /* the tag of a struct plan_topic without any field */
+
+/* The caller sets request or loaded, and deinitializes the arena after operator_plan_bind(). */
+struct operator_binding {
+    const struct operator_plan_request *request;
+    struct operator_plan *loaded; /* a plan of version 1, whose inputs describe the topics */
+    struct arena arena;
+    struct plan bound;
+    bool is_rewritten; /* bound.sql differs from the statement's SELECT */
+    bool is_extended;  /* version 1 cannot express the plan */
+};
+
 /* The planner records its first error in err, and does nothing useful after it. */
 struct operator_planner {
     struct operator_plan *plan;
     const struct operator_plan_request *request; /* NULL when a saved plan is loaded */
     struct slice saved;                          /* its unread part */
+    const struct operator_binding *binding;      /* may be NULL */
+    int64_t version;                             /* of the saved form */
     struct query_meter *meter;
     struct syntax_select select;
     const struct syntax_token *list;
@@ -104,3 +121,40 @@ void operator_plan_fold(struct operator_planner *planner);
 /* Returns false if the query does not have the form of a rank. */
 bool operator_plan_rank(struct operator_planner *planner);
 void operator_plan_spans(struct operator_planner *planner);
+
+/* plan_bind.c */
+/* Fills empty fields with those of a topic. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err operator_plan_describe(const struct operator_topic *topic,
+                                          struct query_fields *fields);
+NODISCARD enum err operator_plan_bind(struct operator_binding *binding,
+                                      const struct syntax_statement *statement,
+                                      struct syntax_error *error);
+/* Sets the types and lags of the columns, and the types of the keys. */
+void operator_plan_annotate(struct operator_planner *planner,
+                            const struct operator_binding *binding);
+/* Gives the fields of the output the types of their columns, for the queries that read them. */
+void operator_plan_type_fields(struct operator_plan *plan);
+
+/* plan_fit.c */
+/* Returns NULL, or why pass, fold, hold and rank would evaluate the query wrongly. */
+const char *operator_plan_misfit(const struct syntax_tree *tree);
+
+/* plan_trace.c */
+bool operator_plan_is_window(const struct syntax_from *from);
+/* Returns operator_column.lag_ms for a result column. */
+int64_t operator_plan_lag(const struct operator_plan *plan, const struct syntax_query *query,
+                          size_t column);
+/* Returns true if the column shows that the result has a * over a topic without known fields. */
+bool operator_plan_has_empty_star(const struct syntax_query *query, size_t column);
+/* Returns 0, 1 or 2 if the value is window_start, window_end or window_time, and otherwise -1. */
+int operator_plan_bound(const struct syntax_expr *expr);
+
+/* plan_saved.c */
+void operator_plan_save(struct operator_planner *planner);
+void operator_plan_load_source(struct operator_planner *planner, size_t input);
+void operator_plan_load_types(struct operator_planner *planner);
+/* Ends the loading of a plan whose bytes are wrong. */
+void operator_plan_damage(struct operator_planner *planner);
+/* Allocates plan->key_types with operator_plan_key_count() entries. Returns NULL after an error. */
+struct syntax_data_type *operator_plan_key_types(struct operator_planner *planner);
+size_t operator_plan_key_count(const struct operator_plan *plan);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "lib/json/json.h"
+#include "service/function/function.h"
 #include "service/operator/plan.h"
 #include "service/query/column_names.h"
 #include "service/query/hints.h"
@@ -194,7 +195,9 @@ bool operator_plan_next_call(const struct operator_planner *planner, struct synt
         }
         out->is_window = operator_plan_is(planner, out->range.end, "OVER");
         const struct syntax_token name = {SYNTAX_WORD, .text = syntax_token_inner(&list[at])};
+        const struct function *added = function_find_name(name.text);
         if (out->is_window ||
+            (added && (added->flags & FUNCTION_AGGREGATE) && !(added->flags & FUNCTION_SQLITE)) ||
             syntax_token_is(&name, "count sum total avg group_concat string_agg json_group_array "
                                    "json_group_object jsonb_group_array jsonb_group_object median "
                                    "percentile percentile_cont percentile_disc") ||

@@ -1,0 +1,194 @@
+// Binds the SELECT of a continuous query, and gives its plan the types and times that were
+// inferred. SPDX-License-Identifier: Apache-2.0
+#include "service/function/function.h"
+#include "service/operator/plan.h"
+#include "service/query/describe.h"
+
+#define BINDING_SIZE_MAX (64 << 20)
+
+enum err operator_plan_describe(const struct operator_topic *topic, struct query_fields *fields)
+{
+    if ((topic->sample && query_fields_merge(fields, topic->sample)) ||
+        (topic->view && query_fields_merge(fields, &topic->view->fields)) ||
+        (topic->source && query_fields_declare(fields, topic->source)))
+        return ERR_NO_MEMORY;
+    query_topic_drop_fields(fields);
+    return ERR_OK;
+}
+
+/* Returns true if plans of version 1 would read or write a value of the type differently. */
+static bool is_new_type(struct syntax_data_type type)
+{
+    return type.kind > SYNTAX_JSON && type.kind != SYNTAX_BLOB && !type.is_numeric;
+}
+
+static enum err describe_new(struct operator_binding *binding, const struct syntax_from *from,
+                             struct slice time_column, struct plan_topic *out, struct diag *diag)
+{
+    struct operator_topic topic = {0};
+    struct query_fields fields = {0};
+    enum err err = binding->request->describe(binding->request->arg, from->name, &topic, diag);
+    if (err)
+        return err;
+    err = operator_plan_describe(&topic, &fields);
+    bool is_unknown = fields.count == 0;
+    if (!err)
+        err = query_describe(&fields, time_column, &binding->arena, out);
+    for (size_t i = 0; i < fields.count; i++)
+        binding->is_extended |= is_new_type(fields.list[i].type);
+    query_fields_deinit(&fields);
+    binding->is_extended |= topic.source && syntax_is_extended(topic.source);
+    out->name = topic.name.data ? topic.name : from->name;
+    out->is_changing |= topic.view && topic.view->summary.is_changing;
+    out->tag = is_unknown ? OPERATOR_PLAN_UNKNOWN_FIELDS : 0;
+    return err;
+}
+
+static enum err describe_loaded(struct operator_binding *binding, const struct syntax_from *from,
+                                struct plan_topic *out)
+{
+    struct operator_plan *plan = binding->loaded;
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        if (slice_equal(plan->summary.inputs[i].name, from->name)) {
+            struct operator_source *source = &plan->sources[i];
+            enum err err =
+                query_describe(&source->fields, source->declared_time, &binding->arena, out);
+            out->name = from->name;
+            return err;
+        }
+    return ERR_INVALID;
+}
+
+static enum err describe(void *arg, const struct syntax_from *from, struct slice time_column,
+                         const struct plan_topic **out, struct diag *diag)
+{
+    struct operator_binding *binding = arg;
+    struct plan_topic *topic = arena_alloc_array(&binding->arena, 1, sizeof(*topic));
+    diag_set(diag, "The server is low on memory.");
+    if (!topic)
+        return ERR_NO_MEMORY;
+    if (from->schema.data) {
+        diag_set(diag, OPERATOR_PLAN_ONLY_TOPICS);
+        return ERR_INVALID;
+    }
+    *out = topic;
+    return binding->loaded ? describe_loaded(binding, from, topic)
+                           : describe_new(binding, from, time_column, topic, diag);
+}
+
+/* Returns true if the text calls a function that Leat adds to SQLite's. */
+static bool calls_additions(struct slice rest)
+{
+    struct syntax_token before = {0};
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind; before = token) {
+        const struct function *function =
+            syntax_token_is_name(&before) && syntax_token_is(&token, "(")
+                ? function_find_name(syntax_token_inner(&before))
+                : NULL;
+        if (function && !(function->flags & FUNCTION_SQLITE))
+            return true;
+    }
+    return false;
+}
+
+enum err operator_plan_bind(struct operator_binding *binding,
+                            const struct syntax_statement *statement, struct syntax_error *error)
+{
+    const struct plan_request request = {.text = statement->select,
+                                         .arena = &binding->arena,
+                                         .error = error,
+                                         .describe = describe,
+                                         .arg = binding,
+                                         .time_zone = statement->options.time_zone};
+    struct plan *bound = &binding->bound;
+    arena_init(&binding->arena, BINDING_SIZE_MAX);
+    enum err err = plan_bind(&request, bound);
+    if (err && error->offset != SIZE_MAX)
+        error->offset += (size_t)(statement->select.data - statement->text.data);
+    if (err)
+        return err;
+    const struct syntax_results *columns = &bound->tree.query->columns;
+    bound->tree.emit = statement->emit;
+    binding->is_rewritten = !slice_equal(bound->sql, statement->select);
+    binding->is_extended |=
+        binding->is_rewritten || syntax_is_extended(statement) || calls_additions(bound->sql);
+    for (size_t i = 0; i < columns->count; i++)
+        binding->is_extended |= is_new_type(columns->list[i].type);
+    return ERR_OK;
+}
+
+/* --- what the binder has inferred ------------------------------------------------------------- */
+
+/* SQLite and the planner append :1 and so on to a name that is taken. */
+static bool has_name(const struct syntax_result *result, const char *name)
+{
+    size_t size = result->name.size;
+    return sqlite3_strnicmp((const char *)result->name.data, name, (int)size) == 0 &&
+           (name[size] == '\0' || name[size] == ':');
+}
+
+/* Finds a column by its name, because the planner may know more fields than the binder does. */
+static size_t result_find(const struct syntax_results *results, const char *name, bool *is_taken)
+{
+    for (size_t i = 0; i < results->count; i++)
+        if (!is_taken[i] && has_name(&results->list[i], name)) {
+            is_taken[i] = true;
+            return i;
+        }
+    return SIZE_MAX;
+}
+
+/* Returns the terms that form the default key of an output record. */
+static const struct syntax_expr *key_terms(const struct operator_plan *plan,
+                                           const struct syntax_core *top)
+{
+    if (plan->kind != OPERATOR_RANK || !top->from || !top->from->query)
+        return top->group;
+    for (const struct syntax_expr *item = top->from->query->cores->items; item; item = item->next)
+        if (item->over)
+            return item->over->partition;
+    return NULL;
+}
+
+void operator_plan_annotate(struct operator_planner *planner,
+                            const struct operator_binding *binding)
+{
+    struct operator_plan *plan = planner->plan;
+    const struct syntax_query *query = binding->bound.tree.query;
+    bool is_typed = planner->version > 1;
+    bool *is_taken = operator_plan_allocate(planner, query->columns.count + 1, sizeof(bool));
+    for (size_t i = 0; i < plan->column_count && !planner->err; i++) {
+        struct operator_column *column = &plan->columns[i];
+        size_t at = result_find(&query->columns, column->name, is_taken);
+        if (at == SIZE_MAX)
+            continue;
+        struct syntax_data_type type = query->columns.list[at].type;
+        if (is_typed || (type.kind == SYNTAX_TIMESTAMP && type.is_numeric))
+            column->type = type;
+        if (!plan->summary.is_changing)
+            column->lag_ms = MAX(column->lag_ms, operator_plan_lag(plan, query, at));
+        if (planner->request && column->role == OPERATOR_OMITTED && !plan->is_copy &&
+            operator_plan_has_empty_star(query, at))
+            OPERATOR_REFUSE(planner, 0,
+                            "The fields of * are not known, because the topic has no record with "
+                            "fields yet. Name the columns, or declare them with CREATE SOURCE.");
+    }
+    struct syntax_data_type *types = is_typed ? operator_plan_key_types(planner) : NULL;
+    size_t count = 0;
+    for (const struct syntax_expr *term = key_terms(plan, query->cores);
+         types && term && count < operator_plan_key_count(plan); term = term->next)
+        types[count++] = term->type;
+}
+
+void operator_plan_type_fields(struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->column_count; i++) {
+        const struct operator_column *column = &plan->columns[i];
+        struct query_field *field = query_fields_find(&plan->fields, slice_text(column->name));
+        if (!field || column->role != OPERATOR_MEMBER || column->type.kind == SYNTAX_ANY)
+            continue;
+        field->type = column->type;
+        field->type.is_numeric &= !plan->statement.options.typed_output;
+        field->is_inferred = true;
+    }
+}
