@@ -191,8 +191,14 @@ static void convert_clock(struct binder *binder, struct syntax_expr *time)
         return;
     }
     struct slice modifier = time->next ? plan_node_string(binder, time->next) : SLICE_NULL;
+    bool wants_seconds = plan_node_is(modifier, "unixepoch auto");
+    /* The bounds of a window over a field of seconds are seconds already. */
+    if (wants_seconds && time->type.is_numeric &&
+        !(time->kind == SYNTAX_EXPR_NAME &&
+          plan_node_is(time->names[time->name_count - 1], "_timestamp")))
+        return;
     plan_cast_to(binder, time, BINDER_TIMESTAMP(3), false);
-    if (plan_node_is(modifier, "unixepoch auto")) {
+    if (wants_seconds) {
         plan_node_operate(binder, time, "/", "1000.0");
     } else {
         plan_node_operate(binder, time, "/", "86400000.0");

@@ -86,11 +86,11 @@ static void to_timestamp(struct binder *binder, struct syntax_expr *expr, int di
         return;
     if (from.kind == SYNTAX_BOOLEAN || from.kind == SYNTAX_BLOB)
         refuse(binder, expr, BINDER_TYPE(TIMESTAMP));
-    if (from.kind == SYNTAX_TIMESTAMP && !(from.is_numeric && expr->kind == SYNTAX_EXPR_BINARY)) {
+    if (from.kind == SYNTAX_TIMESTAMP) {
         from_digits = from.precision;
-    } else if (from.kind == SYNTAX_TIMESTAMP || from.kind == SYNTAX_SPAN ||
+    } else if (from.kind == SYNTAX_SPAN ||
                (from.kind == SYNTAX_INTEGER && expr->kind != SYNTAX_EXPR_NAME)) {
-        from_digits = from.kind == SYNTAX_TIMESTAMP ? from.precision : 3;
+        from_digits = 3; /* a field that is declared as INTEGER may still hold text */
     } else if (from.kind == SYNTAX_DATE) {
         plan_node_call(binder, expr, "leat_date_timestamp");
         plan_node_append_zone(binder, expr);

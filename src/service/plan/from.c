@@ -408,6 +408,8 @@ static struct binder_item *add_items(struct binder *binder, struct syntax_from *
     if (from->is_natural && from->on)
         plan_node_refuse(binder, from->on->range, "A NATURAL JOIN has no ON.");
     bind_using(binder, from, first, second);
+    for (struct binder_item *item = first; item && from->alias.data; item = item->next)
+        item->join_name = from->alias;
     return first;
 }
 

@@ -15,6 +15,12 @@ struct syntax_results *plan_name_columns(struct binder_item *item)
     return item->renamed.list ? &item->renamed : &item->from->columns;
 }
 
+bool plan_name_is_item(const struct binder_item *item, struct slice table)
+{
+    return (item->name.data && syntax_token_alike(item->name, table)) ||
+           (item->join_name.data && syntax_token_alike(item->join_name, table));
+}
+
 size_t plan_name_find(struct binder *binder, const struct syntax_results *columns,
                       struct slice name)
 {
@@ -71,10 +77,11 @@ static struct match scope_search(struct binder *binder, const struct binder_scop
 {
     struct match match = {0};
     for (struct binder_item *item = scope->items; item; item = item->next) {
-        if (table.data && !syntax_token_alike(item->name, table))
+        if (table.data && !plan_name_is_item(item, table))
             continue;
         size_t column = plan_name_find(binder, plan_name_columns(item), name);
-        if (column == SIZE_MAX || (!table.data && item->merges[column].is_skipped))
+        if (column == SIZE_MAX ||
+            ((!table.data || match.count > 0) && item->merges[column].is_skipped))
             continue;
         if (match.count++ == 0)
             match = (struct match){item, column, 1};
@@ -224,7 +231,7 @@ static void bind_unknown(struct binder *binder, const struct syntax_expr *expr, 
         size_t here = 0;
         for (const struct binder_item *item = scope->items; item; item = item->next) {
             const struct syntax_from *from = item->from;
-            if (!from->columns.is_open || (table.data && !syntax_token_alike(item->name, table)))
+            if (!from->columns.is_open || (table.data && !plan_name_is_item(item, table)))
                 continue;
             /* All uses of a topic get the field, and the innermost one takes the name. */
             bool is_same = source && source->topic && from->topic && here == 0 &&
@@ -271,7 +278,7 @@ static bool is_table(const struct binder *binder, struct slice name)
 {
     for (const struct binder_scope *scope = binder->scope; scope; scope = scope->outer)
         for (const struct binder_item *item = scope->items; item; item = item->next)
-            if (item->name.data && syntax_token_alike(item->name, name))
+            if (plan_name_is_item(item, name))
                 return true;
     return false;
 }

@@ -90,6 +90,8 @@ static void plain_queries_are_not_changed(void **state)
         "SELECT a.id FROM a JOIN b ON b.x BETWEEN a.x AND a.x + INTERVAL '1' DAY",
         "SELECT CAST(v AS INTEGER), _timestamp / 1000, _timestamp || '' FROM t ORDER BY 1",
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n LIMIT 3",
+        "SELECT j.id, j.name FROM (a JOIN b USING (id, name)) j",
+        "SELECT datetime(window_start, 'unixepoch') FROM TUMBLE(t, seconds, 60)",
         "SELECT id FROM a FULL JOIN b USING (id) UNION SELECT 1 ORDER BY id",
     };
     for (size_t i = 0; i < COUNT_OF(queries); i++)

@@ -6,8 +6,7 @@
 
 static bool star_covers(const struct syntax_expr *star, const struct binder_item *item)
 {
-    return star->name_count == 0 ||
-           (item->name.data && syntax_token_alike(item->name, star->names[star->name_count - 1]));
+    return star->name_count == 0 || plan_name_is_item(item, star->names[star->name_count - 1]);
 }
 
 static void add_result(struct binder *binder, struct slice name, struct syntax_expr *value)

@@ -33,6 +33,7 @@ struct binder_item {
     struct binder_item *next;
     struct syntax_from *from;
     struct slice name;
+    struct slice join_name;      /* the alias of a join in parentheses around it, or null */
     struct binder_merge *merges; /* one for each column */
     /* If set, the item has these columns in place of those of from, such as x of UNNEST(a) t(x). */
     struct syntax_results renamed;
@@ -180,6 +181,7 @@ size_t plan_name_find_alias(struct binder *binder, const struct binder_scope *sc
                             struct slice name);
 void plan_name_bind(struct binder *binder, struct syntax_expr *expr);
 struct syntax_results *plan_name_columns(struct binder_item *item);
+bool plan_name_is_item(const struct binder_item *item, struct slice table);
 
 /* --- from.c, window.c and query.c --- */
 

@@ -160,14 +160,14 @@ struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_exp
 }
 
 /* The planner of a continuous join finds its span in the columns themselves, and rejects records
- * whose times are not integers. */
+ * whose times are not integers. An ad-hoc join can use an index only on a plain column. */
 void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr)
 {
     const struct binder_scope *scope = binder->scope;
-    bool may_be_span = !binder->request->is_ad_hoc &&
-                       (expr->time.is_set ||
-                        (scope && scope->is_condition && (scope->item_count > 1 || scope->outer)));
-    if (expr->type.kind != SYNTAX_TEXT && (expr->type.kind != SYNTAX_ANY || may_be_span))
+    bool is_join = scope && scope->is_condition && (scope->item_count > 1 || scope->outer);
+    bool is_kept =
+        binder->request->is_ad_hoc ? is_join && expr->time.is_set : is_join || expr->time.is_set;
+    if (expr->type.kind != SYNTAX_TEXT && (expr->type.kind != SYNTAX_ANY || is_kept))
         return;
     if (plan_node_is_null(expr) || open_parameter(binder, expr))
         return;

@@ -5,6 +5,7 @@
 #include "lib/os/zones.h"
 #include "service/function/time.h"
 #include "service/query/describe.h"
+#include "service/query/plan.h"
 
 /* A topic under one spelling of its name. */
 struct query_binding_topic {
@@ -54,9 +55,16 @@ static enum err describe_topic(struct query_engine *engine, struct query_topic *
     if (time_column.data && !query_fields_find(&topic->fields, time_column))
         time_column = SLICE_NULL;
     enum err err = query_describe(&topic->fields, time_column, &engine->plan_arena, out);
+    if (err)
+        return err;
+    /* The binder leaves a time unconverted in the condition of a join, where it may have an index.
+     */
+    for (size_t i = 0; i < topic->fields.count; i++)
+        out->columns.list[QUERY_COLUMN_FIELDS + i].time.is_set =
+            !(topic->fields.list[i].seen & 1U << QUERY_JSON_TEXT);
     out->name = query_source_name(&topic->source);
     out->is_changing = (out->is_changing || topic->is_changing) && !engine->is_tail;
-    return err;
+    return ERR_OK;
 }
 
 /* declaration is a list such as "name TEXT, size INTEGER". */
