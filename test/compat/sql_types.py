@@ -57,7 +57,8 @@ QUERIES = [
     "WITH w(x, y) AS (SELECT {n}, {t} FROM r) SELECT p.x, q.y FROM w p JOIN r q2 ON p.x = q2.a "
     "JOIN w q ON q.y = q2.u",
     "SELECT id, sum({n}) OVER (ORDER BY id ROWS 2 PRECEDING), lag({t}) OVER (ORDER BY id) FROM r",
-    "SELECT id, count(*) OVER (ORDER BY {t} RANGE INTERVAL '20' DAY PRECEDING) FROM r",
+    "SELECT id, count(*) OVER (ORDER BY x RANGE INTERVAL '20' DAY PRECEDING) "
+    "FROM (SELECT id, {t} AS x FROM r)",
     "SELECT id, {n} AS x FROM r ORDER BY x NULLS LAST, id LIMIT 5",
     "SELECT string_agg(s, '/' ORDER BY {n} DESC NULLS FIRST, id) FROM r",
 ]

@@ -64,6 +64,7 @@ class DialectTest(sql.SqlCase):
             ("_timestamp > CURRENT_TIMESTAMP - INTERVAL '1' HOUR", 0),
             ("ts > now() - INTERVAL '1' HOUR", 0), ("iso < now()", 1), ("iso = _timestamp", 1),
             ("_timestamp < CAST('2024-01-01 00:00:00' AS TIMESTAMP)", 1),
+            ("_timestamp >= '2020-01-01T00:00:00.0001Z'", 0),
             ("_timestamp = '2020-01-01'", 1), ("_timestamp", NEW_YEAR),
             ("_timestamp > datetime('now', '-1 hour')", 0), ("_timestamp < CURRENT_DATE", 1),
             ("datetime(_timestamp / 1000, 'unixepoch')", "2020-01-01 00:00:00"),

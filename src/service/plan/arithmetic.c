@@ -137,7 +137,7 @@ static void add_interval(struct binder *binder, struct syntax_expr *expr, struct
 static void subtract_times(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *operands[] = {expr->operands, expr->operands->next};
-    plan_type_compare(binder, operands, COUNT_OF(operands));
+    plan_type_align(binder, operands, COUNT_OF(operands));
     struct syntax_data_type type = is_time(operands[0]) ? operands[0]->type : operands[1]->type;
     if (type.precision == 6)
         plan_node_operate(binder, expr, "/", "1000.0");

@@ -380,6 +380,10 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         return;
     struct arguments arguments = convert_arguments(binder, call, function);
     struct syntax_data_type type = result_type(call, function, &arguments);
+    if (is(call, "date_part") &&
+        plan_node_is(plan_node_string(binder, call->operands),
+                     "year isoyear quarter month week day dow isodow doy hour minute"))
+        type = BINDER_TYPE(INTEGER);
     int64_t lag_ms = arguments.time.is_set ? bucket_lag_ms(binder, call) : -1;
     if (function->flags & FUNCTION_ZONE)
         plan_node_append_zone(binder, call);

@@ -49,16 +49,11 @@ static void bad_literal(struct binder *binder, struct syntax_expr *expr, const c
 
 /* --- times ------------------------------------------------------------------------------------ */
 
-/* The text of SQLite's date functions is in UTC, whatever the query's zone is. */
 static void parse_time(struct binder *binder, struct syntax_expr *expr, const char *function,
                        bool is_try)
 {
-    bool is_utc = expr->kind == SYNTAX_EXPR_CALL && plan_node_is(expr->text, "datetime strftime");
     call_with(binder, expr, function, is_try);
-    if (is_utc)
-        plan_node_append(expr, plan_node_literal(binder, SLICE_LITERAL("NULL")));
-    else
-        plan_node_append_zone(binder, expr);
+    plan_node_append_zone(binder, expr);
 }
 
 /* A literal stays a literal, so that it limits a scan. Zones are known only to the connection. */
@@ -376,14 +371,9 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
         cast->time = type.kind == SYNTAX_INTEGER ? value->time : cast->time;
         return;
     }
-    /* A literal without a precision keeps its microseconds. */
-    int64_t us = 0;
+    /* Without a precision, a cast keeps microseconds where it can see them. */
     if (type.kind == SYNTAX_TIMESTAMP && !memchr(cast->text.data, '(', cast->text.size) &&
-        ((value->type.kind == SYNTAX_TIMESTAMP && value->type.precision == 6) ||
-         (plan_node_string(binder, value).data &&
-          function_time_parse(plan_node_string(binder, value), (struct function_time_zone){0},
-                              &us) &&
-          us % 1000 != 0)))
+        plan_type_has_micros(binder, value))
         type.precision = 6;
     plan_cast_to(binder, value, type, cast->is_try);
     plan_node_replace(cast, value);

@@ -223,7 +223,12 @@ void plan_node_append_integer(struct binder *binder, struct syntax_expr *expr, i
 
 void plan_node_append_zone(struct binder *binder, struct syntax_expr *expr)
 {
-    struct slice zone = binder->request->time_zone;
+    /* The text of SQLite's date functions is in UTC, whatever the query's zone is. */
+    const struct syntax_expr *first = expr->operands;
+    bool is_utc = first && first->kind == SYNTAX_EXPR_CALL &&
+                  plan_node_is(first->text, "datetime strftime") &&
+                  plan_node_is(expr->text, "leat_millis leat_to_timestamp");
+    struct slice zone = is_utc ? SLICE_NULL : binder->request->time_zone;
     plan_node_append(expr, zone.data ? plan_node_quoted(binder, zone)
                                      : plan_node_literal(binder, SLICE_LITERAL("NULL")));
 }

@@ -134,12 +134,14 @@ const char *plan_type_name(struct syntax_data_type type);
 struct syntax_data_type plan_type_decimal(int digits, int scale);
 /* Returns the DECIMAL that holds an integer, a DECIMAL or a numeric literal, and otherwise ANY. */
 struct syntax_data_type plan_type_exact(struct binder *binder, const struct syntax_expr *expr);
+bool plan_type_has_micros(struct binder *binder, const struct syntax_expr *expr);
 /* Gives a parameter without a type this one. Returns false for any other expression. */
 bool plan_type_infer(struct binder *binder, struct syntax_expr *expr, struct syntax_data_type type);
 /* Converts values that are alternatives, and returns their type. */
 struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_expr **list,
                                         size_t count);
-/* Converts values so that SQLite compares them correctly. */
+/* These convert values so that SQLite compares them correctly. The first gives times one unit. */
+void plan_type_align(struct binder *binder, struct syntax_expr **list, size_t count);
 void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count);
 /* Lets a value without a type be an ISO 8601 string where milliseconds are expected. */
 void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr);

@@ -66,6 +66,15 @@ struct syntax_data_type plan_type_exact(struct binder *binder, const struct synt
                : BINDER_TYPE(ANY);
 }
 
+bool plan_type_has_micros(struct binder *binder, const struct syntax_expr *expr)
+{
+    struct slice text = plan_node_string(binder, expr);
+    int64_t us = 0;
+    if (!text.data)
+        return expr->type.kind == SYNTAX_TIMESTAMP && expr->type.precision == 6;
+    return function_time_parse(text, (struct function_time_zone){0}, &us) && us % 1000 != 0;
+}
+
 /* --- parameters ------------------------------------------------------------------------------- */
 
 /* Returns the type of a parameter such as $1 if it is still unknown, and otherwise NULL. */
@@ -107,6 +116,9 @@ static struct survey survey_take(struct binder *binder, struct syntax_expr **lis
         if (type.kind == SYNTAX_TIMESTAMP)
             survey.time_digits = MAX(survey.time_digits, type.precision);
     }
+    for (size_t i = 0; i < count && survey.time_digits == 3; i++)
+        if (plan_type_has_micros(binder, list[i]))
+            survey.time_digits = 6;
     for (size_t i = 0; i < count && survey.kinds & BIT(DECIMAL); i++) {
         struct syntax_data_type exact = plan_type_exact(binder, list[i]);
         survey.digits = MAX(survey.digits, exact.precision - exact.scale);
@@ -159,12 +171,17 @@ struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_exp
     return type;
 }
 
+static bool is_in_join(const struct binder *binder)
+{
+    const struct binder_scope *scope = binder->scope;
+    return scope && scope->is_condition && (scope->item_count > 1 || scope->outer);
+}
+
 /* The planner of a continuous join finds its span in the columns themselves, and rejects records
  * whose times are not integers. An ad-hoc join can use an index only on a plain column. */
 void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr)
 {
-    const struct binder_scope *scope = binder->scope;
-    bool is_join = scope && scope->is_condition && (scope->item_count > 1 || scope->outer);
+    bool is_join = is_in_join(binder);
     bool is_kept =
         binder->request->is_ad_hoc ? is_join && expr->time.is_set : is_join || expr->time.is_set;
     if (expr->type.kind != SYNTAX_TEXT && (expr->type.kind != SYNTAX_ANY || is_kept))
@@ -197,7 +214,7 @@ static bool is_truth_word(struct binder *binder, const struct syntax_expr *expr)
     return plan_node_is(plan_node_string(binder, expr), "true false t f");
 }
 
-void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count)
+void plan_type_align(struct binder *binder, struct syntax_expr **list, size_t count)
 {
     struct survey survey = survey_take(binder, list, count);
     struct syntax_data_type type = common_type(survey, true);
@@ -216,4 +233,22 @@ void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t 
         else if (survey.kinds & BIT(BOOLEAN) && is_truth_word(binder, expr))
             plan_cast_to(binder, expr, BINDER_TYPE(BOOLEAN), false);
     }
+}
+
+/* _timestamp limits a scan only if it is not converted, so microseconds become fractions. */
+void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count)
+{
+    bool has_millis = false, has_micros = false;
+    for (size_t i = 0; i < count; i++)
+        has_millis |= list[i]->type.is_numeric && list[i]->type.precision == 3;
+    for (size_t i = 0; i < count && has_millis; i++)
+        has_micros |= plan_type_has_micros(binder, list[i]);
+    for (size_t i = 0; i < count && has_micros; i++)
+        if (plan_type_has_micros(binder, list[i]) &&
+            (list[i]->kind == SYNTAX_EXPR_LITERAL || !is_in_join(binder))) {
+            plan_cast_to(binder, list[i], BINDER_TIMESTAMP(6), false);
+            plan_node_operate(binder, list[i], "/", "1000.0");
+            list[i]->type = BINDER_MILLIS;
+        }
+    plan_type_align(binder, list, count);
 }
