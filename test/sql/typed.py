@@ -128,12 +128,12 @@ class InputTest(TypedCase):
     def test_a_computed_time_drives_windows(self):
         topic = self.source(
             "(placed TEXT, cents INT, total AS CAST(cents AS DECIMAL(10, 0)) * 2, twice AS total "
-            "* 2, ts AS CAST(placed AS TIMESTAMP(6)), arrived AS PROCTIME(), "
+            "* 2, ts AS CAST(placed AS TIMESTAMP(3)), arrived AS PROCTIME(), "
             "WATERMARK FOR ts AS ts - INTERVAL '1' SECOND) WITH (time_zone = 'Europe/Berlin')",
             *({"placed": f"2024-03-05 11:{time}", "cents": 5}
               for time in ("00:00.000001", "00:59.999999", "01:00", "soon", "03:00")))
         self.assertEqual(self.table(f"SELECT twice, ts, arrived FROM {topic} LIMIT 1"),
-                         [[20, "2024-03-05T10:00:00.000001Z", ISO]])
+                         [[20, "2024-03-05T10:00:00.000Z", ISO]])
         select = (f"SELECT window_start, sum(twice) AS sum FROM TUMBLE({topic}, ts, "
                   "INTERVAL '1' MINUTE) GROUP BY window_start")
         wanted = [["2024-03-05T10:00:00.000Z", 40], ["2024-03-05T10:01:00.000Z", 20]]
@@ -145,17 +145,24 @@ class InputTest(TypedCase):
         self.assertEqual(self.status("minutes")["watermark"], MS - 123 + 179000)
 
     def test_a_span_over_microseconds(self):
-        definition = "(id INT, ts TIMESTAMP(6) FORMAT 'micros', WATERMARK FOR ts AS ts)"
         start = MS * 1000
         last = {"id": 9, "ts": start + 10**8}
-        left = self.source(definition, {"id": 1, "ts": start + 500}, last)
-        right = self.source(definition, *({"id": 1, "ts": start + us}
-                                          for us in (499, 500, 1000500, 1000501)), last)
-        records = self.view("paired", f"SELECT b.ts FROM {left} a JOIN {right} b ON a.id = b.id "
-                            "AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' SECOND",
-                            ", idle = 'off'", records_in=7, records_out=2)
+        left = self.source(None, {"id": 1, "ts": start}, last)
+        right = self.source(None, *({"id": 1, "ts": start + us}
+                                    for us in (-1, 0, 1000999, 1001000)), last)
+        select = (f"SELECT b.ts FROM {left} a JOIN {right} b ON a.id = b.id "
+                  "AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' SECOND")
+
+        def declare(digits):
+            for topic in (left, right):
+                self.rows(f"CREATE OR REPLACE SOURCE {topic} (id INT, ts TIMESTAMP({digits}) "
+                          "FORMAT 'micros', WATERMARK FOR ts AS ts)")
+        declare(6)
+        self.refused(f"CREATE MATERIALIZED VIEW paired AS {select}", 400, "TIMESTAMP(3)")
+        declare(3)
+        records = self.view("paired", select, ", idle = 'off'", records_in=7, records_out=2)
         self.assertEqual([json.loads(record.value())["ts"][17:] for record in records],
-                         ["00.123500Z", "01.123500Z"])
+                         ["00.123Z", "01.123Z"])
 
     @continuous.needs_leat
     def test_times_in_another_unit_are_reported(self):
@@ -296,6 +303,13 @@ class OutputTest(TypedCase):
             select = f"SELECT {terms}, count(*) AS n FROM {topic} GROUP BY {terms}"
             record, = self.view(name, select, records_out=1)
             self.assertEqual(record.key().decode(), key)
+
+    def test_options_without_an_effect_are_refused(self):
+        select = f"AS SELECT day FROM {self.prices()}"
+        self.refused(f"CREATE OR REPLACE MATERIALIZED VIEW v WITH (rebuild = true) {select}", 400,
+                     "Drop the query")
+        self.refused(f"CREATE SINK s INTO {self.source(None)} WITH (envelope = 'debezium') "
+                     + select, 400, "rows and tombstones")
 
     def test_types_survive_a_restart(self):
         topic = self.source("(p DECIMAL(5, 2), s TIMESTAMP FORMAT 'seconds', d AS p + p)")

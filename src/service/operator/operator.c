@@ -339,7 +339,7 @@ static const char *warning_of(const struct operator_task *task, int64_t pending_
         return NULL;
     if (pending_ms > FUNCTION_TIME_MAX_US / 1000 && pending_ms != OPERATOR_NEVER)
         return "The times of the waiting records are after the year 9999 as milliseconds, so the "
-               "watermark ignores them. Declare their column in CREATE SOURCE as TIMESTAMP(6) "
+               "watermark ignores them. Declare their column in CREATE SOURCE as TIMESTAMP(3) "
                "FORMAT 'micros' or 'nanos', and create the query again.";
     if (watermark_ms >= SECONDS_LOW && watermark_ms <= task->step->wall_ms / 1000 + SECONDS_AHEAD)
         return "The watermark is in January 1970, so the times are probably seconds. Declare their "

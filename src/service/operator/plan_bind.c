@@ -1,5 +1,5 @@
-// Binds the SELECT of a continuous query, and gives its plan the types and times that were
-// inferred. SPDX-License-Identifier: Apache-2.0
+// Binds the SELECT of a continuous query, and gives its plan the inferred types and times.
+// SPDX-License-Identifier: Apache-2.0
 #include "service/function/function.h"
 #include "service/operator/plan.h"
 #include "service/query/describe.h"
@@ -102,6 +102,15 @@ enum err operator_plan_bind(struct operator_binding *binding,
                                          .time_zone = statement->options.time_zone};
     struct plan *bound = &binding->bound;
     arena_init(&binding->arena, BINDING_SIZE_MAX);
+    if (statement->options.rebuild || statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM) {
+        diag_set(&error->diag, "%s",
+                 statement->options.rebuild
+                     ? "The option rebuild is not supported. Drop the query and create it again."
+                     : "A sink cannot write Debezium's envelope. Without the option, it writes "
+                       "rows and tombstones.");
+        error->offset = SIZE_MAX;
+        return ERR_INVALID;
+    }
     enum err err = plan_bind(&request, bound);
     if (err && error->offset != SIZE_MAX)
         error->offset += (size_t)(statement->select.data - statement->text.data);

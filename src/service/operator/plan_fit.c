@@ -133,7 +133,8 @@ static void check_from(struct fit *fit, const struct syntax_from *from, struct w
         else if (from->sql.data || from->left->kind != SYNTAX_FROM_TOPIC)
             fit->problem = "In a continuous query, windows and LATEST take a topic, and a window "
                            "is TUMBLE, HOP or SESSION over milliseconds, without an offset or a "
-                           "time zone. Put a subquery into a view of its own.";
+                           "time zone. Declare a finer time as TIMESTAMP(3), and put a subquery "
+                           "into a view of its own.";
         else if (reads_windows)
             check_stream(fit, from->left);
     }
