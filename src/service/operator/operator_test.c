@@ -617,7 +617,7 @@ static void refusals_give_their_reason(void **state)
         {"SELECT _value, k FROM t", "would be lost"},
         {"SELECT t.v FROM t RIGHT NATURAL JOIN LATEST(c)", "Use a LEFT JOIN"},
         {"SELECT t.v FROM t RIGHT JOIN (LATEST(c) JOIN json_each('[1]'))", "Use a LEFT JOIN"},
-        {"WITH x AS (SELECT v FROM t) SELECT v FROM x WHERE v + 1 IN x", "IN (SELECT"},
+        {"WITH x AS (SELECT v FROM t) SELECT v FROM x WHERE v + 1 IN x", "only once"},
         {"SELECT (SELECT max(t.v) FROM LATEST(c)) FROM t", "column of that subquery"},
         {"SELECT x FROM (SELECT (SELECT count(v)) AS x FROM t)", "column of that subquery"},
         {"SELECT (SELECT max(n)) FROM " RANKED("", "ORDER BY v"), "column of that subquery"},
