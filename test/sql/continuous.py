@@ -207,14 +207,18 @@ class QueriesTest(ContinuousCase):
 
     def test_forms_of_other_dialects_get_the_form_that_works(self):
         self.make_topic(name="dialect")
-        for select, hint in (
-                ("count(*) FROM dialect WINDOW TUMBLING (SIZE 1 MINUTE)", "FROM TUMBLE("),
-                ("count(*) FROM dialect GROUP BY tumble(_timestamp, 10)", "FROM TUMBLE("),
-                ("1 FROM dialect a JOIN dialect b WITHIN 1 HOUR ON a._key = b._key", "BETWEEN"),
-                ("1 FROM dialect a JOIN dialect FOR SYSTEM_TIME AS OF a._timestamp", "LATEST("),
-                ("_key::int FROM dialect", "CAST("),
-                ("now() FROM dialect", "unixepoch")):
-            self.refused(f"CREATE MATERIALIZED VIEW other AS SELECT {select}", 400, hint)
+        create = "EXPLAIN CREATE MATERIALIZED VIEW other AS SELECT "
+        self.refused(create + "count(*) FROM dialect WINDOW TUMBLING (SIZE 1 MINUTE)", 400,
+                     "FROM TUMBLE(")
+        self.refused(create + "1 FROM dialect a JOIN dialect b WITHIN 1 HOUR ON a._key = b._key",
+                     400, "BETWEEN")
+        for select, operator in (
+                ("count(*) FROM dialect GROUP BY tumble(_timestamp, 10)", "fold"),
+                ("1 FROM dialect a JOIN dialect FOR SYSTEM_TIME AS OF a._timestamp", "pass"),
+                ("_key::int FROM dialect", "pass"),
+                ("now() FROM dialect", "pass")):
+            with self.subTest(select):
+                self.assertEqual(self.rows(create + select)[0]["plan"], f"operator: {operator}")
 
     def test_timestamps_that_the_target_refuses(self):
         self.make_topic(name="times")

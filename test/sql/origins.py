@@ -49,6 +49,15 @@ class OriginsTest(continuous.ContinuousCase):
         self.until("more", records_out=1)
         self.assertEqual(self.values("more"), [{"shop": "oslo", "total": 5, "twice": 10}])
 
+    def test_a_rank_with_a_named_window(self):
+        self.declare("laps")
+        self.write("laps", [{"k": "ab"[ts % 2], "ts": 9 - ts} for ts in range(6)])
+        self.rows("CREATE MATERIALIZED VIEW best AS SELECT k, ts FROM (SELECT k, ts, row_number() "
+                  "OVER (w ORDER BY ts) AS n FROM laps WINDOW w AS (PARTITION BY k)) WHERE n = 1")
+        self.until("best", records_in=6)
+        self.assertCountEqual(self.rows("SELECT k, ts FROM best"),
+                              [{"k": "a", "ts": 5}, {"k": "b", "ts": 4}])
+
     def test_a_query_that_relates_different_windows_is_refused(self):
         self.declare("ticks")
         explain = "EXPLAIN CREATE MATERIALIZED VIEW related AS SELECT "

@@ -628,9 +628,6 @@ static void refusals_give_their_reason(void **state)
         {"SELECT v AS _key FROM " RANKED("", "PARTITION BY k ORDER BY v"), "must include k"},
         {"SELECT v FROM " RANKED("k AS n, ", "ORDER BY v"), "two columns named n"},
         {"SELECT v FROM " RANKED("", "ORDER BY (k COLLATE NOCASE)"), "COLLATE"},
-        {"SELECT v FROM (SELECT v, row_number() OVER (w ORDER BY v) AS n FROM t WINDOW w AS "
-         "(PARTITION BY k)) WHERE n = 1",
-         "named window"},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         struct syntax_error error = {0};
