@@ -109,6 +109,7 @@ PREFIXES_ALLOWED = {
 PARAMETERS_ALLOWED = {
     "src/lib/os/": "the table follows the kernel's own calls, plus the os",
     "src/service/query/": "SQLite says what its callbacks are given",
+    "src/service/function/series.c": "SQLite says what its callbacks are given",
     "src/service/operator/": "SQLite says what its callbacks are given",
 }
 GLOBALS_ALLOWED: dict[str, str] = {

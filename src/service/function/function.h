@@ -7,7 +7,7 @@
 struct os;
 struct sqlite3;
 
-/* What the binder passes for an argument. "Typed" values are those of the types DECIMAL, DATE,
+/* The conversion of an argument by the binder. "Typed" values are those of the types DECIMAL, DATE,
  * TIMESTAMP and BOOLEAN that are not marked is_numeric; the other values are passed unchanged
  * unless stated otherwise. The values are the letters of function.def. */
 enum function_argument {

@@ -5,7 +5,8 @@
 #include "lib/base/regex.h"
 #include "service/function/call.h"
 
-#define KEPT_BYTES_MAX ((size_t)8 << 20) /* of a connection; further patterns are compiled anew */
+#define KEPT_BYTES_MAX                                                                             \
+    ((size_t)8 << 20) /* of a connection; further patterns are compiled for each row */
 
 struct pattern {
     struct function_connection *connection;

@@ -19,7 +19,6 @@ static int fail(sqlite3_vtab *table, const char *message)
     return SQLITE_ERROR;
 }
 
-/* SQLite prescribes the six parameters. */
 static int series_connect(sqlite3 *db, void *arg, int count, const char *const *words,
                           sqlite3_vtab **out, char **out_error)
 {

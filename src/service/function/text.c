@@ -95,7 +95,9 @@ void function_text_split(struct function_call *call)
 {
     struct slice rest = function_call_text(call, 0), separator = function_call_text(call, 1);
     sqlite3_str *out = function_call_begin(call);
-    for (const char *before = "["; rest.data && function_call_spend(call, 64); before = ",") {
+    rest = rest.size == 0 && separator.size == 0 ? SLICE_NULL : rest;
+    sqlite3_str_appendall(out, "[");
+    for (const char *before = ""; rest.data && function_call_spend(call, 64); before = ",") {
         sqlite3_str_appendall(out, before);
         function_call_add_json(call, out, take_part(&rest, separator));
     }
