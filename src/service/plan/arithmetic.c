@@ -161,7 +161,7 @@ static bool is_other_time(struct binder *binder, const struct syntax_expr *time,
             (other->type.kind == SYNTAX_ANY && other->kind != SYNTAX_EXPR_PARAMETER));
 }
 
-/* Returns false if the sum or the difference is one of numbers. */
+/* Returns false if the operands are to be added or subtracted as numbers. */
 static bool bind_times(struct binder *binder, struct syntax_expr *expr, bool subtracts)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;

@@ -212,7 +212,7 @@ static void to_number(struct binder *binder, struct syntax_expr *expr, enum synt
 
 /* --- text and truth --------------------------------------------------------------------------- */
 
-/* A declared BOOLEAN field is 1 or 0 in text, like one that is not declared. */
+/* A declared BOOLEAN field is 1 or 0 in text, like an undeclared field. */
 static bool is_truth(const struct syntax_expr *expr)
 {
     const struct syntax_from *from = expr->from;

@@ -114,6 +114,9 @@ static void explain(struct query_engine *engine, const char *message, struct tex
         add_hint(query_hints_syntax(engine->sql, engine->error_at), out);
     } else if (after_prefix(message, "incomplete input"))
         text_add_text(out, "The query is incomplete.");
+    else if (after_prefix(message, "parser stack overflow"))
+        text_add_text(out, "The query is nested too deeply. Each operator over decimals counts as "
+                           "a level, so group a long sum with parentheses.");
     else if (after_prefix(message, "not authorized") || strstr(message, "may not be modified"))
         text_add_text(out, "Queries are read-only: they must begin with SELECT, WITH or VALUES.");
     else
