@@ -325,14 +325,14 @@ static struct chain_request find_rank(const struct syntax_from *from,
     for (const struct chain_condition *each = conditions; each; each = each->next) {
         const struct syntax_expr *expr = each->expr, *name = expr->operands, *bound;
         struct syntax_token sign = {.kind = SYNTAX_SIGN, .text = expr->text};
+        bool is_binary = expr->kind == SYNTAX_EXPR_BINARY;
         int64_t limit;
         if (expr->kind == SYNTAX_EXPR_BETWEEN && !expr->is_negated) {
             bound = name->next->next;
-        } else if (expr->kind != SYNTAX_EXPR_BINARY) {
-            continue;
-        } else if (name->kind == SYNTAX_EXPR_NAME && syntax_token_is(&sign, "= < <=")) {
+        } else if (is_binary && name->kind == SYNTAX_EXPR_NAME &&
+                   syntax_token_is(&sign, "= < <=")) {
             bound = name->next;
-        } else if (syntax_token_is(&sign, "= > >=")) {
+        } else if (is_binary && syntax_token_is(&sign, "= > >=")) {
             bound = name;
             name = name->next;
         } else {

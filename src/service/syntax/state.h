@@ -88,7 +88,7 @@ void syntax_tree_resolve(struct tree_parser *parser, struct syntax_from *from);
 struct syntax_order *syntax_tree_order(struct tree_parser *parser);
 
 /* tree_expr.c */
-/* Returns LEVEL_NONE if the text is no binary operator of SQLite. */
+/* Returns LEVEL_NONE if the text is not a binary operator of SQLite. */
 enum level syntax_tree_level(struct slice text);
 /* Parses an expression whose operators have at least this level. */
 struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level level);

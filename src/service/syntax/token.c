@@ -270,7 +270,7 @@ bool syntax_token_interval(struct slice text, struct slice unit, int64_t *out_ms
         if (!part_add(&text, unit, &sum))
             return false;
         (void)take_while(&text, " ", false);
-        /* In the standard's '1-2' YEAR TO MONTH, the dash is no sign. */
+        /* In the standard's '1-2' YEAR TO MONTH, the dash is not a sign. */
         if (slice_has_prefix_text(text, "-") && isdigit(text.data[-1]))
             return false;
     } while (text.size > 0);
