@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 #include "lib/base/crc32c.h"
-#include "service/operator/state.h"
+#include "service/operator/chain_core.h"
 #include "service/query/vfs.h"
 
 struct operator_prepared {
@@ -255,7 +255,8 @@ static void add_schema(const struct operator_plan *plan, struct text *sql)
                            "PRIMARY KEY (stage, run, key)) WITHOUT ROWID;");
     for (size_t input = 0; input < plan->summary.input_count; input++) {
         const struct operator_source *source = &plan->sources[input];
-        if (plan->kind < OPERATOR_WINDOWS && !plan->summary.inputs[input].is_table)
+        if (plan->kind == OPERATOR_CHAIN ||
+            (plan->kind < OPERATOR_WINDOWS && !plan->summary.inputs[input].is_table))
             continue;
         text_add_format(sql, "/* %08x %08x */", crc32c(0, source->probes, sizeof(source->probes)),
                         crc32c(0, source->used, source->used_count * sizeof(*source->used)));
@@ -283,7 +284,7 @@ static void schema_check(struct operator_task *task)
     text_deinit(&sql);
 }
 
-static void prepare_user(struct operator_task *task, const char *sql, sqlite3_stmt **out)
+void operator_file_prepare_user(struct operator_task *task, const char *sql, sqlite3_stmt **out)
 {
     int result =
         sql && !task->err ? sqlite3_prepare_v2(task->connection.db, sql, -1, out, NULL) : 0;
@@ -323,12 +324,15 @@ void operator_file_open(struct operator_task *task)
             operator_file_execute(task, "CREATE TABLE IF NOT EXISTS tombstones (input, key, part, "
                                         "time, PRIMARY KEY (input, key)) WITHOUT ROWID");
     operator_scan_open(task);
-    prepare_user(task, task->plan->scan_sql, &task->scan);
-    prepare_user(task, task->plan->result_sql, &task->result);
+    operator_file_prepare_user(task, task->plan->scan_sql, &task->scan);
+    operator_file_prepare_user(task, task->plan->result_sql, &task->result);
+    if (task->plan->kind == OPERATOR_CHAIN && !task->err)
+        operator_chain_open(task);
 }
 
 void operator_file_close(struct operator_task *task)
 {
+    operator_chain_close(task);
     operator_scan_close(task);
     sqlite3_finalize(task->scan);
     sqlite3_finalize(task->result);

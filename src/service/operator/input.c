@@ -224,7 +224,8 @@ static bool admit(struct operator_task *task, struct operator_partition *partiti
     if (!operator_scan_check(task))
         return false;
     if (!operator_scan_time(task, &row->time_ms)) {
-        if (!plan->size_ms && plan->kind != OPERATOR_SPANS && !plan->statement.options.ttl_ms)
+        if (!plan->size_ms && plan->kind != OPERATOR_SPANS && !plan->statement.options.ttl_ms &&
+            !source->needs_time)
             return true;
         /* A tombstone has no fields, so it belongs to no window. */
         return row->record->raw_value.data &&
@@ -293,6 +294,22 @@ bool operator_input_read(struct operator_task *task, operator_consume_fn consume
     task->record_index = 0;
     operator_scan_run(task, evaluates ? task->scan : NULL, next_record, consume);
     return true;
+}
+
+void operator_input_set_row(struct operator_task *task, const struct operator_read *read,
+                            const struct operator_record *record)
+{
+    set_row(task, read, record);
+}
+
+bool operator_input_admit(struct operator_task *task, struct operator_partition *partition)
+{
+    return admit(task, partition);
+}
+
+void operator_input_finish(struct operator_task *task, const struct operator_read *read)
+{
+    finish_read(task, read);
 }
 
 /* --- writing the by-key topic ----------------------------------------------------------------- */

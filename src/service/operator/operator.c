@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
-#include "service/operator/state.h"
+#include "service/operator/chain_core.h"
 
 #define STEP_SIZE_MIN 4096 /* so that every step makes progress */
 #define PAGE_SIZE     4096
@@ -67,6 +67,8 @@ static void load(struct operator_task *task)
     for (size_t i = 0; i < task->plan->summary.input_count; i++)
         task->has_tombstones |= task->plan->summary.inputs[i].is_table;
     task->has_row = false;
+    if (task->chain)
+        task->chain->is_loaded = false;
     measure(task);
 }
 
@@ -150,9 +152,11 @@ enum err operator_restore(struct operator_task *task, struct slice key, struct s
 {
     uint8_t kind = key.size > 0 ? key.data[0] : 0;
     begin(task);
+    if (task->chain)
+        task->chain->is_loaded = false;
     if (kind == 'g') {
         operator_entry_restore(task, key, value);
-    } else if (kind == 'h') {
+    } else if (kind == 'h' && !task->chain) {
         operator_held_restore(task, key, value);
     } else if (kind == 'p') {
         operator_progress_decode(task, false, value);
@@ -299,6 +303,8 @@ void operator_seek(struct operator_task *task, size_t input, uint32_t partition,
 
 static int64_t pending_of(struct operator_task *task)
 {
+    if (task->chain)
+        return task->chain->pending_ms;
     return ops_of(task)->pending ? ops_of(task)->pending(task) : OPERATOR_NEVER;
 }
 
@@ -360,7 +366,8 @@ static void describe(struct operator_task *task, struct operator_result *out)
     out->watermark_ms = task->progress.output_watermark_ms;
     out->has_more = task->progress.has_more;
     out->warning = warning_of(task, pending_ms);
-    out->has_pending = out->has_more || (task->plan->summary.waits && pending_ms != OPERATOR_NEVER);
+    out->has_pending = out->has_more || (task->chain && task->chain->epoch.is_first) ||
+                       (task->plan->summary.waits && pending_ms != OPERATOR_NEVER);
     /* A step that became full has not noted which partitions are at their ends. */
     out->due_ms = out->has_more || task->read_index < task->step->read_count
                       ? task->step->monotonic_ms
@@ -382,7 +389,10 @@ enum err operator_step(struct operator_task *task, const struct operator_step *s
     text_clear(&task->changes);
     begin(task);
     operator_progress_begin(task);
-    evaluate(task);
+    if (task->chain)
+        operator_chain_evaluate(task);
+    else
+        evaluate(task);
     operator_progress_encode(task, false, &task->value);
     struct slice progress = operator_file_bytes(task, &task->value);
     if (task->changes.size + task->outputs.size + task->dead_letters.size > 0 ||

@@ -158,3 +158,9 @@ void operator_plan_damage(struct operator_planner *planner);
 /* Allocates plan->key_types with operator_plan_key_count() entries. Returns NULL after an error. */
 struct syntax_data_type *operator_plan_key_types(struct operator_planner *planner);
 size_t operator_plan_key_count(const struct operator_plan *plan);
+
+/* plan_chain.c */
+void operator_plan_chain_save(const struct plan_chain *chain, struct text *out);
+/* Loads the stages and completes the plan, which has its statement, inputs, fields, time columns
+ * and result columns. Sets planner->saved to null if the bytes are damaged. */
+void operator_plan_chain(struct operator_planner *planner, struct slice saved);

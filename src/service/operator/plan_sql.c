@@ -234,7 +234,10 @@ bool operator_plan_next_conjunct(const struct operator_planner *planner, struct 
 static int authorize(void *arg, int action, const char *first, const char *second,
                      const char *database, const char *inner)
 {
-    return query_sandbox_authorize(action, second);
+    /* Only the connection of a chain has this function. */
+    return action == SQLITE_FUNCTION && strcmp(second, PLAN_CHAIN_COLUMN) == 0
+               ? SQLITE_OK
+               : query_sandbox_authorize(action, second);
 }
 
 /* Returns the form that replaces one of ksqlDB, Flink or PostgreSQL, or NULL. */

@@ -34,6 +34,12 @@ static bool is_table(const struct operator_task *task, size_t input)
     return input < task->plan->summary.input_count && task->plan->summary.inputs[input].is_table;
 }
 
+/* A chain has the rows of its tables in the changelog, and therefore their positions too. */
+static bool is_copied(const struct operator_task *task, size_t input)
+{
+    return is_table(task, input) && task->plan->kind != OPERATOR_CHAIN;
+}
+
 bool operator_progress_reads(const struct operator_task *task, size_t input, uint32_t partition)
 {
     const struct operator_plan *plan = task->plan;
@@ -66,7 +72,7 @@ void operator_progress_encode(const struct operator_task *task, bool is_tables, 
     operator_values_put(out, &key, !is_tables);
     for (size_t input = 0; input < task->plan->summary.input_count + 2; input++) {
         const struct operator_partitions *partitions = &task->partitions[input];
-        if (is_table(task, input) != is_tables)
+        if (is_copied(task, input) != is_tables)
             continue;
         operator_values_put_integer(out, partitions->count);
         for (uint32_t i = 0; i < partitions->count; i++) {
@@ -127,7 +133,7 @@ void operator_progress_decode(struct operator_task *task, bool is_tables, struct
     if (!is_tables)
         decode_numbers(task, &bytes);
     for (size_t input = 0; input < task->plan->summary.input_count + 2; input++)
-        if (is_table(task, input) == is_tables)
+        if (is_copied(task, input) == is_tables)
             decode_partitions(task, input, &bytes);
     if (is_present && (!bytes.data || bytes.size > 0))
         operator_file_fail(task, ERR_CORRUPT, NULL);
@@ -269,7 +275,8 @@ static struct survey survey_take(const struct operator_task *task)
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
         for (uint32_t i = 0; i < task->partitions[input].count; i++) {
             struct operator_partition *partition = &task->partitions[input].list[i];
-            if (is_table(task, input) || !operator_progress_reads(task, input, i))
+            if (is_table(task, input) || task->plan->sources[input].is_untimed ||
+                !operator_progress_reads(task, input, i))
                 continue;
             bool may_idle = idle_ms > 0 && partition->is_at_end;
             int64_t due_ms = MAX(partition->arrival_ms + idle_ms, task->step->idle_from_ms);

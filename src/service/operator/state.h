@@ -50,8 +50,10 @@ struct operator_source {
     int route_column; /* of a span: rows with equal values go to the same task; -1 if none */
     bool has_window;
     bool uses_fields;
-    int *slots; /* for each column, its index in used, or -1 */
-    int *used;  /* the columns that the query reads, in ascending order */
+    bool needs_time; /* chain: a record without a time is a dead letter */
+    bool is_untimed; /* chain: it does not hold the watermark back */
+    int *slots;      /* for each column, its index in used, or -1 */
+    int *used;       /* the columns that the query reads, in ascending order */
     size_t used_count;
     struct operator_probe probes[OPERATOR_PROBES_MAX];
     int probe_count;
@@ -136,6 +138,7 @@ struct operator_plan {
     size_t session_count;
     /* chain; the topic->tag of a SCAN is the index of its input */
     struct plan_chain chain;
+    int **scan_columns; /* for each SCAN, the columns of its input that it names */
 };
 
 /* --- Connections (table.c) --- */
@@ -331,6 +334,8 @@ void *operator_file_allocate(struct operator_task *task, struct arena *arena, si
 struct slice operator_file_copy(struct operator_task *task, struct arena *arena,
                                 struct slice bytes);
 void operator_file_open(struct operator_task *task);
+/* Prepares a statement of the plan, unless sql is NULL. */
+void operator_file_prepare_user(struct operator_task *task, const char *sql, sqlite3_stmt **out);
 void operator_file_close(struct operator_task *task);
 void operator_file_remove(struct operator_task *task);
 void operator_file_execute(struct operator_task *task, const char *sql);
@@ -419,6 +424,12 @@ int operator_scan_step(struct operator_task *task, sqlite3_stmt *statement,
 /* input.c */
 /* Reads the tables, and then the streams if the tables are complete. Returns whether they are. */
 bool operator_input_read(struct operator_task *task, operator_consume_fn consume);
+/* The parts of this, for a chain: makes a record the current one, checks it and notes its time, and
+ * ends a read whose records were all taken. admit returns false for a dead letter. */
+void operator_input_set_row(struct operator_task *task, const struct operator_read *read,
+                            const struct operator_record *record);
+bool operator_input_admit(struct operator_task *task, struct operator_partition *partition);
+void operator_input_finish(struct operator_task *task, const struct operator_read *read);
 /* SPLIT: writes rows, or the watermark, to the by-key topic. */
 void operator_input_ship(struct operator_task *task, struct slice rows);
 void operator_input_ship_watermark(struct operator_task *task);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "service/operator/state.h"
+#include "service/operator/chain.h"
 #include "service/query/topic.h"
 
 #define SHORT_TEXT_SIZE 64
@@ -369,6 +369,8 @@ int operator_table_add_all(struct operator_connection *connection)
     int result = query_sandbox_apply(&connection->sandbox, connection->db);
     for (size_t i = 0; i < connection->plan->summary.input_count * 2 && !result; i++)
         result = table_add(connection, i % 2 ? TABLE_HELD : TABLE_NEW, i / 2);
+    if (!result && connection->plan->kind == OPERATOR_CHAIN)
+        result = operator_chain_add_sql(connection);
     if (!result && connection->plan->row_columns)
         result = table_add(connection, TABLE_ROW, 0);
     return result ? result

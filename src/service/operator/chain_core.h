@@ -1,0 +1,91 @@
+// The declarations that the files of a chain's core share with each other and with the task.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/operator/chain.h"
+
+/* A larger row is a dead letter, so that a key of the state can hold a row and its own keys. */
+#define OPERATOR_CHAIN_ROW_SIZE_MAX (OPERATOR_ROWS_SIZE_MAX / 2)
+
+/* These are stored. */
+enum operator_phase {
+    OPERATOR_READING,
+    OPERATOR_SETTLING, /* the stages flush, so that lookups see all changes of their tables */
+    OPERATOR_FLUSHING, /* the epoch ends */
+    OPERATOR_CLOSING,
+};
+
+struct operator_epoch {
+    enum operator_phase phase;
+    size_t node_index;    /* the stage whose flush or close is due */
+    int64_t timestamp_ms; /* the greatest of its records, or that of an earlier epoch */
+    bool is_first;
+    bool has_tables;   /* the tables have been read to their ends */
+    bool is_unsettled; /* a table has changed since the last flush */
+    bool is_restarted; /* rows of a table must be retracted before it is read again */
+};
+
+struct operator_chain {
+    /* The stages, and then one for the output, whose state also has the records of the core. */
+    struct operator_node *nodes;
+    size_t node_count;
+    struct plan_stage output_stage;
+    struct operator_epoch epoch;
+    bool is_loaded; /* the epoch and the queues are those of the file */
+    bool has_lookups;
+    int64_t pending_ms;
+    uint64_t random;
+    struct operator_node *running;
+    const struct query_value *columns; /* for leat_column() */
+    size_t column_count;
+    struct query_value *values; /* of the row that a stage is taking */
+    struct text key, value;
+};
+
+static inline struct operator_node *operator_chain_output(const struct operator_task *task)
+{
+    return &task->chain->nodes[task->chain->node_count - 1];
+}
+
+static inline size_t operator_chain_input_count(const struct plan_stage *stage)
+{
+    return stage->kind == PLAN_SCAN                                ? 0
+           : stage->kind == PLAN_UNION || stage->kind == PLAN_JOIN ? 2
+                                                                   : 1;
+}
+
+extern const struct operator_stage_ops operator_chain_scan_ops, operator_chain_output_ops;
+
+/* chain.c */
+void operator_chain_open(struct operator_task *task); /* after the file */
+void operator_chain_close(struct operator_task *task);
+void operator_chain_evaluate(struct operator_task *task);
+/* Returns the statement of a stage that has SQL, for sqlite3_free(), or NULL if out of memory. */
+char *operator_chain_sql(const struct plan_stage *stage);
+
+/* chain_epoch.c */
+void operator_chain_load_epoch(struct operator_task *task);
+void operator_chain_save_epoch(struct operator_task *task);
+/* Empties a queue whose rows have all been taken. */
+void operator_chain_clear_queue(struct operator_node *node);
+
+/* chain_row.c */
+/* Reads the first row of a queue into out, except for its values and side. Returns its size. */
+size_t operator_chain_peek(struct operator_task *task, struct slice queue,
+                           struct operator_delta *out);
+/* Makes the dead letters of the failed rows that still exist. Returns false if it must yield. */
+bool operator_chain_report_failures(struct operator_node *output);
+
+/* chain_scan.c */
+/* Gives the current record to the scans of its input. Returns the size of their rows. */
+size_t operator_chain_scan_record(struct operator_task *task);
+/* Makes the scans of a table retract the rows of a partition. */
+void operator_chain_scan_clear(struct operator_task *task, size_t input, uint32_t partition);
+
+/* chain_state.c */
+/* Like operator_chain_set() for a key that is known to be absent, which can save a statement. */
+void operator_chain_add(struct operator_node *node, struct slice key, struct slice value);
+/* Adds to the number under a key, which is absent while the number is 0. */
+void operator_chain_add_weight(struct operator_node *node, struct slice key, int64_t weight);
+/* Writes the cache to the file and the changelog, unless the step has failed, and empties it. */
+void operator_chain_write_back(struct operator_node *node);
