@@ -34,8 +34,9 @@ class FormsTest(continuous.ContinuousCase):
         self.write("sales", [{"k": "a", "v": 1}])
         self.until("totals", records_out=1)
         self.assertEqual(self.rows(create.format(2, "sum(v) * 10"))[0]["action"], "replaced")
+        self.until("totals", records_out=2)
         self.write("sales", [{"k": "a", "v": 2}])
-        self.until("totals", records_in=2, records_out=2)
+        self.until("totals", records_in=2, records_out=3)
         self.assertEqual(self.rows("SELECT k, s FROM totals"), [{"k": "a", "s": 30}])
         for changed in (create.format(2, "max(v)"), create.format(3, "sum(v)")):
             self.refused(changed, 400, "Drop the query")

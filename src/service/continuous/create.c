@@ -139,6 +139,8 @@ static enum err inputs_fill(const struct planning *planning)
             draft->partition_count =
                 MAX(draft->partition_count, (int32_t)topic->source.topic->partition_count);
         err = input_fill(change, &topic->source, input->is_table, &draft->inputs[i]);
+        if (!err && change->query)
+            err = continuous_replace_input(change, &topic->source, i);
     }
     return err;
 }
@@ -162,8 +164,11 @@ static enum err plan_run(struct continuous_job *job)
     if (err) {
         change->diag = error.diag;
         change->result.offset = error.offset;
-    } else if (!change->query) {
+    } else if (!change->query || continuous_replace_rebuilds(change)) {
         err = inputs_fill(&planning);
+    } else if (change->query->plan && !change->is_legacy) {
+        err = operator_plan_inherit(&change->plan, change->query->plan, &job->meter);
+        change->diag = job->meter.diag;
     }
     while (planning.engine.topics) {
         struct query_topic *topic = planning.engine.topics;
@@ -260,22 +265,6 @@ static enum err topics_choose(struct continuous_change *change)
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
-static enum err check_replacement(struct continuous_change *change)
-{
-    const struct continuous_definition *old = change->query->definition;
-    const struct operator_plan *plan = change->query->plan;
-    const struct operator_summary *summary = operator_plan_summary(change->plan);
-    if (plan && slice_equal(operator_plan_summary(plan)->signature, summary->signature) &&
-        summary->input_count == old->input_count &&
-        slice_equal(change->statement.target, old->statement.target))
-        return ERR_OK;
-    return continuous_change_fail(
-        change, ERR_INVALID,
-        "A replacement continues with the positions and the state of the query, so it must have "
-        "the same sources, target, window, keys and aggregates. Drop the query and create it "
-        "again.");
-}
-
 static bool feeds(const struct continuous_definition *writer,
                   const struct continuous_definition *reader)
 {
@@ -339,7 +328,8 @@ static enum err check_rights(struct continuous_change *change)
 {
     const struct continuous *continuous = change->continuous;
     struct continuous_definition *draft = &change->draft;
-    for (size_t i = 0; !change->query && i < draft->input_count; i++)
+    bool inherits = change->query && !continuous_replace_rebuilds(change);
+    for (size_t i = 0; !inherits && i < draft->input_count; i++)
         draft->inputs[i].mask =
             broker_mask_find(continuous->core, &change->caller, draft->inputs[i].stored);
     if (continuous_rights_check(continuous, draft, &change->caller, &change->diag) ||
@@ -352,7 +342,7 @@ static enum err check_rights(struct continuous_change *change)
 static enum err check(struct continuous_change *change)
 {
     change->draft.plan = operator_plan_saved(change->plan);
-    enum err err = change->query ? check_replacement(change) : topics_choose(change);
+    enum err err = change->query ? continuous_replace_check(change) : topics_choose(change);
     if (!err)
         err = continuous_create_dead_topic(change);
     if (!err)
@@ -392,7 +382,8 @@ static void plan_done(struct continuous_job *job, enum err err)
         explain(change);
     } else if (check(change) == ERR_OK) {
         const char *note = operator_plan_summary(change->plan)->note;
-        diag_set(&change->result.message, "%s", note ? note : "");
+        if (!change->result.message.text[0])
+            diag_set(&change->result.message, "%s", note ? note : "");
         continuous_format_begin(change);
         return;
     }

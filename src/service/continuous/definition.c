@@ -7,6 +7,7 @@
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
 //    "paused":true, "serial":N, "skips":N, "plan":BASE64, "partitions":N,
+//    "revision":N, "generations":[N, ...],
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
 //              "direct":true}, ...]}}
@@ -14,7 +15,8 @@
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
-//   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "frontier":N, "topics":[UUID, ...]}
+//   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "frontier":N, "revision":BASE64,
+//    "topics":[UUID, ...]}
 #include "service/continuous/definition.h"
 
 #include <stdlib.h>
@@ -93,6 +95,13 @@ void continuous_definition_encode(const struct continuous_definition *definition
         json_flag(w, "paused", definition->is_paused);
         json_int_nonzero(w, "serial", definition->serial);
         json_int(w, "skips", definition->skip_count);
+        json_int_nonzero(w, "revision", definition->revision);
+        if (definition->generation > 0) {
+            json_array(w, "generations");
+            for (size_t i = 0; i < definition->generation; i++)
+                json_int(w, NULL, definition->generations[i]);
+            json_end(w);
+        }
         json_base64(w, "plan", definition->plan);
         json_int(w, "partitions", definition->partition_count);
         topic_encode(w, "target", &definition->target);
@@ -119,6 +128,8 @@ void continuous_definition_encode_progress(const struct continuous_progress *pro
     json_int(w, "skipped", progress->counts.skipped);
     json_int(w, "skips", progress->skip_count);
     json_int(w, "frontier", progress->frontier);
+    if (progress->revision.size > 0)
+        json_base64(w, "revision", progress->revision);
     json_array(w, "topics");
     for (size_t i = 0; i < input_count; i++)
         id_encode(w, NULL, &progress->topic_ids[i]);
@@ -197,6 +208,19 @@ static enum err schema_decode(const struct json_node *node, struct continuous_de
     return schemas_reader_copy_source(schema, &out->arena);
 }
 
+static enum err generations_decode(const struct json_node *list, struct continuous_definition *out)
+{
+    if (!json_is(list, JSON_ARRAY))
+        return list ? ERR_CORRUPT : ERR_OK;
+    out->generations = arena_alloc_array(&out->arena, list->count, sizeof(*out->generations));
+    if (!out->generations)
+        return ERR_NO_MEMORY;
+    for (const struct json_node *item = list->first; item; item = item->next)
+        if (!json_to_int(item, &out->generations[out->generation++]))
+            return ERR_CORRUPT;
+    return ERR_OK;
+}
+
 static enum err query_decode(const struct json_node *root, struct continuous_definition *out)
 {
     struct arena *arena = &out->arena;
@@ -209,10 +233,13 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
     out->is_paused = json_is(json_get(root, "paused"), JSON_TRUE);
     out->skip_count = json_get_int(root, "skips");
     out->serial = MIN(json_get_int(root, "serial"), INT64_MAX / 2);
+    out->revision = MIN(json_get_int(root, "revision"), INT64_MAX / 2);
     out->partition_count = (int32_t)partition_count;
     out->inputs = arena_alloc_array(arena, inputs->count, sizeof(*out->inputs));
     enum err err = out->inputs ? bytes_decode(json_get_string(root, "plan"), arena, &out->plan)
                                : ERR_NO_MEMORY;
+    if (!err)
+        err = generations_decode(json_get(root, "generations"), out);
     if (!err)
         err = topic_decode(json_get(root, "target"), arena, &out->target);
     if (!err)

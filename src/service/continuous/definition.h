@@ -33,8 +33,13 @@ struct continuous_definition {
     /* The rest is for views and sinks. */
     bool is_paused;
     int64_t serial; /* greater than that of every earlier query; 0 if an old release stored it */
-    int64_t skip_count;      /* how often a user has agreed to skip input that is lost */
-    struct slice plan;       /* for operator_plan_load() */
+    int64_t skip_count; /* how often a user has agreed to skip input that is lost */
+    /* The number of rebuilds. For the plan before each, the bits from 32 on have
+     * operator_revise_time_id(), and the lower ones mark the inputs that are tables. */
+    size_t generation;
+    int64_t *generations;
+    int64_t revision;  /* counts the replacements after which the rows must be computed again */
+    struct slice plan; /* for operator_plan_load() */
     int32_t partition_count; /* of a view's topic */
     struct continuous_topic target;
     struct continuous_topic dead;
@@ -65,8 +70,9 @@ struct continuous_counts {
 /* The record that a task stores with each step, besides the state of its operator. */
 struct continuous_progress {
     struct continuous_counts counts;
-    int64_t skip_count; /* the agreements to skip that it has used */
-    int64_t frontier;   /* see frontier.c */
+    int64_t skip_count;    /* the agreements to skip that it has used */
+    int64_t frontier;      /* see frontier.c */
+    struct slice revision; /* see revision.c; it is borrowed, and is not decoded */
     /* The topics to which the positions belong: the inputs, and then the by-key topic. */
     struct uuid topic_ids[OPERATOR_INPUTS_MAX + 1];
 };

@@ -18,15 +18,18 @@ static bool may_skip(const struct continuous_task *task)
 
 /* --- positions -------------------------------------------------------------------------------- */
 
+bool continuous_input_keeps_latest(const struct broker_topic *topic, const char *name)
+{
+    uint8_t memory[BROKER_SUBJECT_BUCKET_SIZE_MAX];
+    return topic->stream_config ? broker_subject_bucket(slice_text(name), memory).data != NULL
+                                : strcmp(topic->config->cleanup_policy, "compact") == 0;
+}
+
 /* In these topics old records are removed because newer ones replace them, so that is no loss. */
 static bool keeps_latest(const struct continuous_input *input)
 {
-    uint8_t memory[BROKER_SUBJECT_BUCKET_SIZE_MAX];
-    const struct broker_topic *topic = input->source.topic;
     return input->planned->is_table ||
-           (topic->stream_config
-                ? broker_subject_bucket(slice_text(input->stored->name), memory).data != NULL
-                : strcmp(topic->config->cleanup_policy, "compact") == 0);
+           continuous_input_keeps_latest(input->source.topic, input->stored->name);
 }
 
 static enum err position_check(struct continuous_task *task, struct continuous_partition *partition)
@@ -84,7 +87,8 @@ enum err continuous_input_seek(struct continuous_task *task)
 
 /* --- records ---------------------------------------------------------------------------------- */
 
-static void *reserve(struct continuous_task *task, struct continuous_reads *reads, size_t size)
+void *continuous_input_reserve(struct continuous_task *task, struct continuous_reads *reads,
+                               size_t size)
 {
     if (!budget_charge_passing(task->job.meter.memory->budget, size))
         return NULL;
@@ -159,7 +163,7 @@ static enum err batch_take(const struct collection *collection, struct continuou
     struct operator_read *read = collection->read;
     struct slice rest;
     enum err err = codec_batch_records(batch->bytes, &reads->unpacked, &rest);
-    void *copy = err ? NULL : reserve(partition->input->task, reads, rest.size);
+    void *copy = err ? NULL : continuous_input_reserve(partition->input->task, reads, rest.size);
     if (!copy)
         return err ? err : ERR_NO_MEMORY;
     rest.data = memcpy(copy, rest.data, rest.size);
@@ -250,7 +254,7 @@ static enum err records_read(struct continuous_partition *partition, struct cont
         return damage_pass(&collection, err, store->offset_next);
     size_t count = batches_count(room_of(task, reads), &reads->batches, &record_count);
     read->records = collection.records =
-        reserve(task, reads, record_count * sizeof(*collection.records));
+        continuous_input_reserve(task, reads, record_count * sizeof(*collection.records));
     if (!collection.records)
         return ERR_NO_MEMORY;
     for (; taken < count && (taken == 0 || room_of(task, reads) > 0); taken++) {
@@ -341,14 +345,19 @@ static enum err partitions_read(struct continuous_task *task, struct continuous_
     return err;
 }
 
-enum err continuous_input_read(struct continuous_task *task, struct continuous_reads *reads)
+void continuous_input_begin(struct continuous_task *task, struct continuous_reads *reads)
 {
-    *reads = (struct continuous_reads){.is_whole = true};
+    *reads = (struct continuous_reads){0};
     arena_init(&reads->arena, 0);
     /* malloc() keeps one large chunk for the next step, but gives many small ones to the kernel. */
     reads->arena.size_first = task->step_size;
     codec_output_init(&reads->unpacked, task->job.meter.memory->budget->size_max / UNPACKED_SHARE);
     text_init(&reads->scratch);
+}
+
+enum err continuous_input_read(struct continuous_task *task, struct continuous_reads *reads)
+{
+    reads->is_whole = true;
     for (size_t i = 0; i < task->input_count; i++) {
         task->inputs[i].decode.principal = task->caller.principal;
         query_decode_refresh(&task->inputs[i].decode);

@@ -119,6 +119,7 @@ static void begin(struct continuous_task *task)
     for (size_t i = 0; i < task->input_count; i++)
         task->progress.topic_ids[i] = task->inputs[i].stored->id;
     continuous_output_clear(task);
+    continuous_revision_clear(&task->revision);
 }
 
 static enum err file_reset(struct continuous_task *task)
@@ -146,17 +147,20 @@ static enum err file_open(struct continuous_task *task)
 {
     struct os *os = task->job.meter.os;
     const struct broker_topic *target = task->target.topic;
-    uint32_t parallelism = task->query->definition->statement.options.parallelism;
+    const struct continuous_definition *definition = task->query->definition;
+    uint32_t parallelism = definition->statement.options.parallelism;
     int32_t size_max = target ? target->config->max_message_bytes : 0;
-    struct operator_options options = {.plan = task->query->plan,
-                                       .vfs = "leat",
-                                       .meter = &task->job.meter,
-                                       .stage = task->role,
-                                       .task_index = task->index % parallelism,
-                                       .cache_size = task->cache_size,
-                                       .step_size = task->step_size,
-                                       .record_size_max =
-                                           (size_t)MAX(size_max - RECORD_OVERHEAD, 1)};
+    struct operator_options options = {
+        .plan = task->query->plan,
+        .vfs = "leat",
+        .meter = &task->job.meter,
+        .stage = task->role,
+        .generation = definition->generation,
+        .may_revise = definition->generation > 0 || definition->revision > 0,
+        .task_index = task->index % parallelism,
+        .cache_size = task->cache_size,
+        .step_size = task->step_size,
+        .record_size_max = (size_t)MAX(size_max - RECORD_OVERHEAD, 1)};
     struct diag diag;
     struct text path;
     os->ops->random(os, &options.seed, sizeof(options.seed));
@@ -196,16 +200,15 @@ static enum err record_apply(struct continuous_task *task, const struct record *
     uint8_t kind = record->key.size > 0 ? record->key.data[0] : 0;
     if (kind == CONTINUOUS_TASK_KEY_OUTBOX)
         return damage_fail(task, continuous_output_restore(task, record->key, record->value));
-    if (kind == CONTINUOUS_TASK_KEY_PROGRESS) {
-        task->mark.offset = offset;
-        return damage_fail(task, continuous_definition_decode_progress(
-                                     record->value, task->input_count, &task->progress));
-    }
+    if (kind == CONTINUOUS_TASK_KEY_PROGRESS)
+        return damage_fail(task, continuous_revision_restore(task, record->value, offset));
+    struct slice key = continuous_revision_own_key(task, record);
+    if (!key.data)
+        return ERR_OK;
     if (task->is_file_old)
         return ERR_OUT_OF_RANGE;
     task->mark.offset = offset + 1;
-    return continuous_step_fail(task,
-                                operator_restore(task->evaluator, record->key, record->value));
+    return continuous_step_fail(task, operator_restore(task->evaluator, key, record->value));
 }
 
 static enum err batches_apply(struct continuous_task *task, const struct query_batches *batches)

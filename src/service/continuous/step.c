@@ -63,11 +63,13 @@ static bool read_cut(struct continuous_reads *reads, const struct operator_dead_
 }
 
 /* With on_error = 'pause', the records before a bad one are committed first. */
-static enum err evaluate(struct continuous_task *task, struct continuous_reads *reads)
+enum err continuous_step_evaluate(struct continuous_task *task, struct continuous_reads *reads,
+                                  const struct operator_revision *revision)
 {
     struct os *os = task->job.meter.os;
     const struct operator_step step = {.reads = reads->list,
                                        .read_count = reads->count,
+                                       .revision = revision,
                                        .wall_ms = os->ops->wall_ms(os),
                                        .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS),
                                        .idle_from_ms = (int64_t)(task->idle_from_ns / NS_PER_MS)};
@@ -105,16 +107,23 @@ enum err continuous_step_run(struct continuous_task *task)
     const struct operator_result *result = &task->result;
     int64_t skip_count = task->query->definition->skip_count;
     struct continuous_reads reads;
-    enum err err = continuous_input_read(task, &reads);
+    enum continuous_revision_phase phase = continuous_revision_begin(task);
+    bool is_live = phase == CONTINUOUS_REVISION_LIVE;
+    continuous_input_begin(task, &reads);
+    enum err err =
+        is_live ? continuous_input_read(task, &reads) : continuous_revision_step(task, &reads);
+    if (!err && is_live)
+        err = continuous_step_evaluate(task, &reads, NULL);
     if (!err)
-        err = evaluate(task, &reads);
+        err = continuous_revision_end(task, &reads, phase);
     /* An agreement to skip lost input lasts until the task has caught up. */
-    bool ends_skipping = reads.is_whole && task->progress.skip_count != skip_count;
+    bool ends_skipping = is_live && reads.is_whole && task->progress.skip_count != skip_count;
     if (ends_skipping)
         task->progress.skip_count = skip_count;
-    bool ends_backfill = !err && continuous_frontier_note(task);
-    task->has_moved = ends_skipping || ends_backfill || result->change_count > 0 ||
-                      result->output_count > 0 || result->dead_letter_count > 0;
+    bool ends_backfill = !err && is_live && continuous_frontier_note(task);
+    task->has_moved = (!is_live && task->has_moved) || ends_skipping || ends_backfill ||
+                      result->change_count > 0 || result->output_count > 0 ||
+                      result->dead_letter_count > 0;
     /* A step that only copies a table changes nothing but the file. */
     if (!err)
         err = task->has_moved ? continuous_output_build(task) : commit(task);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/continuous/port.h"
+#include "service/continuous/revision.h"
 #include "service/continuous/state.h"
 #include "service/query/decode.h"
 
@@ -182,6 +183,7 @@ struct continuous_task {
     bool is_file_old;       /* tombstones that the file lacks may have been removed */
     int64_t restore_offset; /* the next one to apply; -1 when the task has restored all */
     struct continuous_progress progress;
+    struct continuous_revision revision;
     uint64_t state_size;
     uint64_t look_ns;              /* 0 before the first look */
     uint64_t idle_from_ns;         /* no partition is idle before this time */
@@ -278,6 +280,10 @@ NODISCARD enum err continuous_restore_sweep(const struct continuous *continuous)
 /* Reads and evaluates. If that leaves batches, they must be committed before the step is finished;
  * otherwise it is finished already. */
 NODISCARD enum err continuous_step_run(struct continuous_task *task);
+/* Gives the reads to the operator, and sets task.result. revision is NULL in an ordinary step. */
+NODISCARD enum err continuous_step_evaluate(struct continuous_task *task,
+                                            struct continuous_reads *reads,
+                                            const struct operator_revision *revision);
 NODISCARD enum err continuous_step_finish(struct continuous_task *task);
 /* Reports an error of the operator as the task's failure. */
 enum err continuous_step_fail(struct continuous_task *task, enum err err);
@@ -300,7 +306,13 @@ struct continuous_reads {
 };
 /* Moves the operator to the positions at which the step begins. */
 NODISCARD enum err continuous_input_seek(struct continuous_task *task);
-/* The caller releases the reads, also after an error. */
+/* Makes the reads empty. The caller releases them. */
+void continuous_input_begin(struct continuous_task *task, struct continuous_reads *reads);
+/* Returns memory that is charged to the budget until the reads are released, or NULL. */
+void *continuous_input_reserve(struct continuous_task *task, struct continuous_reads *reads,
+                               size_t size);
+/* Returns true if the topic loses old records only because newer ones replace them. */
+bool continuous_input_keeps_latest(const struct broker_topic *topic, const char *name);
 NODISCARD enum err continuous_input_read(struct continuous_task *task,
                                          struct continuous_reads *reads);
 void continuous_input_release(struct continuous_task *task, struct continuous_reads *reads);

@@ -113,6 +113,7 @@ void continuous_topics_close(struct continuous_task *task)
     task->inputs = NULL;
     task->partitions = NULL;
     task->input_count = task->partition_count = 0;
+    continuous_revision_clear(&task->revision);
     destination_close(&task->target);
     destination_close(&task->dead);
     destination_close(&task->state);

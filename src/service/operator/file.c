@@ -10,6 +10,7 @@
 //   tombstones  the keys that were deleted from tables since these were last read to their ends
 //   spool    result rows of a window that did not fit into one step
 //   results  the same for a stage PLAN_PARTITION of a chain
+//   revision the changelog records 'n'
 #include <stdlib.h>
 
 #include "lib/base/crc32c.h"
@@ -268,6 +269,10 @@ static void schema_check(struct operator_task *task)
 {
     struct text sql = {0};
     add_schema(task->plan, &sql);
+    if (task->options.may_revise)
+        text_add_format(&sql,
+                        "/* %zu */ CREATE TABLE revision (key PRIMARY KEY, data) WITHOUT ROWID;",
+                        task->options.generation);
     struct slice schema = operator_file_bytes(task, &sql);
     if (operator_file_number(task, &(struct operator_query){.sql = OPERATOR_SQL_PAGES}) <= 1) {
         operator_file_execute(task, "BEGIN");

@@ -401,4 +401,34 @@ static void close_windows(struct operator_task *task)
     }
 }
 
-const struct operator_kind_ops operator_fold_ops = {consume, flush, close_windows, pending};
+static bool restate(struct operator_task *task, struct text *position)
+{
+    sqlite3_stmt *rows = operator_file_query(
+        task, &(struct operator_query){OPERATOR_SQL_ENTRY_FROM, .numbers = {OPERATOR_FOREVER},
+                                       .blobs = {text_slice(position)}});
+    while (rows) {
+        struct group *group = group_new(task, task->plan->function_count);
+        struct slice key = operator_file_blob(task, rows, 0), rest = key;
+        operator_file_take(task, &rest, task->values[OPERATOR_LOADED], task->plan->key_count);
+        if (group && rest.size == 0) { /* it is no distinct value */
+            merge(task, group, operator_file_data(task, rows, 1));
+            bool was_visible = group->is_visible;
+            group->timestamp_ms = task->step->wall_ms;
+            emit(task, group, OPERATOR_FOREVER);
+            if (group->is_visible != was_visible)
+                operator_entry_set(task, OPERATOR_FOREVER, key, encode(task, group));
+        }
+        text_clear(position);
+        text_add(position, key);
+        text_add(position, slice_make("", 1));
+        if (operator_state_is_full(task))
+            break;
+        rows = operator_file_next(task, rows);
+    }
+    (void)sqlite3_reset(rows);
+    arena_reset(&task->group_arena);
+    return !rows;
+}
+
+const struct operator_kind_ops operator_fold_ops = {consume, flush, close_windows, pending,
+                                                    restate};

@@ -284,4 +284,4 @@ static int64_t pending(struct operator_task *task)
 }
 
 const struct operator_kind_ops operator_hold_ops = {operator_held_add, operator_held_flush,
-                                                    close_all, pending};
+                                                    close_all, pending, NULL};

@@ -158,6 +158,8 @@ enum err operator_restore(struct operator_task *task, struct slice key, struct s
         operator_entry_restore(task, key, value);
     } else if (kind == 'h' && !task->chain) {
         operator_held_restore(task, key, value);
+    } else if (kind == 'n' && task->options.may_revise) {
+        operator_revise_restore(task, slice_make(key.data + 1, key.size - 1), value);
     } else if (kind == 'p') {
         operator_progress_decode(task, false, value);
         text_clear(&task->stored);
@@ -389,10 +391,15 @@ enum err operator_step(struct operator_task *task, const struct operator_step *s
     text_clear(&task->changes);
     begin(task);
     operator_progress_begin(task);
-    if (task->chain)
+    bool had_more = task->progress.has_more;
+    bool evaluates = !step->revision || step->revision->action == OPERATOR_REPLAY;
+    if (evaluates && task->chain)
         operator_chain_evaluate(task);
-    else
+    else if (evaluates)
         evaluate(task);
+    if (step->revision)
+        operator_revise_step(task, ops_of(task));
+    operator_revise_note(task, had_more);
     operator_progress_encode(task, false, &task->value);
     struct slice progress = operator_file_bytes(task, &task->value);
     if (task->changes.size + task->outputs.size + task->dead_letters.size > 0 ||

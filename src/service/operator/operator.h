@@ -52,6 +52,13 @@ NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *me
                                       struct operator_plan **out, struct syntax_error *error);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */
 const struct query_fields *operator_plan_fields(const struct operator_plan *plan);
+/* Returns true if the plan can continue with the positions and the state of the earlier one. */
+bool operator_plan_continues(const struct operator_plan *plan, const struct operator_plan *earlier);
+/* Replaces a new plan with an equivalent one that continues the earlier one, if there is such a
+ * plan. Errors: ERR_NO_MEMORY and those of the meter. */
+NODISCARD enum err operator_plan_inherit(struct operator_plan **plan,
+                                         const struct operator_plan *earlier,
+                                         struct query_meter *meter);
 void operator_plan_free(struct operator_plan *plan); /* NULL is allowed */
 
 /* A topic that the query reads. A topic that is used both as a stream and through LATEST is two
@@ -78,7 +85,8 @@ struct operator_summary {
     bool is_split;       /* parallelism needs the stages OPERATOR_SPLIT and OPERATOR_KEYED */
     bool waits;          /* output waits for the watermark */
     bool uses_watermark; /* also only to drop late records or old state */
-    /* OR REPLACE may keep positions and state if the signatures of both plans are equal. */
+    bool can_restate;    /* it changes rows, and its state determines all of them */
+    /* Describes the layout of the state; see operator_plan_continues(). */
     struct slice signature;
     const char *note; /* a warning for the creator, or NULL */
     /* The rows of EXPLAIN. */
@@ -113,6 +121,8 @@ struct operator_options {
     size_t cache_size;      /* SQLite's page cache, in bytes */
     size_t step_size;       /* a step stops when it has produced about this many bytes */
     size_t record_size_max; /* of an output record's key, value and headers together */
+    size_t generation;      /* a file of another one is replaced */
+    bool may_revise;        /* steps may have a revision */
     uint64_t seed;          /* for hash tables */
 };
 
@@ -137,7 +147,7 @@ struct operator_mark {
 };
 struct operator_mark operator_mark(const struct operator_task *task);
 /* Applies a committed changelog record; a null value is a tombstone. Keys that do not begin with
- * 'p', 'g' or 'h' are ignored. Call operator_commit() at the end, and at will in between. */
+ * 'p', 'g', 'h' or 'n' are ignored. Call operator_commit() at the end, and at will in between. */
 NODISCARD enum err operator_restore(struct operator_task *task, struct slice key,
                                     struct slice value);
 /* Makes the step or the restored records permanent. A step without changelog records needs no Kafka
@@ -201,14 +211,40 @@ struct operator_read {
     int64_t watermark_ms;
 };
 
+/* The work of a step after CREATE OR REPLACE. The task keeps a table that has for each key of the
+ * output the row that the target should have, and the one that it has. */
+struct operator_revision {
+    enum operator_revise_action {
+        OPERATOR_REPLAY,  /* an ordinary step, within the bounds of the watermark */
+        OPERATOR_CLEAR,   /* empties the table */
+        OPERATOR_RESTATE, /* outputs all rows of the state, if the plan has can_restate */
+        OPERATOR_COMPARE, /* notes the records as the rows of the target */
+        OPERATOR_RELEASE, /* outputs the differences, and empties the table */
+    } action;
+    /* For the output of REPLAY and RESTATE. */
+    enum operator_revise_output { OPERATOR_WRITE, OPERATOR_DISCARD, OPERATOR_COLLECT } output;
+    int64_t watermark_ms_min;
+    int64_t watermark_ms_max;
+    const struct operator_record *records; /* only whole, raw_key and raw_value are used */
+    size_t record_count;
+};
+/* Finds how far a task of any plan has written its output, from its last changelog records 'p' and
+ * 'b', which may be null. Appends for each input that is no table the number of its partitions and
+ * their positions, as values of values.h. Returns the watermark. */
+int64_t operator_revise_boundary(struct slice progress, struct slice earlier, size_t stream_count,
+                                 struct text *out);
+/* Returns 31 bits that are equal for plans whose watermarks are comparable, or 0 without one. */
+uint32_t operator_revise_time_id(const struct operator_plan *plan);
+
 /* A step may take only some of the records; operator_position() tells where to go on. It takes
  * records of streams only if every partition of every table has a read with is_at_end. */
 struct operator_step {
     const struct operator_read *reads;
     size_t read_count;
-    int64_t wall_ms;      /* since 1970 */
-    int64_t monotonic_ms; /* measures idle time */
-    int64_t idle_from_ms; /* no partition is idle before this monotonic time */
+    const struct operator_revision *revision; /* or NULL */
+    int64_t wall_ms;                          /* since 1970 */
+    int64_t monotonic_ms;                     /* measures idle time */
+    int64_t idle_from_ms;                     /* no partition is idle before this monotonic time */
 };
 
 struct operator_output {
@@ -256,6 +292,7 @@ struct operator_result {
     int64_t watermark_ms; /* of the output, for views that read it */
     const char *warning;  /* a constant text if the times look wrong, or NULL */
     bool has_pending;     /* state is waiting for the watermark */
+    bool is_revised;      /* CLEAR, RESTATE or RELEASE has ended */
     bool has_more;        /* the next step is due at once, and takes no records */
     /* The monotonic time at which a step is due even without new records, or OPERATOR_NEVER. */
     int64_t due_ms;

@@ -270,6 +270,7 @@ static void explain(struct operator_planner *planner)
     summary->kind = texts[plan->kind][0];
     summary->waits = plan->is_final || plan->kind == OPERATOR_SPANS;
     summary->uses_watermark = summary->waits || plan->size_ms || plan->statement.options.ttl_ms;
+    summary->can_restate = summary->is_changing && !summary->uses_watermark;
     summary->is_split = plan->kind != OPERATOR_PASS && plan->statement.options.parallelism > 1;
     summary->properties =
         operator_plan_allocate(planner, PROPERTIES_MAX, sizeof(*summary->properties));
@@ -323,6 +324,7 @@ static void complete(struct operator_planner *planner, const struct operator_pla
         planner->err = syntax_token_no_memory(&planner->select.tokens);
     lags_set(planner);
     explain(planner);
+    operator_plan_sign_key(planner);
     text_add_format(&planner->signature, "%d %d %lld %lld %lld %lld %d %u", plan->kind,
                     plan->is_final, (long long)plan->size_ms, (long long)plan->slide_ms,
                     (long long)plan->before_ms, (long long)plan->after_ms,
@@ -481,6 +483,7 @@ enum err operator_plan_load(struct slice saved, struct query_meter *meter,
 {
     struct operator_planner planner = {.saved = saved, .meter = meter};
     struct operator_plan *plan = NULL;
+    planner.layout = operator_plan_keep_take(&planner.saved);
     planner.version = operator_values_take_integer(&planner.saved);
     bool is_known = planner.version >= 1 && planner.version <= VERSION;
     enum err err =

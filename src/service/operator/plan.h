@@ -33,6 +33,7 @@ struct operator_planner {
     struct slice saved;                          /* its unread part */
     const struct operator_binding *binding;      /* may be NULL */
     int64_t version;                             /* of the saved form */
+    struct slice layout; /* of the groups of an earlier plan, or null; see plan_keep.c */
     struct query_meter *meter;
     struct syntax_select select;
     const struct syntax_token *list;
@@ -114,6 +115,34 @@ void operator_plan_show(struct operator_planner *planner, const struct syntax_ta
                         const char *name);
 void operator_plan_set_time(struct operator_planner *planner, const struct syntax_table *table,
                             uint32_t at);
+
+/* Adds the key of the output to the signature, if later rows replace earlier ones by it. */
+void operator_plan_sign_key(struct operator_planner *planner);
+
+/* plan_keep.c: the columns or the aggregates of a group */
+#define OPERATOR_SLOT_COLUMN (-1)
+struct operator_slots {
+    struct operator_slot {
+        struct slice sql;
+        int function;   /* enum operator_function, or OPERATOR_SLOT_COLUMN */
+        bool is_usable; /* it has been kept up to date */
+        bool is_used;
+    } list[OPERATOR_TERMS_MAX];
+    size_t count;
+    size_t own_count; /* the inherited slots begin here, and end at kept_count */
+    size_t kept_count;
+};
+/* Adds the slots of the earlier plan that follow the present ones. */
+void operator_plan_keep_begin(struct operator_planner *planner, bool is_columns,
+                              struct operator_slots *out);
+/* Finds or adds a slot. Returns OPERATOR_TERMS_MAX if there are too many. */
+size_t operator_plan_keep_slot(struct operator_slots *slots, int function, const char *sql);
+/* Appends the slots to the signature, to a select list and to a layout. */
+void operator_plan_keep_end(struct operator_planner *planner, const struct operator_slots *slots,
+                            struct text *list, struct text *layout);
+/* Take and put the inherited layout at the start of a saved plan. It is null if there is none. */
+struct slice operator_plan_keep_take(struct slice *saved);
+void operator_plan_keep_put(struct slice layout, struct text *out);
 
 /* Returns NULL, or why the query is no fold. */
 const char *operator_plan_fold_obstacle(struct operator_planner *planner);

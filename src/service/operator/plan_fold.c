@@ -9,8 +9,8 @@ struct fold {
     const char *from;   /* the clause, with its keyword */
     const char *prefix; /* WITH */
     struct syntax_range terms[OPERATOR_TERMS_MAX];
-    const char *columns[OPERATOR_TERMS_MAX]; /* keys and extra values */
-    size_t column_count;
+    struct operator_slots columns; /* keys and extra values */
+    struct operator_slots calls;
 };
 
 static bool is_window_column(const struct operator_planner *planner, uint32_t at)
@@ -100,34 +100,24 @@ const char *operator_plan_fold_obstacle(struct operator_planner *planner)
 /* Returns the number of the column in leat_row, counted from the first key. */
 static size_t column_add(struct fold *fold, const char *sql)
 {
-    sql += strspn(sql, " \n\t");
-    for (size_t i = 0; i < fold->column_count; i++)
-        if (strcmp(fold->columns[i], sql) == 0)
-            return i;
-    if (fold->column_count == OPERATOR_TERMS_MAX) {
-        OPERATOR_REFUSE(fold->planner, 0, "A group has more than %d columns.", OPERATOR_TERMS_MAX);
-        return 0;
-    }
-    fold->columns[fold->column_count] = sql;
-    return fold->column_count++;
+    size_t index =
+        operator_plan_keep_slot(&fold->columns, OPERATOR_SLOT_COLUMN, sql + strspn(sql, " \n\t"));
+    if (index < OPERATOR_TERMS_MAX)
+        return index;
+    OPERATOR_REFUSE(fold->planner, 0, "A group has more than %d columns.", OPERATOR_TERMS_MAX);
+    return 0;
 }
 
-/* Returns the arguments, each after a comma, and makes the calls refer to leat_row. */
-static const char *take_calls(struct operator_planner *planner)
+/* Gives the calls their slots, and makes them refer to leat_row. */
+static void take_calls(struct operator_planner *planner, struct operator_slots *slots)
 {
     struct operator_plan *plan = planner->plan;
-    const char *all = "";
+    operator_plan_keep_begin(planner, false, slots);
     for (int i = 0; i < 2; i++) {
         struct syntax_range rest = planner->top->clauses[i ? SYNTAX_HAVING : SYNTAX_COLUMNS];
         for (struct operator_call call;
              !planner->err && operator_plan_next_call(planner, &rest, &call);) {
-            if (plan->function_count == OPERATOR_TERMS_MAX) {
-                OPERATOR_REFUSE(planner, call.range.begin, "A query has at most %d aggregates.",
-                                OPERATOR_TERMS_MAX);
-                break;
-            }
-            plan->functions[plan->function_count] =
-                (enum operator_function)function_of(planner, &call);
+            int function = function_of(planner, &call);
             call.arguments.begin += operator_plan_is(planner, call.arguments.begin, "DISTINCT ALL");
             const char *sql =
                 operator_plan_is(planner, call.arguments.begin, "* )")
@@ -137,13 +127,17 @@ static const char *take_calls(struct operator_planner *planner)
                 sql = operator_plan_format(
                     planner, "CASE WHEN %s THEN %s END",
                     operator_plan_expression(planner, i ? planner->top : NULL, call.filter), sql);
-            all = operator_plan_format(planner, "%s, %s", all, sql);
-            text_add_format(&planner->signature, "%d ", plan->functions[plan->function_count]);
+            size_t slot = operator_plan_keep_slot(slots, function, sql);
+            if (slot == OPERATOR_TERMS_MAX)
+                OPERATOR_REFUSE(planner, call.range.begin, "A query has at most %d aggregates.",
+                                OPERATOR_TERMS_MAX);
             planner->edits[call.range.begin] = (struct operator_edit){
-                operator_plan_format(planner, "_a%d", (int)plan->function_count++), call.range.end};
+                operator_plan_format(planner, "_a%d", (int)slot), call.range.end};
         }
     }
-    return all;
+    for (; plan->function_count < slots->count; plan->function_count++)
+        plan->functions[plan->function_count] =
+            (enum operator_function)slots->list[plan->function_count].function;
 }
 
 /* Returns the end of a term of GROUP BY that is repeated at the position, or 0. */
@@ -220,7 +214,8 @@ static void take_terms(struct fold *fold)
                 : 2 + plan->function_count +
                       column_add(fold, operator_plan_expression(planner, planner->top, term));
     }
-    plan->key_count = fold->column_count;
+    plan->key_count = fold->columns.count;
+    operator_plan_keep_begin(planner, true, &fold->columns);
 }
 
 static void declare_row(struct fold *fold)
@@ -231,7 +226,7 @@ static void declare_row(struct fold *fold)
         planner->plan->size_ms ? "window_start, window_end" : "leat_start, leat_end";
     for (size_t i = 0; i < planner->plan->function_count; i++)
         operator_plan_add_column(planner, operator_plan_format(planner, "_a%d", (int)i), NULL, 0);
-    for (size_t i = 0; i < fold->column_count; i++)
+    for (size_t i = 0; i < fold->columns.count; i++)
         operator_plan_add_column(planner, operator_plan_format(planner, "_c%d", (int)i), scan,
                                  (int)i);
     sqlite3_finalize(scan);
@@ -252,18 +247,23 @@ void operator_plan_fold(struct operator_planner *planner)
     const char *where = clauses[SYNTAX_WHERE].end
                             ? operator_plan_expression(planner, planner->top, clauses[SYNTAX_WHERE])
                             : "1";
-    const char *list = take_calls(planner);
+    struct text slots = {0}, layout = {0};
+    take_calls(planner, &fold.calls);
     take_terms(&fold);
     for (struct syntax_range rest = clauses[SYNTAX_COLUMNS], item;
          syntax_select_item(&planner->select, &rest, &item);)
         take_columns(&fold, operator_plan_unalias(planner, item, &alias_at));
     take_columns(&fold, clauses[SYNTAX_HAVING]);
-    plan->extra_count = fold.column_count - plan->key_count;
-    for (size_t i = fold.column_count; i > 0; i--)
-        list = operator_plan_format(planner, ", %s%s", fold.columns[i - 1], list);
-    text_add_format(&planner->signature, "keys %zu;%s;", plan->key_count, list);
+    plan->extra_count = fold.columns.count - plan->key_count;
+    text_add_format(&planner->signature, "keys %zu;", plan->key_count);
+    operator_plan_keep_end(planner, &fold.columns, &slots, &layout);
+    operator_plan_keep_end(planner, &fold.calls, &slots, &layout);
+    size_t layout_size = layout.size;
+    plan->layout.data = (const uint8_t *)operator_plan_keep(planner, &layout);
+    plan->layout.size = planner->err ? 0 : layout_size;
+    const char *list = operator_plan_keep(planner, &slots);
     plan->scan_sql = operator_plan_format(planner, "%s SELECT %s %s WHERE %s", fold.prefix,
-                                          *list ? list + 1 : "1", fold.from, where);
+                                          *list ? list : "1", fold.from, where);
     declare_row(&fold);
     plan->result_sql = operator_plan_format(
         planner, "SELECT %s FROM leat_row_0 WHERE ?1 OR (%s)",

@@ -88,6 +88,21 @@ static struct syntax_range key_expression(const struct operator_planner *planner
     return (struct syntax_range){0};
 }
 
+void operator_plan_sign_key(struct operator_planner *planner)
+{
+    const struct operator_plan *plan = planner->plan;
+    struct syntax_range key = key_expression(planner);
+    if (!plan->summary.is_changing)
+        return;
+    text_add_text(&planner->signature, " key ");
+    for (uint32_t at = key.begin; at < key.end; at++)
+        text_add_format(&planner->signature, "%.*s ", (int)planner->list[at].text.size,
+                        (const char *)planner->list[at].text.data);
+    for (size_t i = 0; !key.end && i < plan->term_count; i++)
+        text_add_format(&planner->signature, "%zu ",
+                        plan->terms[i] - (plan->terms[i] < 2 ? 0 : plan->function_count));
+}
+
 static bool is_bound(const struct operator_planner *planner, uint32_t at)
 {
     return operator_plan_is_named(planner, at, "window_start") ||

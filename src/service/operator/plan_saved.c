@@ -144,6 +144,7 @@ void operator_plan_save(struct operator_planner *planner)
     size_t count = 0;
     if (planner->err)
         return;
+    operator_plan_keep_put(planner->layout, &out);
     operator_values_put_integer(&out, planner->version);
     blob_save(&out, plan->statement.text);
     if (planner->version > 1)

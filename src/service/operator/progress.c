@@ -299,6 +299,10 @@ void operator_progress_advance(struct operator_task *task, int64_t pending_ms)
         watermark_ms != OPERATOR_NO_TIME &&
         watermark_ms + (task->step->monotonic_ms - survey.arrival_ms) >= pending_ms)
         watermark_ms += task->step->monotonic_ms - survey.arrival_ms;
+    const struct operator_revision *revision = task->step->revision;
+    if (revision)
+        watermark_ms =
+            MIN(MAX(watermark_ms, revision->watermark_ms_min), revision->watermark_ms_max);
     task->progress.watermark_ms = MAX(task->progress.watermark_ms, watermark_ms);
     task->progress.is_idle = is_idle && task->options.stage == OPERATOR_SPLIT;
     task->out->behind_input = survey.behind_input;

@@ -211,5 +211,28 @@ static void flush(struct operator_task *task)
         flush_group(task, groups[i], old);
 }
 
+static bool restate(struct operator_task *task, struct text *position)
+{
+    const struct operator_defaults defaults = {.timestamp_ms = task->step->wall_ms};
+    sqlite3_stmt *rows = operator_file_query(
+        task, &(struct operator_query){OPERATOR_SQL_ENTRY_FROM, .numbers = {OPERATOR_FOREVER},
+                                       .blobs = {text_slice(position)}});
+    while (rows) {
+        struct slice key = operator_file_blob(task, rows, 0);
+        if (key.size >= 4)
+            (void)evaluate(task, operator_file_data(task, rows, 1),
+                           be32_get(key.data + key.size - 4), defaults);
+        task->produced_size += key.size;
+        text_clear(position);
+        text_add(position, key);
+        text_add(position, slice_make("", 1));
+        if (operator_state_is_full(task))
+            break;
+        rows = operator_file_next(task, rows);
+    }
+    (void)sqlite3_reset(rows);
+    return !rows;
+}
+
 const struct operator_kind_ops operator_rank_ops = {consume, flush, operator_entry_expire,
-                                                    operator_entry_next_expiry};
+                                                    operator_entry_next_expiry, restate};

@@ -123,6 +123,7 @@ struct operator_plan {
     /* fold */
     enum operator_function functions[OPERATOR_TERMS_MAX];
     size_t function_count;
+    struct slice layout;              /* see plan_keep.c */
     size_t terms[OPERATOR_TERMS_MAX]; /* for each term of GROUP BY, its column in leat_row */
     size_t term_count;
     /* rank */
@@ -220,6 +221,9 @@ struct operator_kind_ops {
     void (*close)(struct operator_task *task);
     /* Returns the watermark that the next work waits for, or OPERATOR_NEVER. */
     int64_t (*pending)(struct operator_task *task);
+    /* Outputs the current rows from the position on, which is empty at first. Returns false, with
+     * a new position, if the step became full first. */
+    bool (*restate)(struct operator_task *task, struct text *position);
 };
 extern const struct operator_kind_ops operator_fold_ops, operator_rank_ops, operator_hold_ops;
 
@@ -374,6 +378,13 @@ int64_t operator_entry_next_expiry(struct operator_task *task);
 /* Returns the step's groups in the order of their keys. A group begins with the slice of its key.
  */
 void **operator_entry_sort_groups(struct operator_task *task);
+
+/* revise.c */
+/* Does the work of step->revision. For OPERATOR_REPLAY, call it after the evaluation. */
+void operator_revise_step(struct operator_task *task, const struct operator_kind_ops *ops);
+void operator_revise_restore(struct operator_task *task, struct slice key, struct slice value);
+/* Call it after the evaluation, before task->stored is replaced. */
+void operator_revise_note(struct operator_task *task, bool had_more);
 
 /* progress.c */
 void operator_progress_resize(struct operator_task *task, size_t input, uint32_t count);

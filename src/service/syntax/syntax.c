@@ -333,6 +333,7 @@ static const char *option_set(struct syntax_options *options, const struct synta
     int64_t number = -1;
     bool is_number = text_parse_i64(syntax_token_inner(value), &number) && number >= 0;
     if (is_value(name, "start")) {
+        options->has_start = true;
         options->start_ms = MAX(number, (int64_t)0);
         options->start = is_number                   ? SYNTAX_AT_TIME
                          : is_value(value, "latest") ? SYNTAX_LATEST

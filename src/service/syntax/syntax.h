@@ -67,6 +67,7 @@ enum syntax_encoding { SYNTAX_ENCODING_JSON, SYNTAX_ENCODING_AVRO, SYNTAX_ENCODI
 /* The options of WITH, with the defaults filled in. */
 struct syntax_options {
     enum syntax_start start;
+    bool has_start;   /* the statement names it */
     int64_t start_ms; /* for SYNTAX_AT_TIME */
     int64_t idle_ms;  /* 0: partitions never become idle */
     int64_t ttl_ms;   /* 0: keys are kept forever */

@@ -1,0 +1,150 @@
+"""CREATE OR REPLACE keeps or rebuilds the state of a query, and writes only what differs."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import random
+import unittest
+
+import continuous
+import pipelines
+
+from lib import case
+
+ROUNDS = int(os.environ.get("LEAT_REBUILDS", "3"))
+REBUILD = "rebuild = true"
+
+
+class ReplacingCase(pipelines.PipelineCase):
+    def statement(self, name, select, *options, into=None):
+        what = f"SINK {name} INTO {into}" if into else f"MATERIALIZED VIEW {name}"
+        options = ", ".join((continuous.QUICK, "idle = 'off'", *options))
+        return f"CREATE OR REPLACE {what} WITH ({options}) AS {select}"
+
+    def define(self, *arguments, **options):
+        return self.rows(self.statement(*arguments, **options))[0]
+
+
+class KeepTest(ReplacingCase):
+    def records(self, view):
+        return [(record.key().decode(), record.value() and json.loads(record.value()))
+                for record in self.consume(view)]
+
+    def test_a_fold_keeps_its_state_without_its_input(self):
+        self.make_topic(name="sales")
+        self.append("sales", 0, [{"shop": s, "n": n} for s, n in zip("abbccc", range(1, 7))])
+        grouped = "SELECT shop, {} FROM sales GROUP BY shop {}"
+        self.define("shops", grouped.format("min(n) AS low, count(*) AS c, sum(n) AS s", ""))
+        self.until("shops", records_out=3)
+        with self.raw() as client:
+            client.delete_records("sales", 0, 6)
+
+        self.define("shops", grouped.format("min(n) AS low, count(*) AS c, sum(n) AS s",
+                                            "HAVING count(*) > 1"))
+        self.until("shops", records_out=4)
+        self.assertEqual(self.records("shops")[3:], [("a", None)])
+
+        self.define("shops", grouped.format("sum(n) / count(*) AS mean", ""))
+        self.becomes("SELECT shop, mean FROM shops", [("a", 1), ("b", 2), ("c", 5)])
+        self.server.restart(kill=True)
+        self.append("sales", 0, [{"shop": "a", "n": 9}])
+        self.becomes("SELECT shop, mean FROM shops", [("a", 5), ("b", 2), ("c", 5)])
+        self.until("shops", records_in=7, records_out=8)
+
+        removed = grouped.format("min(n) AS low, count(*) AS c, sum(n) AS s", "")
+        self.refused(self.statement("shops", removed), 400, "rebuild = true")
+        self.refused(self.statement("shops", removed, REBUILD), 400, "start = 'earliest'")
+        self.define("shops", removed, REBUILD, "start = 'earliest'")
+        self.becomes("SELECT shop, low FROM shops", [("a", 9)])
+
+    def test_a_rank_writes_the_places_that_differ(self):
+        self.make_topic(name="scores")
+        self.append("scores", 0, [{"v": n} for n in (5, 30, 20, 10)])
+        ranked = ("SELECT {} AS v FROM (SELECT v, row_number() OVER (ORDER BY v DESC) AS n "
+                  "FROM scores) WHERE n <= 3")
+        self.define("best", ranked.format("v"))
+        self.until("best", records_out=3)
+        self.define("best", ranked.format("min(v, 20)"))
+        self.becomes("SELECT v FROM best", [(10,), (20,), (20,)])
+        self.until("best", records_in=4, records_out=4)
+
+    def test_the_tasks_of_a_parallel_view_keep_the_rows_of_each_other(self):
+        self.make_topic(2, name="wide")
+        self.append("wide", 1, [{"k": n % 8} for n in range(20)])
+        counted = "SELECT k, count(*) AS c FROM wide GROUP BY k "
+        self.define("counts", counted, "parallelism = 2")
+        self.until("counts", records_out=8)
+        self.define("counts", counted + "HAVING count(*) > 2", "parallelism = 2")
+        self.becomes("SELECT k, c FROM counts", [(k, 3) for k in range(4)])
+        self.refused(self.statement("counts", counted, REBUILD), 400, "parallelism")
+
+    def test_another_key_needs_a_rebuild(self):
+        self.make_topic(name="keyed")
+        self.append("keyed", 0, [{"k": "a"}, {"k": "b"}])
+        counted = "SELECT {} AS _key, count(*) AS c FROM keyed GROUP BY k"
+        self.define("by_key", counted.format("k"))
+        self.until("by_key", records_out=2)
+        renamed = counted.format("replace(k, 'b', 'x')")
+        self.refused(self.statement("by_key", renamed), 400, "rebuild = true")
+        self.refused(self.statement("by_key", "SELECT k FROM keyed", REBUILD), 400, "only appends")
+        self.define("by_key", renamed, REBUILD)
+        self.until("by_key", backfilling=0, records_out=4)
+        self.assertEqual(self.records("by_key")[2:], [("b", None), ("x", {"c": 1})])
+
+
+class RebuildTest(ReplacingCase):
+    def disturb(self, name):
+        """Kills the server after some steps of the rebuild, or before the first."""
+        wanted = (self.status(name)["records_in"] or 0) + random.randrange(-3000, 12000)
+        case.eventually(lambda: (status := self.status(name))["backfilling"] == 0 or
+                        (status["records_in"] or 0) >= wanted, continuous.TIMEOUT_S, 0.002)
+        self.server.restart(kill=True)
+
+    def test_a_view_gets_only_the_differences_across_kills(self):
+        self.make_topic(2, name="facts")
+        for partition in (0, 1):
+            self.append("facts", partition, [{"k": n, "v": 1} for n in range(5000)])
+        summed = "SELECT k, sum(iif(k % 10 = {}, 2, v)) AS s FROM facts GROUP BY k"
+        self.define("sums", summed.format(-1))
+        self.until("sums", backfilling=0, lag=0)
+        for number in range(ROUNDS):
+            before = self.status("sums")["records_out"]
+            self.define("sums", summed.format(number % 10), REBUILD)
+            self.disturb("sums")
+            self.until("sums", backfilling=0, records_out=before + (1000 if number else 500))
+            self.becomes("SELECT k % 10 AS r, s, count(*) FROM sums GROUP BY 1, 2",
+                         [(r, 4 if r == number % 10 else 2, 500) for r in range(10)])
+
+    def test_a_sink_repeats_no_window_across_kills(self):
+        self.timed("ticks", 2)
+        self.make_topic(name="seconds")
+        counted = ("SELECT window_start AS w, count(*) AS c, sum({0}) / count(*) AS version "
+                   "FROM TUMBLE(ticks, ts, 1000) GROUP BY window_start")
+        self.define("per_second", counted.format(0), into="seconds")
+        for number in range(ROUNDS + 1):
+            for partition in (0, 1):  # each round leaves half a window open
+                self.append("ticks", partition, [{"ts": ts} for ts in range(
+                    max(number * 3000 - 500, 0), number * 3000 + 2500)])
+            self.until("per_second", backfilling=0, lag=0, records_out=number * 3 + 2)
+            self.define("per_second", counted.format(-1), REBUILD, into="seconds")
+            self.define("per_second", counted.format(number + 1), REBUILD, into="seconds")
+            self.disturb("per_second")
+        self.until("per_second", backfilling=0, dead_letters=0)
+        self.assertEqual([json.loads(record.value()) for record in self.consume("seconds")], [
+            {"w": w * 1000, "c": 2000, "version": (w + 1) // 3} for w in range(ROUNDS * 3 + 2)])
+
+    def test_records_of_a_pause_are_written_by_the_new_query(self):
+        self.make_topic(name="names")
+        self.make_topic(name="more")
+        self.append("names", 0, [{"n": 1}, {"n": 2}, {"bad": 1}])
+        self.append("more", 0, [{"n": 7}])
+        self.define("copied",
+                    "SELECT n, abs(iif(bad, -9223372036854775807 - 1, 0)) AS z FROM names",
+                    "on_error = 'pause'")
+        self.until("copied", state="paused", records_out=2)  # in the middle of a batch
+        self.define("copied", "SELECT n FROM more UNION ALL SELECT coalesce(n, 3) FROM names",
+                    REBUILD)
+        self.becomes("SELECT n FROM copied", [(1,), (2,), (3,), (7,)])
+
+
+if __name__ == "__main__":
+    unittest.main()
