@@ -141,8 +141,9 @@ void operator_sum_take(struct slice *bytes, struct operator_sum *out)
     if (digits.size == 0)
         return;
     uint8_t all[SIZE] = {0};
-    uint8_t *end = slice_put(all + POINT_BYTE + position, digits);
-    memset(end, end[-1] >> 7 ? 0xff : 0, (size_t)(all + SIZE - end));
+    uint8_t sign = digits.data[digits.size - 1] >> 7 ? 0xff : 0;
+    for (size_t at = (size_t)(POINT_BYTE + position), i = 0; at < sizeof(all); at++, i++)
+        all[at] = i < digits.size ? digits.data[i] : sign;
     for (size_t i = 0; i < OPERATOR_SUM_LIMBS; i++)
         out->limbs[i] = le64_get(all + i * 8);
 }
