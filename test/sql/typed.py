@@ -306,8 +306,6 @@ class OutputTest(TypedCase):
 
     def test_options_without_an_effect_are_refused(self):
         select = f"AS SELECT day FROM {self.prices()}"
-        self.refused(f"CREATE OR REPLACE MATERIALIZED VIEW v WITH (rebuild = true) {select}", 400,
-                     "Drop the query")
         self.refused(f"CREATE SINK s INTO {self.source(None)} WITH (envelope = 'debezium') "
                      + select, 400, "rows and tombstones")
 

@@ -53,12 +53,13 @@ static enum err rebuild(struct continuous_change *change)
             "A rebuild cannot change the option parallelism, and needs parallelism = 1 for a query "
             "that keeps state. Drop the query and create it again.");
     if (before->is_changing != after->is_changing && change->statement.object == SYNTAX_VIEW)
-        return continuous_change_fail(
-            change, ERR_INVALID,
-            "The topic of this view was created for %s, so its query cannot be replaced by one that "
-            "%s. Drop the view and create it again.",
-            before->is_changing ? "rows that change" : "rows that never change",
-            before->is_changing ? "only appends rows" : "changes rows");
+        return continuous_change_fail(change, ERR_INVALID,
+                                      "The topic of this view was created for %s, so its query "
+                                      "cannot be replaced by one that "
+                                      "%s. Drop the view and create it again.",
+                                      before->is_changing ? "rows that change"
+                                                          : "rows that never change",
+                                      before->is_changing ? "only appends rows" : "changes rows");
     draft->generations = arena_alloc_array(&change->arena, old->generation + 1, sizeof(int64_t));
     if (!draft->generations)
         return continuous_change_fail(change, ERR_NO_MEMORY,

@@ -102,12 +102,10 @@ enum err operator_plan_bind(struct operator_binding *binding,
                                          .time_zone = statement->options.time_zone};
     struct plan *bound = &binding->bound;
     arena_init(&binding->arena, BINDING_SIZE_MAX);
-    if (statement->options.rebuild || statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM) {
+    if (statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM) {
         diag_set(&error->diag, "%s",
-                 statement->options.rebuild
-                     ? "The option rebuild is not supported. Drop the query and create it again."
-                     : "A sink cannot write Debezium's envelope. Without the option, it writes "
-                       "rows and tombstones.");
+                 "A sink cannot write Debezium's envelope. Without the option, it writes "
+                 "rows and tombstones.");
         error->offset = SIZE_MAX;
         return ERR_INVALID;
     }
