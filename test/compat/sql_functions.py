@@ -110,7 +110,8 @@ class Functions(sql.SqlCase):
         rows = [(self.micros(),) for _ in range(ROWS)]
         fields = (*UNITS, "microsecond", "dow", "isodow", "doy", "isoyear", "decade", "century",
                   "millennium", "epoch")
-        self.compare("u", rows, [(f"extract({field} FROM {ours})", f"extract({field} FROM {theirs})")
+        self.compare("u", rows, [(f"extract({field} FROM {ours})",
+                                  f"extract({field} FROM {theirs})")
                                  for field in fields])
         for zone in ZONES:
             local = f"timezone('{zone}', {theirs})"

@@ -318,7 +318,7 @@ static enum err check_releases(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     struct diag why;
-    enum err err = continuous->shared && change->statement.verb == SYNTAX_CREATE
+    enum err err = change->statement.verb == SYNTAX_CREATE
                        ? broker_registry_node_check_levels(
                              continuous->core, "The statement uses a newer option or type", &why)
                        : ERR_OK;

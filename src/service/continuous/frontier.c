@@ -150,16 +150,12 @@ static int64_t watermark_confirmed(struct continuous_partition *partition)
 {
     const struct continuous_input *input = partition->input;
     const struct continuous_task *task = input->task;
-    int64_t own_ms =
+    if (task->look_ns < partition->candidate_ns + STATUS_DELAY_NS)
+        return OPERATOR_NO_TIME;
+    int64_t own_ms = partition->candidate_ms;
+    partition->candidate_ms =
         operator_position(task->evaluator, input->index, partition->index).watermark_ms;
-    if (task->query->continuous->shared) {
-        if (task->look_ns < partition->candidate_ns + STATUS_DELAY_NS)
-            return OPERATOR_NO_TIME;
-        int64_t earlier_ms = partition->candidate_ms;
-        partition->candidate_ms = own_ms;
-        partition->candidate_ns = task->look_ns;
-        own_ms = earlier_ms;
-    }
+    partition->candidate_ns = task->look_ns;
     return input->view.is_behind ? OPERATOR_NO_TIME : own_ms;
 }
 

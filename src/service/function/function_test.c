@@ -130,7 +130,7 @@ static void converts_times(void **state)
         {"to_date('30.02.2026', 'DD.MM.YYYY', NULL)", "!matches the pattern"},
         {"to_char(0, 'FMDay Month DD \"at\" HH12 am OF', '-03:30')",
          "Wednesday December  31 at 08 pm -03:30"},
-        {"date_format(0, 'EEE MMMM d h ''o''''clock'' a XXX', NULL)",
+        {"date_format(0, 'EEE MMMM d h ''o''''clock'' a XX', NULL)",
          "Thu January 1 12 o'clock AM Z"},
         {"date_format(0, '%Y', NULL)", "!strftime"},
         {"to_char(0, '999.99', NULL)", "!printf"},

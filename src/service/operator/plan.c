@@ -366,7 +366,7 @@ static void plan_select(struct operator_planner *planner)
 }
 
 /* Version 1 saves no types or lags. A query that the binder does not understand, or understands
- * differently, keeps those that its text shows. */
+ * differently, keeps the lags that its text shows. */
 static void annotate_again(struct operator_planner *planner)
 {
     struct operator_binding binding = {.loaded = planner->plan};

@@ -1,4 +1,4 @@
-// Writes a plan as bytes, and reads the parts of such bytes while the plan is made again.
+// Writes a plan as bytes, and reads those bytes for the planner.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A saved plan is a list of values (values.c): the version and the statement; for each use of a
