@@ -124,6 +124,8 @@ need_for_talk() {
     need_module kafka python3-kafka
     need_module confluent_kafka python3-confluent-kafka
     need_module cryptography python3-cryptography
+    need_module psycopg python3-psycopg
+    need_command psql postgresql-client
     need_command node nodejs
     need_command npm npm
     need_file /usr/sbin/krb5kdc krb5-kdc
@@ -140,6 +142,11 @@ need_for_talk() {
 need_for_filter() {
     need_command systemd-analyze systemd
     need_module seccomp python3-seccomp
+}
+
+# The server whose responses the PostgreSQL listener is compared with.
+need_for_postgres() {
+    need_file "/usr/lib/postgresql/*/bin/initdb" postgresql
 }
 
 need_for_browser() {

@@ -20,6 +20,22 @@ static uint32_t failure_delay_ms(const struct server_settings *settings)
     return SERVER_SASL_FAILURE_DELAY_MS;
 }
 
+static enum err open_postgres(struct server_http *http, const struct server_settings *settings)
+{
+    struct server_login *login = &http->login;
+    struct os *os = core_os(reactor_core(login->reactor, 0));
+    const struct postgres_options options = {
+        .reactor = login->reactor,
+        .login = &server_login_postgres_ops,
+        .login_arg = login,
+        .trusted_networks = settings->console_networks,
+        .asks_cleartext = settings->postgres.asks_cleartext,
+        .is_read_only = settings->console_is_read_only,
+    };
+    os->ops->random(os, login->secret, sizeof(login->secret));
+    return postgres_open(&options, &http->postgres);
+}
+
 enum err server_http_open(struct server_http *http, struct reactor *reactor, struct nats *nats,
                           const struct server_settings *settings, struct diag *diag)
 {
@@ -52,6 +68,8 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
     if (!err && (settings->has_http || settings->has_registry) && !settings->is_nats_server)
         err = server_schemas_http_open(&http->registry, &options, settings->has_registry);
+    if (!err && settings->postgres.is_on)
+        err = open_postgres(http, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
     return err;
@@ -74,6 +92,21 @@ static enum err listen_at(struct server_http *http, const struct server_settings
     log_warn(core_logger(core), "server", "%s; the console is disabled", diag->text);
     diag->text[0] = 0;
     return ERR_OK;
+}
+
+static enum err listen_for_postgres(struct server_http *http,
+                                    const struct server_settings *settings, struct core *core,
+                                    struct diag *diag)
+{
+    struct server_address address = settings->postgres.address;
+    enum err err = server_address_resolve(&address, core_os(core), diag);
+    if (!err)
+        err = postgres_listen(http->postgres, &address.socket, address.socket_size,
+                              &http->postgres_listener, diag);
+    if (err)
+        server_address_complain("PostgreSQL", &address, false, diag);
+    postgres_attach(http->postgres, http->query, http->continuous);
+    return err;
 }
 
 static uint16_t port_of(struct listener *listener)
@@ -101,7 +134,8 @@ static void warn_of_exposure(const struct server_http *http, const struct server
     bool is_open = login->kafka_is_open || settings->nats->no_auth_user ||
                    (login->nats_asks_names && !nats_config_needs_login(settings->nats));
     bool has_http = is_exposed(http->listener), has_registry = is_exposed(http->registry.listener);
-    if (is_open && has_http && settings->console_networks.size > 0)
+    bool has_postgres = is_exposed(http->postgres_listener);
+    if (is_open && (has_http || has_postgres) && settings->console_networks.size > 0)
         log_warn(logger, "server",
                  "clients in these networks can use SQL, the console and the schema registry "
                  "without a login: %.*s",
@@ -119,6 +153,10 @@ static void warn_of_exposure(const struct server_http *http, const struct server
         log_warn(logger, "server",
                  "other machines send their passwords to the HTTP ports without "
                  "encryption; use https instead of http");
+    if (!is_open && has_postgres && !settings->postgres.is_secure)
+        log_warn(logger, "server",
+                 "other machines read query results from the PostgreSQL listener without "
+                 "encryption; set postgres { tls: true }");
 }
 
 static enum err add_console(struct server_http *http, struct reactor *reactor,
@@ -196,6 +234,7 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
                                            .nats = pages->nats,
                                            .kafka = pages->kafka,
                                            .continuous = http->continuous,
+                                           .postgres = http->postgres,
                                            .pages = &http->pages.set,
                                            .recent = pages->recent,
                                            .authorizer = settings->authorizer};
@@ -209,7 +248,8 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
     };
     enum err err = monitor_history_open(&history, &http->tables.history);
     admin_sql_init(&http->sql, http->query, http->continuous, settings->console_is_read_only);
-    admin_add(http->admin, &http->sql.pages);
+    if (http->admin)
+        admin_add(http->admin, &http->sql.pages);
     return err;
 }
 
@@ -262,25 +302,29 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
         return err;
     }
     pages->continuous = http->continuous;
+    pages->postgres = http->postgres;
     pages->http_port = port_of(http->listener);
     pages->schemas = http->registry.schemas;
     pages->registry_metrics = &http->registry.metrics;
     pages->asks_login = settings->monitoring_asks_login;
     monitor_pages_init(&http->pages, pages);
     err = server_schemas_http_listen(&http->registry, http->admin, settings, diag);
+    if (!err && http->postgres)
+        err = listen_for_postgres(http, settings, core, diag);
     if (!err)
         warn_of_exposure(http, settings, core_logger(core));
     if (!err)
         err = open_masks(http, pages, settings, diag);
     if (!err && pages->cluster && settings->cluster.holds_partitions)
         err = open_join(http, pages, diag);
-    if (err || !http->admin)
+    if (err || !(http->admin || http->postgres))
         return err;
-    admin_add(http->admin, &http->pages.set);
+    if (http->admin)
+        admin_add(http->admin, &http->pages.set);
     err = add_sql(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
-    if (!err && console_is_available())
+    if (!err && http->admin && console_is_available())
         err = add_console(http, pages->reactor, places, settings, diag);
     return err;
 }
@@ -296,14 +340,17 @@ static void review_run(struct core *core, struct core_message *message)
 {
     struct server_http *http = CONTAINER_OF(message, struct server_http, review);
     http->is_reviewing = false;
-    admin_review(http->admin, server_login_is_valid, &http->login);
+    if (http->postgres)
+        postgres_review(http->postgres);
+    if (http->admin)
+        admin_review(http->admin, server_login_is_valid, &http->login);
     if (http->registry.admin)
         admin_review(http->registry.admin, server_login_is_valid, &http->login);
 }
 
 void server_http_reload(struct server_http *http)
 {
-    if (!http->admin || http->is_reviewing)
+    if (!(http->admin || http->postgres) || http->is_reviewing)
         return;
     http->is_reviewing = true;
     http->review.run = review_run; /* queued after the message that delivers the new users */
@@ -317,7 +364,9 @@ void server_http_stop(struct server_http *http)
     server_schemas_http_stop(&http->registry);
     if (http->listener)
         listener_close(http->listener);
-    http->listener = NULL;
+    if (http->postgres_listener)
+        listener_close(http->postgres_listener);
+    http->listener = http->postgres_listener = NULL;
     join_stop(http->join);
     mask_stop(http->masks);
     monitor_history_stop(http->tables.history);
@@ -335,6 +384,7 @@ bool server_http_close(struct server_http *http)
         admin_close(http->admin);
     continuous_close(http->continuous);
     query_close(http->query);
+    postgres_close(http->postgres);
     monitor_history_close(http->tables.history);
     console_close(http->console);
     join_close(http->join);

@@ -1,4 +1,4 @@
-// The HTTP port: its authentication and all its endpoints.
+// The HTTP port with all its endpoints, and the PostgreSQL listener, which shares its logins.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -24,6 +24,8 @@ struct server_http {
     struct continuous *continuous; /* the queries also run without HTTP */
     struct monitor_tables tables;
     struct admin_sql sql;
+    struct postgres *postgres; /* NULL without that listener */
+    struct listener *postgres_listener;
     struct console *console; /* may be NULL */
     struct join *join;       /* NULL unless the node holds cluster partitions */
     struct masks *masks;     /* also exists without HTTP, for masked reads */

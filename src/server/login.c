@@ -1,4 +1,4 @@
-// Checks the credentials of an HTTP request.
+// Checks the credentials of an HTTP request, and the passwords of PostgreSQL clients.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/login.h"
 
@@ -8,31 +8,10 @@
 
 #include "lib/base/base64.h"
 #include "lib/base/hash.h"
-#include "lib/security/sasl.h"
-#include "nats/auth/login.h"
+#include "server/login_attempt.h"
 #include "server/settings/settings.h"
 #include "service/admin/session.h"
 #include "state/audit/audit.h"
-
-#define CREDENTIALS_SIZE_MAX 4096
-
-/* A login in flight. */
-struct attempt {
-    struct core_work work;
-    struct list node;        /* in server_login.waiting or server_login.delayed */
-    struct core_timer timer; /* delays the failure response */
-    struct server_login *login;
-    uint64_t began_ns;
-    struct sockaddr_storage peer; /* kept, because the client may leave before the check ends */
-    struct admin_call *call;
-    struct nats_config *config;
-    struct nats_credentials given;
-    struct security_sasl sasl; /* checked like Kafka's SASL PLAIN */
-    enum security_sasl_next next;
-    bool is_nats; /* the user is in the NATS configuration */
-    const struct security_principal *principal;
-    uint8_t text[CREDENTIALS_SIZE_MAX + 2]; /* NUL, name, NUL, password, NUL */
-};
 
 /* An HTTP login does not consult the callout, so it must not admit a user for whom the callout
  * decides. Returns the principal, or releases it and returns NULL. */
@@ -48,50 +27,49 @@ unless_callout(const struct nats_config *config, const struct security_principal
 
 /* --- completion ------------------------------------------------------------------------------- */
 
-static void attempt_free(struct attempt *attempt)
+void server_login_attempt_free(struct server_login_attempt *attempt)
 {
+    core_timer_cancel(reactor_core(attempt->login->reactor, 0), &attempt->timer);
+    list_remove(&attempt->node);
     security_sasl_deinit(&attempt->sasl);
     nats_config_unref(attempt->config);
     explicit_bzero(attempt->text, sizeof(attempt->text));
     free(attempt);
 }
 
-static void attempt_end(struct attempt *attempt)
+static void attempt_end(struct server_login_attempt *attempt, bool is_throttled)
 {
-    struct admin_call *call = attempt->call;
-    const struct security_principal *principal = attempt->principal;
-    attempt_free(attempt);
-    admin_admit(call, principal);
+    attempt->ops->end(attempt, is_throttled);
+    server_login_attempt_free(attempt);
 }
 
-static struct slice address_of(const struct admin_call *call, char out[INET6_ADDRSTRLEN])
+static struct slice address_of(const struct sockaddr_storage *peer, char out[INET6_ADDRSTRLEN])
 {
-    const struct sockaddr_storage *peer = admin_peer(call);
     const char *text = NULL;
-    if (peer && peer->ss_family == AF_INET)
+    if (peer->ss_family == AF_INET)
         text = inet_ntop(AF_INET, &((const struct sockaddr_in *)peer)->sin_addr, out,
                          INET6_ADDRSTRLEN);
-    else if (peer && peer->ss_family == AF_INET6)
+    else if (peer->ss_family == AF_INET6)
         text = inet_ntop(AF_INET6, &((const struct sockaddr_in6 *)peer)->sin6_addr, out,
                          INET6_ADDRSTRLEN);
     return text ? slice_text(text) : SLICE_LITERAL("unknown");
 }
 
 /* Logs and audits a failed login, without the password. */
-static void report_failure(struct core *core, const struct attempt *attempt)
+static void report_failure(struct core *core, const struct server_login_attempt *attempt)
 {
     char memory[INET6_ADDRSTRLEN];
-    struct slice address = address_of(attempt->call, memory);
+    struct slice address = address_of(&attempt->peer, memory);
     struct slice name = attempt->given.user;
     const char *why =
         name.data ? "Invalid username or password" : "the request has no user name and password";
-    log_info(core_logger(core), "http", "login failed: %s user=%.*s peer=%.*s", why,
+    log_info(core_logger(core), attempt->ops->room, "login failed: %s user=%.*s peer=%.*s", why,
              (int)MIN(name.size, (size_t)256), name.data ? (const char *)name.data : "",
              (int)address.size, (const char *)address.data);
     if (!audit_is_on(core))
         return;
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
-    audit_begin(w, "refusal", "HTTP", SLICE_LITERAL("ANONYMOUS"));
+    audit_begin(w, "refusal", attempt->ops->api, SLICE_LITERAL("ANONYMOUS"));
     json_string(w, "address", address);
     json_string_nonnull(w, "user", name);
     json_text(w, "reason", why);
@@ -100,35 +78,31 @@ static void report_failure(struct core *core, const struct attempt *attempt)
 
 static void delay_end(void *arg)
 {
-    struct attempt *attempt = arg;
-    core_timer_cancel(reactor_core(attempt->login->reactor, 0), &attempt->timer);
-    list_remove(&attempt->node);
-    attempt_end(attempt);
+    attempt_end(arg, false);
 }
 
 static void fail_now(struct core *core, struct core_timer *timer)
 {
-    delay_end(CONTAINER_OF(timer, struct attempt, timer));
+    delay_end(CONTAINER_OF(timer, struct server_login_attempt, timer));
 }
 
 /* Sends the failure a fixed time after the request arrived, however long the check took, so that
  * the timing does not reveal the reason. */
-static void fail(struct attempt *attempt, uint64_t delay_ms)
+static void fail(struct server_login_attempt *attempt, uint64_t delay_ms)
 {
     struct core *core = reactor_core(attempt->login->reactor, 0);
     uint64_t until_ns = attempt->began_ns + delay_ms * 1000000;
     report_failure(core, attempt);
-    if (!admin_peer(attempt->call) || core_now_ns(core) >= until_ns ||
-        attempt->login->is_stopping) {
-        attempt_end(attempt);
+    if (core_now_ns(core) >= until_ns || attempt->login->is_stopping ||
+        !attempt->ops->delay(attempt)) {
+        attempt_end(attempt, false);
         return;
     }
     core_timer_set(core, &attempt->timer, until_ns);
     list_push_back(&attempt->login->delayed, &attempt->node);
-    admin_watch(attempt->call, &(struct admin_watch){.gone = delay_end, .arg = attempt});
 }
 
-static void finish(struct attempt *attempt)
+static void finish(struct server_login_attempt *attempt)
 {
     if (!attempt->is_nats && attempt->next == SECURITY_SASL_DONE)
         attempt->principal = security_principal_new(
@@ -144,12 +118,11 @@ static void finish(struct attempt *attempt)
         .random = core_random(core)};
     unsigned delay_ms;
     if (!security_throttle_count(&attempt->login->throttle, &login, &delay_ms)) {
-        struct admin_call *call = attempt->call;
         security_principal_unref(attempt->principal);
-        attempt_free(attempt);
-        admin_answer(call, 429, SLICE_LITERAL("too many logins have failed; try again later\n"));
+        attempt->principal = NULL;
+        attempt_end(attempt, true);
     } else if (attempt->principal) {
-        attempt_end(attempt);
+        attempt_end(attempt, false);
     } else {
         fail(attempt, MAX(attempt->login->failure_delay_ms, delay_ms));
     }
@@ -159,12 +132,14 @@ static void finish(struct attempt *attempt)
 
 static void attempt_run(struct core_work *work)
 {
-    struct attempt *attempt = CONTAINER_OF(work, struct attempt, work);
-    if (attempt->is_nats)
+    struct server_login_attempt *attempt = CONTAINER_OF(work, struct server_login_attempt, work);
+    bool is_scram = attempt->sasl.mechanism != SECURITY_SASL_PLAIN;
+    if (is_scram || !attempt->is_nats)
+        attempt->next = security_sasl_work(&attempt->sasl);
+    /* With SCRAM, given has the stored password, which the client must have proved to know. */
+    if (attempt->is_nats && (!is_scram || attempt->next == SECURITY_SASL_DONE))
         attempt->principal = unless_callout(
             attempt->config, nats_login_authenticate(attempt->config, &attempt->given));
-    else
-        attempt->next = security_sasl_work(&attempt->sasl);
 }
 
 /* Runs one check at a time: hashing is slow, and disk reads need the other worker threads. */
@@ -174,16 +149,47 @@ static void work_next(struct core *core, struct server_login *login)
     if (!node)
         return;
     login->is_working = true;
-    core_work_submit(core, CORE_LANE_BULK, &LIST_ENTRY(node, struct attempt, node)->work);
+    core_work_submit(core, CORE_LANE_BULK,
+                     &LIST_ENTRY(node, struct server_login_attempt, node)->work);
 }
 
 static void attempt_done(struct core *core, struct core_work *work)
 {
-    struct attempt *attempt = CONTAINER_OF(work, struct attempt, work);
+    struct server_login_attempt *attempt = CONTAINER_OF(work, struct server_login_attempt, work);
     struct server_login *login = attempt->login;
-    login->is_working = false;
+    login->is_working = attempt->is_checking = false;
     work_next(core, login);
     finish(attempt);
+}
+
+void server_login_attempt_continue(struct server_login_attempt *attempt)
+{
+    struct server_login *login = attempt->login;
+    if (attempt->next != SECURITY_SASL_WORK) {
+        finish(attempt);
+        return;
+    }
+    attempt->is_checking = true;
+    list_push_back(&login->waiting, &attempt->node);
+    work_next(reactor_core(login->reactor, 0), login);
+}
+
+struct server_login_attempt *server_login_attempt_new(struct server_login *login,
+                                                      const struct server_login_attempt_ops *ops,
+                                                      void *client)
+{
+    struct server_login_attempt *attempt = calloc(1, sizeof(*attempt));
+    if (!attempt)
+        return NULL;
+    attempt->ops = ops;
+    attempt->client = client;
+    attempt->work = (struct core_work){.run = attempt_run, .done = attempt_done};
+    attempt->login = login;
+    attempt->began_ns = core_now_ns(reactor_core(login->reactor, 0));
+    attempt->config = nats_config_now(login->nats);
+    list_init(&attempt->node);
+    core_timer_init(&attempt->timer, fail_now);
+    return attempt;
 }
 
 /* --- credentials ------------------------------------------------------------------------------ */
@@ -221,14 +227,14 @@ static uint64_t credential_stamp(const struct security_credential *credential)
 }
 
 /* Parses "Basic " followed by name:password in Base64. */
-static bool read_basic(struct slice authorization, struct attempt *attempt)
+static bool read_basic(struct slice authorization, struct server_login_attempt *attempt)
 {
     struct slice text = authorization;
     size_t size;
     if (text.size < 6 || strncasecmp((const char *)text.data, "basic ", 6) != 0)
         return false;
     text = slice_make(text.data + 6, text.size - 6);
-    if (text.size > CREDENTIALS_SIZE_MAX ||
+    if (text.size > SERVER_LOGIN_TEXT_SIZE_MAX ||
         !base64_read(text, BASE64_PADDED, attempt->text + 1, &size))
         return false;
     uint8_t *colon = memchr(attempt->text + 1, ':', size);
@@ -241,10 +247,10 @@ static bool read_basic(struct slice authorization, struct attempt *attempt)
 }
 
 /* Parses "Bearer TOKEN", where TOKEN is the NATS token. */
-static bool read_bearer(struct slice authorization, struct attempt *attempt)
+static bool read_bearer(struct slice authorization, struct server_login_attempt *attempt)
 {
     size_t size = authorization.size - 7;
-    if (authorization.size <= 7 || size > CREDENTIALS_SIZE_MAX ||
+    if (authorization.size <= 7 || size > SERVER_LOGIN_TEXT_SIZE_MAX ||
         strncasecmp((const char *)authorization.data, "bearer ", 7) != 0)
         return false;
     attempt->given.auth_token =
@@ -253,28 +259,28 @@ static bool read_bearer(struct slice authorization, struct attempt *attempt)
 }
 
 /* If NATS clients need a certificate in addition to the token, HTTP clients do too. */
-static bool accepts_token(const struct attempt *attempt)
+static bool accepts_token(const struct server_login_attempt *attempt)
 {
     return attempt->config->token.data && attempt->login->has_nats &&
-           (attempt->login->nats_asks_names || admin_verified_tls(attempt->call));
+           (attempt->login->nats_asks_names || attempt->has_certificate);
 }
 
-static void check_token(struct attempt *attempt, struct slice token)
+static void check_token(struct server_login_attempt *attempt, struct slice token)
 {
     attempt->is_nats = true;
     attempt->given.auth_token = token;
-    admin_session_set_stamp(attempt->call, stamp_of(attempt->config->token));
-    list_push_back(&attempt->login->waiting, &attempt->node);
-    work_next(reactor_core(attempt->login->reactor, 0), attempt->login);
+    attempt->stamp = stamp_of(attempt->config->token);
+    attempt->next = SECURITY_SASL_WORK;
+    server_login_attempt_continue(attempt);
 }
 
 /* Returns the user that the client certificate maps to on the NATS or a Kafka port, or NULL if a
  * certificate alone does not authenticate a client there. */
 static const struct security_principal *certificate_user(const struct server_login *login,
                                                          struct nats_config *config,
-                                                         const struct admin_call *call)
+                                                         const struct ssl_st *ssl,
+                                                         struct security_tls *tls)
 {
-    const struct ssl_st *ssl = admin_verified_tls(call);
     const struct security_principal *principal = NULL;
     struct security_principal_options options = {.login = SECURITY_LOGIN_CERTIFICATE,
                                                  .name = security_principal_anonymous.name};
@@ -286,7 +292,7 @@ static const struct security_principal *certificate_user(const struct server_log
     if (login->has_nats && config->tls.maps)
         principal = unless_callout(config, nats_login_certificate(config, ssl, SLICE_NULL));
     text_init(&name);
-    if (!principal && login->has_kafka_names && admin_certificate_user(call, &name) == ERR_OK &&
+    if (!principal && login->has_kafka_names && security_tls_user(tls, ssl, &name) == ERR_OK &&
         security_principal_name_is_valid(text_slice(&name))) {
         options.name = text_slice(&name);
         principal = security_principal_new(&options);
@@ -295,82 +301,129 @@ static const struct security_principal *certificate_user(const struct server_log
     return principal;
 }
 
-/* Handles a request without an Authorization header. */
-static void admit_without_credentials(const struct server_login *login, struct admin_call *call)
+const struct security_principal *server_login_attempt_guest(const struct server_login *login,
+                                                            const struct ssl_st *ssl,
+                                                            struct security_tls *tls)
 {
     struct nats_config *config = nats_config_now(login->nats);
-    const struct security_principal *principal = certificate_user(login, config, call);
+    const struct security_principal *principal = certificate_user(login, config, ssl, tls);
     bool is_open =
         login->kafka_is_open || (login->nats_asks_names && !nats_config_needs_login(config));
     if (!principal)
         principal = is_open ? &security_principal_anonymous
                             : unless_callout(config, nats_login_no_auth_user(config));
     nats_config_unref(config);
-    admin_admit(call, principal);
+    return principal;
 }
 
-static void check(struct server_login *login, struct attempt *attempt)
+bool server_login_attempt_has_password(const struct server_login *login, struct slice name)
 {
-    struct core *core = reactor_core(login->reactor, 0);
+    struct nats_config *config = nats_config_now(login->nats);
+    const struct nats_user *user = nats_config_user(config, name);
+    struct security_credential credential;
+    credential_find(login, name, &credential);
+    bool has_password = user ? user->password.size > 0
+                             : credential.password.data || credential.keys ||
+                                   (config->token.data && slice_equal_text(name, "token"));
+    nats_config_unref(config);
+    return has_password;
+}
+
+/* Browsers and PostgreSQL clients send only a user name and a password, so the NATS token is
+ * accepted as the password of the user "token". */
+static bool is_token(const struct server_login_attempt *attempt,
+                     const struct security_credential *credential)
+{
+    return slice_equal_text(attempt->given.user, "token") && !credential->password.data &&
+           !credential->keys && accepts_token(attempt);
+}
+
+void server_login_attempt_find(struct server_login_attempt *attempt,
+                               struct security_credential *out)
+{
+    const struct nats_user *user = nats_config_user(attempt->config, attempt->given.user);
+    credential_find(attempt->login, attempt->given.user, out);
+    attempt->is_nats = user || is_token(attempt, out);
+    attempt->stamp = credential_stamp(out);
+    if (!attempt->is_nats)
+        return;
+    struct slice secret = user ? user->password : attempt->config->token;
+    *(user ? &attempt->given.pass : &attempt->given.auth_token) = secret;
+    *out = (struct security_credential){.password = secret.size > 0 ? secret : SLICE_NULL};
+    attempt->stamp = stamp_of(user ? user->name : secret);
+}
+
+void server_login_attempt_check(struct server_login_attempt *attempt)
+{
     struct slice name = attempt->given.user;
     struct security_credential credential;
     struct slice message = slice_make(attempt->text, 2 + name.size + attempt->given.pass.size);
     attempt->is_nats = nats_config_user(attempt->config, name) != NULL;
     attempt->next = SECURITY_SASL_WORK;
     if (attempt->is_nats) /* nats_login_renew() compares the passwords itself */
-        admin_session_set_stamp(attempt->call, stamp_of(name));
+        attempt->stamp = stamp_of(name);
     else
         attempt->next = security_sasl_step(&attempt->sasl, message);
     if (attempt->next == SECURITY_SASL_LOOKUP) {
-        credential_find(login, name, &credential);
-        /* Browsers send only a user name and a password, so the NATS token is accepted as the
-         * password of the user "token". */
-        if (slice_equal_text(name, "token") && !credential.password.data && !credential.keys &&
-            accepts_token(attempt)) {
+        credential_find(attempt->login, name, &credential);
+        if (is_token(attempt, &credential)) {
             check_token(attempt, attempt->given.pass);
             return;
         }
-        admin_session_set_stamp(attempt->call, credential_stamp(&credential));
+        attempt->stamp = credential_stamp(&credential);
         attempt->next = security_sasl_set_credential(&attempt->sasl, &credential);
     }
-    if (attempt->next != SECURITY_SASL_WORK) {
-        finish(attempt);
-        return;
-    }
-    list_push_back(&login->waiting, &attempt->node);
-    work_next(core, login);
+    server_login_attempt_continue(attempt);
+}
+
+/* --- HTTP ------------------------------------------------------------------------------------- */
+
+static bool http_delay(struct server_login_attempt *attempt)
+{
+    if (!admin_peer(attempt->client))
+        return false;
+    admin_watch(attempt->client, &(struct admin_watch){.gone = delay_end, .arg = attempt});
+    return true;
+}
+
+static void http_end(struct server_login_attempt *attempt, bool is_throttled)
+{
+    struct admin_call *call = attempt->client;
+    admin_session_set_stamp(call, attempt->stamp);
+    if (is_throttled)
+        admin_answer(call, 429, SLICE_LITERAL("too many logins have failed; try again later\n"));
+    else
+        admin_admit(call, attempt->principal);
 }
 
 void server_login(void *arg, struct slice authorization, struct admin_call *call)
 {
+    static const struct server_login_attempt_ops ops = {"http", "HTTP", http_delay, http_end};
     struct server_login *login = arg;
-    struct attempt *attempt;
     if (!authorization.data) {
-        admit_without_credentials(login, call);
+        admin_admit(call,
+                    server_login_attempt_guest(login, admin_verified_tls(call), admin_tls(call)));
         return;
     }
-    attempt = calloc(1, sizeof(*attempt));
+    struct server_login_attempt *attempt = server_login_attempt_new(login, &ops, call);
     if (!attempt) {
         admin_answer(call, 503, SLICE_LITERAL("out of memory\n"));
         return;
     }
-    attempt->work = (struct core_work){.run = attempt_run, .done = attempt_done};
-    attempt->call = call;
-    attempt->login = login;
     if (admin_peer(call))
         attempt->peer = *admin_peer(call);
-    attempt->began_ns = core_now_ns(reactor_core(login->reactor, 0));
-    core_timer_init(&attempt->timer, fail_now);
-    attempt->config = nats_config_now(login->nats);
+    attempt->has_certificate = admin_verified_tls(call) != NULL;
     security_sasl_init(&attempt->sasl,
                        &(struct security_sasl_options){.mechanism = SECURITY_SASL_PLAIN});
     if (read_basic(authorization, attempt))
-        check(login, attempt);
+        server_login_attempt_check(attempt);
     else if (accepts_token(attempt) && read_bearer(authorization, attempt))
         check_token(attempt, attempt->given.auth_token);
     else
         finish(attempt);
 }
+
+/* --- users ------------------------------------------------------------------------------------ */
 
 enum err server_login_set_users(struct server_login *login, const struct server_settings *settings)
 {
@@ -402,11 +455,8 @@ void server_login_stop(struct server_login *login)
 {
     struct list *node;
     login->is_stopping = true;
-    while ((node = list_pop_front(&login->delayed)) != NULL) {
-        struct attempt *attempt = LIST_ENTRY(node, struct attempt, node);
-        core_timer_cancel(reactor_core(login->reactor, 0), &attempt->timer);
-        attempt_end(attempt);
-    }
+    while ((node = list_pop_front(&login->delayed)) != NULL)
+        attempt_end(LIST_ENTRY(node, struct server_login_attempt, node), false);
 }
 
 void server_login_deinit(struct server_login *login)

@@ -1,4 +1,4 @@
-// HTTP authentication, with the same users and passwords as the Kafka and NATS ports.
+// Logins of HTTP and PostgreSQL clients, with the same users as the Kafka and NATS ports.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,6 +8,7 @@
 #include "nats/nats.h"
 #include "service/admin/admin.h"
 #include "service/continuous/continuous.h"
+#include "service/postgres/postgres.h"
 
 /* Lives as long as the HTTP port. */
 struct server_login {
@@ -24,6 +25,7 @@ struct server_login {
     bool is_working;
     bool is_stopping;
     struct security_throttle throttle;
+    uint8_t secret[32]; /* random; gives the SCRAM salts of users without stored keys */
     /* The users of the block kafka, if no Kafka listener has them. */
     struct arena arena;
     struct kafka_sasl_user *users;
@@ -48,6 +50,8 @@ bool server_login_is_valid(void *arg, const struct security_principal *principal
 /* The renew function of struct admin_options; arg as above. */
 const struct security_principal *
 server_login_renew(void *arg, const struct security_principal *principal, uint64_t stamp);
+/* The logins of the PostgreSQL listener; arg as above. */
+extern const struct postgres_login_ops server_login_postgres_ops;
 /* Return whether the call's user could also connect to the Kafka or the NATS port; arg as above. */
 bool server_login_kafka_admits(void *arg, const struct admin_call *call);
 bool server_login_nats_admits(void *arg, const struct admin_call *call);

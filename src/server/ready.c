@@ -45,6 +45,11 @@ static void add_listeners(const struct server_settings *settings,
         add_address(line, places->http, "HTTP on ");
         between = "; ";
     }
+    if (places->postgres) {
+        text_add_text(line, between);
+        add_address(line, places->postgres, "PostgreSQL on ");
+        between = "; ";
+    }
     if (places->registry) {
         text_add_text(line, between);
         add_address(line, places->registry, "schema registry on ");

@@ -29,6 +29,8 @@ static void review_pins(struct server *server, const void *owner, struct securit
         listener = server->routes.listener;
     else if (owner == server->http.admin)
         listener = server->http.listener;
+    else if (owner == server->http.postgres)
+        listener = server->http.postgres_listener;
     server_pins_review(&server->pins, core, listener, tls);
     if (owner == server->http.admin)
         server_pins_review(&server->pins, core, server->http.registry.listener, tls);
@@ -47,6 +49,8 @@ static void put_tls(void *arg, size_t door, struct security_tls *tls)
         nats_routes_set_tls(server->nats, server->secured[door] == &server->routes.peers, tls);
     else if (server->secured[door] == server->http.admin)
         server_http_set_tls(&server->http, tls);
+    else if (server->secured[door] == server->http.postgres)
+        postgres_secure(server->http.postgres, tls);
     else
         secure_kafka(server, server->secured[door], tls);
     server_staple_check(&server->staples, door);

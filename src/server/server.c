@@ -413,6 +413,8 @@ static enum err open_http(struct server *server, struct diag *diag)
     enum err err = server_http_open(&server->http, server->reactor, server->nats, settings, diag);
     if (!err && server->http.admin && settings->http_is_secure)
         err = server_secure_add(server, server->http.admin, &settings->http_tls, diag);
+    if (!err && server->http.postgres && settings->postgres.is_secure)
+        err = server_secure_add(server, server->http.postgres, &settings->http_tls, diag);
     return err;
 }
 
@@ -426,6 +428,7 @@ static struct server_places places_of(const struct server *server)
         .routes = server->routes.listener,
         .http = server->http.listener,
         .registry = server->http.registry.listener,
+        .postgres = server->http.postgres_listener,
     };
 }
 
@@ -473,6 +476,8 @@ static enum err listeners_each(struct server *server, enum err (*act)(struct lis
         err = act(server->nats_listener);
     if (!err && server->websocket_listener)
         err = act(server->websocket_listener);
+    if (!err && server->http.postgres_listener)
+        err = act(server->http.postgres_listener);
     return err;
 }
 

@@ -84,7 +84,8 @@ def check_complete(page):
 
 def page():
     port = leatd.free_port()
-    server = leatd.Server(nats=True, cores=1, config=f"http: 127.0.0.1:{port}\n")
+    server = leatd.Server(nats=True, cores=1, config=(
+        f"http: 127.0.0.1:{port}\npostgres: 127.0.0.1:{leatd.free_port()}\n"))
     with contextlib.closing(server):
         server.start()
         use(server, port)

@@ -14,6 +14,7 @@ import unittest
 from lib import case
 from lib import leatd
 from lib import pki
+from lib import postgres
 
 NEAR, FAR = "192.0.2.1", "192.0.2.129"
 TIMEOUT_S = 60 * case.SLOWER
@@ -76,6 +77,14 @@ class HttpAccessTest(unittest.TestCase):
         self.assertEqual(self.ask(SQL, {"Host": "example.org"}, NEAR), 403)
         self.assertEqual(self.ask(SQL, {"Host": "localhost"}, FAR), 403)
 
+    def test_the_postgres_listener_trusts_the_same_peers(self):
+        self.serve('postgres: "0.0.0.0:5432"\nconsole { trusted_networks: ["192.0.2.0/25"] }')
+        # A connection to an address of the namespace also comes from that address.
+        for peer, code in ("127.0.0.1", 0), (NEAR, 0), (FAR, 2):
+            found = postgres.psql(5432, "SELECT 1", options=f"host={peer} user=a password=a")
+            self.assertEqual(found[0], code, found[1])
+        self.assertIn("trusted_networks", found[1])
+
     def test_a_wrong_network_is_refused(self):
         for value in ("true", '"10.0.0.1"', '["10.0.0.0/33"]', '"host/8"'):
             with self.assertRaisesRegex(leatd.ServerError, "must list networks such as"):
@@ -118,6 +127,7 @@ class HttpAccessTest(unittest.TestCase):
         for name in ("alice", "bob"):
             contexts.append(ssl.create_default_context(cafile=authority.certificate))
             contexts[-1].load_cert_chain(authority.sign(name, names=f"DNS:{name}.example"))
+        self.folder = folder
         self.serve(f"""tls {{ cert_file: "{folder}/server.crt", key_file: "{folder}/server.key"
                               ca_file: "{folder}/ca.crt", {block} }}
                        monitoring {{ verify: {verify} }}
@@ -138,6 +148,15 @@ class HttpAccessTest(unittest.TestCase):
                                  "kafka { listen: none }", "verify_and_map: true")
         self.assertEqual(self.ask(SQL, peer=NEAR, context=alice), 200)
         self.assertEqual(self.ask(SQL, peer=NEAR, context=bob), 401)
+
+    def test_a_certificate_names_the_postgres_user(self):
+        self.secure('authorization { users: [{ user: "CN=alice" }] }\nkafka { listen: none }\n'
+                    'postgres: "127.0.0.1:5432"', "verify_and_map: true")
+        found = [postgres.psql(5432, "SELECT current_user", options=(
+            f"user=a password=a sslmode=require sslcert={self.folder}/{name}.crt "
+            f"sslkey={self.folder}/{name}.key")) for name in ("alice", "bob", "absent")]
+        self.assertEqual([code for code, _ in found], [0, 2, 2], found)
+        self.assertIn("CN=alice", found[0][1])
 
     def test_a_certificate_that_kafka_does_not_trust(self):
         alice, _ = self.secure("""kafka { listen: "SSL://127.0.0.1:9093"

@@ -20,7 +20,10 @@ leat_talk(NAME talk_sql_origins SCRIPT origins.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_sql_large SCRIPT large.py LABEL talk TIMEOUT 400)
 leat_talk(NAME talk_sql_pipelines SCRIPT pipelines.py LABEL talk TIMEOUT 400)
 leat_talk(NAME talk_sql_replacing SCRIPT replacing.py LABEL talk TIMEOUT 400)
+leat_talk(NAME talk_sql_postgres SCRIPT postgres.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
+  leat_talk(NAME talk_sql_postgres_rights SCRIPT postgres_rights.py LABEL talk TIMEOUT 300
+    ENV LEAT=$<TARGET_FILE:leat>)
   leat_talk(NAME talk_sql_typed SCRIPT typed.py LABEL talk TIMEOUT 300
     ENV LEAT=$<TARGET_FILE:leat>)
   leat_talk(NAME talk_sql_encoded SCRIPT encoded.py LABEL talk TIMEOUT 300

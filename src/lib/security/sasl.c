@@ -40,6 +40,7 @@ void security_sasl_init(struct security_sasl *sasl, const struct security_sasl_o
         .bearer = options->bearer,
         .gssapi.gssapi = options->gssapi,
         .now_ms = options->now_ms,
+        .scram.user = options->user,
     };
     /* 18 random bytes encode to 24 printable characters. */
     (void)base64_write(slice_make(options->random, SECURITY_SCRAM_NONCE_SIZE / 4 * 3),

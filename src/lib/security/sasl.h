@@ -78,6 +78,7 @@ struct security_sasl_options {
     const struct security_bearer *bearer; /* for OAUTHBEARER; must outlive the exchange */
     const struct security_gssapi *gssapi; /* for GSSAPI; must outlive the exchange */
     int64_t now_ms;                       /* wall clock */
+    struct slice user; /* as in struct security_scram; must outlive the exchange */
     uint8_t random[SECURITY_SCRAM_NONCE_SIZE];
 };
 

@@ -116,6 +116,16 @@ static bool unescape(struct slice name, uint8_t *out, size_t *out_size)
     return size > 0;
 }
 
+static bool take_name(struct security_scram *scram, struct slice name)
+{
+    if (!scram->user.data)
+        return unescape(name, scram->name, &scram->name_size);
+    CHECK(scram->user.size <= sizeof(scram->name));
+    memcpy(scram->name, scram->user.data, scram->user.size);
+    scram->name_size = scram->user.size;
+    return true;
+}
+
 static bool is_printable(struct slice text)
 {
     for (size_t i = 0; i < text.size; i++)
@@ -148,7 +158,8 @@ bool security_scram_first(struct security_scram *scram, struct slice message)
     uint8_t acting[SECURITY_SCRAM_MESSAGE_MAX];
     size_t acting_size = 0;
     if (message.size > SECURITY_SCRAM_MESSAGE_MAX || message.size < 3 ||
-        memcmp(message.data, "n,", 2) != 0)
+        (memcmp(message.data, "n,", 2) != 0 &&
+         !(scram->user.data && memcmp(message.data, "y,", 2) == 0)))
         return false;
     rest = slice_make(message.data + 2, message.size - 2);
     if (!take(&rest, 'a', &other)) {
@@ -158,8 +169,7 @@ bool security_scram_first(struct security_scram *scram, struct slice message)
     }
     struct slice bare = rest;
     if (!take(&rest, 'n', &name) || !take(&rest, 'r', &nonce) || !is_printable(nonce) ||
-        nonce.size > SECURITY_SCRAM_MESSAGE_MAX / 4 ||
-        !unescape(name, scram->name, &scram->name_size))
+        nonce.size > SECURITY_SCRAM_MESSAGE_MAX / 4 || !take_name(scram, name))
         return false;
     bool acts_for_itself = !other.data || (unescape(other, acting, &acting_size) &&
                                            slice_equal(slice_make(acting, acting_size),

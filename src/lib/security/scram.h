@@ -52,6 +52,9 @@ struct security_scram {
     size_t nonce_at; /* offset of the combined nonce in text */
     size_t nonce_size;
     size_t name_size;
+    /* Set this before the first message if the protocol has already named the user, as PostgreSQL's
+     * does. The message's name is then ignored, and the client may announce channel binding. */
+    struct slice user;
     bool is_token; /* the name is a delegation token's id */
     uint8_t name[SECURITY_SCRAM_MESSAGE_MAX];
     uint8_t text[2 * SECURITY_SCRAM_MESSAGE_MAX];

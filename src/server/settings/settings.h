@@ -248,6 +248,14 @@ struct server_settings {
     bool has_registry; /* the schema registry has a port of its own */
     bool registry_is_port;
     struct server_address registry_address;
+    struct {
+        bool is_on;
+        bool is_secure;   /* it uses http_tls */
+        bool has_tls_key; /* the block sets is_secure, which otherwise follows http_is_secure */
+        bool asks_cleartext;
+        bool is_port; /* its host is that of NATS */
+        struct server_address address;
+    } postgres;
     const char *pid_file;       /* NULL: none */
     const char *log_file;       /* what is said goes there; NULL: to stderr */
     const char *ports_file_dir; /* NULL: none */

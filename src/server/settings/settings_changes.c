@@ -301,6 +301,7 @@ static void note_derived(const struct server_settings *a, const struct server_se
                            server_settings_nats_asks_names(a) == server_settings_nats_asks_names(b);
     note(out, a->has_http == b->has_http && (!a->has_http || has_same_logins), "http");
     note(out, !a->has_registry || has_same_logins, "schema_registry");
+    note(out, !a->postgres.is_on || has_same_logins, "postgres");
     note(out, a->has_nats == b->has_nats, "listen");
     note(out, a->jetstream.is_on == b->jetstream.is_on, "jetstream");
     note(out, a->nats->cluster.is_on == b->nats->cluster.is_on, "cluster");

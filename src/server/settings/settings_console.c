@@ -1,9 +1,10 @@
-// Reads the blocks 'console' and 'monitoring', and enables the default HTTP port.
+// Reads the blocks 'console', 'monitoring' and 'postgres', and enables the default HTTP port.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_console.h"
 
 #include "lib/http/url.h"
 #include "lib/security/jwt.h"
+#include "server/settings/settings_nats.h"
 
 /* One setting of such a block. */
 struct flag {
@@ -101,6 +102,40 @@ static enum err read_block(const struct conf_pair *block, const struct flag *fla
     return err;
 }
 
+static enum err read_postgres_address(struct server_settings *settings,
+                                      const struct conf_value *value, struct diag *diag)
+{
+    settings->postgres.is_on = value->type != CONF_STRING || !slice_equal_text(value->text, "none");
+    settings->postgres.is_port =
+        value->type == CONF_INTEGER || (value->text.size > 0 && value->text.data[0] == ':');
+    return settings->postgres.is_on
+               ? server_settings_nats_read_address(value, &settings->postgres.address, diag)
+               : ERR_OK;
+}
+
+/* The value is an address, or a block. */
+static enum err read_postgres(struct server_settings *settings, const struct conf_pair *block,
+                              struct diag *diag)
+{
+    const struct flag flags[] = {{"tls", .out = &settings->postgres.is_secure},
+                                 {"cleartext_passwords", .out = &settings->postgres.asks_cleartext},
+                                 {.name = NULL}};
+    const struct conf_value *value = &block->value;
+    if (value->type != CONF_MAP)
+        return read_postgres_address(settings, value, diag);
+    if (!conf_get(value, "listen"))
+        return conf_complain(
+            diag, &value->place,
+            "'postgres' needs an address: postgres { listen: \"127.0.0.1:5432\" }");
+    settings->postgres.has_tls_key = conf_get(value, "tls") != NULL;
+    enum err err = ERR_OK;
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
+        err = conf_key_equal(pair->key, "listen")
+                  ? read_postgres_address(settings, &pair->value, diag)
+                  : read_flag(block, pair, flags, &settings->arena, diag);
+    return err;
+}
+
 enum err server_settings_console(struct server_settings *settings, const struct conf_pair *pair,
                                  struct diag *diag)
 {
@@ -117,6 +152,8 @@ enum err server_settings_console(struct server_settings *settings, const struct 
         return read_block(pair, console, &settings->arena, diag);
     if (conf_key_equal(pair->key, "monitoring"))
         return read_block(pair, monitoring, &settings->arena, diag);
+    if (conf_key_equal(pair->key, "postgres"))
+        return read_postgres(settings, pair, diag);
     return ERR_NOT_FOUND;
 }
 
@@ -154,8 +191,30 @@ static void share_kafka_names(struct server_settings *settings)
         }
 }
 
+static enum err finish_postgres(struct server_settings *settings, struct diag *diag)
+{
+    if (!settings->postgres.has_tls_key)
+        settings->postgres.is_secure = settings->http_is_secure;
+    if (settings->postgres.is_port) {
+        uint16_t port = server_address_port(&settings->postgres.address.socket);
+        settings->postgres.address = settings->nats_address;
+        server_settings_nats_set_port(&settings->postgres.address, port);
+    }
+    if (settings->postgres.is_secure && !settings->tls)
+        diag_set(diag, "postgres { tls: true } needs a certificate: tls { cert_file, key_file }");
+    else if (!settings->postgres.is_secure && settings->postgres.asks_cleartext)
+        diag_set(diag, "cleartext_passwords of postgres needs tls: true");
+    else if (!settings->postgres.is_secure && settings->monitoring_verifies)
+        diag_set(diag, "monitoring { verify: true } needs postgres { tls: true }");
+    else
+        return ERR_OK;
+    return ERR_INVALID;
+}
+
 enum err server_settings_console_finish(struct server_settings *settings, struct diag *diag)
 {
+    if (settings->postgres.is_on && finish_postgres(settings, diag))
+        return ERR_INVALID;
     share_kafka_names(settings);
     settings->http_is_default =
         settings->http_is_default && !settings->is_nats_server && is_at_default_port(settings);

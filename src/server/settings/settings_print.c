@@ -181,6 +181,8 @@ void server_settings_print(const struct server_settings *settings, struct text *
                   settings->has_http ? &settings->http_address : NULL, out);
     if (settings->has_registry)
         print_address(settings, "schema_registry", &settings->registry_address, out);
+    if (settings->postgres.is_on)
+        print_address(settings, "postgres", &settings->postgres.address, out);
     print_kafka(settings, out);
     print_nats(settings, out);
     print_notes(&settings->report.ignored, "without effect in Leat", out);

@@ -121,8 +121,8 @@ const struct sockaddr_storage *admin_peer(const struct admin_call *call);
 
 /* The TLS session, if the client has shown a verified certificate; else NULL. */
 const struct ssl_st *admin_verified_tls(const struct admin_call *call);
-/* security_tls_user() of that session. */
-NODISCARD enum err admin_certificate_user(const struct admin_call *call, struct text *out);
+/* The settings of that session, for security_tls_user(); NULL without TLS. */
+struct security_tls *admin_tls(const struct admin_call *call);
 
 /* What this request does, where that is not the same for all of the page's; valid until the answer.
  */

@@ -1,22 +1,24 @@
 // Writes audit events for HTTP requests that changed something or were denied.
 // SPDX-License-Identifier: Apache-2.0
+#include "service/admin/audit.h"
+
 #include <arpa/inet.h>
 
 #include "service/admin/state.h"
-#include "service/continuous/continuous.h"
 #include "state/audit/audit.h"
 
 #define MESSAGE "\"message\":" /* precedes the reason in the body of an error response */
 
-static void add_caller(const struct admin_call *call, struct json_writer *w)
+static void begin(struct json_writer *w, const struct admin_actor *actor, bool is_refused)
 {
-    const struct security_principal *principal = call->principal;
-    const struct sockaddr_storage *peer = &call->peer;
+    const struct security_principal *principal = actor->principal;
+    const struct sockaddr_storage *peer = actor->peer;
     char address[INET6_ADDRSTRLEN] = "";
     const void *bytes = peer->ss_family == AF_INET6
                             ? (const void *)&((const struct sockaddr_in6 *)peer)->sin6_addr
                             : (const void *)&((const struct sockaddr_in *)peer)->sin_addr;
     (void)inet_ntop(peer->ss_family, bytes, address, sizeof(address));
+    audit_begin(w, is_refused ? "refusal" : "change", actor->api, principal->name);
     if (!slice_equal_text(principal->account, SECURITY_ACCOUNT_GLOBAL))
         json_string(w, "account", principal->account);
     json_text(w, "address", address);
@@ -60,8 +62,7 @@ void admin_audit_response(const struct admin_call *call, int status, struct slic
     if (!audit_is_on(core))
         return;
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
-    audit_begin(w, is_refused ? "refusal" : "change", "HTTP", call->principal->name);
-    add_caller(call, w);
+    begin(w, &(struct admin_actor){"HTTP", call->principal, &call->peer}, is_refused);
     json_text(w, "operation", act->operation);
     json_text(w, "resource", act->resource);
     if (act->name)
@@ -74,17 +75,28 @@ void admin_audit_response(const struct admin_call *call, int status, struct slic
     audit_end(core, is_refused ? AUDIT_REFUSAL : AUDIT_CHANGE, w);
 }
 
-void admin_audit_statement(const struct admin_call *call, const struct continuous_result *result)
+void admin_audit_query(struct core *core, const struct admin_actor *actor, const char *reason)
 {
-    bool is_refused = result->err == ERR_ACCESS;
-    if (!call->admin || !(is_refused || result->is_stored))
-        return;
-    struct core *core = reactor_core(call->admin->options.reactor, 0);
     if (!audit_is_on(core))
         return;
     struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
-    audit_begin(w, is_refused ? "refusal" : "change", "HTTP", call->principal->name);
-    add_caller(call, w);
+    begin(w, actor, true);
+    json_text(w, "operation", "read");
+    json_text(w, "resource", "query");
+    json_text(w, "reason", reason);
+    audit_end(core, AUDIT_REFUSAL, w);
+}
+
+void admin_audit_definition(struct core *core, const struct admin_actor *actor,
+                            const struct continuous_result *result)
+{
+    bool is_refused = result->err == ERR_ACCESS;
+    if (!result->operation && is_refused)
+        admin_audit_query(core, actor, result->message.text);
+    if (!result->operation || !(is_refused || result->is_stored) || !audit_is_on(core))
+        return;
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    begin(w, actor, is_refused);
     json_text(w, "operation", result->operation);
     json_text(w, "resource", result->kind);
     json_string(w, "name", result->name);

@@ -44,9 +44,9 @@ const struct ssl_st *admin_verified_tls(const struct admin_call *call)
     return ssl && security_certificate_is_verified(ssl) ? ssl : NULL;
 }
 
-enum err admin_certificate_user(const struct admin_call *call, struct text *out)
+struct security_tls *admin_tls(const struct admin_call *call)
 {
-    return security_tls_user(call->conn->tls, admin_verified_tls(call), out);
+    return call->conn ? call->conn->tls : NULL;
 }
 
 static void call_free(struct admin_call *call);

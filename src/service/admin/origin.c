@@ -1,5 +1,7 @@
 // Checks Origin and Host, so that pages of other sites cannot read or change anything.
 // SPDX-License-Identifier: Apache-2.0
+#include "service/admin/origin.h"
+
 #include <arpa/inet.h>
 #include <strings.h>
 
@@ -86,8 +88,7 @@ static bool is_own_host(const struct admin_http_request *request, bool takes_any
            (takes_any_address || ntohl(v4.s_addr) >> 24 == 127);
 }
 
-bool admin_origin_is_trusted(const struct admin_http_request *request,
-                             const struct sockaddr_storage *peer, struct slice networks)
+static bool is_within(const struct sockaddr_storage *peer, struct slice networks)
 {
     const struct in6_addr *v6 = &((const struct sockaddr_in6 *)peer)->sin6_addr;
     char address[INET6_ADDRSTRLEN] = "";
@@ -98,8 +99,16 @@ bool admin_origin_is_trusted(const struct admin_http_request *request,
         (void)inet_ntop(AF_INET, &v6->s6_addr[12], address, sizeof(address));
     else if (peer->ss_family == AF_INET6)
         (void)inet_ntop(AF_INET6, v6, address, sizeof(address));
-    if (networks.size > 0 && security_jwt_networks_contain(networks, address))
-        return is_own_host(request, true);
-    return security_jwt_networks_contain(SLICE_LITERAL("127.0.0.0/8,::1/128"), address) &&
-           is_own_host(request, false);
+    return networks.size > 0 && security_jwt_networks_contain(networks, address);
+}
+
+bool admin_origin_is_local(const struct sockaddr_storage *peer, struct slice networks)
+{
+    return is_within(peer, networks) || is_within(peer, SLICE_LITERAL("127.0.0.0/8,::1/128"));
+}
+
+bool admin_origin_is_trusted(const struct admin_http_request *request,
+                             const struct sockaddr_storage *peer, struct slice networks)
+{
+    return admin_origin_is_local(peer, networks) && is_own_host(request, is_within(peer, networks));
 }

@@ -193,13 +193,18 @@ static const char *parse_body(struct parsed *parsed, struct slice body)
     return error;
 }
 
+void admin_sql_caller(const struct admin_actor *actor, struct broker_caller *out)
+{
+    broker_authorizer_caller(actor->principal, actor->peer, out);
+    out->by_subjects = true;
+}
+
 static void start(const struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
 {
     const struct sockaddr_storage nowhere = {0};
-    broker_authorizer_caller(admin_principal(call),
-                             call->conn ? conn_peer_address(call->conn->conn) : &nowhere,
-                             &parsed->caller);
-    parsed->caller.by_subjects = true;
+    const struct admin_actor actor = {"HTTP", admin_principal(call),
+                                      call->conn ? conn_peer_address(call->conn->conn) : &nowhere};
+    admin_sql_caller(&actor, &parsed->caller);
     parsed->request.caller = &parsed->caller;
     if (syntax_is_definition(parsed->request.sql)) {
         admin_statement_execute(sql, &parsed->request, call);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/admin/admin.h"
+#include "service/admin/audit.h"
 #include "service/continuous/continuous.h"
 
 #define ADMIN_SQL_JSON "application/x-ndjson"
@@ -19,3 +20,5 @@ struct admin_sql {
 /* Sets up the page for admin_add(). All arguments must live as long as the admin server. */
 void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuous *continuous,
                     bool is_read_only);
+/* Fills in the caller of a statement, without a reference to the principal. */
+void admin_sql_caller(const struct admin_actor *actor, struct broker_caller *out);

@@ -61,9 +61,6 @@ bool admin_call_preflight(const struct admin_call *call);
 void admin_call_start(struct admin_call *call);
 /* Writes an audit event if the response reports a change or a denial. */
 void admin_audit_response(const struct admin_call *call, int status, struct slice body);
-struct continuous_result;
-/* Writes an audit event if the statement changed a continuous query or was denied. */
-void admin_audit_statement(const struct admin_call *call, const struct continuous_result *result);
 /* Notifies the call that its client has disconnected. */
 void admin_call_disconnected(struct admin_call *call);
 

@@ -79,8 +79,10 @@ static void on_done(void *arg, const struct continuous_result *result)
 {
     static const struct admin_act audited_here = {0};
     struct running_statement *running = arg;
-    if (result->operation) {
-        admin_audit_statement(running->call, result);
+    const struct admin_call *call = running->call;
+    if (result->operation && call->admin) {
+        admin_audit_definition(reactor_core(call->admin->options.reactor, 0),
+                               &(struct admin_actor){"HTTP", call->principal, &call->peer}, result);
         admin_set_audit_action(running->call, &audited_here);
     }
     if (result->err)

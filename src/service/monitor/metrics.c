@@ -12,6 +12,7 @@
 #include "nats/report/report.h"
 #include "service/continuous/report.h"
 #include "service/monitor/health.h"
+#include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
 #include "state/telemetry/telemetry.h"
 
@@ -189,6 +190,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
     text_add(out, text_slice(&metrics->jetstream));
     if (pages->options.continuous)
         continuous_report_metrics(pages->options.continuous, out);
+    postgres_report_metrics(pages->options.postgres, out);
     repair_report_metrics(pages->options.repair, out);
     text_add(out, text_slice(&metrics->sorted));
 }

@@ -17,6 +17,7 @@ struct monitor_tables {
     struct nats *nats;
     struct kafka *kafka;
     struct continuous *continuous;
+    struct postgres *postgres;                          /* may be NULL */
     const struct admin_pages *pages;                    /* includes /metrics */
     const struct monitor_log_ring *recent;              /* may be NULL */
     const struct broker_authorizer_options *authorizer; /* NULL without an authorizer */

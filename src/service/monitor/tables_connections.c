@@ -1,5 +1,6 @@
-// Fills sys.connections from the connection reports of NATS and Kafka.
+// Fills sys.connections from the connection reports of NATS, Kafka and PostgreSQL.
 // SPDX-License-Identifier: Apache-2.0
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,6 +8,7 @@
 #include "kafka/usage.h"
 #include "nats/report/report.h"
 #include "service/monitor/tables.h"
+#include "service/postgres/postgres.h"
 #include "service/query/json.h"
 
 /* State of one fill: NATS is queried first, then Kafka. */
@@ -48,6 +50,37 @@ static void add_names(struct walk *walk, struct slice object, const char *user)
     query_rows_add_text(walk->rows, text_of(walk, object, user));
 }
 
+/* --- PostgreSQL ------------------------------------------------------------------------------- */
+
+static void add_postgres(void *arg, const struct postgres_connection *one)
+{
+    const struct walk *walk = arg;
+    const struct security_principal *caller = query_rows_caller(walk->rows)->principal;
+    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)one->peer;
+    const struct sockaddr_in *v4 = (const struct sockaddr_in *)one->peer;
+    bool is_v6 = one->peer->ss_family == AF_INET6;
+    char id[32], ip[INET6_ADDRSTRLEN] = "", address[80];
+    if ((walk->is_tenant && !slice_equal(one->principal->account, caller->account)) ||
+        !(walk->sees_all || security_principal_is_same(one->principal, caller)))
+        return;
+    (void)inet_ntop(one->peer->ss_family,
+                    is_v6 ? (const void *)&v6->sin6_addr : (const void *)&v4->sin_addr, ip,
+                    sizeof(ip));
+    (void)snprintf(id, sizeof(id), "postgres-%u", one->id);
+    (void)snprintf(address, sizeof(address), is_v6 ? "[%s]:%u" : "%s:%u", ip,
+                   ntohs(is_v6 ? v6->sin6_port : v4->sin_port));
+    query_rows_add_text(walk->rows, slice_text(id));
+    query_rows_add_text(walk->rows, SLICE_LITERAL("postgres"));
+    query_rows_add_text(walk->rows, slice_text(address));
+    query_rows_add_text(walk->rows, one->application.size > 0 ? one->application : SLICE_NULL);
+    query_rows_add_text(walk->rows, one->principal->name);
+    query_rows_add_integer(walk->rows, one->age_s);
+    query_rows_add_integer(walk->rows, 0);
+    query_rows_add_integer(walk->rows, (int64_t)one->rows);
+    query_rows_add_integer(walk->rows, (int64_t)one->bytes_in);
+    query_rows_add_integer(walk->rows, (int64_t)one->bytes_out);
+}
+
 /* --- Kafka ------------------------------------------------------------------------------------ */
 
 static void add_kafka(struct walk *walk, struct slice one)
@@ -80,6 +113,7 @@ static void on_kafka_report(void *arg, struct slice list)
     else if (query_json_begin_array(&list))
         while (query_json_next_element(&list, &one))
             add_kafka(walk, one);
+    postgres_each(walk->tables->postgres, add_postgres, walk);
     text_deinit(&walk->scratch);
     query_rows_end(walk->rows);
     free(walk);

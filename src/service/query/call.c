@@ -7,6 +7,7 @@
 
 #include "lib/json/json.h"
 #include "service/query/json.h"
+#include "service/query/postgres.h"
 #include "service/query/tail.h"
 
 #define CHUNK_SIZE    ((size_t)64 << 10) /* size of an output chunk */
@@ -149,14 +150,18 @@ static enum err begin(struct query_call *call)
     if (call->request.format == QUERY_FORMAT_CSV)
         call->sent_ns = call->meter.os->ops->mono_ns(call->meter.os);
     enum err err = query_engine_open(&call->engine);
+    if (!err && call->request.postgres)
+        err = query_postgres_configure(call);
     if (!err)
         err = query_engine_prepare(&call->engine, sql, &call->statement);
-    if (!err)
+    if (!err && !call->request.postgres)
         err = bind_all(call);
     if (!err && call->is_tail)
         err = query_tail_begin(call);
     if (err)
         return err;
+    if (call->request.postgres)
+        return query_postgres_begin(call);
     if (query_output_init(&call->output, call->request.format, &call->engine, call->statement))
         return call_fail(call, ERR_NO_MEMORY, err_text(ERR_NO_MEMORY));
     if (call->request.has_statistics && call->request.format == QUERY_FORMAT_JSON)
@@ -164,10 +169,17 @@ static enum err begin(struct query_call *call)
     return ERR_OK;
 }
 
+static bool only_describes(const struct query_call *call)
+{
+    return call->request.postgres && call->request.postgres->mode == QUERY_POSTGRES_DESCRIBE;
+}
+
 static void add_end(struct query_call *call)
 {
     struct json_writer *w = JSON_WRITER(&call->output.text, JSON_PLAIN);
     bool is_due = call->meter.err ? call->end.has_begun : call->request.has_statistics;
+    if (call->request.postgres && !call->meter.err && !only_describes(call))
+        query_postgres_add_note(call);
     if (call->request.format != QUERY_FORMAT_JSON || !is_due)
         return;
     json_object(w, NULL);
@@ -215,6 +227,10 @@ static bool step(struct query_call *call)
                  ". Add a LIMIT, or raise limits.rows (leat sql --max-rows).",
                  call->rows_max);
         call->meter.err = ERR_LIMIT;
+    } else if (result == SQLITE_ROW && call->request.postgres) {
+        enum err err = query_postgres_add_row(call);
+        call->rows++;
+        return !err;
     } else if (result == SQLITE_ROW) {
         query_output_add_row(&call->output, call->statement);
         call->rows++;
@@ -278,7 +294,7 @@ static bool run_slice(struct query_call *call)
     else if (call->phase == QUERY_CALL_SUSPENDED)
         err = query_tail_resume(call);
     call->phase = QUERY_CALL_RUNNING;
-    bool is_done = err || produce_rows(call);
+    bool is_done = err || only_describes(call) || produce_rows(call);
     uint64_t spent_ns = os->ops->mono_ns(os) - start_ns;
     call->spent_ns += spent_ns;
     if (!call->is_tail)
@@ -291,7 +307,7 @@ void query_call_run(struct query_call *call)
     if (call->phase < QUERY_CALL_FLUSHING || call->phase == QUERY_CALL_SUSPENDED) {
         if (!run_slice(call))
             return;
-        bool goes_on = call->is_tail && !call->meter.err;
+        bool goes_on = call->is_tail && !call->meter.err && !only_describes(call);
         call->phase = goes_on ? QUERY_CALL_FLUSHING : QUERY_CALL_ENDING;
         if (!goes_on)
             finish(call);

@@ -42,7 +42,9 @@ struct query_call {
     struct query_engine engine;
     struct query_output output;
     sqlite3_stmt *statement;
-    uint64_t left_ns; /* remainder of the time limit */
+    struct query_postgres_column *columns; /* QUERY_FORMAT_POSTGRES: in the engine's arena */
+    struct syntax_data_type *parameters;   /* that format's declared types; owned */
+    uint64_t left_ns;                      /* remainder of the time limit */
     uint64_t spent_ns;
     uint64_t sent_ns; /* time when output was last sent */
     uint64_t rows;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "service/query/binding.h"
+#include "service/query/catalog.h"
 #include "service/query/column_names.h"
 #include "service/query/count.h"
 #include "service/query/error.h"
@@ -62,6 +63,8 @@ static int configure(struct query_engine *engine)
         result = sqlite3_create_module(db, "leat_topic", &query_topic_module, engine);
     if (!result)
         result = sqlite3_create_module(db, "leat_system", &query_system_module, engine);
+    if (!result)
+        result = sqlite3_create_module(db, "leat_columns", &query_catalog_module, engine);
     if (!result)
         result = execute(engine,
                          "ATTACH ':memory:' AS sys; PRAGMA temp_store = FILE;"
@@ -235,12 +238,13 @@ static enum err create_system_table(struct query_engine *engine, const char *nam
         diag_set(
             &engine->meter->diag,
             "There is no table sys.%s. The system tables are topics, partitions, settings, "
-            "groups, lag, connections, users, acls, metrics, history, errors, queries and sources.",
+            "tables, columns, groups, lag, connections, users, acls, metrics, history, errors, "
+            "queries and sources.",
             name);
         return fail(engine, ERR_INVALID);
     }
     engine->systems[engine->system_count++] = table;
-    return create_table(engine, "sys", table->name, "leat_system");
+    return create_table(engine, "sys", table->name, table->fill ? "leat_system" : "leat_columns");
 }
 
 static enum err refuse_topic(struct query_engine *engine, enum query_source_status status,

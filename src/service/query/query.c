@@ -136,6 +136,7 @@ static void call_free(struct query_call *call)
     free((void *)call->request.sql.data);
     free((void *)call->request.parameters.data);
     free((void *)call->request.time_zone.data);
+    free(call->parameters);
     text_deinit(&call->chunk);
     free(call);
 }

@@ -8,6 +8,8 @@
 struct query;      /* the query service; all functions run on core 0 */
 struct query_call; /* a running query */
 struct query_fields;
+struct query_options;
+struct query_postgres;
 
 enum query_limit {
     QUERY_WORK_SECONDS_MAX = 300, /* time limit of a query, excluding waits for its client */
@@ -32,6 +34,8 @@ struct query_table {
     void *arg;
 };
 const struct broker_caller *query_rows_caller(const struct query_rows *rows);
+/* Only for a table that a query reads. */
+const struct query_options *query_rows_options(const struct query_rows *rows);
 /* Returns true if query_snapshot() is reading the table for the server's own use; expensive values
  * may then be omitted. */
 bool query_rows_is_snapshot(const struct query_rows *rows);
@@ -102,8 +106,9 @@ bool query_is_abandoned(const struct query *query);
 void query_close(struct query *query);
 
 enum query_format {
-    QUERY_FORMAT_JSON, /* one object per line */
-    QUERY_FORMAT_CSV,  /* column names in the first line; formulas are escaped */
+    QUERY_FORMAT_JSON,     /* one object per line */
+    QUERY_FORMAT_CSV,      /* column names in the first line; formulas are escaped */
+    QUERY_FORMAT_POSTGRES, /* see service/query/postgres.h */
 };
 
 /* Limits of a query. 0 selects the default, which is unlimited for EMIT CHANGES. */
@@ -127,6 +132,7 @@ struct query_request {
     struct slice parameters; /* JSON object with the values of :name parameters, or null; copied */
     struct slice time_zone;  /* of times without an offset, or null for UTC; copied */
     enum query_format format;
+    const struct query_postgres *postgres; /* for that format; borrowed until done is called */
     struct query_limits limits;
     bool typed_output;   /* booleans are true and false, and all timestamps are ISO 8601 */
     bool has_statistics; /* JSON: add a first line "@columns" and a last line "@end" */

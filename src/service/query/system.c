@@ -22,6 +22,7 @@ struct query_rows {
     struct query_core_call core_call;
     const struct query_table *table;
     const struct broker_caller *caller;
+    const struct query_options *options; /* NULL for a snapshot */
     struct arena arena;
     struct value *values; /* in row-major order */
     size_t count;
@@ -40,8 +41,10 @@ static size_t width_of(const struct query_table *table)
     return width;
 }
 
-static void rows_free(struct query_rows *rows)
+void query_system_free(struct query_rows *rows)
 {
+    if (!rows)
+        return;
     arena_deinit(&rows->arena);
     free(rows->values);
     free(rows);
@@ -52,6 +55,12 @@ static void rows_free(struct query_rows *rows)
 const struct broker_caller *query_rows_caller(const struct query_rows *rows)
 {
     return rows->caller;
+}
+
+const struct query_options *query_rows_options(const struct query_rows *rows)
+{
+    CHECK(rows->options);
+    return rows->options;
 }
 
 bool query_rows_is_snapshot(const struct query_rows *rows)
@@ -122,7 +131,7 @@ void query_rows_end(struct query_rows *rows)
         return;
     }
     rows->on_snapshot(rows->snapshot_arg, rows);
-    rows_free(rows);
+    query_system_free(rows);
 }
 
 static void rows_run(struct core *core, struct query_core_call *core_call)
@@ -221,8 +230,7 @@ static int table_create(sqlite3 *db, void *arg, int count, const char *const *wo
 static int table_disconnect(sqlite3_vtab *base)
 {
     struct system_table *table = table_of(base);
-    if (table->rows)
-        rows_free(table->rows);
+    query_system_free(table->rows);
     free(table);
     return SQLITE_OK;
 }
@@ -234,23 +242,24 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     return SQLITE_OK;
 }
 
-/* Fills the table once, so that all scans in a query see the same snapshot. */
-static int table_fill(struct system_table *table)
+int query_system_read(struct query_engine *engine, const struct query_table *table,
+                      struct query_rows **out)
 {
     struct query_rows *rows = calloc(1, sizeof(*rows));
     if (!rows)
         return SQLITE_NOMEM;
     *rows = (struct query_rows){.core_call.run = rows_run,
-                                .table = table->table,
-                                .caller = table->engine->caller,
-                                .width = width_of(table->table)};
+                                .table = table,
+                                .caller = engine->caller,
+                                .options = engine->options,
+                                .width = width_of(table)};
     arena_init(&rows->arena, ROWS_SIZE_MAX);
-    query_core_call_send(table->engine->replies, &rows->core_call);
+    query_core_call_send(engine->replies, &rows->core_call);
     if (!query_core_call_wait(&rows->core_call))
         return SQLITE_INTERRUPT;
-    table->rows = rows;
+    *out = rows;
     if (rows->note.data)
-        diag_set(&table->engine->note, "%.*s", (int)MIN(rows->note.size, (size_t)500),
+        diag_set(&engine->note, "%.*s", (int)MIN(rows->note.size, (size_t)500),
                  (const char *)rows->note.data);
     return rows->failed ? SQLITE_NOMEM : SQLITE_OK;
 }
@@ -277,7 +286,8 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *text
 {
     struct system_table *table = table_of(base->pVtab);
     CONTAINER_OF(base, struct system_cursor, base)->row = 0;
-    return table->rows ? SQLITE_OK : table_fill(table);
+    /* The table is filled once, so that all scans in a query see the same snapshot. */
+    return table->rows ? SQLITE_OK : query_system_read(table->engine, table->table, &table->rows);
 }
 
 static int cursor_next(sqlite3_vtab_cursor *base)

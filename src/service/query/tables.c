@@ -10,6 +10,7 @@
 #include "broker/stream_config.h"
 #include "broker/tenant.h"
 #include "lib/json/json.h"
+#include "service/query/catalog.h"
 
 #define STEP_PARTITIONS 256
 
@@ -263,4 +264,7 @@ const struct query_table query_tables[QUERY_TABLES_COUNT] = {
      "size INTEGER, replicas TEXT, isr TEXT",
      fill_partitions, NULL},
     {"settings", "topic TEXT, name TEXT, value TEXT, is_default INTEGER", fill_settings, NULL},
+    [QUERY_TABLES_TABLES] = {"tables", QUERY_CATALOG_TABLES, query_catalog_fill, NULL},
+    [QUERY_TABLES_COLUMNS] = {"columns", QUERY_CATALOG_COLUMNS, NULL,
+                              NULL}, /* has its own module */
 };

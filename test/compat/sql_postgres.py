@@ -1,0 +1,138 @@
+"""pgx, the JDBC driver and Grafana's kinds of queries on Leat, and our exchanges on PostgreSQL."""
+# SPDX-License-Identifier: Apache-2.0
+import datetime
+import glob
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+import psycopg
+
+from lib import case
+from lib import leatd
+from lib import pki
+from lib import postgres
+from lib.postgres_exchanges import EXCHANGES
+
+HERE = pathlib.Path(__file__).resolve().parent
+JARS = HERE.parent.parent / "build" / "postgres-jars"
+DRIVERS = ("42.7.4", "42.7.8")  # the later one has parameters in its catalog queries
+SALES = [{"id": 1, "shop": "a", "total": "1.99", "paid": False, "at": "2026-01-01T00:00:10Z"},
+         {"id": 2, "shop": "a", "total": "2.05", "paid": True, "at": "2026-01-01T00:01:00.5Z"},
+         {"id": 3, "shop": "b", "total": "7.00", "paid": True, "at": "2026-01-01T00:01:10Z"}]
+
+
+def run(*command, **options):
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True,
+                          timeout=600, check=False, **options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout.splitlines()
+
+
+class ReferenceTest(unittest.TestCase):
+    def test_postgresql_gives_the_expected_responses(self):
+        programs = pathlib.Path(max(glob.glob("/usr/lib/postgresql/*/bin/initdb"))).parent
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        folder.chmod(0o777)
+        port = leatd.free_port()
+        options = {"cwd": folder, "user": "nobody" if os.getuid() == 0 else None}
+        run(programs / "initdb", "-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8",
+            "--locale=C", "--no-sync", **options)
+        run(programs / "pg_ctl", "-D", "data", "-l", "log", "-w", "start", "-o",
+            f"-p {port} -h 127.0.0.1 -c unix_socket_directories= -c timezone=UTC", **options)
+        self.addCleanup(run, programs / "pg_ctl", "-D", "data", "-m", "immediate", "stop",
+                        **options)
+        for name, steps in EXCHANGES.items():
+            client = postgres.Client(port)
+            self.addCleanup(client.close)
+            for messages, expected in steps:
+                self.assertEqual(" | ".join(client.ask(messages)), expected, (name, messages))
+
+
+class ClientsTest(postgres.PostgresCase):
+    """Every client logs in with SCRAM over TLS."""
+
+    maxDiff = None
+
+    @classmethod
+    def serve(cls, **options):
+        cls.ca = pki.Authority(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.ca.sign("server")
+        cls.port = leatd.free_port()
+        cls.config = (f'postgres {{ listen: "127.0.0.1:{cls.port}", tls: true }}\n'
+                      f'{cls.ca.block("server")}kafka {{ anonymous: true }}\n'
+                      "authorization { user: ann, password: secret }\n")
+        cls.url = (f"postgresql://localhost:{cls.port}/leat?user=ann&password=secret&"
+                   f"sslmode=verify-full&sslrootcert={cls.ca.certificate}")
+        case.ServerCase.serve.__func__(cls, **options)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        test = cls()
+        test.topic(SALES, name="sales")
+        test.topic([{"n": 1}, {"n": 2}, {"n": 3}], name="plain")
+        test.topic([{"User": "x"}], name="odd.name")
+        test.topic([], name="other")
+        cls.connection = cls.enterClassContext(psycopg.connect(cls.url, autocommit=True))
+        cls.connection.execute("CREATE SOURCE sales (id INTEGER, shop TEXT, total DECIMAL(8, 2), "
+                               "paid BOOLEAN, at TIMESTAMP(3))")
+
+    def rows(self, query, **params):
+        return self.connection.execute(query).fetchall()
+
+    def test_pgx(self):
+        self.assertEqual(run("go", "run", "-buildvcs=false", ".", self.url, cwd=HERE / "pgx"),
+                         ["row 2 2.05 true 2026-01-01T00:01:00.5Z"] * 5 +
+                         ["batch 2 5", "table sales", "error 42P01", "cancel 57014"])
+
+    def test_jdbc(self):
+        for version in DRIVERS:
+            jar = JARS / f"postgresql-{version}.jar"
+            if not jar.exists():
+                run("mvn", "-q", "-B", "dependency:copy", f"-DoutputDirectory={JARS}",
+                    f"-Dartifact=org.postgresql:postgresql:{version}")
+            self.assertEqual(
+                run("java", "-Duser.timezone=Asia/Kolkata", "-cp", jar, HERE / "PostgresJdbc.java",
+                    "jdbc:" + self.url),
+                ["valid true public", *["row 2 2.05 true 2026-01-01T00:01:00.500Z"] * 7,
+                 "span 1", "schema pg_catalog", "schema public", "schema sys",
+                 "table sales TABLE", "column total numeric 8 2", "column _timestamp timestamptz",
+                 "fetched 1", "fetched 2", "fetched 3", "cancel 57014"], version)
+
+    def test_the_constructs_of_grafanas_editor(self):
+        self.assertEqual(self.rows("SELECT current_setting('server_version_num')::int / 100"),
+                         [(1500,)])
+        self.assertEqual(self.rows("SELECT extname FROM pg_extension"), [])
+        path = "string_to_array(current_setting('search_path'),',')"
+        on_path = ("quote_ident(table_schema) IN (SELECT CASE WHEN trim(p[n]) <> '' THEN p[n] END "
+                   f"FROM {path} p, generate_series(1, array_upper({path}, 1)) n)")
+        self.assertEqual(self.rows("SELECT quote_ident(table_name) FROM information_schema.tables "
+                                   f"WHERE {on_path} ORDER BY 1"),
+                         [('"odd.name"',), ("other",), ("plain",), ("sales",)])
+        for name, column in ('"odd.name"', ('"User"', "text")), ("sys.topics", ("size", "bigint")):
+            parts = f"parse_ident('{name}')"
+            self.assertIn(column, self.rows(
+                "SELECT quote_ident(column_name), data_type FROM information_schema.columns WHERE "
+                f"(array_length({parts},1) = 1 AND quote_ident(table_name) = '{name}') OR "
+                f"(table_schema = ({parts})[1] AND table_name = ({parts})[2])"))
+
+    def test_the_expansions_of_grafanas_macros(self):
+        start = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
+        within = "at BETWEEN '2026-01-01T00:00:00.123456789Z' AND '2026-01-01T00:01:05Z'"
+        self.assertEqual(
+            [(float(time), str(total)) for time, total in self.rows(
+                'SELECT floor(extract(epoch from at)/60)*60 AS "time", sum(total) FROM sales '
+                f"WHERE {within} GROUP BY 1 ORDER BY 1")],
+            [(start.timestamp(), "1.99"), (start.timestamp() + 60, "2.05")])
+        self.assertEqual(self.rows('SELECT at AS "time" FROM public.sales WHERE id = 1'),
+                         [(start + datetime.timedelta(seconds=10),)])
+        self.assertEqual(self.rows('SELECT _timestamp AS "time", sum(n) FROM plain WHERE '
+                                   "_timestamp < '2026-01-01T00:00:00Z' GROUP BY 1"),
+                         [(datetime.datetime.fromtimestamp(1700000000, datetime.UTC), 6)])
+
+
+if __name__ == "__main__":
+    unittest.main()
