@@ -7,7 +7,7 @@
 #define SECOND_US INT64_C(1000000)
 #define MONDAY_US (INT64_C(10959) * DAY_US) /* 2000-01-03 */
 
-/* It has either a duration or months. From a day on, a duration is one of local time. */
+/* A unit has either a duration or months. Days and weeks are measured in local time. */
 struct unit {
     const char *name;
     int64_t us;
@@ -269,7 +269,7 @@ void function_calendar_epoch_us(struct function_call *call)
 
 /* --- zones and windows ------------------------------------------------------------------------ */
 
-/* Returns the instant at which the clocks of `to` show what those of `from` show at the time. */
+/* Converts the time to a local time in `from`, and reads that as a local time in `to`. */
 static int64_t transferred(int64_t time_us, struct function_time_zone from,
                            struct function_time_zone to)
 {

@@ -294,10 +294,9 @@ static int function_add(sqlite3 *db, uint16_t *slot)
     const struct implementation *implementation = &implementations[*slot];
     int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
     flags |= implementation->scalar == function_value_rand ? 0 : SQLITE_DETERMINISTIC;
-    bool may_be_json = function->result == FUNCTION_GIVES_JSON ||
-                       function->result == FUNCTION_GIVES_ANY ||
-                       function->result == FUNCTION_GIVES_COMMON;
-    flags |= may_be_json ? SQLITE_RESULT_SUBTYPE : 0;
+    if (function->result == FUNCTION_GIVES_JSON || function->result == FUNCTION_GIVES_ANY ||
+        function->result == FUNCTION_GIVES_COMMON)
+        flags |= SQLITE_RESULT_SUBTYPE;
     if (implementation->scalar)
         return sqlite3_create_function(db, function->name, -1, flags, slot, on_call, NULL, NULL);
     if (!implementation->aggregate)

@@ -141,7 +141,8 @@ static bool has_group(const struct matches *matches, int64_t group)
 {
     if (!matches->call->has_failed && (group < 0 || group >= REGEX_GROUPS_MAX ||
                                        group > regex_group_count(matches->pattern->regex)))
-        function_call_fail(matches->call, "the group must be one of the expression's, from 0 to 9");
+        function_call_fail(matches->call,
+                           "the expression has no such group, or its number is above 9");
     return !matches->call->has_failed;
 }
 

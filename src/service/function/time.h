@@ -40,6 +40,7 @@ static inline bool function_time_is_valid(int64_t time_us)
 /* Divides by a positive unit and rounds down, also before 1970. */
 static inline int64_t function_time_floor(int64_t time, int64_t unit)
 {
+    CHECK(unit > 0);
     return time / unit - (time % unit < 0);
 }
 
