@@ -117,6 +117,10 @@ class TypesTest(Case):
                                             "at < '2026-07-01 12:00:01'",
                                             ["2026-07-01 12:00:00"]).fetchone(), (1,))
 
+    def test_a_numeric_parameter_is_exact(self):
+        self.assertEqual(self.connect().execute("SELECT %s / 2, 3 * %s", [
+            decimal.Decimal(5), decimal.Decimal("0.1")]).fetchone(), (2.5, decimal.Decimal("0.3")))
+
     def test_undeclared_fields_get_the_types_of_their_sample(self):
         topic = self.topic([{"n": 1, "f": True, "o": {"a": 1}, "m": 1},
                             {"n": 1e21, "f": False, "o": [], "m": "x"}])

@@ -373,13 +373,24 @@ static bool replace_phrase(struct place *at, const struct syntax_token *token)
     return false;
 }
 
+/* This runs on core 0, so the items of a long list are passed over without a search. */
+static bool may_replace(const struct place *at, const struct syntax_token *token)
+{
+    if (token->kind == SYNTAX_SIGN)
+        return token->text.data[0] == '=' || token->text.data[0] == '|';
+    bool is_item = at->rest.size > 0 && (at->rest.data[0] == ',' || at->rest.data[0] == ')');
+    return token->kind != SYNTAX_NUMBER &&
+           (!is_item || at->all->has_table ||
+            (token->kind == SYNTAX_WORD && token->text.size >= strlen("pg_am")));
+}
+
 static bool replace(struct place *at, const struct syntax_token *token, bool is_qualified)
 {
     if (token->kind == SYNTAX_OTHER && tolower(token->text.data[0]) == 'e') {
         add_escaped(at->all, token->text);
         return true;
     }
-    return token->kind != SYNTAX_NUMBER &&
+    return may_replace(at, token) &&
            (replace_phrase(at, token) || replace_table(at, *token, is_qualified) ||
             replace_function(at, token) || replace_part_count(at, token) ||
             replace_search_path(at, token) || replace_regclass(at, token) ||

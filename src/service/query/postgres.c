@@ -340,7 +340,8 @@ enum err query_postgres_add_row(struct query_call *call)
 
 /* --- descriptions ----------------------------------------------------------------------------- */
 
-/* A column without a declared type keeps the type that its earlier sample gave it. */
+/* A column without a declared type keeps the type that its earlier sample gave it. The type of a
+ * number may depend on the value of a numeric parameter. */
 static bool keeps_description(struct query_call *call)
 {
     struct slice rest = call->request.postgres->description;
@@ -350,8 +351,10 @@ static bool keeps_description(struct query_call *call)
     rest = slice_make(rest.data + 2, rest.size - 2);
     for (int i = 0; wire_postgres_next_column(&rest, &known); i++) {
         struct query_postgres_column *column = &call->columns[i];
-        bool may_differ =
-            column->type.kind == SYNTAX_ANY && query_postgres_types_is_sampled(known.type);
+        enum syntax_type kind = column->type.kind;
+        bool may_differ = kind == SYNTAX_ANY ? query_postgres_types_is_sampled(known.type)
+                                             : known.type == WIRE_POSTGRES_NUMERIC &&
+                                                   (kind == SYNTAX_INTEGER || kind == SYNTAX_REAL);
         if (!slice_equal(known.name, column->wire.name) ||
             (known.type != column->wire.type && !may_differ))
             return false;

@@ -24,13 +24,10 @@ static enum err no_memory(struct query_call *call)
  * column with which it is compared. */
 static struct syntax_data_type numeric_type(struct slice value)
 {
-    int64_t integer;
     size_t digits = 0, scale = 0;
     bool has_point = false;
     if (!value.data)
-        return (struct syntax_data_type){.kind = SYNTAX_ANY};
-    if (text_parse_i64(value, &integer))
-        return (struct syntax_data_type){.kind = SYNTAX_INTEGER};
+        return (struct syntax_data_type){.kind = SYNTAX_DECIMAL, .precision = 1};
     for (size_t i = 0; i < value.size; i++) {
         if (isalpha(value.data[i]))
             return (struct syntax_data_type){.kind = SYNTAX_REAL};
