@@ -2,7 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # compat/sql_postgres.py checks them against that server, and sql/postgres.py against Leat.
-from lib.postgres import SYNC, bind, close, describe, execute, parse, query
+from lib.postgres import SYNC
+from lib.postgres import bind
+from lib.postgres import close
+from lib.postgres import describe
+from lib.postgres import execute
+from lib.postgres import parse
+from lib.postgres import query
 
 ONE = "SELECT CAST(1 AS BIGINT) AS n"
 THREE = "SELECT CAST(column1 AS BIGINT) AS n FROM (VALUES (1), (2), (3)) AS v"

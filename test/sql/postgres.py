@@ -10,10 +10,17 @@ import psycopg
 
 from lib import case
 from lib import postgres
-from lib.postgres import SYNC, bind, execute, message, packet, parse, query, startup
+from lib.postgres import SYNC
+from lib.postgres import bind
+from lib.postgres import execute
+from lib.postgres import message
+from lib.postgres import packet
+from lib.postgres import parse
+from lib.postgres import query
+from lib.postgres import startup
 from lib.postgres_exchanges import EXCHANGES
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 FOREVER = "WITH RECURSIVE n(a) AS (SELECT 0 UNION ALL SELECT a + 1 FROM n) SELECT "
 
 
