@@ -53,7 +53,8 @@ enum err broker_registry_node_check_levels(struct core *core, const char *featur
                                            struct diag *diag)
 {
     const struct broker *broker = broker_of(core);
-    const struct cluster_image *image = broker->cluster_ops->metadata(broker->cluster);
+    const struct cluster_image *image =
+        broker->cluster_ops ? broker->cluster_ops->metadata(broker->cluster) : NULL;
     const struct cluster_entry *at =
         image ? cluster_image_first(image, CLUSTER_RECORD_REGISTER_BROKER) : NULL;
     struct broker_registry_node node = {.level = BROKER_REGISTRY_NODE_LEVEL};
