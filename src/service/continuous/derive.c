@@ -18,17 +18,17 @@ static const struct {
     const char *protobuf;
     const char *import;
 } types[] = {
-    [SYNTAX_INTEGER] = {"\"long\"", "int64"},
-    [SYNTAX_REAL] = {"\"double\"", "double"},
-    [SYNTAX_TEXT] = {"\"string\"", "string"},
-    [SYNTAX_BOOLEAN] = {"\"boolean\"", "bool"},
-    [SYNTAX_JSON] = {"\"string\"", "string"},
+    [SYNTAX_INTEGER] = {"\"long\"", "int64", NULL},
+    [SYNTAX_REAL] = {"\"double\"", "double", NULL},
+    [SYNTAX_TEXT] = {"\"string\"", "string", NULL},
+    [SYNTAX_BOOLEAN] = {"\"boolean\"", "bool", NULL},
+    [SYNTAX_JSON] = {"\"string\"", "string", NULL},
     [SYNTAX_TIMESTAMP] = {NULL, "google.protobuf.Timestamp", "google/protobuf/timestamp.proto"},
     [SYNTAX_DATE] = {"{\"type\":\"int\",\"logicalType\":\"date\"}", "google.type.Date",
                      "google/type/date.proto"},
     [SYNTAX_DECIMAL] = {NULL, "confluent.type.Decimal", "confluent/type/decimal.proto"},
-    [SYNTAX_BLOB] = {"\"bytes\"", "bytes"},
-    [SYNTAX_SPAN] = {"\"long\"", "int64"},
+    [SYNTAX_BLOB] = {"\"bytes\"", "bytes", NULL},
+    [SYNTAX_SPAN] = {"\"long\"", "int64", NULL},
 };
 
 static bool is_name_byte(uint8_t byte)

@@ -22,7 +22,7 @@ static enum err describe(void *arg, const struct syntax_from *from, struct slice
                                          .type.kind = i == 3 ? SYNTAX_ANY : SYNTAX_INTEGER,
                                          .time.is_set = i + 1 == COUNT_OF(names)};
     *topic = (struct plan_topic){.name = from->name,
-                                 .columns = {list, COUNT_OF(names)},
+                                 .columns = {list, COUNT_OF(names), false},
                                  .is_changing = slice_equal_text(from->name, "c")};
     *out = topic;
     return ERR_OK;
