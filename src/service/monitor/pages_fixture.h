@@ -5,6 +5,7 @@
 #include "broker/broker_fixture.h"
 #include "jetstream/report.h"
 #include "service/monitor/pages.h"
+#include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
 
 /* What stands behind the pages here, and what they answered. */
@@ -59,4 +60,10 @@ void admin_answer(struct admin_call *call, int status, struct slice body)
     assert_true(body.size < sizeof(behind->body));
     memcpy(behind->body, body.data, body.size);
     behind->body[body.size] = 0;
+}
+
+/* The listener would bring the real HTTP server, which this fixture replaces. */
+void postgres_report_metrics(const struct postgres *postgres, struct text *out)
+{
+    CHECK(!postgres);
 }

@@ -1,13 +1,6 @@
 // Tests of /healthz: what makes the server unwell, and that the reason is told.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/monitor/pages_fixture.h"
-#include "service/postgres/postgres.h"
-
-/* The listener would bring the real HTTP server, which this test replaces. */
-void postgres_report_metrics(const struct postgres *postgres, struct text *out)
-{
-    assert_null(postgres);
-}
 
 static void ask_fn(struct core *core, void *arg)
 {
