@@ -21,6 +21,12 @@ struct operator_origin {
     int64_t watermark_ms; /* of the partition before the record, or OPERATOR_NO_TIME */
 };
 
+/* Returns one number for the input and the partition. */
+static inline int64_t operator_chain_source(const struct operator_origin *origin)
+{
+    return (int64_t)origin->input << 32 | origin->partition;
+}
+
 /* A row that a stage takes. It is valid during the call. */
 struct operator_delta {
     const struct query_value *values;
@@ -54,6 +60,7 @@ struct operator_node {
     struct text queue;
     size_t queue_stored_size;
     size_t taken_sizes[2]; /* of the queues of the inputs */
+    int64_t checked[2];    /* identifies the record whose row was last checked for lateness */
 };
 
 /* take, flush and close return false if they stopped because operator_chain_must_yield() was true.
@@ -98,8 +105,9 @@ void operator_chain_emit_bytes(struct operator_node *node, struct slice head, st
  * group, pass a row with bytes, weight 1 and origin.offset -1; values is not used. */
 void operator_chain_reject(struct operator_node *node, const struct operator_delta *row,
                            const char *reason, const char *message);
-/* Sets out_ms to the row's time in milliseconds, rounded down. Returns false, after making a dead
- * letter, if the row has no time or is late. time->column must not be -1. */
+/* Sets out_ms to the row's time in milliseconds, rounded down. Returns false if the row has no time
+ * or is late. Its record is then one dead letter, unless the stage has admitted it for a later
+ * window. time->column must not be -1. */
 bool operator_chain_admit(struct operator_node *node, const struct operator_delta *row,
                           const struct plan_time *time, int64_t *out_ms);
 

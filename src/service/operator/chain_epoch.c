@@ -3,8 +3,9 @@
 //
 // These keys are in the state of the output. The value of 'e' is a list of values (values.c): the
 // members of struct operator_epoch, and for each stage its watermark, its sequence, the size of its
-// queue, and how much it has taken of each input. 'r' and the number of a stage has its member
-// resume. 'q', the number of a stage and a position has a piece of its queue (chain_row.c).
+// queue, how much it has taken of each input, and its member checked. 'r' and the number of a stage
+// has its member resume. 'q', the number of a stage and a position has a piece of its queue
+// (chain_row.c).
 #include "service/operator/chain_core.h"
 
 #define PIECE_SIZE ((size_t)256 << 10)
@@ -82,8 +83,13 @@ void operator_chain_save_epoch(struct operator_task *task)
             operator_chain_clear_queue(node);
         queue_save(node);
         update(task, key_of(node, "r", 0), operator_file_bytes(task, &node->resume));
-        const int64_t numbers[] = {node->watermark_ms, node->sequence, (int64_t)node->queue.size,
-                                   (int64_t)node->taken_sizes[0], (int64_t)node->taken_sizes[1]};
+        const int64_t numbers[] = {node->watermark_ms,
+                                   node->sequence,
+                                   (int64_t)node->queue.size,
+                                   (int64_t)node->taken_sizes[0],
+                                   (int64_t)node->taken_sizes[1],
+                                   node->checked[0],
+                                   node->checked[1]};
         for (size_t j = 0; j < COUNT_OF(numbers); j++)
             operator_values_put_integer(&chain->value, numbers[j]);
     }
@@ -110,6 +116,8 @@ static bool node_load(struct operator_node *node, struct slice *bytes)
         fits &= side >= operator_chain_input_count(node->stage) ||
                 node->taken_sizes[side] <= task->chain->nodes[node->stage->inputs[side]].queue.size;
     }
+    for (size_t i = 0; i < COUNT_OF(node->checked); i++)
+        node->checked[i] = operator_values_take_integer(bytes);
     return fits;
 }
 

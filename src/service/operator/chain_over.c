@@ -3,13 +3,16 @@
 //
 // The complete rows of a key are numbered from 0. Each enters the accumulator of a call once, and
 // leaves it once, so the cost of a row does not depend on the size of the frame.
-//   'w' time-in-ms time keys sequence  ->  a waiting row
-//   'k' keys                           ->  the numbers of struct series, and the accumulators
-//   'r' keys number                    ->  the time and the arguments of a row in a bounded frame
-//   'e' time-in-ms keys                ->  empty; no later row has an earlier one in a RANGE frame
+//   'w' time-in-ms time keys terms tie  ->  the size of the keys, and a waiting row
+//   'k' keys                            ->  the members of struct series, and the accumulators
+//   'r' keys number                     ->  the time and the arguments of a row in a bounded frame
+//   'e' time-in-ms keys                 ->  empty; no later row has an earlier one in a RANGE frame
+// The terms are those of ORDER BY after the time. The tie is the row's input and partition, its
+// offset, and a sequence, so the order does not depend on which partition was read first.
 #include "service/operator/chain_group.h"
 
 #define TIMES_SIZE (2 * (size_t)OPERATOR_CHAIN_NUMBER_SIZE)
+#define TIE_SIZE   (3 * (size_t)OPERATOR_CHAIN_NUMBER_SIZE)
 
 struct over {
     struct arena arena; /* for one row */
@@ -25,7 +28,7 @@ struct series {
     int64_t entered_count; /* rows that have a number; peers get theirs together */
     int64_t written_count;
     int64_t deleted_count;
-    int64_t sequence_next; /* of the next peer to enter after a yield, or 0 */
+    struct slice tie_next; /* of the next peer to enter after a yield, or null */
     int64_t expiry;        /* the time of its key 'e', or OPERATOR_NO_TIME */
     int64_t *firsts;       /* for each call with a bounded frame, its first row */
     struct query_value *values;
@@ -74,12 +77,19 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     struct operator_delta copy = *row;
     copy.weight = 1;
     text_clear(&node->value);
+    operator_values_put_integer(&node->value, (int64_t)keys.size);
     operator_chain_put_waiting(&node->value, &copy);
     for (int64_t i = 0; i < row->weight && !node->task->err; i++) {
         (void)operator_chain_name(node, &node->key, 'w',
                                   slice_make(group.data, group.size - keys.size));
         operator_chain_put_number(&node->key, row->values[node->stage->time[0].column].integer);
         text_add(&node->key, keys);
+        for (size_t term = 0; term < node->stage->order_count; term++) {
+            const struct plan_order *order = &node->stage->orders[term];
+            operator_chain_put_ordered(&node->key, &row->values[order->column], order);
+        }
+        operator_chain_put_number(&node->key, operator_chain_source(&row->origin));
+        operator_chain_put_number(&node->key, row->origin.offset);
         operator_chain_put_number(&node->key, node->sequence++);
         operator_chain_set(node, operator_file_bytes(node->task, &node->key),
                            operator_file_bytes(node->task, &node->value));
@@ -110,8 +120,8 @@ static bool series_load(struct operator_node *node, struct slice keys, struct se
         out->entered_count = operator_values_take_integer(&stored);
         out->written_count = operator_values_take_integer(&stored);
         out->deleted_count = operator_values_take_integer(&stored);
-        out->sequence_next = operator_values_take_integer(&stored);
         out->expiry = operator_values_take_integer(&stored);
+        out->tie_next = operator_values_take_bytes(&stored);
         for (size_t i = 0; i < count; i++)
             out->firsts[i] = operator_values_take_integer(&stored);
         operator_chain_check(node, stored);
@@ -123,10 +133,12 @@ static void series_store(struct series *series)
 {
     struct operator_node *node = series->node;
     const int64_t numbers[] = {series->entered_count, series->written_count, series->deleted_count,
-                               series->sequence_next, series->expiry};
+                               series->expiry};
+    const struct query_value tie = query_value_blob(series->tie_next);
     text_clear(&node->value);
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         operator_values_put_integer(&node->value, numbers[i]);
+    operator_values_put(&node->value, &tie, 1);
     for (size_t i = 0; i < node->stage->call_count; i++)
         operator_values_put_integer(&node->value, series->firsts[i]);
     operator_chain_totals_put(&series->totals, &node->value);
@@ -181,6 +193,7 @@ static struct query_value argument_of(const struct series *series, size_t call)
 static int64_t values_set(struct series *series, struct slice waiting, struct operator_delta *out)
 {
     struct operator_node *node = series->node;
+    (void)operator_values_take_integer(&waiting);
     operator_chain_take_waiting(node, waiting, out);
     struct slice bytes = out->bytes;
     operator_file_take(node->task, &bytes, series->values, node->input_counts[0]);
@@ -215,7 +228,7 @@ static void enter(struct series *series, struct slice waiting, const struct fram
                    __builtin_add_overflow(time, frames->reach, &expiry) ? INT64_MAX : expiry);
 }
 
-/* peers is the name of a waiting row without its sequence. Returns false after a yield. */
+/* peers is the name of a waiting row without its tie. Returns false after a yield. */
 static bool enter_peers(struct series *series, struct slice peers, const struct frames *frames)
 {
     struct operator_node *node = series->node;
@@ -223,18 +236,20 @@ static bool enter_peers(struct series *series, struct slice peers, const struct 
     struct operator_cursor cursor = {.node = node,
                                      .prefix = operator_chain_name(node, &own->prefix, 'w', peers)};
     (void)operator_chain_name(node, &node->key, 'w', peers);
-    operator_chain_put_number(&node->key, series->sequence_next);
+    text_add(&node->key, series->tie_next);
     cursor.from = operator_file_bytes(node->task, &node->key);
-    series->sequence_next = 0;
-    while (series->sequence_next == 0 && operator_chain_next(&cursor)) {
+    series->tie_next = SLICE_NULL;
+    for (bool is_first = true; operator_chain_next(&cursor); is_first = false) {
+        if (!is_first && operator_chain_must_yield(node)) {
+            series->tie_next = operator_file_copy(
+                node->task, &own->arena, operator_chain_skip(node, cursor.key, cursor.prefix.size));
+            break;
+        }
         enter(series, cursor.value, frames);
         node->task->produced_size += cursor.key.size;
-        if (operator_chain_must_yield(node))
-            series->sequence_next =
-                operator_chain_number_at(node, cursor.key, cursor.prefix.size) + 1;
     }
     operator_chain_stop(&cursor);
-    return series->sequence_next == 0;
+    return !series->tie_next.data && !node->task->err;
 }
 
 /* Removes the first row of a call's frame if the next row, at the time, is too far from it. */
@@ -322,13 +337,14 @@ static void write_values(struct series *series, const struct operator_delta *row
 static bool write_row(struct operator_node *node, struct slice name, struct slice waiting)
 {
     const struct frames frames = frames_of(node->stage);
-    struct slice peers =
-        slice_make(name.data, operator_chain_skip(node, name, OPERATOR_CHAIN_NUMBER_SIZE).size);
+    struct slice peers = slice_make(name.data, operator_chain_skip(node, name, TIE_SIZE).size);
+    struct slice keys = operator_chain_skip(node, peers, TIMES_SIZE), head = waiting;
+    keys.size -= operator_chain_skip(node, keys, (size_t)operator_values_take_integer(&head)).size;
     struct series series;
     struct operator_delta row;
-    if (!series_load(node, operator_chain_skip(node, peers, TIMES_SIZE), &series))
+    if (!series_load(node, keys, &series))
         return false;
-    bool must_enter = series.entered_count == series.written_count || series.sequence_next > 0;
+    bool must_enter = series.entered_count == series.written_count || series.tie_next.data;
     if (must_enter && !frames.has_range)
         enter(&series, waiting, &frames);
     bool is_done = (!must_enter || !frames.has_range || enter_peers(&series, peers, &frames)) &&

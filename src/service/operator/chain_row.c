@@ -7,6 +7,7 @@
 //
 // A stage that fails on a row of a changing input, which a later row of the same epoch may retract,
 // counts it in the state of the output: 'f', the reason, the message and the row, as values.
+// 'L', an input and partition, and an offset notes that a record of this epoch was late.
 #include "service/operator/chain_core.h"
 #include "service/operator/chain_group.h"
 
@@ -114,7 +115,32 @@ bool operator_chain_report_failures(struct operator_node *output)
     }
     bool is_done = cursor.is_started && !cursor.key.data;
     operator_chain_stop(&cursor);
-    return is_done;
+    return is_done && operator_chain_purge(output, 'L', SLICE_NULL);
+}
+
+/* The rows of a record are adjacent, and that of its last window comes first. */
+static bool is_first_of_record(struct operator_node *node, const struct operator_delta *row)
+{
+    const int64_t checked[] = {operator_chain_source(&row->origin) * 2 + (int64_t)row->side,
+                               row->origin.offset + 1};
+    bool is_same = memcmp(node->checked, checked, sizeof(checked)) == 0;
+    memcpy(node->checked, checked, sizeof(checked));
+    return !is_same || row->origin.offset < 0;
+}
+
+/* Several stages may read one record. Returns false if another has reported it. */
+static bool note_late(struct operator_task *task, const struct operator_origin *origin)
+{
+    struct text *key = &task->chain->key;
+    if (origin->offset < 0)
+        return true;
+    (void)operator_chain_name(operator_chain_output(task), key, 'L', SLICE_NULL);
+    operator_chain_put_number(key, operator_chain_source(origin));
+    operator_chain_put_number(key, origin->offset);
+    struct slice name = operator_file_bytes(task, key);
+    bool is_new = !operator_chain_get(operator_chain_output(task), name).data;
+    operator_chain_set(operator_chain_output(task), name, SLICE_LITERAL(""));
+    return is_new;
 }
 
 bool operator_chain_admit(struct operator_node *node, const struct operator_delta *row,
@@ -130,8 +156,11 @@ bool operator_chain_admit(struct operator_node *node, const struct operator_delt
         return false;
     }
     *out_ms = operator_state_floor(value->integer, time->units_per_ms) / time->units_per_ms;
+    bool is_first = is_first_of_record(node, row);
     if (watermark_ms == OPERATOR_NO_TIME || *out_ms >= watermark_ms - time->lag_ms)
         return true;
+    if (!is_first || !note_late(node->task, &row->origin))
+        return false;
     node->task->out->late_count += row->weight > 0;
     operator_chain_reject(node, row, "late",
                           "The record arrived after the watermark had passed its time.");

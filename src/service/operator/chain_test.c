@@ -263,7 +263,7 @@ static void check(const char *select, const char *model, size_t step_size)
                                              .record_size_max = 1000};
     restore(job);
     const struct operator_summary *summary = &job->plan->summary;
-    bool has_stream = strstr(select, "FROM s") != NULL;
+    bool has_stream = strstr(model ? model : select, "FROM s") != NULL;
     for (int round = 0; round < 4; round++) {
         for (size_t i = 0; i < summary->input_count; i++)
             for (int n = round * 30; n < round * 30 + 30; n++)
@@ -327,8 +327,52 @@ static void test_results_equal_those_of_a_batch(void **state)
     }
 }
 
+#define WINDOWS(bounds, numbers)                                                                   \
+    "(SELECT *, " bounds " FROM s, (SELECT value FROM json_each('" numbers "')) WHERE ts < "       \
+    "window_end)"
+#define HOPS                                                                                       \
+    WINDOWS("(ts / 5 - value) * 5 window_start, (ts / 5 - value + 3) * 5 window_end", "[0,1,2]")
+#define BEST(in)                                                                                   \
+    "SELECT id, window_end, n FROM (SELECT *, row_number() OVER (PARTITION BY "                    \
+    "window_end ORDER BY v DESC, id) n FROM " in ") WHERE n <= 2"
+#define RANKS(in) "SELECT id, window_end, rank() OVER (PARTITION BY window_end ORDER BY v) FROM " in
+
+static void test_stages_that_wait_resume_at_any_point(void **state)
+{
+    static const char *const queries[][2] = {
+        {"SELECT id, lag(v, 2, -1) OVER w, min(v) OVER (w ROWS 3 PRECEDING) FROM s "
+         "WINDOW w AS (PARTITION BY k ORDER BY ts, id DESC)"},
+        {"SELECT id, max(v) OVER (w RANGE 9 PRECEDING), sum(v) OVER (w RANGE 60 PRECEDING) FROM s "
+         "WINDOW w AS (PARTITION BY k ORDER BY ts)"},
+        {"SELECT id, first_value(v) OVER (ORDER BY ts ROWS 2 PRECEDING), 0 FROM s",
+         "SELECT id, first_value(v) OVER (ORDER BY ts, id ROWS 2 PRECEDING), 0 FROM s"},
+        {"SELECT id, count(*) OVER w, sum(v) OVER (w RANGE 100 PRECEDING) FROM TUMBLE(s, ts, 100) "
+         "WINDOW w AS (ORDER BY window_end)",
+         "SELECT id, count(*) OVER w, sum(v) OVER (w RANGE 1 PRECEDING) FROM s "
+         "WINDOW w AS (ORDER BY ts / 100)"},
+        {"SELECT min(id), window_start, count(*) FROM SESSION(s PARTITION BY k, ts, 12) "
+         "GROUP BY k, window_start",
+         "SELECT min(id), min(ts), count(*) FROM (SELECT *, total(is_new) OVER (PARTITION BY k "
+         "ORDER BY ts) n FROM (SELECT *, ts - lag(ts) OVER (PARTITION BY k ORDER BY ts) > 12 "
+         "is_new FROM s)) GROUP BY k, n"},
+        {"SELECT min(id), window_start, count(DISTINCT v) FROM HOP(s, ts, 5, 15) GROUP BY 2",
+         "SELECT min(id), window_start, count(DISTINCT v) FROM " HOPS " GROUP BY 2"},
+        {"SELECT min(id), window_end, sum(v) FROM CUMULATE(s, ts, 5, 20) GROUP BY 2",
+         "SELECT min(id), window_end, sum(v) FROM " WINDOWS("ts / 20 * 20 + 5 + value * 5 "
+                                                            "window_end",
+                                                            "[0,1,2,3]") " GROUP BY 2"},
+        {BEST("HOP(s, ts, 5, 15)"), BEST(HOPS)},
+        {RANKS("HOP(s, ts, 5, 15)"), RANKS(HOPS)},
+    };
+    for (size_t i = 0; i < COUNT_OF(queries); i++) {
+        check(queries[i][0], queries[i][1], 512);
+        check(queries[i][0], queries[i][1], 1 << 20);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_results_equal_those_of_a_batch)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_results_equal_those_of_a_batch),
+                                       cmocka_unit_test(test_stages_that_wait_resume_at_any_point)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -250,14 +250,12 @@ struct chain_columns plan_chain_query(struct chain_builder *builder,
 static void sort_output(struct chain_builder *builder, struct result *result)
 {
     const struct syntax_order *order = builder->plan->tree.query->order;
-    struct chain_column *time = plan_chain_at(builder, result->order_columns, 0);
-    if (order->next || order->is_descending || plan_chain_is_changing(&result->rows) ||
-        plan_chain_lag(builder, result->rows.facts, time) == CHAIN_UNBOUNDED)
+    const struct chain_top top = {.order = order, .order_columns = result->order_columns};
+    if (!plan_chain_is_in_time_order(builder, &result->rows, &top))
         plan_chain_refuse(builder, order->expr,
                           "A continuous query can be ordered only by its event time, ascending. "
                           "Add LIMIT to keep the first rows, or sort when you read the view.");
-    (void)plan_chain_node(builder, &result->rows, PLAN_OVER);
-    plan_chain_wait(builder, &result->rows, time);
+    (void)plan_chain_sort(builder, &result->rows, &top);
 }
 
 /* Returns true for a column that every topic has, if only a * selects it. The output omits it. */

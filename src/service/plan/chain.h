@@ -31,7 +31,7 @@ enum plan_stage_kind {
     /* The left row and then the right row; for SEMI and ANTI only the left row. */
     PLAN_JOIN,
     /* Each row of an append-only input, followed by the results of functions, when it is complete.
-     * The rows of a key are ordered by time.column, and then by their arrival. */
+     * The rows of a key are ordered by time.column, by orders, and then by partition and offset. */
     PLAN_OVER,
     /* Each row of an append-only input, followed by the start and the end of its session. */
     PLAN_SESSION,
@@ -115,7 +115,7 @@ struct plan_stage {
     /* AGGREGATE and OVER */
     const struct plan_call *calls;
     size_t call_count;
-    /* TOP */
+    /* TOP and OVER */
     const struct plan_order *orders;
     size_t order_count;
     int64_t limit;

@@ -235,9 +235,26 @@ void plan_chain_learn(struct chain_builder *builder, const struct chain_scope *s
 struct chain_column *plan_chain_time_key(struct chain_builder *builder,
                                          const struct chain_relation *rows,
                                          struct chain_columns keys);
+/* Returns true if the keys determine a window. */
+bool plan_chain_has_window(struct chain_builder *builder, const struct chain_relation *rows,
+                           struct chain_columns keys);
 /* Makes the top node wait for a time attribute. */
 void plan_chain_wait(struct chain_builder *builder, struct chain_relation *rows,
                      struct chain_column *time);
+/* Returns true if the rows only grow, and the first term of the order is a time attribute. */
+bool plan_chain_is_in_time_order(struct chain_builder *builder, const struct chain_relation *rows,
+                                 const struct chain_top *top);
+/* Adds an OVER node, which writes such rows in that order. */
+struct chain_node *plan_chain_sort(struct chain_builder *builder, struct chain_relation *rows,
+                                   const struct chain_top *top);
+/* Records that min() and max() of a time stay near the window for which their node waits. */
+void plan_chain_derive_extreme(struct chain_builder *builder, struct chain_scope *scope,
+                               const struct syntax_expr *call, struct chain_column *result,
+                               struct chain_column *time);
+/* Makes the time of a side of a join the timestamp of its rows, unless that is a time already.
+ * rows is the result of the join. */
+void plan_chain_stamp_side(struct chain_builder *builder, struct chain_relation *rows,
+                           struct chain_relation *side, struct chain_column *time);
 /* Adds the bounds of windows that the keys determine. */
 void plan_chain_add_bounds(struct chain_builder *builder, const struct chain_relation *rows,
                            struct chain_columns *keys);

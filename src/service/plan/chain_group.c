@@ -220,8 +220,10 @@ void plan_chain_group(struct chain_builder *builder, struct chain_scope *scope,
     size_t index = 0;
     for (const struct syntax_expr *term = select->core->group; term; term = term->next)
         plan_chain_know(builder, scope, term, plan_chain_at(builder, keys, index++));
-    for (struct found *found = calls; found; found = found->next)
+    for (struct found *found = calls; found; found = found->next) {
         add_call(builder, scope, node, found);
+        plan_chain_derive_extreme(builder, scope, found->expr, found->result, node->times[0]);
+    }
     if (!calls && keys.count == 0)
         (void)plan_chain_call(builder, node, PLAN_COUNT, NULL);
     scope->is_grouped = true;
@@ -236,6 +238,9 @@ struct chain_column *plan_chain_top(struct chain_builder *builder, struct chain_
     bool by_arrival = columns.count == 1 && columns.list[0]->is_arrival;
     bool is_first = !plan_chain_is_changing(rows) &&
                     (!top->order || (by_arrival && !top->order->is_descending && top->limit == 1));
+    /* The keys of a window are forgotten when it closes, but first arrivals would stay. */
+    is_first &= builder->plan->tree.emit == SYNTAX_EMIT_CHANGES ||
+                !plan_chain_has_window(builder, rows, top->keys);
     const struct chain_fact *facts = rows->facts;
     struct chain_node *node = is_first ? plan_chain_node(builder, rows, PLAN_TOP)
                                        : add_keyed(builder, rows, top->keys, PLAN_TOP);
@@ -291,6 +296,9 @@ static bool choose_running(struct found *found)
     else if (window->start.amount &&
              (!plan_chain_constant(window->start.amount, &call->preceding) || call->preceding < 0))
         return false;
+    /* A RANGE frame ends by the time alone. */
+    if (call->is_range && call->preceding >= 0 && window->order && window->order->next)
+        return false;
     return window->unit != SYNTAX_FRAME_GROUPS && window->start.direction <= 0 &&
            window->end.direction == 0 && !window->exclude.data;
 }
@@ -315,39 +323,26 @@ static struct chain_top read_window(struct chain_builder *builder, struct chain_
     return top;
 }
 
-static bool is_in_time_order(struct chain_builder *builder, const struct chain_relation *rows,
-                             const struct chain_top *top)
-{
-    return !plan_chain_is_changing(rows) && top->order_columns.count == 1 &&
-           !top->order->is_descending &&
-           plan_chain_lag(builder, rows->facts, top->order_columns.list[0]) != CHAIN_UNBOUNDED;
-}
-
 /* Builds one node for the first call and the later ones with the same keys and order. */
 static void build_over(struct chain_builder *builder, struct chain_scope *scope,
                        const struct chain_select *select, struct found *calls)
 {
     const struct syntax_window *window = calls->expr->over;
     struct chain_top top = read_window(builder, scope, select, window);
-    struct chain_node *node;
     for (struct found *found = calls; found; found = found->next)
         if (has_rows_of(found, window))
             plan_chain_lift(builder, scope, found->expr);
     /* The rows of a window are forgotten together, but running totals would stay. */
-    bool is_running = is_in_time_order(builder, &scope->rows, &top) &&
-                      !plan_chain_time_key(builder, &scope->rows, top.keys);
+    bool is_running = plan_chain_is_in_time_order(builder, &scope->rows, &top) &&
+                      !plan_chain_has_window(builder, &scope->rows, top.keys);
     for (struct found *found = calls; found; found = found->next)
         is_running &= !has_rows_of(found, window) || choose_running(found);
     for (struct found *found = calls; found; found = found->next)
         if (has_rows_of(found, window))
             prepare_call(builder, scope, found, is_running);
-    if (is_running) {
-        node = plan_chain_node(builder, &scope->rows, PLAN_OVER);
-        plan_chain_merge(builder, &node->keys[0], top.keys);
-        plan_chain_wait(builder, &scope->rows, plan_chain_at(builder, top.order_columns, 0));
-    } else {
-        node = add_keyed(builder, &scope->rows, top.keys, PLAN_PARTITION);
-    }
+    struct chain_node *node = is_running
+                                  ? plan_chain_sort(builder, &scope->rows, &top)
+                                  : add_keyed(builder, &scope->rows, top.keys, PLAN_PARTITION);
     for (struct found *found = calls; found; found = found->next)
         if (has_rows_of(found, window))
             add_call(builder, scope, node, found);
@@ -370,8 +365,8 @@ bool plan_chain_over(struct chain_builder *builder, struct chain_scope *scope,
         return calls != NULL;
     struct chain_top top = read_window(builder, scope, select, ranked->expr->over);
     if (builder->plan->tree.emit == SYNTAX_EMIT_FINAL &&
-        is_in_time_order(builder, &scope->rows, &top) &&
-        !plan_chain_time_key(builder, &scope->rows, top.keys)) {
+        plan_chain_is_in_time_order(builder, &scope->rows, &top) &&
+        !plan_chain_has_window(builder, &scope->rows, top.keys)) {
         ranked->result = NULL;
         build_over(builder, scope, select, ranked);
     } else {

@@ -247,6 +247,9 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
                           "+ INTERVAL '1' HOUR.");
     rows->facts = join_facts(builder, link, sides, node);
     join_keys(builder, link, sides, join, rows);
+    for (size_t side = 0; is_bounded && side < (join < PLAN_SEMI ? 2U : 1U); side++)
+        plan_chain_stamp_side(builder, rows, sides[side], node->times[side]);
+    rows->stamp = left.stamp;
     if (join == PLAN_RIGHT) {
         rows->label = inner->label;
         rows->stamp = inner->stamp;

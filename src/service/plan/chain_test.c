@@ -100,6 +100,9 @@ static void groups_wait_only_for_windows(void **state)
          "session1@0 group4@0 key2"},
         {"SELECT count(*) FROM SESSION(t PARTITION BY k, ts, 5) GROUP BY window_start", "group1~"},
         {"SELECT max(s) FROM " SUMS("10") " GROUP BY a", "group4@-1 group3@-1 key1"},
+        {"SELECT count(*) FROM t GROUP BY date_trunc('second', ts) EMIT FINAL", "group1@999 "},
+        {"SELECT 1 FROM (SELECT min(ts) a FROM TUMBLE(t, ts, 10) GROUP BY window_end) ORDER BY a",
+         "group3@-1 over0@9 "},
         {"SELECT DISTINCT k FROM t", "k group1 key1"},
         {"SELECT k FROM t EXCEPT SELECT v FROM t", "k v union0 group1~ key1"},
         {"SELECT k FROM t UNION ALL SELECT v FROM c", "_partition,_offset,k _key,v~ union0~ key3"},
@@ -147,6 +150,10 @@ static void window_functions_get_the_cheapest_stage(void **state)
         {"SELECT lag(v) OVER (PARTITION BY k ORDER BY ts) FROM t", "over1@0 "},
         {"SELECT lead(v) OVER (PARTITION BY k ORDER BY ts) FROM t", "partition1~ key2"},
         {"SELECT v FROM t ORDER BY ts", "over0@0 "},
+        {"SELECT sum(v) OVER (ORDER BY ts, k DESC) FROM t", "over0@0 "},
+        {"SELECT sum(v) OVER (ORDER BY ts, k RANGE CURRENT ROW) FROM t", "partition0~"},
+        {RANKED("PARTITION BY window_end ORDER BY _offset", "TUMBLE(t, ts, 10)") "WHERE n = 1",
+         "top3@-1 "},
         {"SELECT v FROM c ORDER BY v LIMIT 5", "top0~ key1"},
     };
     check(cases, COUNT_OF(cases));

@@ -133,16 +133,49 @@ static void fact_equal(struct chain_builder *builder, const struct chain_fact **
     plan_chain_fact(builder, facts, b, a, -ms);
 }
 
+/* Returns the column's expression from which the binder has derived a time attribute, or NULL. */
+static const struct syntax_expr *time_below(struct chain_builder *builder,
+                                            const struct chain_scope *scope,
+                                            const struct syntax_expr *expr)
+{
+    if (plan_chain_resolve(builder, scope, expr))
+        return expr->time.is_set ? expr : NULL;
+    const struct syntax_expr *found = NULL;
+    for (expr = expr->operands; expr && !found; expr = expr->next)
+        found = time_below(builder, scope, expr);
+    return found;
+}
+
 void plan_chain_derive(struct chain_builder *builder, struct chain_scope *scope,
                        const struct syntax_expr *expr, struct chain_column *column)
 {
     struct shifted base = shifted_of(builder, scope, expr);
+    /* The binder knows how far functions such as date_trunc() move a time back. */
+    const struct syntax_expr *time =
+        !base.column && expr->time.is_set ? time_below(builder, scope, expr) : NULL;
+    if (time)
+        plan_chain_fact(builder, &scope->rows.facts, plan_chain_resolve(builder, scope, time),
+                        column, expr->time.lag_ms - time->time.lag_ms);
     if (!base.column || base.units_per_ms != plan_chain_units(column->type) ||
         plan_chain_lag(builder, scope->rows.facts, base.column) == CHAIN_UNBOUNDED)
         return;
     fact_equal(builder, &scope->rows.facts, column, base.column, base.ms);
     column->is_window = base.column->is_window;
     column->to_last_ms = base.column->to_last_ms - base.ms;
+}
+
+void plan_chain_derive_extreme(struct chain_builder *builder, struct chain_scope *scope,
+                               const struct syntax_expr *call, struct chain_column *result,
+                               struct chain_column *time)
+{
+    if (!time || call->filter ||
+        !(slice_equal_text(call->text, "min") || slice_equal_text(call->text, "max")))
+        return;
+    struct shifted base = shifted_of(builder, scope, call->operands);
+    int64_t lag_ms = plan_chain_lag(builder, scope->rows.facts, base.column ? base.column : result);
+    if (lag_ms != CHAIN_UNBOUNDED && base.units_per_ms == plan_chain_units(result->type))
+        plan_chain_fact(builder, &scope->rows.facts, time, result,
+                        lag_ms - base.ms - plan_chain_lag(builder, scope->rows.facts, time));
 }
 
 static void learn_order(struct chain_builder *builder, const struct chain_scope *scope,
@@ -188,6 +221,13 @@ struct chain_column *plan_chain_time_key(struct chain_builder *builder,
     return best;
 }
 
+bool plan_chain_has_window(struct chain_builder *builder, const struct chain_relation *rows,
+                           struct chain_columns keys)
+{
+    plan_chain_add_bounds(builder, rows, &keys);
+    return plan_chain_time_key(builder, rows, keys) != NULL;
+}
+
 void plan_chain_wait(struct chain_builder *builder, struct chain_relation *rows,
                      struct chain_column *time)
 {
@@ -199,6 +239,31 @@ void plan_chain_wait(struct chain_builder *builder, struct chain_relation *rows,
     rows->facts = NULL;
     plan_chain_copy_facts(builder, &rows->facts, facts, false);
     plan_chain_fact(builder, &rows->facts, NULL, time, lag_ms);
+}
+
+bool plan_chain_is_in_time_order(struct chain_builder *builder, const struct chain_relation *rows,
+                                 const struct chain_top *top)
+{
+    return !plan_chain_is_changing(rows) && top->order_columns.count > 0 &&
+           !top->order->is_descending &&
+           plan_chain_lag(builder, rows->facts, top->order_columns.list[0]) != CHAIN_UNBOUNDED;
+}
+
+struct chain_node *plan_chain_sort(struct chain_builder *builder, struct chain_relation *rows,
+                                   const struct chain_top *top)
+{
+    struct chain_node *node = plan_chain_node(builder, rows, PLAN_OVER);
+    const struct syntax_order *order = top->order->next;
+    plan_chain_merge(builder, &node->keys[0], top->keys);
+    node->orders = plan_chain_alloc(builder, top->order_columns.count, sizeof(*node->orders));
+    for (size_t i = 0; order && !builder->err; order = order->next, i++) {
+        node->orders[i].is_descending = order->is_descending;
+        node->orders[i].has_nulls_first = order->has_nulls_first;
+        plan_chain_add(builder, &node->order_columns,
+                       plan_chain_at(builder, top->order_columns, i + 1));
+    }
+    plan_chain_wait(builder, rows, plan_chain_at(builder, top->order_columns, 0));
+    return node;
 }
 
 void plan_chain_add_bounds(struct chain_builder *builder, const struct chain_relation *rows,
@@ -242,7 +307,20 @@ static const char *in_ms(struct chain_builder *builder, const struct chain_colum
                                    ref);
 }
 
-/* Sets the SQL of the start and the end in milliseconds. */
+void plan_chain_stamp_side(struct chain_builder *builder, struct chain_relation *rows,
+                           struct chain_relation *side, struct chain_column *time)
+{
+    if (side->stamp && plan_chain_lag(builder, side->facts, side->stamp) != CHAIN_UNBOUNDED)
+        return;
+    side->stamp = time;
+    if (plan_chain_units(time->type) == 1)
+        return;
+    side->stamp = plan_chain_compute(builder, rows, in_ms(builder, time));
+    fact_equal(builder, &rows->facts, time, side->stamp, 0);
+}
+
+/* Sets the SQL of the start and the end in milliseconds. The last window of a row comes first,
+ * because it alone decides whether the record is late. */
 static void fixed_bounds(struct chain_builder *builder, struct chain_node *map,
                          const struct syntax_from *from, const char *ms, const char **bounds)
 {
@@ -260,9 +338,9 @@ static void fixed_bounds(struct chain_builder *builder, struct chain_node *map,
     bounds[1] = plan_chain_format(builder, "(%s + %" PRId64 ")", bounds[0], size);
     if (from->kind == SYNTAX_FROM_CUMULATE) {
         map->source =
-            plan_chain_format(builder, "generate_series((%s - %s) / %" PRId64 " + 1, %" PRId64 ")",
-                              ms, floor, slide, size / slide);
-        bounds[1] = plan_chain_format(builder, "(%s + value * %" PRId64 ")", floor, slide);
+            plan_chain_format(builder, "generate_series(0, %" PRId64 " - (%s - %s) / %" PRId64 ")",
+                              size / slide - 1, ms, floor, slide);
+        bounds[1] = plan_chain_format(builder, "(%s - value * %" PRId64 ")", bounds[1], slide);
     }
     for (size_t i = 0; from->zone.data && i < 2; i++) {
         struct text sql = {0};
