@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/os/zones.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -74,6 +75,28 @@ const struct zone *os_zones_get(struct os *os, struct map *cache, struct slice n
     free(entry);
     zone_free(zone);
     return NULL;
+}
+
+/* Returns 1 if the file begins like that of a zone, 0 if it does not or is absent, and otherwise
+ * -1.
+ */
+static int probe(struct os *os, struct slice name)
+{
+    char path[sizeof(ZONE_DIR) + NAME_SIZE_MAX], magic[4];
+    (void)snprintf(path, sizeof(path), ZONE_DIR "%.*s", (int)name.size, (const char *)name.data);
+    int fd = os->ops->open(os, path, OS_OPEN_READ);
+    ssize_t size = fd >= 0 ? os->ops->pread(os, fd, magic, sizeof(magic), 0) : fd;
+    if (fd >= 0)
+        (void)os->ops->close(os, fd);
+    if (size == -ENOENT || size == -ENOTDIR || size == -EISDIR)
+        return 0;
+    return size == sizeof(magic) ? memcmp(magic, "TZif", sizeof(magic)) == 0 : -1;
+}
+
+bool os_zones_is_unknown(struct os *os, struct slice name)
+{
+    return !is_name(name) || slice_equal_text(name, "localtime") ||
+           (probe(os, name) == 0 && probe(os, SLICE_LITERAL("UTC")) == 1);
 }
 
 void os_zones_deinit(struct map *cache)

@@ -1,5 +1,7 @@
 // The functions of arrays, which are JSON text.
 // SPDX-License-Identifier: Apache-2.0
+#include <ctype.h>
+
 #include "lib/json/json.h"
 #include "service/function/call.h"
 
@@ -172,4 +174,53 @@ void function_array_join(struct function_call *call)
     }
     function_call_end(call, out);
     text_deinit(&walk.scratch);
+}
+
+/* --- names with escapes ----------------------------------------------------------------------- */
+
+struct slice function_plain_names(struct slice json, struct text *scratch)
+{
+    const uint8_t *end = json.data + json.size, *copied = json.data, *open;
+    struct text name = {0};
+    text_clear(scratch);
+    for (const uint8_t *at = json.data; (open = memchr(at, '"', (size_t)(end - at)));) {
+        bool has_escape = false;
+        for (at = open + 1; at < end && *at != '"'; at += *at == '\\' && at + 1 < end ? 2 : 1)
+            has_escape |= *at == '\\';
+        if (at++ == end)
+            break;
+        const uint8_t *next = at;
+        while (next < end && isspace(*next))
+            next++;
+        text_clear(&name);
+        if (!has_escape || next == end || *next != ':' ||
+            !json_unescape_add(&name, slice_make(open + 1, (size_t)(at - open) - 2)) ||
+            !text_is_utf8(text_slice(&name)))
+            continue;
+        text_add(scratch, slice_make(copied, (size_t)(open - copied)));
+        json_quote(scratch, text_slice(&name), JSON_PLAIN);
+        scratch->failed |= name.failed;
+        copied = at;
+    }
+    if (copied != json.data)
+        text_add(scratch, slice_make(copied, (size_t)(end - copied)));
+    text_deinit(&name);
+    return copied == json.data || scratch->failed ? json : text_slice(scratch);
+}
+
+void function_array_plain_names(struct function_call *call)
+{
+    struct text scratch = {0};
+    struct slice json =
+        function_call_type(call, 0) == SQLITE_TEXT ? function_call_text(call, 0) : SLICE_NULL;
+    struct slice plain = json.size > 0 && memchr(json.data, '\\', json.size)
+                             ? function_plain_names(json, &scratch)
+                             : json;
+    if (scratch.failed)
+        function_call_fail_memory(call);
+    else if (plain.data != json.data)
+        function_call_give_text(call, plain);
+    else if (!call->has_failed)
+        sqlite3_result_value(call->context, call->values[0]);
+    text_deinit(&scratch);
 }

@@ -123,10 +123,21 @@ bool function_call_zone(struct function_call *call, int index, struct function_t
 {
     struct function_connection *connection = call->connection;
     index = MIN(index, call->count);
-    if (!function_time_zone_find(connection->host.os, &connection->zones,
-                                 function_call_text(call, index), out))
+    struct slice name = function_call_text(call, index);
+    if (call->has_failed ||
+        function_time_zone_find(connection->host.os, &connection->zones, name, out))
+        return !call->has_failed;
+    bool is_unknown = os_zones_is_unknown(connection->host.os, name);
+    if (is_unknown)
         function_call_reject(call, index, "a known time zone, such as 'Europe/Berlin' or '+01:00'");
-    return !call->has_failed;
+    else
+        function_call_fail(
+            call, "the file of the time zone %.*s cannot be read; check the package tzdata",
+            (int)name.size, (const char *)name.data);
+    /* The zone of the query does not come from a record, so no record is at fault. */
+    if (!is_unknown || index == call->count)
+        sqlite3_result_error_code(call->context, FUNCTION_UNAVAILABLE);
+    return false;
 }
 
 /* --- results ---------------------------------------------------------------------------------- */

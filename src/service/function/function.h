@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "lib/base/slice.h"
+#include "lib/base/text.h"
 
 struct os;
 struct sqlite3;
@@ -74,6 +74,13 @@ const struct function *function_at(size_t index);
 bool function_accepts(const struct function *function, size_t argument_count);
 /* The index must be below a number of arguments that the function accepts. */
 enum function_argument function_argument(const struct function *function, size_t index);
+
+/* Rewrites the names of members without needless escapes, because SQLite before 3.45 compares a
+ * path with the name as it is written. The result is json, or is in scratch. */
+struct slice function_plain_names(struct slice json, struct text *scratch);
+
+/* The result code of a call that failed because of the server, and not because of its arguments. */
+#define FUNCTION_UNAVAILABLE SQLITE_NOTFOUND
 
 struct function_host {
     struct os *os; /* for the clock and the files of time zones */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/function/function.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <sqlite3.h>
 #include <stdarg.h>
@@ -250,6 +251,35 @@ static void survives_any_arguments(void **state)
     text_deinit(&sql);
 }
 
+static int open_error;
+
+static int refuse_open(struct os *os, const char *path, unsigned flags)
+{
+    return open_error;
+}
+
+static void tells_an_unreadable_zone_from_an_unknown_one(void **state)
+{
+    static const char *const unknown[] = {"Mars/Olympus", "Europe", "UTC/x", "../x", "localtime"};
+    for (size_t i = 0; i < COUNT_OF(unknown); i++) {
+        char *sql = sqlite3_mprintf("SELECT timezone(%Q, 0, NULL)", unknown[i]);
+        assert_int_equal(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_ERROR);
+        sqlite3_free(sql);
+    }
+    static const struct os_ops ops = {.open = refuse_open};
+    static const int errors[] = {-EMFILE, -EACCES, -EIO, -ENOENT};
+    const struct function_host host = {&(struct os){.ops = &ops}, may_continue, NULL};
+    sqlite3 *other = NULL;
+    assert_false(sqlite3_open(":memory:", &other) || function_register(other, &host));
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        open_error = errors[i];
+        assert_int_equal(
+            sqlite3_exec(other, "SELECT timezone(" BERLIN ", 0, NULL)", NULL, NULL, NULL),
+            FUNCTION_UNAVAILABLE);
+    }
+    assert_int_equal(sqlite3_close(other), SQLITE_OK);
+}
+
 /* Each continuous query has a connection. */
 static void registers_in_little_memory(void **state)
 {
@@ -274,6 +304,7 @@ int main(void)
         TEST(aggregates_over_sliding_frames),
         TEST(bounds_the_cost_of_a_call),
         TEST(survives_any_arguments),
+        TEST(tells_an_unreadable_zone_from_an_unknown_one),
         TEST(registers_in_little_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

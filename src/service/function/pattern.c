@@ -3,10 +3,14 @@
 #include <ctype.h>
 
 #include "lib/base/regex.h"
+#include "lib/base/slice_prefix.h"
 #include "service/function/call.h"
 
 #define KEPT_BYTES_MAX                                                                             \
     ((size_t)8 << 20) /* of a connection; further patterns are compiled for each row */
+
+/* An option beside those of the regular expression. Its escape character is in the higher bits. */
+#define SIMILAR (1U << 16)
 
 struct pattern {
     struct function_connection *connection;
@@ -31,11 +35,58 @@ static void pattern_free(void *arg)
     sqlite3_free(pattern);
 }
 
+/* Writes the pattern of SIMILAR TO as a regular expression. */
+static void similar_translate(struct function_call *call, struct text *out)
+{
+    struct slice pattern = function_call_text(call, 1);
+    struct slice escape = call->count > 2 ? function_call_text(call, 2) : SLICE_LITERAL("\\");
+    size_t class_at = 0; /* of the first member of the open class */
+    if (escape.size > 1)
+        function_call_reject(call, 2, "a single character of ASCII");
+    text_add_text(out, "^(?:");
+    for (size_t at = 0; at < pattern.size; at++) {
+        bool is_escaped = escape.size == 1 && pattern.data[at] == escape.data[0];
+        if (is_escaped && ++at == pattern.size) {
+            function_call_reject(call, 1, "a pattern that ends with a complete character");
+            return;
+        }
+        uint8_t byte = pattern.data[at];
+        size_t size = 1;
+        if (is_escaped || byte == '\\') {
+            text_add_text(out, byte < 0x80 ? "\\" : "");
+        } else if (class_at > 0) {
+            struct slice rest = slice_make(pattern.data + at, pattern.size - at);
+            const uint8_t *end =
+                slice_has_prefix_text(rest, "[:") ? memchr(rest.data, ']', rest.size) : NULL;
+            size = end ? (size_t)(end - rest.data) + 1 : 1;
+            class_at = byte == ']' && at > class_at ? 0 : class_at;
+        } else if (byte == '[') {
+            class_at = at + 1 + (at + 1 < pattern.size && pattern.data[at + 1] == '^');
+        } else if (byte == '%' || byte == '_') {
+            text_add_text(out, byte == '%' ? ".*" : ".");
+            continue;
+        } else if (byte == '.' || byte == '^' || byte == '$') {
+            text_add_text(out, "\\");
+        }
+        text_add(out, slice_make(pattern.data + at, size));
+        at += size - 1;
+    }
+    text_add_text(out, ")$");
+}
+
 static struct pattern *pattern_new(struct function_call *call, unsigned options)
 {
     struct diag diag;
     struct regex *regex = NULL;
-    enum err err = regex_new_for_search(function_call_text(call, 1), options, &regex, &diag);
+    struct text similar = {0};
+    if (options & SIMILAR)
+        similar_translate(call, &similar);
+    enum err err = similar.failed
+                       ? ERR_NO_MEMORY
+                       : regex_new_for_search(options & SIMILAR ? text_slice(&similar)
+                                                                : function_call_text(call, 1),
+                                              options & (SIMILAR - 1), &regex, &diag);
+    text_deinit(&similar);
     struct pattern *pattern = err ? NULL : sqlite3_malloc(sizeof(*pattern));
     if (pattern) {
         *pattern = (struct pattern){call->connection, regex, options};
@@ -135,6 +186,12 @@ void function_pattern_like(struct function_call *call)
 void function_pattern_ilike(struct function_call *call)
 {
     test(call, REGEX_FOLD);
+}
+
+void function_pattern_similar(struct function_call *call)
+{
+    struct slice escape = function_call_text(call, 2);
+    test(call, REGEX_DOT_ALL | SIMILAR | (escape.size > 0 ? escape.data[0] * SIMILAR * 2 : 0));
 }
 
 static bool has_group(const struct matches *matches, int64_t group)

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "lib/base/crc32c.h"
+#include "service/function/function.h"
 #include "service/operator/chain_core.h"
 #include "service/query/vfs.h"
 
@@ -56,6 +57,11 @@ bool operator_file_check(struct operator_task *task, int result)
     switch (result & 0xff) {
     case SQLITE_NOMEM:
         operator_file_fail(task, ERR_NO_MEMORY, NULL);
+        break;
+    case FUNCTION_UNAVAILABLE:
+        operator_file_fail(task, ERR_IO,
+                           "This server cannot read a time zone of the query. Check its name, and "
+                           "the package tzdata.");
         break;
     case SQLITE_FULL:
         operator_file_fail(task, ERR_DISK_FULL, NULL);

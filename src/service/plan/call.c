@@ -380,6 +380,8 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         return;
     struct arguments arguments = convert_arguments(binder, call, function);
     struct syntax_data_type type = result_type(call, function, &arguments);
+    if (call->operands && is(call, "json_extract json_type json_array_length"))
+        plan_cast_plain_names(binder, call->operands, call->operands->next);
     if (is(call, "date_part") &&
         plan_node_is(plan_node_string(binder, call->operands),
                      "year isoyear quarter month week day dow isodow doy hour minute"))

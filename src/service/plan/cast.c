@@ -1,5 +1,7 @@
 // Converts values between types, for CAST and where the binder needs it.
 // SPDX-License-Identifier: Apache-2.0
+#include <ctype.h>
+
 #include <inttypes.h>
 
 #include "service/function/decimal.h"
@@ -377,4 +379,19 @@ void plan_cast_bind(struct binder *binder, struct syntax_expr *cast)
         type.precision = 6;
     plan_cast_to(binder, value, type, cast->is_try);
     plan_node_replace(cast, value);
+}
+
+/* No JSON encoder escapes letters, digits or these signs of ASCII, so most paths need no call. */
+void plan_cast_plain_names(struct binder *binder, struct syntax_expr *json,
+                           const struct syntax_expr *paths)
+{
+    bool may_be_escaped = false;
+    for (const struct syntax_expr *path = paths; path; path = path->next) {
+        struct slice text = plan_node_string(binder, path);
+        may_be_escaped |= !text.data && path->type.kind != SYNTAX_INTEGER;
+        for (size_t i = 0; i < text.size; i++)
+            may_be_escaped |= !isalnum(text.data[i]) && !strchr("_-.$[]#\" :@", text.data[i]);
+    }
+    if (may_be_escaped)
+        plan_node_call(binder, json, "leat_plain_names");
 }

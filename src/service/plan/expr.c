@@ -124,6 +124,18 @@ static void compare(struct binder *binder, struct syntax_expr *operands,
         query_convert(query, converted[count]);
 }
 
+/* Returns true if literals beside one of the values may be converted. */
+static bool converts_literals(const struct syntax_expr *list)
+{
+    for (const struct syntax_expr *expr = list; expr; expr = expr->next)
+        if (plan_type_is_encoded(expr->type) || expr->type.kind == SYNTAX_TIMESTAMP ||
+            expr->type.kind == SYNTAX_BOOLEAN ||
+            (expr->kind == SYNTAX_EXPR_SUBQUERY && width_of(expr) > 1) ||
+            (expr->kind == SYNTAX_EXPR_ROW && converts_literals(expr->operands)))
+            return true;
+    return false;
+}
+
 static int digit_value(uint8_t digit)
 {
     return isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10;
@@ -133,13 +145,14 @@ static int digit_value(uint8_t digit)
  * equal it. */
 static void match_key(struct binder *binder, struct syntax_expr *operands)
 {
-    bool has_key = false;
+    bool has_key = false, has_blob = false;
     for (const struct syntax_expr *key = operands; key; key = key->next)
         has_key |= key->kind == SYNTAX_EXPR_NAME && key->type.kind == SYNTAX_ANY &&
                    plan_node_is(key->names[key->name_count - 1], "_key");
     for (struct syntax_expr *blob = operands; blob && has_key; blob = blob->next) {
         if (blob->kind != SYNTAX_EXPR_LITERAL || tolower(blob->text.data[0]) != 'x')
             continue;
+        has_blob = true;
         const uint8_t *digits = blob->text.data + 2;
         size_t size = (blob->text.size - 3) / 2, at = 0;
         uint8_t *bytes = plan_node_array(binder, size + 1, 1);
@@ -148,6 +161,8 @@ static void match_key(struct binder *binder, struct syntax_expr *operands)
         if (*digits == '\'' && !memchr(bytes, 0, size) && text_is_utf8(slice_make(bytes, size)))
             plan_node_replace(blob, plan_node_quoted(binder, slice_make(bytes, size)));
     }
+    if (has_blob)
+        plan_node_unpack(binder, operands);
 }
 
 static void bind_case(struct binder *binder, struct syntax_expr *expr)
@@ -203,6 +218,8 @@ static void bind_binary(struct binder *binder, struct syntax_expr *expr)
             plan_cast_number(binder, operand);
         else if (sign.data[0] == '-' || !plan_type_infer(binder, operand, BINDER_TYPE(TEXT)))
             plan_cast_text(binder, operand);
+    if (sign.data[0] == '-')
+        plan_cast_plain_names(binder, expr->operands, right);
 }
 
 static void bind_subscript(struct binder *binder, struct syntax_expr *expr)
@@ -228,6 +245,8 @@ static void bind_operator(struct binder *binder, struct syntax_expr *expr)
         break;
     case SYNTAX_EXPR_BETWEEN:
     case SYNTAX_EXPR_IN:
+        if (converts_literals(expr->operands))
+            plan_node_unpack(binder, expr->operands);
         if (expr->kind == SYNTAX_EXPR_IN)
             match_key(binder, expr->operands);
         compare(binder, expr->operands, expr->query ? &expr->query : NULL);

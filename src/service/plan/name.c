@@ -283,6 +283,19 @@ static bool is_table(const struct binder *binder, struct slice name)
     return false;
 }
 
+/* Returns true if a topic has no known fields, so that any name may be one. */
+static bool has_empty_topic(const struct binder *binder)
+{
+    for (const struct binder_scope *scope = binder->scope; scope; scope = scope->outer)
+        for (const struct binder_item *item = scope->items; item; item = item->next) {
+            const struct syntax_results *columns = &item->from->columns;
+            if (columns->is_open && columns->count > 0 &&
+                columns->list[columns->count - 1].name.data[0] == '_')
+                return true;
+        }
+    return false;
+}
+
 /* Applies the remaining names to a column that holds JSON. */
 static void follow_path(struct binder *binder, struct syntax_expr *expr, const struct slice *names,
                         size_t count)
@@ -295,6 +308,7 @@ static void follow_path(struct binder *binder, struct syntax_expr *expr, const s
     for (size_t i = 0; i < count; i++)
         text_add_format(&binder->scratch, ".\"%s\"", (const char *)names[i].data);
     struct syntax_expr *path = plan_node_quoted(binder, plan_node_take_text(binder));
+    plan_cast_plain_names(binder, expr, path);
     plan_node_enclose(binder, expr, SYNTAX_EXPR_BINARY, "->>");
     plan_node_append(expr, path);
 }
@@ -311,8 +325,15 @@ void plan_name_bind(struct binder *binder, struct syntax_expr *expr)
         expr->name_count = at + 1;
         expr->is_changed = true;
     }
-    if (!resolve(binder, expr, table, names[at]))
+    if (!resolve(binder, expr, table, names[at])) {
+        /* A mistyped alias must not become a field that is always NULL. */
+        if (at == 0 && count > 1 && !binder->request->is_ad_hoc && !has_empty_topic(binder))
+            plan_node_refuse(binder, expr->range,
+                             PLAN_NO_TABLE
+                             " Qualify a field that the newest records lack with its table.",
+                             (const char *)names[0].data);
         bind_unknown(binder, expr, table, names[at]);
+    }
     if (at + 1 < count)
         follow_path(binder, expr, names + at + 1, count - at - 1);
 }

@@ -97,6 +97,15 @@ size_t plan_node_count(const struct syntax_expr *list)
     return count;
 }
 
+void plan_node_unpack(struct binder *binder, const struct syntax_expr *list)
+{
+    for (; list; list = list->next)
+        if (list->packed.begin < list->packed.end) {
+            binder->plan->tree.packs = false;
+            binder->needs_pass = true;
+        }
+}
+
 bool plan_node_is_null(const struct syntax_expr *expr)
 {
     return expr->kind == SYNTAX_EXPR_LITERAL && plan_node_is(expr->text, "NULL");
@@ -168,6 +177,7 @@ struct syntax_expr *plan_node_copy(struct binder *binder, const struct syntax_ex
     *copy = *expr;
     copy->next = NULL;
     copy->alias = SLICE_NULL;
+    copy->packed = (struct syntax_range){0};
     return copy;
 }
 
@@ -178,6 +188,7 @@ void plan_node_replace(struct syntax_expr *expr, const struct syntax_expr *by)
     expr->next = old.next;
     expr->alias = old.alias;
     expr->range = old.range;
+    expr->packed = old.packed;
     expr->is_changed = true;
 }
 
@@ -188,6 +199,7 @@ void plan_node_enclose(struct binder *binder, struct syntax_expr *expr, enum syn
     *inner = *expr;
     inner->next = NULL;
     inner->alias = SLICE_NULL;
+    inner->packed = (struct syntax_range){0};
     plan_node_replace(
         expr, &(struct syntax_expr){.kind = kind, .text = slice_text(text), .operands = inner});
 }

@@ -49,11 +49,8 @@ static void bind_expression(struct binder *binder, const struct syntax_results *
 static void run_pass(struct binder *binder, const struct syntax_results *columns,
                      struct syntax_expr **out_expr)
 {
-    const struct plan_request *request = binder->request;
     struct plan *plan = binder->plan;
     struct syntax_printer printer = {.tree = &plan->tree, .out = &binder->scratch};
-    plan->tree = (struct syntax_tree){
-        .tokens = {.text = request->text, .arena = request->arena, .error = request->error}};
     enum err err =
         columns ? syntax_tree_parse_expr(&plan->tree, out_expr) : syntax_tree_parse(&plan->tree);
     if (err)
@@ -101,7 +98,10 @@ enum err plan_bind_expr(const struct plan_request *request, const struct syntax_
                         struct plan *out, struct syntax_expr **out_expr)
 {
     struct binder binder = {.request = request, .plan = out};
-    *out = (struct plan){0};
+    *out = (struct plan){
+        .tree = {
+            .tokens = {.text = request->text, .arena = request->arena, .error = request->error},
+            .packs = true}};
     text_init(&binder.scratch);
     run(&binder, columns, out_expr);
     text_deinit(&binder.scratch);

@@ -4,6 +4,9 @@
 
 #include "service/syntax/tree.h"
 
+/* The error for the first name of a.b. */
+#define PLAN_NO_TABLE "FROM has no table or alias %s, and no table has a column of that name."
+
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {
     struct slice name; /* exact */

@@ -116,6 +116,8 @@ static void bind_values(struct binder *binder, struct syntax_core *core)
     columns_allocate(binder, core, width);
     for (size_t i = 0; i < width; i++) {
         struct syntax_data_type type = plan_type_unify(binder, cells, count);
+        if (plan_type_is_encoded(type))
+            plan_node_unpack(binder, core->values);
         add_result(binder, plan_node_format(binder, "column%zu", i + 1), cells[0]);
         core->columns.list[i].type = type;
         for (at = 0; at < count; at++)
@@ -223,6 +225,7 @@ static void bind_clauses(struct binder *binder, struct binder_scope *scope)
     struct syntax_core *core = scope->core;
     binder->scope = scope;
     scope->is_condition = true;
+    plan_type_find_spans(binder, core->from, core->where);
     if (core->from)
         plan_from_bind_conditions(binder, core->from);
     if (core->where)
@@ -244,6 +247,7 @@ static void column_replace(struct binder *binder, struct binder_scope *scope, si
     struct syntax_core *core = scope->core;
     struct syntax_result *result = &core->columns.list[column];
     if (core->values) {
+        plan_node_unpack(binder, core->values);
         for (struct syntax_expr *row = core->values; row; row = row->next) {
             struct syntax_expr *cell = row->operands;
             for (size_t i = 0; i < column; i++)

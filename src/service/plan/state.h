@@ -40,6 +40,13 @@ struct binder_item {
     bool is_packed; /* a lateral subquery, whose rows are JSON arrays in SQLite */
 };
 
+/* A field of a stream that a join compares with one of another stream and an INTERVAL. */
+struct binder_span {
+    struct binder_span *next;
+    const struct syntax_from *from;
+    struct slice name;
+};
+
 struct binder_scope {
     struct binder_scope *outer;
     struct syntax_core *core;
@@ -51,6 +58,7 @@ struct binder_scope {
     bool must_qualify; /* SQLite sees columns in it that the query does not */
     bool has_window;   /* GROUP BY has Flink's TUMBLE, HOP or SESSION */
     bool is_condition; /* WHERE or ON is being bound */
+    struct binder_span *spans;
 };
 
 /* A WITH query that is being bound. */
@@ -105,6 +113,9 @@ struct slice plan_node_source(const struct binder *binder, struct syntax_range r
 /* Returns true if the name is in the list, which is separated by spaces. */
 bool plan_node_is(struct slice name, const char *words);
 size_t plan_node_count(const struct syntax_expr *list);
+/* If items of the list have no nodes, asks for a pass in which they have, so that they can change.
+ */
+void plan_node_unpack(struct binder *binder, const struct syntax_expr *list);
 bool plan_node_is_null(const struct syntax_expr *expr);
 /* These return the text of a literal, with its sign or without its quotes, or null. */
 struct slice plan_node_number(struct binder *binder, const struct syntax_expr *expr);
@@ -143,11 +154,17 @@ struct syntax_data_type plan_type_unify(struct binder *binder, struct syntax_exp
 /* These convert values so that SQLite compares them correctly. The first gives times one unit. */
 void plan_type_align(struct binder *binder, struct syntax_expr **list, size_t count);
 void plan_type_compare(struct binder *binder, struct syntax_expr **list, size_t count);
+/* Notes the fields that may be the times of a join, before its conditions are bound. */
+void plan_type_find_spans(struct binder *binder, const struct syntax_from *from,
+                          const struct syntax_expr *condition);
 /* Lets a value without a type be an ISO 8601 string where milliseconds are expected. */
 void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr);
 
 /* --- cast.c --- */
 
+/* Lets a JSON path find the members of the value whose names are written with escapes. */
+void plan_cast_plain_names(struct binder *binder, struct syntax_expr *json,
+                           const struct syntax_expr *paths);
 /* Converts a value. Between types that are not encoded, only BOOLEAN needs a conversion. */
 void plan_cast_to(struct binder *binder, struct syntax_expr *expr, struct syntax_data_type type,
                   bool is_try);

@@ -177,21 +177,91 @@ static bool is_in_join(const struct binder *binder)
     return scope && scope->is_condition && (scope->item_count > 1 || scope->outer);
 }
 
-/* The planner of a continuous join finds its span in the columns themselves, and rejects records
- * whose times are not integers. An ad-hoc join can use an index only on a plain column. */
+/* Returns the stream whose field the operand t.field is, with or without added constants. */
+static struct binder_span span_of(const struct binder *binder, const struct syntax_expr *expr,
+                                  bool *has_interval)
+{
+    while (expr->kind == SYNTAX_EXPR_BINARY && plan_node_is(expr->text, "+ -") &&
+           expr->operands->next->kind <= SYNTAX_EXPR_INTERVAL) {
+        *has_interval |= expr->operands->next->kind == SYNTAX_EXPR_INTERVAL;
+        expr = expr->operands;
+    }
+    bool is_column = expr->kind == SYNTAX_EXPR_NAME && expr->name_count == 2;
+    for (struct binder_scope *scope = binder->scope; scope && is_column; scope = scope->outer)
+        for (const struct binder_item *item = scope->items; item; item = item->next)
+            if (plan_name_is_item(item, expr->names[0]))
+                return (struct binder_span){.from = item->from->topic ? item->from : NULL,
+                                            .name = expr->names[1]};
+    return (struct binder_span){0};
+}
+
+static bool has_declared_time(const struct syntax_from *from)
+{
+    for (size_t i = 0; i < from->columns.count; i++)
+        if (plan_node_is(from->columns.list[i].name, "_timestamp"))
+            return !from->columns.list[i].time.is_set;
+    return true;
+}
+
+void plan_type_find_spans(struct binder *binder, const struct syntax_from *from,
+                          const struct syntax_expr *condition)
+{
+    for (; from && from->kind == SYNTAX_FROM_JOIN; from = from->left)
+        plan_type_find_spans(binder, from->right, from->on);
+    if (!condition || binder->request->is_ad_hoc)
+        return;
+    bool is_binary = condition->kind == SYNTAX_EXPR_BINARY, has_interval = false;
+    if (is_binary && plan_node_is(condition->text, "AND")) {
+        plan_type_find_spans(binder, NULL, condition->operands);
+        plan_type_find_spans(binder, NULL, condition->operands->next);
+    }
+    if (is_binary ? !plan_node_is(condition->text, "= < <= > >=")
+                  : condition->kind != SYNTAX_EXPR_BETWEEN || condition->is_negated)
+        return;
+    struct binder_span *spans = plan_node_array(binder, 3, sizeof(*spans));
+    size_t count = 0;
+    for (const struct syntax_expr *operand = condition->operands; operand; operand = operand->next)
+        if (!(spans[count++] = span_of(binder, operand, &has_interval)).from)
+            return;
+    for (size_t i = 0; i < count && has_interval && spans[0].from != spans[1].from; i++)
+        if (!has_declared_time(spans[i].from)) {
+            spans[i].next = binder->scope->spans;
+            binder->scope->spans = &spans[i];
+        }
+}
+
+static bool is_span(struct binder *binder, const struct syntax_expr *expr)
+{
+    const struct binder_span *span = is_in_join(binder) ? binder->scope->spans : NULL;
+    for (; span && expr->kind == SYNTAX_EXPR_NAME; span = span->next) {
+        plan_node_charge(binder, 1);
+        if (span->from == expr->from &&
+            syntax_token_alike(span->name, expr->names[expr->name_count - 1]))
+            return true;
+    }
+    return false;
+}
+
+/* An event time is an integer, or its record is rejected. An ad-hoc join can use an index only on a
+ * plain column. */
 void plan_type_accept_iso(struct binder *binder, struct syntax_expr *expr)
 {
-    bool is_join = is_in_join(binder);
-    bool is_kept =
-        binder->request->is_ad_hoc ? is_join && expr->time.is_set : is_join || expr->time.is_set;
+    bool is_kept = expr->time.is_set && (!binder->request->is_ad_hoc || is_in_join(binder));
     if (expr->type.kind != SYNTAX_TEXT && (expr->type.kind != SYNTAX_ANY || is_kept))
         return;
     if (plan_node_is_null(expr) || open_parameter(binder, expr))
         return;
     struct syntax_time time = expr->time;
+    bool is_hidden = expr->type.kind == SYNTAX_ANY && !expr->is_changed && is_span(binder, expr);
     plan_node_call(binder, expr, "leat_millis");
     plan_node_append_zone(binder, expr);
     expr->time = time;
+    /* The planner of spans makes such a field the event time, and must find it in the text. A chain
+     * does not, and prints the conversion. */
+    if (is_hidden) {
+        expr->sql = plan_node_source(binder, expr->range);
+        expr->is_changed = false;
+    }
 }
 
 /* Beside _timestamp, numbers and strings of digits keep the meaning that SQLite gives them. */

@@ -127,6 +127,16 @@ struct query_topic *query_binding_take(struct query_engine *engine, const char *
     return NULL;
 }
 
+const char *query_binding_hidden(const struct query_engine *engine)
+{
+    for (struct query_binding_topic *entry = engine->bound_topics; entry; entry = entry->next)
+        if (entry->topic && !entry->is_taken &&
+            syntax_token_is(&(struct syntax_token){.kind = SYNTAX_WORD, .text = entry->name},
+                            "generate_series json_each json_tree jsonb_each jsonb_tree"))
+            return (const char *)entry->name.data;
+    return NULL;
+}
+
 void query_binding_close(struct query_engine *engine)
 {
     for (struct query_binding_topic *entry = engine->bound_topics; entry; entry = entry->next)

@@ -16,4 +16,7 @@ NODISCARD enum err query_binding_finish(struct query_engine *engine, sqlite3_stm
 void query_binding_choose_error(struct query_engine *engine);
 /* Converts an offset in plan.sql into one in the written text, or SIZE_MAX. */
 size_t query_binding_origin(const struct query_engine *engine, size_t offset);
+/* Returns a topic that has not been taken and has the name of a table function, or NULL. SQLite
+ * never reports such a table as missing. */
+const char *query_binding_hidden(const struct query_engine *engine);
 void query_binding_close(struct query_engine *engine);

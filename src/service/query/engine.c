@@ -394,11 +394,20 @@ static bool begins_counting(struct query_engine *engine)
     return may && engine->is_counting;
 }
 
+static enum err create_hidden_topics(struct query_engine *engine)
+{
+    enum err err = ERR_OK;
+    for (const char *name; !err && (name = query_binding_hidden(engine));)
+        err = create_topic_table(engine, name);
+    return err;
+}
+
 enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
 {
     engine->written = sql;
     arena_init(&engine->arena, engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE);
     enum err err = text_bind(engine);
+    err = err ? err : create_hidden_topics(engine);
     while (!err && query_meter_check(engine->meter)) {
         const char *rest;
         sqlite3_stmt *statement;

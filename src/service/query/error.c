@@ -65,9 +65,25 @@ static bool explain_path(const struct query_engine *engine, const char *column, 
     return false;
 }
 
+/* Returns true if the query uses the name as the first one of a path, such as name.field. */
+static bool is_qualifier(struct slice rest, struct slice name)
+{
+    struct syntax_token before = {0}, last = {0};
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;
+         before = last, last = token)
+        if (syntax_token_is(&token, ".") && !syntax_token_is(&before, ".") &&
+            syntax_token_alike(syntax_token_inner(&last), name))
+            return true;
+    return false;
+}
+
 static void explain_column(const struct query_engine *engine, const char *column, struct text *out)
 {
     struct nearest nearest;
+    if (is_qualifier(engine->written, slice_text(column))) {
+        text_add_format(out, PLAN_NO_TABLE, column);
+        return;
+    }
     const char *point = strrchr(column, '.');
     struct slice bare = slice_text(point ? point + 1 : column);
     nearest_init(&nearest, bare);

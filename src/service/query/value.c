@@ -9,6 +9,7 @@
 #include "lib/base/base64.h"
 #include "lib/base/digits.h"
 #include "lib/json/json.h"
+#include "service/function/function.h"
 #include "service/query/decode.h"
 #include "service/query/json_scan.h"
 #include "service/query/plan.h"
@@ -119,35 +120,6 @@ static struct query_value number_of(struct slice json, enum syntax_type type)
     return (struct query_value){.type = SQLITE_FLOAT, .real = real};
 }
 
-/* Rewrites the names of members without needless escapes. SQLite before 3.45 compares a path with
- * the name as it is written. */
-static struct slice with_plain_names(struct slice json, struct text *scratch)
-{
-    const uint8_t *end = json.data + json.size, *copied = json.data, *open;
-    struct text name = {0};
-    text_clear(scratch);
-    for (const uint8_t *at = json.data; (open = memchr(at, '"', (size_t)(end - at)));) {
-        at = query_json_scan_value_end(open, end);
-        if (!at)
-            break;
-        const uint8_t *next = query_json_scan_skip_blanks(at, end);
-        struct slice quoted = query_json_scan_rest_from(open, at);
-        struct slice plain = next != end && *next == ':' && memchr(open, '\\', quoted.size)
-                                 ? query_json_text(quoted, &name)
-                                 : SLICE_NULL;
-        if (!plain.data || !text_is_utf8(plain))
-            continue;
-        text_add(scratch, query_json_scan_rest_from(copied, open));
-        json_quote(scratch, plain, JSON_PLAIN);
-        copied = at;
-    }
-    if (copied != json.data)
-        text_add(scratch, query_json_scan_rest_from(copied, end));
-    scratch->failed |= name.failed;
-    text_deinit(&name);
-    return copied == json.data || scratch->failed ? json : text_slice(scratch);
-}
-
 struct query_value query_value_field(struct slice json, enum syntax_type type, struct text *scratch)
 {
     struct query_value value = QUERY_VALUE_NULL;
@@ -169,7 +141,7 @@ struct query_value query_value_field(struct slice json, enum syntax_type type, s
         return value;
     case QUERY_JSON_NESTED:
         if (type != SYNTAX_TEXT && memchr(json.data, '\\', json.size))
-            json = with_plain_names(json, scratch);
+            json = function_plain_names(json, scratch);
         value = query_value_bytes(json);
         value.mark = type == SYNTAX_TEXT ? 0 : QUERY_VALUE_NESTED;
         return value;

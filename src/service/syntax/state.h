@@ -32,7 +32,8 @@ struct tree_parser {
     size_t repeat_count; /* tokens and names that were read again for WITH and WINDOW */
     struct with_scope *scope;
     uint32_t windows_at; /* the first definition of the current WINDOW clause, or 0 */
-    bool is_unused;      /* in the definition of a WITH name, not in a copy for a use */
+    bool packs;
+    bool is_unused; /* in the definition of a WITH name, not in a copy for a use */
     /* Replaces a node that could not be allocated. Nothing follows its pointers. */
     union {
         struct syntax_expr expr;
@@ -93,6 +94,15 @@ enum level syntax_tree_level(struct slice text);
 /* Parses an expression whose operators have at least this level. */
 struct syntax_expr *syntax_tree_expr(struct tree_parser *parser, enum level level);
 struct syntax_expr *syntax_tree_list(struct tree_parser *parser);
+/* The types of the items of one list. The caller zeroes it. */
+struct tree_packing {
+    uint64_t shapes[32];
+    size_t shape_count;
+    size_t item_count;
+};
+/* Skips the following items that need no node, and notes them in the item that was just parsed. */
+void syntax_tree_pack(struct tree_parser *parser, struct tree_packing *packing,
+                      struct syntax_expr *item);
 /* Returns a node that is printed from its members. */
 struct syntax_expr *syntax_tree_make(struct tree_parser *parser, enum syntax_expr_kind kind,
                                      const char *text, struct syntax_expr *operands);

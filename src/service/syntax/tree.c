@@ -269,6 +269,7 @@ static struct syntax_expr *parse_item(struct tree_parser *parser)
 static void parse_values(struct tree_parser *parser, struct syntax_core *core)
 {
     struct syntax_expr **end = &core->values;
+    struct tree_packing packing = {0};
     do {
         uint32_t begin = parser->at;
         syntax_tree_require(parser, "(");
@@ -277,6 +278,7 @@ static void parse_values(struct tree_parser *parser, struct syntax_core *core)
         syntax_tree_require(parser, ")");
         row->range = syntax_state_since(parser, begin);
         row->is_changed = false;
+        syntax_tree_pack(parser, &packing, row);
         end = &row->next;
     } while (syntax_state_take(parser, ","));
 }
@@ -469,7 +471,8 @@ struct syntax_query *syntax_tree_subquery(struct tree_parser *parser)
 static struct tree_parser parser_start(struct syntax_tree *tree)
 {
     tree->tokens.has_subscripts = true;
-    struct tree_parser parser = {.tokens = &tree->tokens, .err = syntax_token_list(&tree->tokens)};
+    struct tree_parser parser = {.tokens = &tree->tokens, .packs = tree->packs};
+    parser.err = tree->tokens.list ? ERR_OK : syntax_token_list(&tree->tokens);
     parser.list = tree->tokens.list;
     return parser;
 }
@@ -479,7 +482,7 @@ enum err syntax_tree_parse(struct syntax_tree *tree)
     struct tree_parser parser = parser_start(tree);
     if (parser.err)
         return parser.err;
-    tree->emit = syntax_token_strip_emit(&tree->tokens);
+    tree->emit = tree->emit ? tree->emit : syntax_token_strip_emit(&tree->tokens);
     while (syntax_state_is(&parser, 0, ";"))
         parser.at++;
     struct syntax_query *query = parse_query(&parser);

@@ -78,6 +78,9 @@ struct syntax_expr {
     bool is_try;
     bool has_base;
     struct slice alias; /* in a select list; null without one */
+    /* In a long list of IN or VALUES: the tokens of the following literals or rows, each with its
+     * comma. They have no nodes, and an earlier item of the list has the same types. */
+    struct syntax_range packed;
     /* Its tokens are not what SQLite must get, so it is printed from its members. This need not be
      * set in the nodes above it. */
     bool is_changed;
@@ -207,10 +210,11 @@ struct syntax_tree {
     struct syntax_tokens tokens;
     enum syntax_emit emit;
     struct syntax_query *query;
+    bool packs; /* set by the caller to allow syntax_expr.packed */
 };
 
-/* The caller sets text, arena and error of tree->tokens, and zeroes the rest. Errors: ERR_INVALID,
- * ERR_NO_MEMORY. */
+/* The caller sets text, arena and error of tree->tokens, and zeroes the rest. A second call with
+ * the same tree reuses its tokens. Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
 /* The same for a text that is one expression. */
 NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);

@@ -5,7 +5,8 @@
 #include "service/syntax/state.h"
 #include "service/syntax/type.h"
 
-#define PATH_NAMES_MAX 100 /* in a.b.c */
+#define PATH_NAMES_MAX 100  /* in a.b.c */
+#define UNPACKED_MAX   1000 /* items of a list that always get nodes */
 
 static const struct binary {
     const char *spellings;
@@ -90,6 +91,68 @@ struct syntax_expr *syntax_tree_list(struct tree_parser *parser)
     return first;
 }
 
+/* --- long lists ------------------------------------------------------------------------------- */
+
+static bool is_closed_blob(struct slice text)
+{
+    size_t at = 2;
+    while (at < text.size && isxdigit(text.data[at]))
+        at++;
+    return at + 1 == text.size && text.data[at] == '\'' && at % 2 == 0;
+}
+
+/* Returns a number for the type of a literal, a comma or a parenthesis, and otherwise 0. */
+static unsigned class_of(const struct syntax_token *token)
+{
+    int64_t integer;
+    if (token->kind == SYNTAX_NUMBER)
+        return 1 + text_parse_i64(token->text, &integer);
+    if (token->kind == SYNTAX_OTHER)
+        return tolower(token->text.data[0]) == 'x' && is_closed_blob(token->text) ? 3 : 0;
+    if (token->kind == SYNTAX_SIGN)
+        return syntax_token_is(token, ", ( ) -") ? token->text.data[0] : 0;
+    return token->kind == SYNTAX_STRING           ? 4
+           : syntax_token_is(token, "NULL")       ? 5
+           : syntax_token_is(token, "TRUE FALSE") ? 6
+                                                  : 0;
+}
+
+/* Moves to the end of an item, and returns a hash of its classes, or 0 if it is no constant. */
+static uint64_t shape_of(const struct syntax_token *list, uint32_t *at)
+{
+    uint64_t shape = 0;
+    for (unsigned depth = 0; depth > 0 || !syntax_token_is(&list[*at], ", )"); ++*at) {
+        unsigned class = class_of(&list[*at]);
+        if (class == 0)
+            return 0;
+        depth += (class == '(') - (class == ')');
+        shape = (shape + class) * UINT64_C(0x9e3779b97f4a7c15);
+    }
+    return shape;
+}
+
+void syntax_tree_pack(struct tree_parser *parser, struct tree_packing *packing,
+                      struct syntax_expr *item)
+{
+    uint32_t begin = parser->at;
+    if (!parser->packs || ++packing->item_count < UNPACKED_MAX)
+        return;
+    while (syntax_state_is(parser, 0, ",")) {
+        uint32_t end = parser->at + 1;
+        uint64_t shape = shape_of(parser->list, &end);
+        size_t i = 0;
+        while (i < packing->shape_count && packing->shapes[i] != shape)
+            i++;
+        if (i == packing->shape_count) {
+            if (shape != 0 && i < COUNT_OF(packing->shapes))
+                packing->shapes[packing->shape_count++] = shape;
+            break;
+        }
+        parser->at = end;
+    }
+    item->packed = syntax_state_since(parser, begin);
+}
+
 /* --- operands --------------------------------------------------------------------------------- */
 
 static struct syntax_expr *parse_token(struct tree_parser *parser, enum syntax_expr_kind kind)
@@ -108,14 +171,6 @@ static struct syntax_expr *parse_token(struct tree_parser *parser, enum syntax_e
     expr->is_changed = token->kind == SYNTAX_PERIOD;
     parser->at++;
     return expr;
-}
-
-static bool is_closed_blob(struct slice text)
-{
-    size_t at = 2;
-    while (at < text.size && isxdigit(text.data[at]))
-        at++;
-    return at + 1 == text.size && text.data[at] == '\'' && at % 2 == 0;
 }
 
 static struct syntax_expr *parse_other(struct tree_parser *parser)
@@ -275,7 +330,14 @@ static struct syntax_expr *parse_in(struct tree_parser *parser, struct syntax_ex
     if (syntax_tree_at_query(parser)) {
         expr->query = syntax_tree_subquery(parser);
     } else if (syntax_state_take(parser, "(")) {
-        left->next = syntax_state_is(parser, 0, ")") ? NULL : syntax_tree_list(parser);
+        struct tree_packing packing = {0};
+        struct syntax_expr *last = left;
+        for (bool has_more = !syntax_state_is(parser, 0, ")"); has_more;
+             has_more = syntax_state_take(parser, ",")) {
+            struct syntax_expr *item = last->next = syntax_tree_expr(parser, LEVEL_OR);
+            syntax_tree_pack(parser, &packing, item);
+            last = item;
+        }
         syntax_tree_require(parser, ")");
     } else {
         expr->query = syntax_tree_select_all(parser, syntax_tree_table(parser));
@@ -389,6 +451,14 @@ static struct syntax_expr *parse_operator(struct tree_parser *parser, struct syn
         left->next = syntax_tree_expr(parser, LEVEL_LESS);
         return negate(parser, syntax_tree_make(parser, SYNTAX_EXPR_CALL, name, left), is_not);
     }
+    if (syntax_state_take(parser, "SIMILAR")) {
+        syntax_tree_require(parser, "TO");
+        struct syntax_expr *pattern = left->next = syntax_tree_expr(parser, LEVEL_LESS);
+        if (syntax_state_take(parser, "ESCAPE"))
+            pattern->next = syntax_tree_expr(parser, LEVEL_LESS);
+        return negate(parser, syntax_tree_make(parser, SYNTAX_EXPR_CALL, "similar_to", left),
+                      is_not);
+    }
     if (syntax_state_take(parser, "ISNULL NOTNULL NULL")) {
         left->next = node(parser, SYNTAX_EXPR_LITERAL, "NULL", NULL);
         return node(parser, SYNTAX_EXPR_BINARY,
@@ -427,10 +497,12 @@ static enum level level_ahead(const struct tree_parser *parser)
     bool is_ilike =
         syntax_state_is(parser, 0, "ILIKE") && token[1].kind != SYNTAX_END &&
         !syntax_state_is(parser, 1, ", ) FROM WHERE UNION INTERSECT EXCEPT ORDER LIMIT");
-    bool is_test = is_ilike || syntax_state_is(parser, 0, "IN BETWEEN ISNULL NOTNULL ~") ||
-                   (syntax_state_is(parser, 0, "!") && syntax_state_is(parser, 1, "~")) ||
-                   (syntax_state_is(parser, 0, "NOT") &&
-                    syntax_state_is(parser, 1, "IN BETWEEN NULL LIKE GLOB REGEXP MATCH ILIKE"));
+    bool is_test =
+        is_ilike || (syntax_state_is(parser, 0, "SIMILAR") && syntax_state_is(parser, 1, "TO")) ||
+        syntax_state_is(parser, 0, "IN BETWEEN ISNULL NOTNULL ~") ||
+        (syntax_state_is(parser, 0, "!") && syntax_state_is(parser, 1, "~")) ||
+        (syntax_state_is(parser, 0, "NOT") &&
+         syntax_state_is(parser, 1, "IN BETWEEN NULL LIKE GLOB REGEXP MATCH ILIKE SIMILAR"));
     return is_test ? LEVEL_EQUAL : LEVEL_NONE;
 }
 

@@ -75,6 +75,8 @@ static void write_list(struct writer *writer, const char *before, const struct s
     for (const struct syntax_expr *expr = list; expr; expr = expr->next) {
         add(writer, expr == list ? before : ", ");
         write_expr(writer, expr, LEVEL_NONE);
+        if (expr->packed.begin < expr->packed.end)
+            text_add(writer->out, source(writer, expr->packed));
     }
 }
 

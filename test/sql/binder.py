@@ -1,0 +1,77 @@
+"""Forms that the binder must treat alike in ad-hoc and continuous queries."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+import typed
+
+
+class BinderTest(typed.TypedCase):
+    memory = "1g"
+
+    def results(self, name, select, count):
+        return sorted(list(json.loads(record.value()).values())
+                      for record in self.view(name, select, records_out=count))
+
+    def test_long_lists_of_constants(self):
+        t = self.source(None, {"n": 77}, {"n": "x"}, {"n": 100})
+        numbers = ",".join(str(n % 10) for n in range(300000))
+        self.assertEqual(self.table(f"SELECT n FROM {t} WHERE n IN ({numbers},77,'x',1)"),
+                         [[77], ["x"]])
+        rows = ",".join(f"({n % 10},'a',{n % 7},1,2,3)" for n in range(50000))
+        self.assertEqual(self.table(f"SELECT count(*), sum(column1) FROM (VALUES {rows})"),
+                         [[50000, 225000]])
+        numbers = ",".join(str(n) for n in range(-2000, 80))
+        for value in ("n::int", "TRY_CAST(n AS decimal(5, 1))"):
+            self.assertEqual(self.table(f"SELECT n FROM {t} WHERE n <> 'x' AND {value} "
+                                        f"IN ({numbers})"), [[77]])
+        rows = ",".join(f"({n})" for n in range(2000))
+        self.assertEqual(self.table("SELECT sum(n) FROM (SELECT 0.5::decimal(2, 1) AS n "
+                                    f"UNION ALL VALUES {rows})"), [[1999000.5]])
+
+    def test_escaped_names_of_members(self):
+        t = self.source(None, b'{"gr\\u00f6\\u00dfe": 1, "a\\/b": {"\\u00e4": "\\u00f6"}}')
+        select = ("SELECT _value ->> 'größe' AS a, json_extract(_value, '$.größe') AS b, "
+                  f"_value -> 'a/b' ->> 'ä' AS c, _value.größe AS d FROM {t}")
+        self.assertEqual(self.table(select), [[1, 1, "ö", 1]])
+        self.assertEqual(self.results("escaped", select, 1), [[1, 1, "ö", 1]])
+
+    def test_iso_strings_in_the_condition_of_a_join(self):
+        a = self.source(None, *({"k": "x", "n": n, "at": f"2024-03-05T1{n}:00:00Z"}
+                                for n in range(3)))
+        b = self.source(None, (b"x", {"since": "2024-03-05T10:30:00+01:00"}))
+        select = (f"SELECT a.n FROM {a} a JOIN LATEST({b}) b ON b._key = a.k AND a.at > b.since + "
+                  "INTERVAL '1' HOUR AND b.since < a._timestamp")
+        self.assertEqual(self.table(select), [[1], [2]])
+        self.assertEqual(self.results("since", select, 2), [[1], [2]])
+
+    def test_a_wrong_alias(self):
+        for t in (self.source(None, {"id": 1}), self.source("(id INT)", {"id": 1})):
+            for before in ("", "CREATE MATERIALIZED VIEW wrong AS "):
+                self.refused(f"{before}SELECT o.id FROM {t} x", 400, "no table or alias o")
+
+    def test_a_topic_with_the_name_of_a_function(self):
+        self.put(self.make_topic(name="generate_series"), {"n": 1})
+        self.assertEqual(self.table("SELECT n FROM generate_series"), [[1]])
+        self.assertEqual(self.table("SELECT count(*) FROM generate_series(1, 3)"), [[3]])
+        self.assertEqual(self.results("series", "SELECT n FROM generate_series", 1), [[1]])
+
+    def test_an_unknown_time_zone_in_a_record_is_a_dead_letter(self):
+        t = self.source(None, {"ts": 1, "zone": "Mars/Olympus"}, {"ts": 1, "zone": "Asia/Tokyo"})
+        self.assertEqual(self.results("zoned", f"SELECT date_format(ts, 'H', zone) FROM {t}", 1),
+                         [["9"]])
+        self.assertEqual(self.reasons("zoned"), ["sql_error"])
+
+    def test_similar_to(self):
+        for text, pattern, expected in (
+                ("404", "'4[0-9][0-9]'", 1), ("4040", "'4[0-9]{2}'", 0), ("ab", "'a|b'", 0),
+                ("a\nb", "'a%'", 1), ("abc", "'(a|x)_+'", 1), ("axb", "'a.b'", 0),
+                ("a%", "'a#%' ESCAPE '#'", 1), ("ab", r"'a\_'", 0), ("x", "'[%_]'", 0),
+                ("_", "'[[:digit:]_]'", 1), ("$^", "'$^'", 1), ("\\", r"'\' ESCAPE ''", 1)):
+            self.assertEqual(self.table(f"SELECT '{text}' SIMILAR TO {pattern} AS a, '{text}' NOT "
+                                        f"SIMILAR TO {pattern} AS b"),
+                             [[expected, not expected]], pattern)
+
+
+if __name__ == "__main__":
+    unittest.main()
