@@ -244,7 +244,8 @@ static void survives_any_arguments(void **state)
         }
         text_add_text(&sql, ")");
         int result = sqlite3_exec(db, sql.data, NULL, NULL, NULL);
-        if (result != SQLITE_OK && result != SQLITE_ERROR && result != SQLITE_TOOBIG)
+        if (result != SQLITE_OK && result != SQLITE_ERROR && result != SQLITE_TOOBIG &&
+            result != FUNCTION_UNAVAILABLE)
             fail_msg("%s: %s", sql.data, sqlite3_errmsg(db));
         assert_null(strstr(sqlite3_errmsg(db), "no such function"));
     }

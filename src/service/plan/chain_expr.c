@@ -36,8 +36,7 @@ static bool same_window(const struct syntax_window *a, const struct syntax_windo
 
 bool plan_chain_same(const struct syntax_expr *a, const struct syntax_expr *b)
 {
-    if (!a || !b || a == b || a->kind != b->kind || a->packed.begin < a->packed.end ||
-        b->packed.begin < b->packed.end)
+    if (!a || !b || a == b || a->kind != b->kind)
         return a == b;
     if (a->kind == SYNTAX_EXPR_NAME)
         return a->from && a->from == b->from && a->column == b->column;
@@ -230,27 +229,14 @@ static void write_comparison(struct chain_term *term, const struct syntax_expr *
                         compare(term, &left, ">=", right));
         text_add_format(out, "%s))", compare(term, &left, "<=", right->next));
     } else {
-        bool is_converted = false, is_packed = false;
         text_add_format(out, "(%s %sIN (", left.ref, expr->is_negated ? "NOT " : "");
         for (; right; right = right->next) {
             struct chain_column value = operand_of(term, right);
             value.affinity = AFFINITY_NONE;
             value.is_record_key = false;
-            const char *sql = plan_chain_convert(builder, &value, &left);
-            is_converted |= sql != value.ref && !slice_equal_text(right->text, "NULL");
-            text_add_text(out, sql);
-            const struct syntax_token *list = builder->plan->tree.tokens.list;
-            for (uint32_t at = right->packed.begin; at < right->packed.end; at++) {
-                text_add(out, list[at].text);
-                text_add_text(out, " ");
-                is_packed = true;
-            }
-            text_add_text(out, right->next ? ", " : "");
+            text_add_format(out, "%s%s", plan_chain_convert(builder, &value, &left),
+                            right->next ? ", " : "");
         }
-        if (is_converted && is_packed)
-            plan_chain_refuse(builder, expr,
-                              "The values of a list of more than 1,000 must have the type of the "
-                              "left side: quote them for text, and do not for a number.");
         text_add_text(out, "))");
     }
 }

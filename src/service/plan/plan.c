@@ -101,7 +101,7 @@ enum err plan_bind_expr(const struct plan_request *request, const struct syntax_
     *out = (struct plan){
         .tree = {
             .tokens = {.text = request->text, .arena = request->arena, .error = request->error},
-            .packs = true}};
+            .packs = request->is_ad_hoc}};
     text_init(&binder.scratch);
     run(&binder, columns, out_expr);
     text_deinit(&binder.scratch);

@@ -87,7 +87,7 @@ static void plain_queries_are_not_changed(void **state)
     static const char *const queries[] = {
         "SELECT *, id * 2 twice FROM t WHERE twice > 1 /* kept */ AND other LIKE 'a%'",
         "SELECT window_start, sum(v) FROM TUMBLE(t, ts, INTERVAL '1' HOUR) GROUP BY 1",
-        "SELECT a.id FROM a JOIN b ON b.x BETWEEN a.x AND a.x + INTERVAL '1' DAY",
+        "SELECT a.id FROM a JOIN b ON b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' DAY",
         "SELECT CAST(v AS INTEGER), _timestamp / 1000, _timestamp || '' FROM t ORDER BY 1",
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n LIMIT 3",
         "SELECT j.id, j.name FROM (a JOIN b USING (id, name)) j",
