@@ -135,7 +135,7 @@ static enum err inputs_fill(const struct planning *planning)
         const struct operator_input *input = &summary->inputs[i];
         const struct query_topic *topic = topic_find(planning, input->name);
         CHECK(topic);
-        if (!input->is_table)
+        if (!input->is_table || (input->is_stored && summary->is_changing))
             draft->partition_count =
                 MAX(draft->partition_count, (int32_t)topic->source.topic->partition_count);
         err = input_fill(change, &topic->source, input->is_table, &draft->inputs[i]);
@@ -303,6 +303,26 @@ static enum err check_cycles(struct continuous_change *change)
     return ERR_OK;
 }
 
+/* The four earlier operators have always been allowed to write their changes to any target. */
+static enum err check_changes(struct continuous_change *change)
+{
+    const struct continuous_topic *target = &change->draft.target;
+    const struct operator_summary *summary = operator_plan_summary(change->plan);
+    const struct broker_topic *topic =
+        broker_topic_find(change->continuous->core, BROKER_SCOPE_BOTH, target->stored);
+    if (!summary->is_changing || strcmp(summary->kind, "chain") != 0 ||
+        change->statement.options.envelope == SYNTAX_ENVELOPE_DEBEZIUM ||
+        continuous_input_keeps_latest(topic, target->name) ||
+        (!topic->stream_config && strstr(topic->config->cleanup_policy, "compact")))
+        return ERR_OK;
+    change->result.offset = change->statement.target_offset;
+    return continuous_change_fail(change, ERR_INVALID,
+                                  "The rows of this query change, but %s is neither a compacted "
+                                  "topic nor a bucket. Set its cleanup.policy to compact, or add "
+                                  "WITH (envelope = 'debezium') to write change events.",
+                                  target->name);
+}
+
 static enum err check_target(struct continuous_change *change)
 {
     const struct continuous_topic *target = &change->draft.target;
@@ -349,6 +369,8 @@ static enum err check(struct continuous_change *change)
         err = check_rights(change);
     if (!err)
         err = check_target(change);
+    if (!err && change->statement.object == SYNTAX_SINK)
+        err = check_changes(change);
     if (!err && change->statement.object == SYNTAX_SINK)
         err = continuous_change_check_shared(change, &change->draft.target);
     for (size_t i = 0; i < change->draft.input_count && !err; i++)

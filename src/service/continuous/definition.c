@@ -134,6 +134,14 @@ void continuous_definition_encode_progress(const struct continuous_progress *pro
     for (size_t i = 0; i < input_count; i++)
         id_encode(w, NULL, &progress->topic_ids[i]);
     json_end(w);
+    while (input_count > 0 && progress->synced_ms[input_count - 1] == 0)
+        input_count--;
+    if (input_count > 0) {
+        json_array(w, "synced");
+        for (size_t i = 0; i < input_count; i++)
+            json_int(w, NULL, progress->synced_ms[i]);
+        json_end(w);
+    }
     json_end(w);
 }
 
@@ -334,6 +342,13 @@ static enum err progress_decode(const struct json_node *root, size_t input_count
         return ERR_CORRUPT;
     for (const struct json_node *topic = topics->first; topic; topic = topic->next)
         if (!json_is(topic, JSON_STRING) || !uuid_from_text(topic->text, id++))
+            return ERR_CORRUPT;
+    const struct json_node *synced = json_get(root, "synced");
+    int64_t *time_ms = progress.synced_ms;
+    if (synced && (!json_is(synced, JSON_ARRAY) || synced->count > input_count))
+        return ERR_CORRUPT;
+    for (const struct json_node *time = synced ? synced->first : NULL; time; time = time->next)
+        if (!json_is(time, JSON_NUMBER) || !text_parse_i64(time->text, time_ms) || *time_ms++ < 0)
             return ERR_CORRUPT;
     *out = progress;
     return ERR_OK;

@@ -35,7 +35,7 @@ struct continuous_definition {
     int64_t serial; /* greater than that of every earlier query; 0 if an old release stored it */
     int64_t skip_count; /* how often a user has agreed to skip input that is lost */
     /* The number of rebuilds. For the plan before each, the bits from 32 on have
-     * operator_revise_time_id(), and the lower ones mark the inputs that are tables. */
+     * operator_revise_time_id(), and the lower ones mark the tables without is_stored. */
     size_t generation;
     int64_t *generations;
     int64_t revision;  /* counts the replacements after which the rows must be computed again */
@@ -75,6 +75,7 @@ struct continuous_progress {
     struct slice revision; /* see revision.c; it is borrowed, and is not decoded */
     /* The topics to which the positions belong: the inputs, and then the by-key topic. */
     struct uuid topic_ids[OPERATOR_INPUTS_MAX + 1];
+    int64_t synced_ms[OPERATOR_INPUTS_MAX + 1]; /* see reread.c; 0 for other inputs */
 };
 
 void continuous_definition_encode_progress(const struct continuous_progress *progress,

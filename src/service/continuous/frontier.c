@@ -187,7 +187,7 @@ void continuous_frontier_describe(struct continuous_partition *partition,
 bool continuous_frontier_note(struct continuous_task *task)
 {
     int64_t before = task->progress.frontier, frontier = task->serial;
-    task->is_behind = task->result.has_more;
+    task->is_behind = task->result.has_more || task->result.is_withheld;
     task->awaits_view = false;
     for (size_t i = 0; i < task->partition_count; i++) {
         struct continuous_partition *partition = &task->partitions[i];
@@ -202,7 +202,7 @@ bool continuous_frontier_note(struct continuous_task *task)
         task->awaits_view |= input->view.is_waking || (is_capped(input) && !input->view.is_behind &&
                                                        partition->given_ms < position.watermark_ms);
     }
-    if (!task->result.has_more)
+    if (!task->result.has_more && !task->result.is_withheld)
         task->progress.frontier = MAX(before, frontier);
     int64_t own = task->query->definition->serial;
     return before < own && task->progress.frontier >= own;

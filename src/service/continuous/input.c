@@ -11,7 +11,7 @@
 #define STALE_END_RETRIES 8 /* they take about 20 seconds */
 #define UNPACKED_SHARE    4 /* one decompressed batch may take 1/n of the memory budget */
 
-static bool may_skip(const struct continuous_task *task)
+bool continuous_input_may_skip(const struct continuous_task *task)
 {
     return task->progress.skip_count != task->query->definition->skip_count;
 }
@@ -28,23 +28,33 @@ bool continuous_input_keeps_latest(const struct broker_topic *topic, const char 
 /* In these topics old records are removed because newer ones replace them, so that is no loss. */
 static bool keeps_latest(const struct continuous_input *input)
 {
-    return input->planned->is_table ||
+    return (input->planned->is_table && (!input->planned->is_stored ||
+                                         continuous_topics_limits_subjects(input->source.topic))) ||
            continuous_input_keeps_latest(input->source.topic, input->stored->name);
 }
 
 static enum err position_check(struct continuous_task *task, struct continuous_partition *partition)
 {
-    const struct continuous_input *input = partition->input;
+    struct continuous_input *input = partition->input;
     bool is_new = !uuid_equal(&task->progress.topic_ids[input->index], &input->source.topic->id);
-    if (is_new && !may_skip(task))
+    if (is_new && !continuous_input_may_skip(task))
         return continuous_task_fail(task, CONTINUOUS_HALT_LOSS,
                                     "The source %s was deleted and created again. RESUME reads the "
                                     "new topic from its beginning.",
                                     input->stored->name);
+    if (is_new && input->planned->is_stored)
+        continuous_reread_begin(input);
+    if (partition->position >= 0 && partition->position < partition->log_start &&
+        input->planned->is_stored && keeps_latest(input)) {
+        enum err err = continuous_reread_check(input);
+        if (err)
+            return err;
+    }
     if (is_new || partition->position < 0 ||
-        (partition->position < partition->log_start && (may_skip(task) || keeps_latest(input))))
+        (partition->position < partition->log_start &&
+         (continuous_input_may_skip(task) || keeps_latest(input))))
         partition->position = partition->log_start;
-    else if (partition->position > partition->end && may_skip(task))
+    else if (partition->position > partition->end && continuous_input_may_skip(task))
         partition->position = partition->end;
     if (partition->position >= partition->log_start && partition->position <= partition->end)
         return ERR_OK;
@@ -71,17 +81,23 @@ enum err continuous_input_seek(struct continuous_task *task)
 {
     for (size_t i = 0; i < task->partition_count; i++) {
         struct continuous_partition *partition = &task->partitions[i];
-        size_t input = partition->input->index;
         enum err err = partition->is_read ? position_check(task, partition) : ERR_OK;
         if (err)
             return err;
+    }
+    for (size_t i = 0; i < task->partition_count; i++) {
+        const struct continuous_partition *partition = &task->partitions[i];
+        size_t input = partition->input->index;
         if (partition->is_read &&
             partition->position !=
                 operator_position(task->evaluator, input, partition->index).offset_next)
             operator_seek(task->evaluator, input, partition->index, partition->position);
     }
-    for (size_t i = 0; i < task->input_count; i++)
+    for (size_t i = 0; i < task->input_count; i++) {
         task->progress.topic_ids[i] = task->inputs[i].source.topic->id;
+        if (task->inputs[i].begins_again)
+            operator_reread(task->evaluator, i);
+    }
     return ERR_OK;
 }
 
@@ -204,7 +220,7 @@ static enum err damage_pass(const struct collection *collection, enum err err, i
         return err;
     if (read->offset_next > partition->position)
         return ERR_OK;
-    if (may_skip(task) && offset_next > read->offset_next) {
+    if (continuous_input_may_skip(task) && offset_next > read->offset_next) {
         read->offset_next = offset_next;
         return ERR_OK;
     }
@@ -226,6 +242,13 @@ static size_t batches_count(size_t room, const struct query_batches *batches, si
         size += header->size + (size_t)header->record_count * sizeof(struct operator_record);
     }
     return count;
+}
+
+static bool has_gap(const struct query_batches *batches, const struct store_read *store,
+                    int64_t offset)
+{
+    return store->offset_next <= offset ||
+           batches->record_count < store->offset_next - MIN(batches->first_base, offset);
 }
 
 static enum err records_read(struct continuous_partition *partition, struct continuous_reads *reads,
@@ -252,6 +275,13 @@ static enum err records_read(struct continuous_partition *partition, struct cont
             fetch.offset, partition->index, partition->input->stored->name);
     if (err)
         return damage_pass(&collection, err, store->offset_next);
+    if (partition->input->planned->is_stored && !partition->input->begins_again &&
+        has_gap(&reads->batches, store, fetch.offset)) {
+        err = continuous_reread_check(partition->input);
+        reads->is_outdated |= partition->input->begins_again;
+        if (err || reads->is_outdated)
+            return err;
+    }
     size_t count = batches_count(room_of(task, reads), &reads->batches, &record_count);
     read->records = collection.records =
         continuous_input_reserve(task, reads, record_count * sizeof(*collection.records));
@@ -289,6 +319,8 @@ static enum err partition_read(struct continuous_partition *partition,
     enum err err = may_fetch && partition->position < partition->stable
                        ? records_read(partition, reads, read)
                        : ERR_OK;
+    if (reads->is_outdated)
+        return err;
     continuous_frontier_describe(partition, read);
     reads->is_whole &=
         input->planned->is_table ? read->is_at_end : read->offset_next >= partition->stable;
@@ -335,7 +367,7 @@ static enum err partitions_read(struct continuous_task *task, struct continuous_
     bool waits = operator_plan_summary(task->query->plan)->waits;
     bool may_read_streams = true;
     enum err err = ERR_OK;
-    for (size_t i = 0; i < count && !err; i++) {
+    for (size_t i = 0; i < count && !err && !reads->is_outdated; i++) {
         bool is_table = candidates[i].partition->input->planned->is_table;
         err = partition_read(candidates[i].partition, reads,
                              !task->result.has_more && room_of(task, reads) > 0 &&
@@ -357,13 +389,19 @@ void continuous_input_begin(struct continuous_task *task, struct continuous_read
 
 enum err continuous_input_read(struct continuous_task *task, struct continuous_reads *reads)
 {
-    reads->is_whole = true;
+    enum err err;
     for (size_t i = 0; i < task->input_count; i++) {
         task->inputs[i].decode.principal = task->caller.principal;
         query_decode_refresh(&task->inputs[i].decode);
     }
-    enum err err = continuous_input_seek(task);
-    return err ? err : partitions_read(task, reads);
+    do {
+        reads->count = 0;
+        reads->is_whole = true;
+        reads->is_outdated = false;
+        err = continuous_input_seek(task);
+        err = err ? err : partitions_read(task, reads);
+    } while (!err && reads->is_outdated);
+    return err;
 }
 
 void continuous_input_release(struct continuous_task *task, struct continuous_reads *reads)

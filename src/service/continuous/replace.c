@@ -11,6 +11,12 @@ bool continuous_replace_rebuilds(const struct continuous_change *change)
     return change->query && change->statement.options.rebuild;
 }
 
+/* The state topic has neither the rows nor the positions of such a table. */
+static bool is_copied(const struct operator_input *input)
+{
+    return input->is_table && !input->is_stored;
+}
+
 enum err continuous_replace_input(struct continuous_change *change,
                                   const struct query_source *source, size_t index)
 {
@@ -18,7 +24,7 @@ enum err continuous_replace_input(struct continuous_change *change,
     const struct continuous_topic *earlier = NULL;
     struct continuous_topic *input = &change->draft.inputs[index];
     if (change->statement.options.has_start ||
-        operator_plan_summary(change->plan)->inputs[index].is_table)
+        is_copied(&operator_plan_summary(change->plan)->inputs[index]))
         return ERR_OK;
     for (size_t i = 0; i < old->input_count; i++)
         if (slice_equal(old->inputs[i].stored, input->stored) &&
@@ -27,8 +33,10 @@ enum err continuous_replace_input(struct continuous_change *change,
     if (!earlier)
         return ERR_OK;
     bool is_lost = !uuid_equal(&earlier->id, &input->id);
-    input->starts = earlier->starts;
-    input->start_count = earlier->start_count;
+    if (!operator_plan_summary(change->plan)->inputs[index].is_table) {
+        input->starts = earlier->starts;
+        input->start_count = earlier->start_count;
+    }
     for (size_t i = 0; i < source->topic->partition_count; i++)
         is_lost |= source->spans[i].low > (i < input->start_count ? input->starts[i] : 0);
     if (!is_lost || continuous_input_keeps_latest(source->topic, input->name))
@@ -68,7 +76,7 @@ static enum err rebuild(struct continuous_change *change)
         draft->generations[i] = old->generations[i];
     int64_t layout = (int64_t)operator_revise_time_id(change->query->plan) << OPERATOR_INPUTS_MAX;
     for (size_t i = 0; i < before->input_count; i++)
-        layout |= (int64_t)before->inputs[i].is_table << i;
+        layout |= (int64_t)is_copied(&before->inputs[i]) << i;
     draft->generations[draft->generation++] = layout;
     draft->partition_count = old->partition_count;
     draft->serial = MAX(core_wall_ms(change->continuous->core), change->continuous->serial + 1);

@@ -137,7 +137,7 @@ static int64_t table_age_max_ms(const struct continuous_task *task)
     int64_t age_ms = INT64_MAX;
     for (size_t i = 0; i < task->input_count; i++) {
         const struct broker_topic *topic = task->inputs[i].source.topic;
-        if (topic && task->inputs[i].planned->is_table)
+        if (topic && task->inputs[i].planned->is_table && !task->inputs[i].planned->is_stored)
             age_ms = MIN(age_ms, topic->config->delete_retention_ms / 2);
     }
     return age_ms;

@@ -132,11 +132,17 @@ static bool owns_target(const struct continuous_task *task)
     return statement->object == SYNTAX_VIEW && statement->options.parallelism == 1;
 }
 
+/* Whether the target has a history of changes, to which a rebuild adds all rows. */
+static bool writes_events(const struct continuous_task *task)
+{
+    return operator_plan_summary(task->query->plan)->is_changing &&
+           task->query->definition->statement.options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+}
+
 /* Whether the target has one row for each key, and not a history. */
 static bool has_keys(const struct continuous_task *task)
 {
-    return operator_plan_summary(task->query->plan)->is_changing &&
-           task->query->definition->statement.options.envelope != SYNTAX_ENVELOPE_DEBEZIUM;
+    return operator_plan_summary(task->query->plan)->is_changing && !writes_events(task);
 }
 
 static struct slice last_of(const struct continuous_revision *revision, size_t index)
@@ -179,8 +185,10 @@ enum continuous_revision_phase continuous_revision_begin(struct continuous_task 
             boundary_set(task);
         revision->generation = generation_of(task);
         revision->number = definition->revision;
-        for (size_t i = 0; i < task->input_count; i++)
+        for (size_t i = 0; i < task->input_count; i++) {
             task->progress.topic_ids[i] = task->inputs[i].stored->id;
+            task->progress.synced_ms[i] = 0;
+        }
         phase_set(task, CONTINUOUS_REVISION_PURGE);
     } else if (revision->number != definition->revision && !is_rebuilding) {
         revision->number = definition->revision;
@@ -198,6 +206,7 @@ static void phase_end(struct continuous_task *task)
                         : owns_target(task) ? CONTINUOUS_REVISION_COMPARE
                                             : CONTINUOUS_REVISION_RELEASE);
     else if (phase == CONTINUOUS_REVISION_RELEASE ||
+             (phase == CONTINUOUS_REVISION_PURGE && writes_events(task)) ||
              (phase == CONTINUOUS_REVISION_RESTATE && !owns_target(task)))
         phase_set(task, CONTINUOUS_REVISION_LIVE);
     else
@@ -405,12 +414,10 @@ static enum err replay_rows(struct continuous_task *task, struct continuous_read
     enum err err = continuous_input_read(task, reads);
     if (!err)
         err = continuous_step_evaluate(task, reads, &request);
-    bool is_done = !err && !task->result.has_more && reads->is_whole;
-    for (const struct operator_read *read = reads->list;
-         is_done && read < reads->list + reads->count; read++)
-        is_done = !read->is_backfill &&
-                  operator_position(task->evaluator, read->input, read->partition).offset_next >=
-                      read->offset_next;
+    bool is_done = !err && !task->result.has_more && !task->result.is_withheld &&
+                   continuous_step_is_whole(task, reads);
+    for (size_t i = 0; is_done && i < reads->count; i++)
+        is_done = !reads->list[i].is_backfill;
     task->result.is_revised = is_done;
     return err;
 }

@@ -12,9 +12,10 @@ enum err continuous_step_fail(struct continuous_task *task, enum err err)
     if (err == ERR_TIMEOUT)
         return continuous_task_fail(task, CONTINUOUS_HALT_ERROR,
                                     "A step took longer than %d seconds.", QUERY_WORK_SECONDS_MAX);
-    enum err result = continuous_task_fail(
-        task, err == ERR_INVALID ? CONTINUOUS_HALT_ERROR : CONTINUOUS_HALT_RETRY, "%s",
-        operator_message(task->evaluator));
+    enum continuous_halt halt = err == ERR_INVALID        ? CONTINUOUS_HALT_ERROR
+                                : err == ERR_OUT_OF_RANGE ? CONTINUOUS_HALT_LOSS
+                                                          : CONTINUOUS_HALT_RETRY;
+    enum err result = continuous_task_fail(task, halt, "%s", operator_message(task->evaluator));
     /* The next start restores the empty file, or tries again to replace the damaged one. */
     if (err == ERR_CORRUPT)
         (void)!operator_reset(task->evaluator);
@@ -70,6 +71,7 @@ enum err continuous_step_evaluate(struct continuous_task *task, struct continuou
     const struct operator_step step = {.reads = reads->list,
                                        .read_count = reads->count,
                                        .revision = revision,
+                                       .may_skip = continuous_input_may_skip(task),
                                        .wall_ms = os->ops->wall_ms(os),
                                        .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS),
                                        .idle_from_ms = (int64_t)(task->idle_from_ns / NS_PER_MS)};
@@ -94,6 +96,16 @@ enum err continuous_step_evaluate(struct continuous_task *task, struct continuou
     }
 }
 
+bool continuous_step_is_whole(const struct continuous_task *task,
+                              const struct continuous_reads *reads)
+{
+    for (const struct operator_read *read = reads->list; read < reads->list + reads->count; read++)
+        if (operator_position(task->evaluator, read->input, read->partition).offset_next <
+            read->offset_next)
+            return false;
+    return reads->is_whole;
+}
+
 static enum err commit(struct continuous_task *task)
 {
     enum err err = continuous_step_fail(task, operator_commit(task->evaluator, task->mark));
@@ -116,8 +128,11 @@ enum err continuous_step_run(struct continuous_task *task)
         err = continuous_step_evaluate(task, &reads, NULL);
     if (!err)
         err = continuous_revision_end(task, &reads, phase);
+    if (!err)
+        continuous_reread_note(task);
     /* An agreement to skip lost input lasts until the task has caught up. */
-    bool ends_skipping = is_live && reads.is_whole && task->progress.skip_count != skip_count;
+    bool ends_skipping = !err && is_live && continuous_input_may_skip(task) &&
+                         continuous_step_is_whole(task, &reads);
     if (ends_skipping)
         task->progress.skip_count = skip_count;
     bool ends_backfill = !err && is_live && continuous_frontier_note(task);

@@ -75,6 +75,10 @@ struct continuous_input {
     struct query_source source; /* its topic is NULL if there is none of this name */
     struct query_decode decode;
     uint64_t mask; /* the creator's, as of the last look; 0 if none */
+    /* reread.c */
+    int64_t goal_ms;    /* the time of the look that gave the partitions their goals; 0 if none */
+    bool begins_again;  /* this step reads the table from its beginning */
+    bool is_read_again; /* it has not reached the end since then */
     /* The status of the view, or of the first stage, that writes it, before the last look. */
     struct continuous_view {
         bool is_present;
@@ -104,6 +108,7 @@ struct continuous_partition {
     int64_t stable;
     int64_t end;
     int32_t leader;
+    int64_t goal; /* reread.c */
     /* frontier.c */
     struct continuous_promise frontier;
     struct continuous_promise watermark;
@@ -235,6 +240,8 @@ NODISCARD enum err continuous_topics_check(struct continuous_task *task);
 /* Returns a phrase such as "is sealed" if the topic is a stream that takes no rows, or else NULL.
  */
 const char *continuous_topics_refusal(const struct broker_topic *topic);
+/* Returns true if the topic is a stream that keeps only the newest messages of each subject. */
+bool continuous_topics_limits_subjects(const struct broker_topic *topic);
 /* Returns the max_msg_size of a stream, or -1 if the topic has none. On any thread. */
 int64_t continuous_topics_message_size_max(const struct broker_topic *topic);
 
@@ -284,6 +291,9 @@ NODISCARD enum err continuous_step_run(struct continuous_task *task);
 NODISCARD enum err continuous_step_evaluate(struct continuous_task *task,
                                             struct continuous_reads *reads,
                                             const struct operator_revision *revision);
+/* Returns true if the operator has taken all records that the last look found. */
+bool continuous_step_is_whole(const struct continuous_task *task,
+                              const struct continuous_reads *reads);
 NODISCARD enum err continuous_step_finish(struct continuous_task *task);
 /* Reports an error of the operator as the task's failure. */
 enum err continuous_step_fail(struct continuous_task *task, enum err err);
@@ -299,6 +309,7 @@ struct continuous_reads {
     size_t size;         /* charged to the budget */
     size_t decoded_size; /* of what schemas have decoded */
     bool is_whole;       /* all partitions were read as far as the last look found them */
+    bool is_outdated;    /* a table's positions have moved to its beginning since they were made */
     struct query_batches batches;
     struct codec_output unpacked;
     struct text scratch;
@@ -311,11 +322,21 @@ void continuous_input_begin(struct continuous_task *task, struct continuous_read
 /* Returns memory that is charged to the budget until the reads are released, or NULL. */
 void *continuous_input_reserve(struct continuous_task *task, struct continuous_reads *reads,
                                size_t size);
+/* Returns true from a RESUME after lost input until the task has caught up. */
+bool continuous_input_may_skip(const struct continuous_task *task);
 /* Returns true if the topic loses old records only because newer ones replace them. */
 bool continuous_input_keeps_latest(const struct broker_topic *topic, const char *name);
 NODISCARD enum err continuous_input_read(struct continuous_task *task,
                                          struct continuous_reads *reads);
 void continuous_input_release(struct continuous_task *task, struct continuous_reads *reads);
+
+/* --- reread.c: on a thread --- */
+/* Moves the positions of a table with is_stored to its beginning, for continuous_input_seek(). */
+void continuous_reread_begin(struct continuous_input *input);
+/* Call it for a gap in the unread offsets of such a table. It may do the same, or fail the task. */
+NODISCARD enum err continuous_reread_check(struct continuous_input *input);
+/* Updates the progress after the evaluation of a step. */
+void continuous_reread_note(struct continuous_task *task);
 
 /* --- output.c --- */
 /* Turns task.result into batches and adds it to the progress. On a thread. */

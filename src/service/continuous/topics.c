@@ -141,6 +141,13 @@ const char *continuous_topics_refusal(const struct broker_topic *topic)
     return stream_option(topic, "allow_msg_counter").kind == JSON_TRUE ? "is a counter" : NULL;
 }
 
+bool continuous_topics_limits_subjects(const struct broker_topic *topic)
+{
+    struct json_token token = stream_option(topic, "max_msgs_per_subject");
+    int64_t count;
+    return token.kind == JSON_NUMBER && text_parse_i64(token.raw, &count) && count > 0;
+}
+
 int64_t continuous_topics_message_size_max(const struct broker_topic *topic)
 {
     struct json_token token = stream_option(topic, "max_msg_size");

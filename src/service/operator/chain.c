@@ -36,6 +36,8 @@ static void node_open(struct operator_task *task, struct operator_node *node,
     operator_file_prepare_user(task, sql, &node->statement);
     sqlite3_free(sql);
     task->chain->has_lookups |= stage->kind == PLAN_JOIN && stage->is_lookup;
+    task->chain->has_changing_scans |=
+        stage->kind == PLAN_SCAN && stage->is_changing && !stage->is_lookup;
 }
 
 void operator_chain_open(struct operator_task *task)
@@ -237,20 +239,22 @@ static bool read_inputs(struct operator_task *task, bool is_tables)
     return is_done;
 }
 
-/* Notes the partitions of tables that are read again, and returns true if there are any. */
-static bool tables_restart(struct operator_task *task)
+static void tables_reread(struct operator_task *task)
 {
-    bool has_any = false;
+    struct operator_epoch *epoch = &task->chain->epoch;
     for (size_t input = 0; input < task->plan->summary.input_count; input++)
-        for (uint32_t i = 0; i < task->partitions[input].count; i++) {
-            struct operator_partition *partition = &task->partitions[input].list[i];
-            if (partition->must_clear && task->plan->summary.inputs[input].is_table) {
-                operator_chain_scan_clear(task, input, i);
-                has_any = true;
-            }
-            partition->must_clear = false;
-        }
-    return has_any;
+        if (epoch->rereads >> input & 1)
+            operator_chain_scan_reread(task, input);
+    epoch->is_first = epoch->is_unsettled = true;
+    epoch->rereads = 0;
+}
+
+static bool is_backfill(const struct operator_step *step)
+{
+    for (size_t i = 0; i < step->read_count; i++)
+        if (step->reads[i].is_backfill)
+            return true;
+    return false;
 }
 
 static bool has_tables(const struct operator_task *task)
@@ -278,13 +282,8 @@ static int64_t pending_of(struct operator_task *task)
 static bool read_all(struct operator_task *task)
 {
     struct operator_epoch *epoch = &task->chain->epoch;
-    if (epoch->is_restarted) {
-        epoch->phase = OPERATOR_SETTLING;
-        epoch->is_restarted = false;
-        epoch->has_tables = false;
-        if (!finish(task))
-            return false;
-    }
+    if (epoch->rereads)
+        tables_reread(task);
     bool is_done = read_inputs(task, true);
     epoch->has_tables = is_done && has_tables(task);
     if (epoch->has_tables && epoch->is_unsettled && task->chain->has_lookups) {
@@ -296,7 +295,9 @@ static bool read_all(struct operator_task *task)
         is_done = read_inputs(task, false);
         operator_progress_advance(task, pending_of(task));
     }
-    if (epoch->has_tables || !epoch->is_first)
+    /* Beside a changing input, part of a stream would give rows that never were the result. */
+    bool awaits_streams = task->chain->has_changing_scans && (!is_done || is_backfill(task->step));
+    if (!epoch->is_first || (epoch->has_tables && !awaits_streams))
         epoch->phase = OPERATOR_FLUSHING;
     return is_done;
 }
@@ -310,7 +311,8 @@ void operator_chain_evaluate(struct operator_task *task)
         operator_chain_load_epoch(task);
     task->produced_size = 0;
     query_meter_begin_slice(task->options.meter);
-    chain->epoch.is_restarted |= tables_restart(task);
+    chain->epoch.rereads |= chain->rereads;
+    chain->rereads = 0;
     /* A step ends at most one epoch, and one that continues an epoch's end takes no records. */
     bool is_ending = chain->epoch.phase >= OPERATOR_FLUSHING, is_finished = finish(task);
     if (!is_finished || is_ending || !read_all(task))

@@ -19,10 +19,10 @@ struct operator_epoch {
     enum operator_phase phase;
     size_t node_index;    /* the stage whose flush or close is due */
     int64_t timestamp_ms; /* the greatest of its records, or that of an earlier epoch */
-    bool is_first;
-    bool has_tables;   /* the tables have been read to their ends */
-    bool is_unsettled; /* a table has changed since the last flush */
-    bool is_restarted; /* rows of a table must be retracted before it is read again */
+    bool is_first;        /* or it reads a table again; it lasts until the inputs are complete */
+    bool has_tables;      /* the tables have been read to their ends */
+    bool is_unsettled;    /* a table has changed since the last flush */
+    uint32_t rereads;     /* a bit for each table whose next records are read again */
 };
 
 struct operator_chain {
@@ -33,6 +33,8 @@ struct operator_chain {
     struct operator_epoch epoch;
     bool is_loaded; /* the epoch and the queues are those of the file */
     bool has_lookups;
+    bool has_changing_scans;
+    uint32_t rereads; /* those that operator_reread() has announced for the next step */
     int64_t pending_ms;
     uint64_t random;
     struct operator_node *running;
@@ -79,8 +81,8 @@ bool operator_chain_report_failures(struct operator_node *output);
 /* chain_scan.c */
 /* Gives the current record to the scans of its input. Returns the size of their rows. */
 size_t operator_chain_scan_record(struct operator_task *task);
-/* Makes the scans of a table retract the rows of a partition. */
-void operator_chain_scan_clear(struct operator_task *task, size_t input, uint32_t partition);
+/* Makes the scans of a table retract, when they flush, the rows that have no record from now on. */
+void operator_chain_scan_reread(struct operator_task *task, size_t input);
 
 /* chain_state.c */
 /* Like operator_chain_set() for a key that is known to be absent, which can save a statement. */

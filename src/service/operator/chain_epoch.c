@@ -71,9 +71,9 @@ void operator_chain_save_epoch(struct operator_task *task)
 {
     struct operator_chain *chain = task->chain;
     const struct operator_epoch *epoch = &chain->epoch;
-    const int64_t head[] = {epoch->phase,       (int64_t)epoch->node_index, epoch->timestamp_ms,
-                            epoch->is_first,    epoch->has_tables,          epoch->is_unsettled,
-                            epoch->is_restarted};
+    const int64_t head[] = {epoch->phase,    (int64_t)epoch->node_index, epoch->timestamp_ms,
+                            epoch->is_first, epoch->has_tables,          epoch->is_unsettled,
+                            epoch->rereads};
     text_clear(&chain->value);
     for (size_t i = 0; i < COUNT_OF(head); i++)
         operator_values_put_integer(&chain->value, head[i]);
@@ -134,7 +134,7 @@ void operator_chain_load_epoch(struct operator_task *task)
     epoch->is_first = operator_values_take_integer(&bytes) || !is_stored;
     epoch->has_tables = operator_values_take_integer(&bytes);
     epoch->is_unsettled = operator_values_take_integer(&bytes) || !is_stored;
-    epoch->is_restarted = operator_values_take_integer(&bytes);
+    epoch->rereads = (uint32_t)operator_values_take_integer(&bytes);
     bool fits = phase <= OPERATOR_CLOSING && epoch->node_index < chain->node_count;
     for (size_t i = 0; i < chain->node_count; i++)
         fits &= node_load(&chain->nodes[i], &bytes);

@@ -1,11 +1,17 @@
 // Writes the result of a chain: new rows at once, and changes when their epoch ends.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The changes of an epoch are in the state: 'o', the record key (chain_key.c) and the row
+// The changes of an epoch are in the state: 'o', the record key (chain_key.c), a byte and the row
 // (values.c) have the net weight of that row. At the end of the epoch a key has its old row with a
 // negative weight, its new one with a positive weight, or both. The result itself is not stored.
+//
+// A number and the text that spells it have the same record key. If a single key has no type and
+// spells a number, 'k' and the record key therefore have a byte for the number and one for the
+// text: 0 if it has no row, and otherwise its enum form.
 #include "service/operator/chain_core.h"
 #include "service/operator/chain_group.h"
+
+enum form { PLAIN = 1, IN_ARRAY };
 
 struct output {
     struct text rows[2]; /* the old and the new row of a key */
@@ -117,6 +123,12 @@ static bool is_written(const struct operator_plan *plan, size_t column)
     return column < plan->column_count && plan->columns[column].role != OPERATOR_OMITTED;
 }
 
+static bool may_have_twins(const struct operator_plan *plan)
+{
+    return plan->chain.key_count == 1 && !plan->chain.has_record_key && key_column(plan) < 0 &&
+           plan->key_types[0].kind == SYNTAX_ANY;
+}
+
 static bool take(struct operator_node *node, const struct operator_delta *row)
 {
     struct operator_task *task = node->task;
@@ -138,6 +150,7 @@ static bool take(struct operator_node *node, const struct operator_delta *row)
     const struct query_value key = query_value_blob(operator_file_bytes(task, &node->value));
     (void)operator_chain_name(node, &node->key, 'o', SLICE_NULL);
     operator_chain_put_ordered(&node->key, &key, NULL);
+    text_add_text(&node->key, !may_have_twins(plan) ? "-" : keys->type == SQLITE_TEXT ? "t" : "n");
     for (size_t i = 0; i < node->stage->column_count; i++)
         node->results[i] = is_written(plan, i) ? row->values[i] : QUERY_VALUE_NULL;
     operator_values_put(&node->key, node->results, node->stage->column_count);
@@ -160,8 +173,34 @@ static bool old_render(struct operator_node *node, struct slice row,
     return is_valid;
 }
 
-/* A new row that cannot be written deletes the old one. */
-static void change_write(struct operator_node *node, struct slice old, struct slice new)
+/* Gives the last output its key in a JSON array, if its twin had the plain key first. */
+static void twin_rename(struct operator_node *node, bool has_row)
+{
+    struct operator_task *task = node->task;
+    struct build_record *record =
+        &((struct operator_output *)(task->outputs.data + task->outputs.size) - 1)->record;
+    bool is_text = node->results[task->plan->chain.key[0]].type == SQLITE_TEXT;
+    uint8_t forms[2] = {0};
+    double number;
+    if (!query_json_real(record->key, &number))
+        return;
+    struct slice stored = operator_chain_load(node, 'k', record->key);
+    if (stored.size == sizeof(forms))
+        memcpy(forms, stored.data, sizeof(forms));
+    uint8_t form = forms[is_text] ? forms[is_text] : forms[!is_text] == PLAIN ? IN_ARRAY : PLAIN;
+    forms[is_text] = has_row ? form : 0;
+    operator_chain_store(node, 'k', record->key,
+                         forms[0] || forms[1] ? slice_make(forms, sizeof(forms)) : SLICE_NULL);
+    if (form == PLAIN)
+        return;
+    text_clear(&task->json);
+    text_add_format(&task->json, is_text ? "[\"%.*s\"]" : "[%.*s]", (int)record->key.size,
+                    (const char *)record->key.data);
+    record->key = operator_file_copy(task, &task->arena, operator_file_bytes(task, &task->json));
+}
+
+/* Returns true if there is a row now. A new row that cannot be written deletes the old one. */
+static bool change_write(struct operator_node *node, struct slice old, struct slice new)
 {
     struct operator_task *task = node->task;
     const struct operator_origin origin = {.offset = -1,
@@ -173,19 +212,20 @@ static void change_write(struct operator_node *node, struct slice old, struct sl
     if (record && has_envelope(task))
         envelop(task, record, before.record.value, record->value);
     if (record || !old.data)
-        return;
+        return record != NULL;
     if (has_before)
         envelop(task, &before.record, before.record.value, SLICE_NULL);
     if (has_before || (!has_envelope(task) && old_render(node, old, &origin, &before)))
         operator_output_append(task, &before);
+    return false;
 }
 
-/* Returns the size of the space and the record key. */
+/* Returns the size of the space, the record key and the byte after it. */
 static size_t name_size(struct operator_node *node, struct slice key)
 {
-    for (size_t i = 2; i + 1 < key.size; i++)
+    for (size_t i = 2; i + 2 < key.size; i++)
         if (key.data[i] == 0 && key.data[++i] == 0)
-            return i + 1;
+            return i + 2;
     operator_file_fail(node->task, ERR_CORRUPT, NULL);
     return key.size;
 }
@@ -209,8 +249,11 @@ static bool release(struct operator_node *node, struct operator_cursor *cursor)
         operator_chain_set(node, cursor->key, SLICE_NULL);
         has_more = operator_chain_next(cursor);
     }
-    if (!node->task->err)
-        change_write(node, rows[0], rows[1]);
+    size_t outputs_size = node->task->outputs.size;
+    bool has_row = !node->task->err && change_write(node, rows[0], rows[1]);
+    if (!node->task->err && node->task->outputs.size > outputs_size &&
+        may_have_twins(node->task->plan))
+        twin_rename(node, has_row);
     return has_more && !node->task->err;
 }
 

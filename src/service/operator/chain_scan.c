@@ -1,17 +1,20 @@
 // The stage SCAN: makes rows of records, and turns the records of a table into changes of its rows.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state of a table, in which a name is the bytes of a record's key:
-//   'r' name       the partition and the timestamp of the record, and the row (values.c)
-//   'd' name       the same without a row, for a deletion while other partitions may still have an
-//                  older record of the key
-//   'x' partition  the rows of the partition must be retracted, because it is read again
+// A *version* is the partition and the timestamp of a record, and the run in which it was read, as
+// values (values.c). A new run, which is the stage's sequence, begins at each truncate event and
+// whenever the table is read again. The state of a table, with the names of operator_scan_name():
+//   'r' name  the version and the row
+//   'd' name  the version of a deletion, while other partitions may still have an older record
+//   't'       the version of the last truncate event, for as long
+//   'x'       flush must look for rows that are gone; those of a run before this number are
 #include "service/operator/chain_core.h"
 #include "service/operator/chain_group.h"
 
 struct version {
     int64_t partition;
     int64_t timestamp_ms;
+    int64_t run;
     struct slice row;
 };
 
@@ -57,36 +60,63 @@ static struct version version_take(struct operator_node *node, struct slice byte
 {
     struct version version = {.partition = operator_values_take_integer(&bytes)};
     version.timestamp_ms = operator_values_take_integer(&bytes);
+    version.run = operator_values_take_integer(&bytes);
     version.row = bytes;
     operator_chain_check(node, bytes);
     return version;
 }
 
-/* Added partitions move keys. Among partitions the later timestamp wins, and then the higher one.
- */
-static bool is_outdated(const struct operator_row *row, const struct version *old)
+/* Returns the version of the current record, and replaces node->value with it. */
+static struct version version_put(struct operator_node *node)
 {
-    return old->partition != row->partition &&
-           (old->timestamp_ms != row->timestamp_ms ? old->timestamp_ms > row->timestamp_ms
-                                                   : old->partition > row->partition);
+    const struct operator_row *row = &node->task->row;
+    text_clear(&node->value);
+    operator_values_put_integer(&node->value, row->partition);
+    operator_values_put_integer(&node->value, row->timestamp_ms);
+    operator_values_put_integer(&node->value, node->sequence);
+    return (struct version){row->partition, row->timestamp_ms, node->sequence, SLICE_NULL};
 }
 
-static void normalize(struct operator_node *node, bool has_row)
+/* Added partitions move keys. Among partitions the later timestamp wins, and then the higher one.
+ */
+static bool is_outdated(const struct version *version, const struct version *other)
+{
+    return other->partition != version->partition &&
+           (other->timestamp_ms != version->timestamp_ms
+                ? other->timestamp_ms > version->timestamp_ms
+                : other->partition > version->partition);
+}
+
+/* Returns true if the table was truncated after the record, or has been read again without it. */
+static bool is_gone(struct operator_node *node, const struct version *version)
+{
+    if (node->sequence == 0)
+        return false;
+    struct slice first = operator_chain_get(node, SLICE_LITERAL("x"));
+    if (version->run < operator_values_take_integer(&first))
+        return true;
+    struct slice stored = operator_chain_get(node, SLICE_LITERAL("t"));
+    if (!stored.data)
+        return false;
+    struct version event = version_take(node, stored);
+    return event.partition == version->partition ? version->run < event.run
+                                                 : event.timestamp_ms > version->timestamp_ms;
+}
+
+static void normalize(struct operator_node *node, struct slice name, bool has_row)
 {
     struct operator_task *task = node->task;
     const struct operator_row *row = &task->row;
     bool may_move = task->partitions[row->input].count > 1;
-    struct slice stored = operator_chain_load(node, 'r', row->raw_key);
+    struct slice stored = operator_chain_load(node, 'r', name);
     struct slice deleted =
-        !stored.data && may_move ? operator_chain_load(node, 'd', row->raw_key) : SLICE_NULL;
-    struct version old = {.partition = row->partition};
+        !stored.data && may_move ? operator_chain_load(node, 'd', name) : SLICE_NULL;
+    struct version version = version_put(node), old = version;
     if (stored.data || deleted.data)
         old = version_take(node, stored.data ? stored : deleted);
-    if (task->err || is_outdated(row, &old))
+    if (task->err || is_gone(node, &version) ||
+        (is_outdated(&version, &old) && !is_gone(node, &old)))
         return;
-    text_clear(&node->value);
-    operator_values_put_integer(&node->value, row->partition);
-    operator_values_put_integer(&node->value, row->timestamp_ms);
     size_t head_size = node->value.size;
     if (has_row)
         row_put(node, old.row, &node->value);
@@ -106,30 +136,59 @@ static void normalize(struct operator_node *node, bool has_row)
         if (has_row)
             operator_chain_emit_bytes(node, new, SLICE_NULL, 1, &origin);
     }
-    operator_chain_store(node, 'r', row->raw_key, has_row ? value : SLICE_NULL);
+    operator_chain_store(node, 'r', name, has_row ? value : SLICE_NULL);
     if (has_row ? deleted.data != NULL : may_move)
-        operator_chain_store(node, 'd', row->raw_key, has_row ? SLICE_NULL : value);
+        operator_chain_store(node, 'd', name, has_row ? SLICE_NULL : value);
 }
 
-/* Returns false if the current record deletes its key. A row that fails does that too. */
-static bool table_admit(struct operator_task *task)
+static void truncate_rows(struct operator_node *node)
+{
+    struct slice stored = operator_chain_get(node, SLICE_LITERAL("t"));
+    node->sequence++;
+    struct version version = version_put(node);
+    struct version old = stored.data ? version_take(node, stored) : version;
+    if (!is_outdated(&version, &old))
+        operator_chain_set(node, SLICE_LITERAL("t"), operator_file_bytes(node->task, &node->value));
+    if (!operator_chain_get(node, SLICE_LITERAL("x")).data)
+        operator_chain_set(node, SLICE_LITERAL("x"), SLICE_LITERAL(""));
+}
+
+/* Only a user can accept that timestamps decide which records of other partitions came first. */
+static void truncate_table(struct operator_task *task)
 {
     const struct operator_row *row = &task->row;
-    enum query_envelope_change change = !row->record->raw_value.data ? QUERY_ENVELOPE_DELETE
-                                        : task->plan->sources[row->input].fields.envelope
-                                            ? operator_scan_fields(task)->change
-                                            : QUERY_ENVELOPE_UPSERT;
-    task->out->record_count++;
-    if (change == QUERY_ENVELOPE_TRUNCATE && !task->err) {
+    if (task->partitions[row->input].count > 1 && !task->step->may_skip && !task->err) {
         diag_set(&task->diag,
-                 "The table of %s was truncated at offset %lld of partition %u, and the event does "
-                 "not name the deleted keys. Delete the topic's records up to that offset, and "
-                 "create the query again.",
+                 "The table of %s was truncated at offset %lld of partition %u, but the event has "
+                 "no order with other partitions. RESUME deletes their rows that have an earlier "
+                 "timestamp.",
                  (const char *)task->plan->summary.inputs[row->input].name.data,
                  (long long)row->offset, row->partition);
-        operator_file_fail(task, ERR_INVALID, task->diag.text);
+        operator_file_fail(task, ERR_OUT_OF_RANGE, task->diag.text);
     }
-    return row->raw_key.data && change != QUERY_ENVELOPE_DELETE && operator_scan_check(task);
+    for (size_t i = 0; i < task->chain->node_count; i++)
+        if (is_scan_of(&task->chain->nodes[i], row->input))
+            truncate_rows(&task->chain->nodes[i]);
+}
+
+/* Returns false if the current record deletes its row. A row that fails does that too. The name is
+ * null if the record belongs to no row. */
+static bool table_admit(struct operator_task *task, struct slice *out_name)
+{
+    const struct operator_row *row = &task->row;
+    bool has_envelope = task->plan->sources[row->input].fields.envelope != SYNTAX_ENVELOPE_NONE;
+    enum query_envelope_change change = !row->record->raw_value.data ? QUERY_ENVELOPE_DELETE
+                                        : has_envelope ? operator_scan_fields(task)->change
+                                                       : QUERY_ENVELOPE_UPSERT;
+    task->out->record_count++;
+    *out_name = change == QUERY_ENVELOPE_TRUNCATE ? SLICE_NULL : operator_scan_name(task);
+    if (change == QUERY_ENVELOPE_TRUNCATE)
+        truncate_table(task);
+    else if (!out_name->data && has_envelope && !task->err)
+        operator_output_reject(task, row, "bad_value",
+                               row->raw_key.data ? operator_scan_fields(task)->problem.text
+                                                 : "The record has no key to identify its row.");
+    return out_name->data && change != QUERY_ENVELOPE_DELETE && operator_scan_check(task);
 }
 
 size_t operator_chain_scan_record(struct operator_task *task)
@@ -137,17 +196,17 @@ size_t operator_chain_scan_record(struct operator_task *task)
     const struct operator_row *row = &task->row;
     struct operator_partition *partition = &task->partitions[row->input].list[row->partition];
     const struct operator_origin origin = origin_of(task, operator_state_watermark(partition));
+    struct slice name = SLICE_NULL;
     bool is_table = task->plan->summary.inputs[row->input].is_table;
-    bool has_row = is_table ? table_admit(task) : operator_input_admit(task, partition);
+    bool has_row = is_table ? table_admit(task, &name) : operator_input_admit(task, partition);
     size_t size = 0;
-    for (size_t i = 0; i < task->chain->node_count && (is_table ? !!row->raw_key.data : has_row);
-         i++) {
+    for (size_t i = 0; i < task->chain->node_count && (name.data || has_row); i++) {
         struct operator_node *node = &task->chain->nodes[i];
         if (!is_scan_of(node, row->input))
             continue;
         size -= node->queue.size;
         if (is_table) {
-            normalize(node, has_row);
+            normalize(node, name, has_row);
         } else {
             text_clear(&node->value);
             row_put(node, SLICE_NULL, &node->value);
@@ -159,57 +218,52 @@ size_t operator_chain_scan_record(struct operator_task *task)
     return size;
 }
 
-static struct slice partition_key(struct operator_node *node, int64_t partition)
-{
-    text_clear(&node->key);
-    text_add_text(&node->key, "x");
-    operator_chain_put_number(&node->key, partition);
-    return operator_file_bytes(node->task, &node->key);
-}
-
-void operator_chain_scan_clear(struct operator_task *task, size_t input, uint32_t partition)
+void operator_chain_scan_reread(struct operator_task *task, size_t input)
 {
     for (size_t i = 0; i < task->chain->node_count; i++) {
         struct operator_node *node = &task->chain->nodes[i];
         if (!is_scan_of(node, input))
             continue;
-        operator_chain_set(node, partition_key(node, partition), SLICE_LITERAL(""));
-        text_clear(&node->resume);
+        text_clear(&node->value);
+        operator_values_put_integer(&node->value, ++node->sequence);
+        operator_chain_set(node, SLICE_LITERAL("x"), operator_file_bytes(task, &node->value));
+        operator_chain_set(node, SLICE_LITERAL("t"), SLICE_NULL);
     }
 }
 
-/* Returns false if the stage must yield. */
-static bool clear_partitions(struct operator_node *node)
+/* Retracts the rows that are gone. Returns false if the stage must yield. */
+static bool sweep(struct operator_node *node)
 {
-    struct operator_cursor cursor = {.node = node, .prefix = SLICE_LITERAL("x")};
-    if (!operator_chain_next(&cursor))
-        return true;
-    operator_chain_stop(&cursor);
-    cursor = (struct operator_cursor){
+    struct operator_cursor cursor = {
         .node = node, .prefix = SLICE_LITERAL("r"), .from = text_slice(&node->resume)};
+    if (node->sequence == 0 || !operator_chain_get(node, SLICE_LITERAL("x")).data)
+        return true;
     while (operator_chain_next(&cursor)) {
+        struct version old = version_take(node, cursor.value);
+        if (is_gone(node, &old)) {
+            operator_chain_emit_bytes(node, old.row, SLICE_NULL, -1, NULL);
+            operator_chain_set(node, cursor.key, SLICE_NULL);
+        }
         if (operator_chain_must_yield(node)) {
             text_clear(&node->resume);
             text_add(&node->resume, cursor.key);
+            text_add(&node->resume, slice_make("", 1));
+            (void)operator_file_bytes(node->task, &node->resume);
             operator_chain_stop(&cursor);
             return false;
         }
-        struct version old = version_take(node, cursor.value);
-        if (!operator_chain_get(node, partition_key(node, old.partition)).data)
-            continue;
-        operator_chain_emit_bytes(node, old.row, SLICE_NULL, -1, NULL);
-        operator_chain_set(node, cursor.key, SLICE_NULL);
     }
-    return operator_chain_purge(node, 'd', SLICE_NULL) &&
-           operator_chain_purge(node, 'x', SLICE_NULL);
+    operator_chain_set(node, SLICE_LITERAL("x"), SLICE_NULL);
+    return true;
 }
 
 static bool flush(struct operator_node *node)
 {
     const struct operator_task *task = node->task;
     return !task->plan->summary.inputs[node->stage->topic->tag].is_table ||
-           (clear_partitions(node) &&
-            (!task->chain->epoch.has_tables || operator_chain_purge(node, 'd', SLICE_NULL)));
+           (sweep(node) &&
+            (!task->chain->epoch.has_tables || (operator_chain_purge(node, 'd', SLICE_NULL) &&
+                                                operator_chain_purge(node, 't', SLICE_NULL))));
 }
 
 const struct operator_stage_ops operator_chain_scan_ops = {.flush = flush};

@@ -90,14 +90,13 @@ static void truncate_table(struct operator_task *task)
 
 /* Added partitions move keys. Among partitions the later timestamp wins, and then the higher
  * partition. Returns false if the current record loses, and otherwise deletes the losing rows. */
-static bool supersede(struct operator_task *task, const struct operator_record *record,
-                      bool is_deleted)
+static bool supersede(struct operator_task *task, bool is_deleted)
 {
     const struct operator_row *row = &task->row;
     struct operator_query query = {
         OPERATOR_SQL_TOMBSTONE_LATER, row->input,
         .numbers = {(int64_t)row->input, row->partition, row->timestamp_ms},
-        .blobs = {record->raw_key}};
+        .blobs = {row->raw_key}};
     bool wins = !task->has_tombstones || operator_file_number(task, &query) == OPERATOR_NEVER,
          has_others = false;
     query.sql = OPERATOR_SQL_ROW_ELSEWHERE;
@@ -127,13 +126,13 @@ static void copy_record(struct operator_task *task, const struct operator_record
     bool is_deleted =
         !record->raw_value.data || (task->plan->sources[task->row.input].fields.envelope &&
                                     operator_scan_fields(task)->change == QUERY_ENVELOPE_DELETE);
-    if (task->partitions[task->row.input].count > 1 && !supersede(task, record, is_deleted))
+    if (task->partitions[task->row.input].count > 1 && !supersede(task, is_deleted))
         return;
     if (is_deleted) {
         (void)operator_file_query(task,
                                   &(struct operator_query){OPERATOR_SQL_DELETE_KEY, task->row.input,
                                                            .numbers[1] = task->row.partition,
-                                                           .blobs = {record->raw_key}});
+                                                           .blobs = {task->row.raw_key}});
         return;
     }
     text_clear(&task->value);
@@ -164,7 +163,8 @@ static bool read_tables(struct operator_task *task)
             continue;
         for (size_t i = 0; i < read->count && !task->err; i++) {
             set_row(task, read, &read->records[i]);
-            if (read->records[i].raw_key.data)
+            task->row.raw_key = operator_scan_name(task);
+            if (task->row.raw_key.data)
                 copy_record(task, &read->records[i]);
             else if (operator_scan_fields(task)->change == QUERY_ENVELOPE_TRUNCATE)
                 truncate_table(task);

@@ -234,10 +234,10 @@ void operator_close(struct operator_task *task)
 {
     if (!task)
         return;
-    struct text *texts[] = {&task->stored,      &task->outputs, &task->dead_letters,
-                            &task->changes,     &task->rows,    &task->key,
-                            &task->session_key, &task->value,   &task->loaded,
-                            &task->column,      &task->json,    &task->progress.done_key};
+    struct text *texts[] = {
+        &task->stored, &task->outputs,           &task->dead_letters, &task->changes, &task->rows,
+        &task->key,    &task->session_key,       &task->value,        &task->loaded,  &task->column,
+        &task->json,   &task->progress.done_key, &task->name};
     operator_file_close(task);
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         text_deinit(texts[i]);
@@ -299,6 +299,12 @@ void operator_seek(struct operator_task *task, size_t input, uint32_t partition,
     struct operator_partition *known = &task->partitions[input].list[partition];
     known->must_clear |= offset < known->offset_next;
     known->offset_next = offset;
+}
+
+void operator_reread(struct operator_task *task, size_t input)
+{
+    CHECK(task->plan->summary.inputs[input].is_stored);
+    task->chain->rereads |= UINT32_C(1) << input;
 }
 
 /* --- steps ------------------------------------------------------------------------------------ */
@@ -368,7 +374,8 @@ static void describe(struct operator_task *task, struct operator_result *out)
     out->watermark_ms = task->progress.output_watermark_ms;
     out->has_more = task->progress.has_more;
     out->warning = warning_of(task, pending_ms);
-    out->has_pending = out->has_more || (task->chain && task->chain->epoch.is_first) ||
+    out->is_withheld = task->chain && task->chain->epoch.is_first;
+    out->has_pending = out->has_more || out->is_withheld ||
                        (task->plan->summary.waits && pending_ms != OPERATOR_NEVER);
     /* A step that became full has not noted which partitions are at their ends. */
     out->due_ms = out->has_more || task->read_index < task->step->read_count

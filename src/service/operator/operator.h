@@ -66,6 +66,8 @@ void operator_plan_free(struct operator_plan *plan); /* NULL is allowed */
 struct operator_input {
     struct slice name;
     bool is_table; /* LATEST: every task reads all of it, from its beginning */
+    /* A table whose rows are in the changelog, so that they outlast its records. */
+    bool is_stored;
     /* Its view supplies the watermark; see operator_read.watermark_ms. */
     bool is_watermark_given;
     /* The members of struct operator_record that the query uses. The others may be left null. */
@@ -129,7 +131,8 @@ struct operator_options {
 /* All functions below that can fail describe the error in operator_message() and roll back.
  *   ERR_NO_MEMORY, ERR_DISK_FULL, ERR_IO, ERR_CANCELLED, ERR_TIMEOUT: try again later.
  *   ERR_CORRUPT: the file is damaged. Call operator_reset() and restore it.
- *   ERR_INVALID: an error that belongs to no single record. Pause the query. */
+ *   ERR_INVALID: an error that belongs to no single record. Pause the query.
+ *   ERR_OUT_OF_RANGE: the same, but a step with may_skip passes it. */
 
 /* Opens the file. One that is missing, damaged or made for another plan is replaced by an empty
  * one. Time before this call does not count as idle time, so close the task of a paused query. */
@@ -169,8 +172,12 @@ struct operator_position {
 struct operator_position operator_position(const struct operator_task *task, size_t input,
                                            uint32_t partition);
 /* Sets a position between steps. The next step stores it, unless that step is rolled back. Moving
- * backwards in a table forgets the rows of that partition. */
+ * backwards in a table without is_stored forgets the rows of that partition. */
 void operator_seek(struct operator_task *task, size_t input, uint32_t partition, int64_t offset);
+/* Announces that all partitions of a table with is_stored are read again from their beginning. The
+ * output waits for their ends, and the rows that did not appear again are then deleted. It lasts
+ * like operator_seek(). */
+void operator_reread(struct operator_task *task, size_t input);
 uint64_t operator_state_size(const struct operator_task *task); /* in bytes, at the last commit */
 
 /* --- Steps --- */
@@ -245,6 +252,7 @@ struct operator_step {
     int64_t wall_ms;                          /* since 1970 */
     int64_t monotonic_ms;                     /* measures idle time */
     int64_t idle_from_ms;                     /* no partition is idle before this monotonic time */
+    bool may_skip;                            /* a user has resumed the query after a loss */
 };
 
 struct operator_output {
@@ -292,6 +300,7 @@ struct operator_result {
     int64_t watermark_ms; /* of the output, for views that read it */
     const char *warning;  /* a constant text if the times look wrong, or NULL */
     bool has_pending;     /* state is waiting for the watermark */
+    bool is_withheld;     /* the output does not yet reflect the records that were taken */
     bool is_revised;      /* CLEAR, RESTATE or RELEASE has ended */
     bool has_more;        /* the next step is due at once, and takes no records */
     /* The monotonic time at which a step is due even without new records, or OPERATOR_NEVER. */

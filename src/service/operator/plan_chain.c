@@ -238,6 +238,7 @@ static void scan_resolve(struct operator_planner *planner, size_t index, bool ne
     int *columns = operator_plan_allocate(planner, stage->column_count + 1, sizeof(*columns));
     plan->scan_columns[index] = columns;
     plan->summary.inputs[stage->topic->tag].is_table = stage->is_changing || stage->is_lookup;
+    plan->summary.inputs[stage->topic->tag].is_stored = stage->is_changing || stage->is_lookup;
     source->needs_time |= needs_time;
     for (size_t i = 0; i < stage->column_count && !planner->err; i++) {
         columns[i] = stage->names[i].data
@@ -292,7 +293,8 @@ static void source_complete(struct operator_planner *planner, size_t index)
         source->slots[column] = (int)source->used_count;
         source->used[source->used_count++] = column;
     }
-    source->uses_fields |= source->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    source->uses_fields |=
+        source->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM || source->fields.key_count > 0;
     operator_scan_needs(source, input);
     text_add_format(&planner->signature, "input %s %d %d;", input->name.data, input->is_table,
                     source->needs_time);

@@ -108,6 +108,9 @@ void operator_scan_open(struct operator_task *task)
         for (size_t i = 0; i < source->used_count && !err; i++)
             if (source->used[i] >= QUERY_COLUMN_FIELDS)
                 query_row_want(&fields->row, (size_t)source->used[i] - QUERY_COLUMN_FIELDS);
+        for (size_t i = 0; i < source->fields.count && !err; i++)
+            if (source->fields.list[i].key_place)
+                query_row_want(&fields->row, i);
     }
     if (err)
         operator_file_fail(
@@ -150,6 +153,17 @@ bool operator_scan_check(struct operator_task *task)
     if (!task->err)
         operator_output_reject(task, &task->row, reason, message);
     return false;
+}
+
+struct slice operator_scan_name(struct operator_task *task)
+{
+    if (!task->row.raw_key.data || task->plan->sources[task->row.input].fields.key_count == 0)
+        return task->row.raw_key;
+    struct query_row *row = operator_scan_fields(task);
+    text_clear(&task->name);
+    bool has_key = query_row_key(row, &task->name);
+    fields_verify(task, row);
+    return has_key ? operator_file_bytes(task, &task->name) : SLICE_NULL;
 }
 
 bool operator_scan_time(struct operator_task *task, int64_t *out_ms)

@@ -291,7 +291,7 @@ struct operator_task {
     struct operator_chain *chain; /* NULL for the other operators */
     /* Scratch space */
     struct query_value *values[4]; /* OPERATOR_COLUMNS_MAX each; see enum operator_scratch */
-    struct text key, value, loaded, column, json;
+    struct text key, value, loaded, column, json, name;
 };
 enum operator_scratch { OPERATOR_SCANNED, OPERATOR_HELD, OPERATOR_LOADED, OPERATOR_RESULTS };
 
@@ -415,6 +415,9 @@ struct query_row *operator_scan_fields(struct operator_task *task);
 struct query_value operator_scan_column(struct operator_task *task, int column);
 /* Writes a dead letter and returns false if the fields of the current record cannot be read. */
 bool operator_scan_check(struct operator_task *task);
+/* Returns the bytes that identify the current record's row in a table, or null if it has none. Call
+ * it before any field is read. They are valid until the next call. */
+struct slice operator_scan_name(struct operator_task *task);
 /* Returns false if the current record has no time. */
 NODISCARD bool operator_scan_time(struct operator_task *task, int64_t *out_ms);
 /* Appends the origin of the current row, or its used columns. */

@@ -324,8 +324,7 @@ static void describe_output(struct chain_builder *builder, struct result *result
     *out = (struct plan_chain){.columns = {list, layout.count, query->columns.is_open},
                                .key = positions,
                                .key_count = key.count,
-                               .has_record_key = !plan_chain_is_changing(rows) && key.count == 1 &&
-                                                 key.list[0]->is_record_key,
+                               .has_record_key = key.count == 1 && key.list[0]->is_record_key,
                                .timestamp_column = stamp ? plan_chain_find(layout, stamp) : -1};
 }
 

@@ -194,11 +194,12 @@ static void join_keys(struct chain_builder *builder, const struct chain_link *li
                       struct chain_relation *const *sides, enum plan_join join,
                       struct chain_relation *out)
 {
+    /* A conversion makes different values equal, such as the record keys 7 and 07. */
     bool is_left_once =
         join >= PLAN_SEMI ||
-        (join <= PLAN_LEFT && plan_chain_is_unique(builder, sides[1], link->originals[1], false));
+        (join <= PLAN_LEFT && plan_chain_is_unique(builder, sides[1], link->keys[1], false));
     bool is_right_once = (join == PLAN_INNER || join == PLAN_RIGHT) &&
-                         plan_chain_is_unique(builder, sides[0], link->originals[0], false);
+                         plan_chain_is_unique(builder, sides[0], link->keys[0], false);
     if (!is_left_once && is_right_once) {
         out->key = sides[1]->key;
         out->other_key = sides[1]->other_key;
@@ -207,8 +208,8 @@ static void join_keys(struct chain_builder *builder, const struct chain_link *li
         out->other_key = (struct chain_columns){0};
     }
     for (size_t i = 0; join == PLAN_INNER && i < link->keys[0].count && !builder->err; i++) {
-        link->originals[0].list[i]->twin = link->originals[1].list[i];
-        link->originals[1].list[i]->twin = link->originals[0].list[i];
+        link->keys[0].list[i]->twin = link->originals[1].list[i];
+        link->keys[1].list[i]->twin = link->originals[0].list[i];
     }
 }
 

@@ -30,6 +30,7 @@ static enum err batch_take(struct query_batches *batches, const struct query_bat
                            const struct query_batch *batch)
 {
     batches->first_base = MIN(batches->first_base, batch->header.base_offset);
+    batches->record_count += batch->header.record_count;
     return batch_is_wanted(source->read, &batch->header, &source->range) ? batch_add(batches, batch)
                                                                          : ERR_OK;
 }
@@ -131,6 +132,7 @@ static void batches_clear(struct query_batches *batches)
 {
     batches->count = 0;
     batches->first_base = INT64_MAX;
+    batches->record_count = 0;
 }
 
 /* Returns ERR_TRUNCATED if a contiguous copy is needed: a batch spans two chunks, or a chunk is in

@@ -21,8 +21,9 @@ struct query_batches {
     struct query_batch *list;
     size_t count;
     size_t capacity;
-    int64_t first_base; /* lowest base offset of any batch read; INT64_MAX if none */
-    uint8_t *copy;      /* contiguous copy of the read, used if some of its chunks are in files */
+    int64_t first_base;   /* lowest base offset of any batch read; INT64_MAX if none */
+    int64_t record_count; /* of all batches read, also of the omitted ones */
+    uint8_t *copy;        /* contiguous copy of the read, used if some of its chunks are in files */
     size_t copy_capacity;
 };
 

@@ -117,6 +117,36 @@ static enum err describe(void *arg, const struct syntax_from *from, struct slice
     return err || !topic ? err : describe_topic(engine, topic, time_column, description);
 }
 
+static enum err row_key_set(struct query_engine *engine, const struct query_fields *fields,
+                            struct syntax_table *table)
+{
+    struct text sql = {0};
+    for (size_t i = 0; i < fields->count; i++) {
+        if (!fields->list[i].key_place)
+            continue;
+        text_add_text(&sql, sql.size > 0 ? "||','||quote(" : "quote(");
+        syntax_tree_print_quoted(&sql, slice_text(fields->list[i].name), '`');
+        text_add_text(&sql, ")");
+    }
+    table->row_key =
+        sql.failed ? NULL : (const char *)arena_copy(&engine->arena, text_slice(&sql)).data;
+    text_deinit(&sql);
+    return table->row_key ? ERR_OK : ERR_NO_MEMORY;
+}
+
+enum err query_binding_set_row_keys(struct query_engine *engine)
+{
+    const struct syntax_token *tokens = engine->select.tokens.list;
+    for (struct syntax_table *table = engine->select.tables; table; table = table->next)
+        for (const struct query_binding_topic *entry = engine->bound_topics;
+             entry && table->kind == SYNTAX_TABLE_LATEST; entry = entry->next)
+            if (entry->topic && entry->topic->fields.key_count > 0 &&
+                slice_equal(entry->name, syntax_token_inner(&tokens[table->name_at])) &&
+                row_key_set(engine, &entry->topic->fields, table))
+                return ERR_NO_MEMORY;
+    return ERR_OK;
+}
+
 struct query_topic *query_binding_take(struct query_engine *engine, const char *name)
 {
     for (struct query_binding_topic *entry = engine->bound_topics; entry; entry = entry->next)

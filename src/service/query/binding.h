@@ -20,3 +20,5 @@ size_t query_binding_origin(const struct query_engine *engine, size_t offset);
  * never reports such a table as missing. */
 const char *query_binding_hidden(const struct query_engine *engine);
 void query_binding_close(struct query_engine *engine);
+/* Makes LATEST of a source identify its rows by its primary key. Errors: ERR_NO_MEMORY. */
+NODISCARD enum err query_binding_set_row_keys(struct query_engine *engine);

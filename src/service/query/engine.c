@@ -141,6 +141,8 @@ static enum err text_set(struct query_engine *engine, struct slice sql)
 {
     struct text text;
     text_init(&text);
+    if (query_binding_set_row_keys(engine))
+        return query_engine_fail(engine, SQLITE_NOMEM);
     if (engine->select.has_additions)
         syntax_select_rewrite(&engine->select, &text);
     else

@@ -168,7 +168,10 @@ static struct slice key_part(struct query_row *row, const struct query_field *fi
     struct slice part = SLICE_NULL;
     struct query_wanted wanted = {.fields = &field, .values = &part, .count = 1};
     if (query_fields_is_object(key)) {
-        if (!query_fields_extract(&wanted, query_envelope_payload(key)))
+        key = query_envelope_payload(key);
+        if (!query_fields_is_object(key))
+            return row->context->fields->key_count == 1 ? key : SLICE_NULL;
+        if (!query_fields_extract(&wanted, key))
             row->result = SQLITE_NOMEM;
     } else if (query_json_begin_array(&key)) {
         for (uint32_t i = 0; i < field->key_place; i++)
@@ -176,6 +179,12 @@ static struct slice key_part(struct query_row *row, const struct query_field *fi
                 return SLICE_NULL;
     }
     return part;
+}
+
+/* Kafka Connect's JSON converter writes a key that is a string in quotes. */
+static bool is_quoted(struct slice key)
+{
+    return key.size >= 2 && key.data[0] == '"' && key.data[key.size - 1] == '"';
 }
 
 /* Returns the JSON of a column of the primary key, which it may build in row->scratch. */
@@ -190,7 +199,7 @@ static struct slice key_json(struct query_row *row, const struct query_field *fi
     struct slice part = key.type == SQLITE_TEXT ? key_part(row, field, key.bytes) : SLICE_NULL;
     text_clear(out);
     if (part.data || row->context->fields->key_count > 1) {
-        text_add(out, part.data ? part : SLICE_LITERAL("null"));
+        text_add(out, part);
     } else if (type == SYNTAX_BLOB) {
         query_value_add_json(out, &(struct query_value){.type = SQLITE_BLOB, .bytes = key.bytes});
     } else if (key.type == SQLITE_BLOB) {
@@ -199,9 +208,9 @@ static struct slice key_json(struct query_row *row, const struct query_field *fi
             text_add_format(out, "%lld",
                             key.bytes.size == 4 ? (long long)(int32_t)be32_get(key.bytes.data)
                                                 : (long long)be64_get(key.bytes.data));
-    } else if (type != SYNTAX_TEXT &&
-               (query_json_real(key.bytes, &number) ||
-                (type == SYNTAX_BOOLEAN && query_json_kind(key.bytes) == QUERY_JSON_BOOL))) {
+    } else if (is_quoted(key.bytes) ||
+               (type != SYNTAX_TEXT && query_json_real(key.bytes, &number)) ||
+               (type == SYNTAX_BOOLEAN && query_json_kind(key.bytes) == QUERY_JSON_BOOL)) {
         text_add(out, key.bytes);
     } else {
         json_quote(out, key.bytes, JSON_PLAIN);
@@ -228,14 +237,13 @@ static void complain(struct query_row *row, const struct query_field *field, str
     text_deinit(&type);
 }
 
-static struct query_value convert(struct query_row *row, size_t index)
+/* json is the field's member, or null. */
+static struct query_value convert(struct query_row *row, size_t index, struct slice json)
 {
     const struct query_field *field = &row->context->fields->list[index];
     struct query_row_slot *slot = &row->slots[index];
-    struct query_typed_input input = {.json = query_row_json(row, index),
-                                      .type = field->type,
-                                      .format = field->format,
-                                      .zone = row->context->zone};
+    struct query_typed_input input = {
+        .json = json, .type = field->type, .format = field->format, .zone = row->context->zone};
     struct query_value value;
     input.mark = query_typed_mark(row->marks, row->value, input.json);
     bool is_of_key = !input.json.data && field->key_place;
@@ -304,7 +312,7 @@ static struct query_value known_field(struct query_row *row, size_t index)
                                   &row->scratch);
     } else if (slot->generation != row->generation) {
         slot->generation = row->generation;
-        value = slot->value = convert(row, index);
+        value = slot->value = convert(row, index, query_row_json(row, index));
     }
     if (!row->scratch.failed && !slot->bytes.failed)
         return value;
@@ -377,6 +385,55 @@ bool query_row_check(struct query_row *row)
     for (size_t i = 0; i < row->checked_count && !row->is_bad && !row->result; i++)
         (void)query_row_field(row, row->checked[i]);
     return !row->is_bad && !row->result;
+}
+
+static void key_put(struct text *out, struct query_value value)
+{
+    bool has_bytes = value.type == SQLITE_TEXT || value.type == SQLITE_BLOB;
+    uint8_t head[9] = {value.type};
+    if (value.type != SQLITE_NULL)
+        be64_put(head + 1, has_bytes ? value.bytes.size : (uint64_t)value.integer);
+    text_add(out, slice_make(head, sizeof(head)));
+    text_add(out, has_bytes ? value.bytes : SLICE_NULL);
+}
+
+bool query_row_key(struct query_row *row, struct text *out)
+{
+    const struct query_fields *fields = row->context->fields;
+    const char *different = NULL;
+    for (size_t i = 0; i < fields->count; i++) {
+        if (!fields->list[i].key_place)
+            continue;
+        CHECK(row->slots[i].is_wanted);
+        size_t start = out->size;
+        struct query_value value = convert(row, i, SLICE_NULL);
+        row->slots[i].generation = 0; /* its bytes were replaced */
+        key_put(out, value);
+        if (row->is_bad)
+            return false;
+        if (value.type == SQLITE_NULL && !key_json(row, &fields->list[i]).data) {
+            diag_set(&row->problem, "The record key lacks the column %s of the primary key.",
+                     fields->list[i].name);
+            row->is_bad = true;
+            return false;
+        }
+        if (!query_row_json(row, i).data)
+            continue;
+        size_t size = out->size - start;
+        key_put(out, known_field(row, i));
+        if (row->is_bad || out->failed || out->size - start != 2 * size ||
+            memcmp(out->data + start, out->data + start + size, size) != 0)
+            different = fields->list[i].name;
+        out->size = start + size;
+        row->is_bad = false;
+    }
+    if (different) {
+        diag_set(&row->problem,
+                 "The column %s of the primary key differs between the value and the record key.",
+                 different);
+        row->is_bad = true;
+    }
+    return true;
 }
 
 bool query_row_is_unchanged(struct query_row *row, size_t field)

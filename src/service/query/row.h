@@ -63,6 +63,10 @@ struct query_value query_row_field(struct query_row *row, size_t field);
 /* Reads all wanted fields that can be bad. Returns false if it sets is_bad or result. A value that
  * does not have the declared envelope is bad too. */
 NODISCARD bool query_row_check(struct query_row *row);
+/* Appends bytes that are equal for all record keys that spell the same primary key, whose fields
+ * must be wanted. Call it before any field is read. Sets is_bad and returns false if the record key
+ * has no primary key; only sets is_bad if the value has another one. */
+NODISCARD bool query_row_key(struct query_row *row, struct text *out);
 /* Returns true if the field is always query_value_field() of its member. */
 bool query_row_is_plain(const struct query_field *field);
 /* Returns the member of a wanted field, or null if it is absent or computed. */

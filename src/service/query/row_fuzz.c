@@ -49,6 +49,9 @@ static void row_read(struct query_fields *fields, struct slice key, struct slice
         if (!fields->list[i].computed)
             query_row_want(&row, i);
     query_row_set(&row, value, SLICE_NULL);
+    struct text name = {0};
+    CHECK(query_row_key(&row, &name) || row.problem.text[0]);
+    text_deinit(&name);
     CHECK(query_row_check(&row) || row.problem.text[0]);
     for (size_t i = 0; i < fields->count; i++) {
         if (fields->list[i].computed)

@@ -62,8 +62,9 @@ struct syntax_table {
     struct syntax_range keys; /* of a session; names, separated by commas */
     int64_t size_ms;          /* or the gap of a session */
     int64_t slide_ms;
-    bool is_reversed; /* RIGHT JOIN or FULL JOIN */
-    size_t tag;       /* for the caller */
+    const char *row_key; /* of LATEST: an expression that identifies a row; NULL: the record key */
+    bool is_reversed;    /* RIGHT JOIN or FULL JOIN */
+    size_t tag;          /* for the caller */
 };
 
 /* The lists are in the order of the text. */
