@@ -80,7 +80,7 @@ struct operator_input {
 
 struct operator_summary {
     const struct syntax_statement *statement;
-    const char *kind; /* "pass", "fold", "hold" or "rank" */
+    const char *kind; /* "pass", "fold", "hold", "rank" or "chain" */
     struct operator_input inputs[OPERATOR_INPUTS_MAX];
     size_t input_count;
     bool is_changing;    /* later output replaces earlier output of its key: compact the topic */

@@ -1,20 +1,16 @@
-// Makes plans: finds the inputs, completes what the operators need, and explains them.
+// Makes plans: finds the inputs, and completes what the operators need.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/operator/plan.h"
 
 #include <stdlib.h>
 
-#include "lib/base/duration.h"
-
-#define VERSION          2
 #define DELAY_MS_DEFAULT 5000
 #define PLAN_SIZE_MAX    (64 << 20)
-#define PROPERTIES_MAX   (8 + OPERATOR_INPUTS_MAX)
 
 /* --- inputs ----------------------------------------------------------------------------------- */
 
-static void source_describe(struct operator_planner *planner, struct operator_source *source,
-                            const struct operator_topic *topic)
+void operator_plan_source_describe(struct operator_planner *planner, struct operator_source *source,
+                                   const struct operator_topic *topic)
 {
     source->delay_ms = DELAY_MS_DEFAULT;
     if (topic->source && topic->source->time_column.data) {
@@ -26,8 +22,20 @@ static void source_describe(struct operator_planner *planner, struct operator_so
         planner->err = syntax_token_no_memory(&planner->select.tokens);
 }
 
-static void input_add(struct operator_planner *planner, struct syntax_table *table,
-                      const struct operator_plan **views)
+void operator_plan_input_add(struct operator_planner *planner, struct slice name)
+{
+    struct operator_plan *plan = planner->plan;
+    if (plan->summary.input_count == OPERATOR_INPUTS_MAX)
+        OPERATOR_REFUSE(planner, 0, "A query reads at most %d topics.", OPERATOR_INPUTS_MAX);
+    if (planner->err)
+        return;
+    size_t input = plan->summary.input_count++;
+    plan->summary.inputs[input].name =
+        slice_text(operator_plan_format(planner, "%.*s", (int)name.size, name.data));
+    plan->sources[input].slots = operator_plan_allocate(planner, OPERATOR_COLUMNS_MAX, sizeof(int));
+}
+
+static void input_add(struct operator_planner *planner, struct syntax_table *table)
 {
     struct operator_plan *plan = planner->plan;
     struct operator_summary *summary = &plan->summary;
@@ -54,29 +62,24 @@ static void input_add(struct operator_planner *planner, struct syntax_table *tab
            (summary->inputs[table->tag].is_table != is_table ||
             !slice_equal(summary->inputs[table->tag].name, name)))
         table->tag++;
-    if (table->tag == OPERATOR_INPUTS_MAX)
-        OPERATOR_REFUSE(planner, table->name_at, "A query reads at most %d topics.",
-                        OPERATOR_INPUTS_MAX);
-    if (planner->err || table->tag < summary->input_count)
+    if (table->tag < summary->input_count)
         return;
-    struct operator_source *source = &plan->sources[summary->input_count++];
-    summary->inputs[table->tag] = (struct operator_input){
-        .name = slice_text(operator_plan_format(planner, "%.*s", (int)name.size, name.data)),
-        .is_table = is_table};
-    source->slots = operator_plan_allocate(planner, OPERATOR_COLUMNS_MAX, sizeof(*source->slots));
+    operator_plan_input_add(planner, name);
+    if (planner->err)
+        return;
+    struct operator_source *source = &plan->sources[table->tag];
+    summary->inputs[table->tag].is_table = is_table;
     source->has_window = table->time_at != 0;
-    views[table->tag] = topic.view;
+    planner->views[table->tag] = topic.view;
     if (planner->request)
-        source_describe(planner, source, &topic);
+        operator_plan_source_describe(planner, source, &topic);
     else
         operator_plan_load_source(planner, table->tag);
 }
 
-/* The time and the keys of a window are fields even if no sampled record has them. */
-static void window_field_add(struct operator_planner *planner, struct operator_source *source,
-                             uint32_t at)
+void operator_plan_field_add(struct operator_planner *planner, struct operator_source *source,
+                             uint32_t at, const char *name)
 {
-    const char *name = operator_plan_name(planner, at);
     if (operator_plan_column(source, name) >= 0)
         return;
     if (source->fields.is_declared || source->fields.count >= QUERY_FIELDS_NAMED_MAX)
@@ -85,7 +88,14 @@ static void window_field_add(struct operator_planner *planner, struct operator_s
         planner->err = syntax_token_no_memory(&planner->select.tokens);
 }
 
-static void inputs_add(struct operator_planner *planner, const struct operator_plan **views)
+/* The time and the keys of a window are fields even if no sampled record has them. */
+static void window_field_add(struct operator_planner *planner, struct operator_source *source,
+                             uint32_t at)
+{
+    operator_plan_field_add(planner, source, at, operator_plan_name(planner, at));
+}
+
+static void inputs_add(struct operator_planner *planner)
 {
     for (struct syntax_table *table = planner->select.tables; table && !planner->err;
          table = table->next) {
@@ -98,7 +108,7 @@ static void inputs_add(struct operator_planner *planner, const struct operator_p
             OPERATOR_REFUSE(planner, table->name_at,
                             "In a continuous query, windows and LATEST take a topic. "
                             "Put this subquery into a view of its own.");
-        input_add(planner, table, views);
+        input_add(planner, table);
         if (planner->err)
             return;
         operator_plan_show(planner, table, "held");
@@ -137,8 +147,7 @@ static bool is_streaming(struct operator_planner *planner)
     return sqlite3_finalize(rows) == SQLITE_OK && is_first && new_count == 1 && !collects;
 }
 
-/* A view's watermark applies to a column that is tied to its time. */
-static int64_t lag_of(const struct operator_plan *view, const char *name)
+int64_t operator_plan_view_lag(const struct operator_plan *view, const char *name)
 {
     for (size_t i = 0; i < view->column_count; i++)
         if (sqlite3_stricmp(view->columns[i].name, name) == 0)
@@ -153,28 +162,39 @@ static int64_t lag_of(const struct operator_plan *view, const char *name)
     return -1;
 }
 
-static void source_complete(struct operator_planner *planner, size_t index,
-                            const struct operator_plan *view)
+static const char *time_name(const struct operator_source *source)
 {
-    struct operator_plan *plan = planner->plan;
-    struct operator_source *source = &plan->sources[index];
-    struct operator_input *input = &plan->summary.inputs[index];
-    const char *time =
-        source->declared_time.data ? (const char *)source->declared_time.data : "_timestamp";
+    return source->declared_time.data ? (const char *)source->declared_time.data : "_timestamp";
+}
+
+void operator_plan_source_time(struct operator_planner *planner, size_t index)
+{
+    struct operator_source *source = &planner->plan->sources[index];
+    struct operator_input *input = &planner->plan->summary.inputs[index];
+    const struct operator_plan *view = planner->views[index];
+    const char *time = time_name(source);
     source->time_column = operator_plan_column(source, time);
     if (source->time_column < 0 && !source->fields.is_declared &&
         query_fields_add(&source->fields, slice_text(time)))
         source->time_column = source->column_count++;
-    source->used =
-        operator_plan_allocate(planner, (size_t)source->column_count, sizeof(*source->used));
     if (source->time_column < 0)
         OPERATOR_REFUSE(planner, 0, "There is no column %s.", time);
+    if (view && !input->is_table && operator_plan_view_lag(view, time) >= 0) {
+        input->is_watermark_given = true;
+        source->delay_ms = operator_plan_view_lag(view, time);
+    }
+}
+
+static void source_complete(struct operator_planner *planner, size_t index)
+{
+    struct operator_plan *plan = planner->plan;
+    struct operator_source *source = &plan->sources[index];
+    struct operator_input *input = &plan->summary.inputs[index];
+    operator_plan_source_time(planner, index);
+    source->used =
+        operator_plan_allocate(planner, (size_t)source->column_count, sizeof(*source->used));
     if (planner->err)
         return;
-    if (view && !input->is_table && lag_of(view, time) >= 0) {
-        input->is_watermark_given = true;
-        source->delay_ms = lag_of(view, time);
-    }
     for (size_t i = 0; index == plan->driver && i < plan->session_count; i++)
         source->slots[plan->session_columns[i]] = 0;
     if (plan->kind == OPERATOR_SPANS && !input->is_table && source->route_column >= 0)
@@ -197,7 +217,7 @@ static void source_complete(struct operator_planner *planner, size_t index,
     }
     operator_scan_needs(source, input);
     text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
-                    plan->kind == OPERATOR_PASS ? "" : time);
+                    plan->kind == OPERATOR_PASS ? "" : time_name(source));
     if (plan->statement.options.parallelism > 1 && !input->is_table &&
         (plan->kind == OPERATOR_SPANS
              ? source->route_column < 0
@@ -239,73 +259,16 @@ static void lags_set(struct operator_planner *planner)
     }
 }
 
-static void property_add(struct operator_planner *planner, const char *name, const char *value)
+void operator_plan_sign(struct operator_planner *planner)
 {
-    struct operator_summary *summary = &planner->plan->summary;
-    if (!planner->err)
-        summary->properties[summary->property_count++] = (struct operator_property){name, value};
+    struct text words = {.failed = planner->signature.failed};
+    struct slice rest = text_slice(&planner->signature);
+    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
+        text_add_format(&words, "%.*s ", (int)token.text.size, token.text.data);
+    planner->plan->summary.signature = slice_text(operator_plan_keep(planner, &words));
 }
 
-static const char *duration_of(struct operator_planner *planner, int64_t ms)
-{
-    struct text text = {0};
-    duration_add(&text, ms);
-    return operator_plan_keep(planner, &text);
-}
-
-static void explain(struct operator_planner *planner)
-{
-    static const char *const texts[][3] = {
-        [OPERATOR_PASS] = {"pass", "none", "nothing"},
-        [OPERATOR_FOLD] = {"fold", "one entry for each group and each distinct value", "nothing"},
-        [OPERATOR_RANK] = {"rank", "the best rows of each key", "nothing"},
-        [OPERATOR_WINDOWS] = {"hold",
-                              "the rows of open windows; the query sees one window at a time"},
-        [OPERATOR_SESSIONS] = {"hold", "the rows of open sessions",
-                               "the watermark to pass the end of a session"},
-        [OPERATOR_SPANS] = {"hold", "the rows within the span",
-                            "the watermark to pass the end of a driving row's span"}};
-    struct operator_plan *plan = planner->plan;
-    struct operator_summary *summary = &plan->summary;
-    summary->kind = texts[plan->kind][0];
-    summary->waits = plan->is_final || plan->kind == OPERATOR_SPANS;
-    summary->uses_watermark = summary->waits || plan->size_ms || plan->statement.options.ttl_ms;
-    summary->can_restate = summary->is_changing && !summary->uses_watermark;
-    summary->is_split = plan->kind != OPERATOR_PASS && plan->statement.options.parallelism > 1;
-    summary->properties =
-        operator_plan_allocate(planner, PROPERTIES_MAX, sizeof(*summary->properties));
-    property_add(planner, "operator", summary->kind);
-    for (size_t i = 0; i < summary->input_count; i++) {
-        const struct operator_input *input = &summary->inputs[i];
-        const struct operator_source *source = &plan->sources[i];
-        property_add(planner, input->is_table ? "table" : "stream",
-                     input->is_table
-                         ? operator_plan_format(planner, "%s, with %d indexes", input->name.data,
-                                                source->probe_count)
-                         : operator_plan_format(
-                               planner, "%s, with the time %s and a watermark %s behind %s",
-                               input->name.data,
-                               source->declared_time.data ? (const char *)source->declared_time.data
-                                                          : "_timestamp",
-                               duration_of(planner, source->delay_ms),
-                               input->is_watermark_given ? "that of its view" : "it"));
-    }
-    if (plan->kind == OPERATOR_SPANS)
-        property_add(planner, "span",
-                     operator_plan_format(planner, "%s before to %s after",
-                                          duration_of(planner, plan->before_ms),
-                                          duration_of(planner, plan->after_ms)));
-    property_add(planner, "state", texts[plan->kind][1]);
-    property_add(planner, "waits for",
-                 plan->is_final && plan->kind != OPERATOR_SESSIONS
-                     ? "the watermark to reach the end of a window"
-                     : texts[plan->kind][2]);
-    property_add(planner, "output",
-                 summary->is_changing ? "changes, which replace earlier records of their key"
-                                      : "final records");
-}
-
-static void complete(struct operator_planner *planner, const struct operator_plan **views)
+static void complete(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     operator_plan_connect(planner);
@@ -316,29 +279,29 @@ static void complete(struct operator_planner *planner, const struct operator_pla
         sqlite3_finalize(operator_plan_prepare(planner, plan->result_sql));
     plan->is_streaming = is_streaming(planner);
     for (size_t i = 0; i < plan->summary.input_count && !planner->err; i++)
-        source_complete(planner, i, views[i]);
+        source_complete(planner, i);
     if (planner->err)
         return;
     if (plan->is_copy &&
         query_fields_merge(&plan->fields, &plan->sources[planner->stream->tag].fields))
         planner->err = syntax_token_no_memory(&planner->select.tokens);
     lags_set(planner);
-    explain(planner);
+    struct operator_summary *summary = &plan->summary;
+    summary->waits = plan->is_final || plan->kind == OPERATOR_SPANS;
+    summary->uses_watermark = summary->waits || plan->size_ms || plan->statement.options.ttl_ms;
+    summary->can_restate = summary->is_changing && !summary->uses_watermark;
+    summary->is_split = plan->kind != OPERATOR_PASS && plan->statement.options.parallelism > 1;
+    operator_plan_explain_operator(planner);
     operator_plan_sign_key(planner);
     text_add_format(&planner->signature, "%d %d %lld %lld %lld %lld %d %u", plan->kind,
                     plan->is_final, (long long)plan->size_ms, (long long)plan->slide_ms,
                     (long long)plan->before_ms, (long long)plan->after_ms,
                     plan->statement.options.ttl_ms > 0, plan->statement.options.parallelism);
-    struct text words = {.failed = planner->signature.failed};
-    struct slice rest = text_slice(&planner->signature);
-    for (struct syntax_token token; (token = syntax_token_next(&rest)).kind;)
-        text_add_format(&words, "%.*s ", (int)token.text.size, token.text.data);
-    plan->summary.signature = slice_text(operator_plan_keep(planner, &words));
+    operator_plan_sign(planner);
 }
 
 static void plan_select(struct operator_planner *planner)
 {
-    const struct operator_plan *views[OPERATOR_INPUTS_MAX] = {0};
     if ((planner->err = syntax_select_parse(&planner->select)))
         return;
     planner->list = planner->select.tokens.list;
@@ -356,13 +319,13 @@ static void plan_select(struct operator_planner *planner)
                 "with b.ts BETWEEN a.ts AND a.ts + INTERVAL '5' MINUTE.");
         else if (operator_plan_is(planner, at, "IN") && !operator_plan_is(planner, at + 1, "("))
             OPERATOR_REFUSE(planner, at, "In a continuous query, write IN (SELECT ... FROM name).");
-    inputs_add(planner, views);
+    inputs_add(planner);
     if (!planner->err)
         operator_plan_resolve(planner);
     if (!planner->err)
         operator_plan_choose(planner);
     if (!planner->err)
-        complete(planner, views);
+        complete(planner);
 }
 
 /* Version 1 saves no types or lags. A query that the binder does not understand, or understands
@@ -379,6 +342,24 @@ static void annotate_again(struct operator_planner *planner)
     arena_deinit(&binding.arena);
 }
 
+static void plan_operator(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    plan_select(planner);
+    /* Windows and spans name the time of a topic that declares none, also for a chain. */
+    for (size_t i = 0; planner->binding && i < plan->summary.input_count; i++)
+        operator_plan_note_time(planner->binding, plan->summary.inputs[i].name,
+                                plan->sources[i].declared_time);
+    if (planner->err)
+        return;
+    if (planner->binding)
+        operator_plan_annotate(planner, planner->binding);
+    else if (planner->version == OPERATOR_PLAN_TYPED)
+        operator_plan_load_types(planner);
+    else if (plan->statement.select.data)
+        annotate_again(planner);
+}
+
 static void plan_statement(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
@@ -387,7 +368,7 @@ static void plan_statement(struct operator_planner *planner)
         plan->statement.select.data ? plan->statement.select : plan->statement.text;
     tokens->arena = &plan->arena;
     tokens->text = written;
-    if (planner->version > 1)
+    if (planner->version == OPERATOR_PLAN_TYPED)
         tokens->text = arena_copy(
             &plan->arena, planner->binding
                               ? planner->binding->bound.sql
@@ -396,13 +377,10 @@ static void plan_statement(struct operator_planner *planner)
         planner->err = syntax_token_no_memory(tokens);
         return;
     }
-    plan_select(planner);
-    if (!planner->err && planner->binding)
-        operator_plan_annotate(planner, planner->binding);
-    else if (!planner->err && planner->version > 1)
-        operator_plan_load_types(planner);
-    else if (!planner->err && plan->statement.select.data)
-        annotate_again(planner);
+    if (planner->version == OPERATOR_PLAN_STAGED)
+        operator_plan_stages(planner);
+    else
+        plan_operator(planner);
     if (!planner->err)
         operator_plan_type_fields(plan);
     operator_plan_save(planner);
@@ -453,28 +431,53 @@ static void explain_refusal(const struct operator_plan_request *request, struct 
     operator_plan_free(plan);
 }
 
+static enum err plan_bound(struct operator_binding *binding, int64_t version,
+                           struct operator_plan **out, struct syntax_error *error)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_planner planner = {
+        .request = request, .binding = binding, .meter = request->meter, .version = version};
+    return plan_make(&planner, request->statement->text, out, error);
+}
+
+/* The other operators are faster, and older releases have them, so a chain is the last choice. */
+static enum err plan_choose(struct operator_binding *binding, struct operator_plan **out,
+                            struct syntax_error *error)
+{
+    enum err err = plan_bound(binding, binding->is_extended ? OPERATOR_PLAN_TYPED : 1, out, error);
+    bool is_misfit = operator_plan_is_misfit(&binding->bound.tree) ||
+                     binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    if (err != ERR_INVALID && (err || !is_misfit))
+        return err;
+    operator_plan_free(*out);
+    *out = NULL;
+    /* An error that the meter has recorded would recur. */
+    if (binding->request->meter->err)
+        return binding->request->meter->err;
+    err = operator_plan_bind_chain(binding, error);
+    return err ? err : plan_bound(binding, OPERATOR_PLAN_STAGED, out, error);
+}
+
 enum err operator_plan_new(const struct operator_plan_request *request, struct operator_plan **out,
                            struct syntax_error *error)
 {
     struct operator_binding binding = {.request = request};
+    struct operator_plan *plan = NULL;
     if (request->statement->select.size > OPERATOR_SELECT_SIZE_MAX)
         return refuse(error, "A continuous query is a SELECT of at most 64 KiB.");
     enum err err = operator_plan_bind(&binding, request->statement, error);
     if (err == ERR_INVALID && !binding.bound.is_parsed)
         explain_refusal(request, error);
-    const char *misfit = err ? NULL : operator_plan_misfit(&binding.bound.tree);
-    struct operator_planner planner = {.request = request,
-                                       .binding = &binding,
-                                       .meter = request->meter,
-                                       .version = binding.is_extended ? VERSION : 1};
-    if (misfit)
-        err = refuse(error, misfit);
-    else if (!err && binding.is_extended && request->is_legacy)
-        err = refuse(error, "This query needs types or functions that a node of the cluster does "
-                            "not have. Upgrade all nodes first.");
-    else if (!err)
-        err = plan_make(&planner, request->statement->text, out, error);
+    if (!err)
+        err = plan_choose(&binding, &plan, error);
+    if (!err && request->is_legacy && (binding.is_extended || plan->kind == OPERATOR_CHAIN))
+        err = refuse(error, "This query needs types, functions or operators that a node of the "
+                            "cluster does not have. Upgrade all nodes first.");
     arena_deinit(&binding.arena);
+    if (err)
+        operator_plan_free(plan);
+    else
+        *out = plan;
     return err;
 }
 
@@ -485,7 +488,7 @@ enum err operator_plan_load(struct slice saved, struct query_meter *meter,
     struct operator_plan *plan = NULL;
     planner.layout = operator_plan_keep_take(&planner.saved);
     planner.version = operator_values_take_integer(&planner.saved);
-    bool is_known = planner.version >= 1 && planner.version <= VERSION;
+    bool is_known = planner.version >= 1 && planner.version <= OPERATOR_PLAN_STAGED;
     enum err err =
         is_known ? plan_make(&planner, operator_values_take_bytes(&planner.saved), &plan, error)
                  : ERR_OK;

@@ -15,6 +15,14 @@ struct operator_edit {
     "A continuous query reads only topics, json_each and json_tree. "                              \
     "Put a topic name that contains a dot in double quotes."
 #define OPERATOR_PLAN_UNKNOWN_FIELDS 1 /* the tag of a struct plan_topic without any field */
+#define OPERATOR_PLAN_ONE_TIME                                                                     \
+    "The time of this topic is %s. A topic has one time, which its source declares with "          \
+    "WATERMARK."
+#define OPERATOR_PLAN_NO_FIELD                                                                     \
+    "The newest records have no field %s. It is NULL in records that lack it."
+
+/* The versions of saved plans after the first; see plan_saved.c. */
+enum operator_plan_version { OPERATOR_PLAN_TYPED = 2, OPERATOR_PLAN_STAGED };
 
 /* The caller sets request or loaded, and deinitializes the arena after operator_plan_bind(). */
 struct operator_binding {
@@ -24,6 +32,15 @@ struct operator_binding {
     struct plan bound;
     bool is_rewritten; /* bound.sql differs from the statement's SELECT */
     bool is_extended;  /* version 1 cannot express the plan */
+    /* A topic has one event time in a chain, which its first window or span names. */
+    struct operator_time {
+        struct operator_time *next;
+        struct slice topic;
+        struct slice column;
+    } * times;
+    bool is_out_of_memory; /* a time could not be noted */
+    bool is_chain;         /* the statement is bound for a chain */
+    struct plan_chain chain;
 };
 
 /* The planner records its first error in err, and does nothing useful after it. */
@@ -31,9 +48,11 @@ struct operator_planner {
     struct operator_plan *plan;
     const struct operator_plan_request *request; /* NULL when a saved plan is loaded */
     struct slice saved;                          /* its unread part */
-    const struct operator_binding *binding;      /* may be NULL */
+    struct operator_binding *binding;            /* may be NULL */
     int64_t version;                             /* of the saved form */
     struct slice layout; /* of the groups of an earlier plan, or null; see plan_keep.c */
+    struct slice stages; /* of a chain, as they are saved */
+    const struct operator_plan *views[OPERATOR_INPUTS_MAX]; /* that write the inputs, or NULL */
     struct query_meter *meter;
     struct syntax_select select;
     const struct syntax_token *list;
@@ -51,6 +70,29 @@ struct operator_call {
     struct syntax_range filter;
     bool is_window; /* OVER follows */
 };
+
+/* plan.c */
+/* Appends an input, and gives it no fields yet. */
+void operator_plan_input_add(struct operator_planner *planner, struct slice name);
+void operator_plan_source_describe(struct operator_planner *planner, struct operator_source *source,
+                                   const struct operator_topic *topic);
+/* Makes the name a field unless it is a column. A refusal has the position of the token. */
+void operator_plan_field_add(struct operator_planner *planner, struct operator_source *source,
+                             uint32_t at, const char *name);
+/* Sets the time column of an input, and takes the watermark of its view if that applies. */
+void operator_plan_source_time(struct operator_planner *planner, size_t index);
+/* Returns how far a column of a view may be below the view's watermark, or -1 without a bound. */
+int64_t operator_plan_view_lag(const struct operator_plan *view, const char *name);
+/* Sets the plan's signature from the planner's. */
+void operator_plan_sign(struct operator_planner *planner);
+
+/* plan_explain.c */
+/* Writes the first rows, and reserves one for each stage. */
+void operator_plan_explain_inputs(struct operator_planner *planner, size_t stage_count);
+void operator_plan_explain(struct operator_planner *planner, const char *name, const char *value);
+void operator_plan_explain_output(struct operator_planner *planner);
+/* Writes all rows for pass, fold, hold and rank. */
+void operator_plan_explain_operator(struct operator_planner *planner);
 
 /* plan_sql.c */
 #define OPERATOR_REFUSE(planner, at, ...)                                                          \
@@ -97,6 +139,8 @@ void operator_plan_add_column(struct operator_planner *planner, const char *name
                               sqlite3_stmt *statement, int column);
 /* Makes the query's names resolve, by adding fields, and reads its result columns. */
 void operator_plan_resolve(struct operator_planner *planner);
+/* Sets the roles and the labels of the result columns from their names. */
+void operator_plan_set_roles(struct operator_planner *planner);
 /* Returns a SELECT that leaves out the results that are not written. */
 const char *operator_plan_prune(struct operator_planner *planner, const char *sql);
 
@@ -158,6 +202,17 @@ NODISCARD enum err operator_plan_describe(const struct operator_topic *topic,
 NODISCARD enum err operator_plan_bind(struct operator_binding *binding,
                                       const struct syntax_statement *statement,
                                       struct syntax_error *error);
+/* Binds the request's statement again, with the noted times, and builds its stages. */
+NODISCARD enum err operator_plan_bind_chain(struct operator_binding *binding,
+                                            struct syntax_error *error);
+/* The first column that is noted for a topic counts. A null column is ignored. */
+void operator_plan_note_time(struct operator_binding *binding, struct slice topic,
+                             struct slice column);
+/* Returns the noted column, or null. */
+struct slice operator_plan_time_of(const struct operator_binding *binding, struct slice topic);
+/* Refuses a column of the plan that comes from a * without known fields. */
+void operator_plan_check_star(struct operator_planner *planner, const struct syntax_query *query,
+                              size_t column, size_t result);
 /* Sets the types and lags of the columns, and the types of the keys. */
 void operator_plan_annotate(struct operator_planner *planner,
                             const struct operator_binding *binding);
@@ -165,8 +220,8 @@ void operator_plan_annotate(struct operator_planner *planner,
 void operator_plan_type_fields(struct operator_plan *plan);
 
 /* plan_fit.c */
-/* Returns NULL, or why pass, fold, hold and rank would evaluate the query wrongly. */
-const char *operator_plan_misfit(const struct syntax_tree *tree);
+/* Returns true if pass, fold, hold and rank would evaluate the query wrongly. */
+bool operator_plan_is_misfit(const struct syntax_tree *tree);
 
 /* plan_trace.c */
 bool operator_plan_is_window(const struct syntax_from *from);
@@ -175,6 +230,9 @@ int64_t operator_plan_lag(const struct operator_plan *plan, const struct syntax_
                           size_t column);
 /* Returns true if the column shows that the result has a * over a topic without known fields. */
 bool operator_plan_has_empty_star(const struct syntax_query *query, size_t column);
+/* Returns operator_column.mark for a result column. */
+uint8_t operator_plan_mark(const struct operator_plan *plan, const struct syntax_query *query,
+                           size_t column);
 /* Returns 0, 1 or 2 if the value is window_start, window_end or window_time, and otherwise -1. */
 int operator_plan_bound(const struct syntax_expr *expr);
 
@@ -187,6 +245,10 @@ void operator_plan_damage(struct operator_planner *planner);
 /* Allocates plan->key_types with operator_plan_key_count() entries. Returns NULL after an error. */
 struct syntax_data_type *operator_plan_key_types(struct operator_planner *planner);
 size_t operator_plan_key_count(const struct operator_plan *plan);
+
+/* plan_stages.c */
+/* Plans a chain from the binding, or loads one. */
+void operator_plan_stages(struct operator_planner *planner);
 
 /* plan_chain.c */
 void operator_plan_chain_save(const struct plan_chain *chain, struct text *out);

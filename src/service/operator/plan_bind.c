@@ -22,6 +22,65 @@ static bool is_new_type(struct syntax_data_type type)
     return type.kind > SYNTAX_JSON && type.kind != SYNTAX_BLOB && !type.is_numeric;
 }
 
+struct slice operator_plan_time_of(const struct operator_binding *binding, struct slice topic)
+{
+    for (const struct operator_time *time = binding->times; time; time = time->next)
+        if (slice_equal(time->topic, topic))
+            return time->column;
+    return SLICE_NULL;
+}
+
+void operator_plan_note_time(struct operator_binding *binding, struct slice topic,
+                             struct slice column)
+{
+    if (!column.data || operator_plan_time_of(binding, topic).data)
+        return;
+    struct operator_time *time = arena_alloc_array(&binding->arena, 1, sizeof(*time));
+    const struct operator_time noted = {binding->times, arena_copy(&binding->arena, topic),
+                                        arena_copy(&binding->arena, column)};
+    binding->is_out_of_memory |= !time || !noted.topic.data || !noted.column.data;
+    if (binding->is_out_of_memory)
+        return;
+    *time = noted;
+    binding->times = time;
+}
+
+/* Chooses the one time of a topic in a chain. A view passes on its watermark for any column that
+ * is tied to its own time, so no window has to name one. */
+static enum err time_choose(struct operator_binding *binding, const struct operator_topic *topic,
+                            struct slice name, struct slice *column, struct diag *diag)
+{
+    const struct operator_plan *view = topic->view;
+    if (view && operator_plan_view_lag(view, "_timestamp") < 0)
+        for (size_t i = 0; i < view->column_count; i++)
+            if (view->columns[i].role == OPERATOR_MEMBER && view->columns[i].lag_ms >= 0)
+                operator_plan_note_time(binding, name, slice_text(view->columns[i].name));
+    struct slice chosen = operator_plan_time_of(binding, name);
+    bool is_tied = view && column->data &&
+                   operator_plan_view_lag(view, (const char *)column->data) >= 0 && chosen.data &&
+                   operator_plan_view_lag(view, (const char *)chosen.data) >= 0;
+    if (column->data && chosen.data && !is_tied && !syntax_token_alike(*column, chosen)) {
+        diag_set(diag, OPERATOR_PLAN_ONE_TIME, (const char *)chosen.data);
+        return ERR_INVALID;
+    }
+    *column = chosen;
+    return ERR_OK;
+}
+
+/* The watermark of the input is that of the view minus the lag of the chosen time. */
+static void view_times_add(const struct operator_plan *view, struct slice chosen,
+                           struct syntax_results *columns)
+{
+    int64_t delay_ms =
+        operator_plan_view_lag(view, chosen.data ? (const char *)chosen.data : "_timestamp");
+    for (size_t i = 0; i < columns->count && delay_ms >= 0; i++) {
+        int64_t lag_ms = operator_plan_view_lag(view, (const char *)columns->list[i].name.data);
+        if (lag_ms >= 0)
+            columns->list[i].time =
+                (struct syntax_time){.is_set = true, .lag_ms = MAX(lag_ms - delay_ms, (int64_t)0)};
+    }
+}
+
 static enum err describe_new(struct operator_binding *binding, const struct syntax_from *from,
                              struct slice time_column, struct plan_topic *out, struct diag *diag)
 {
@@ -30,15 +89,22 @@ static enum err describe_new(struct operator_binding *binding, const struct synt
     enum err err = binding->request->describe(binding->request->arg, from->name, &topic, diag);
     if (err)
         return err;
+    struct slice name = topic.name.data ? topic.name : from->name;
+    operator_plan_note_time(binding, name, topic.source ? topic.source->time_column : SLICE_NULL);
+    operator_plan_note_time(binding, name, time_column);
+    if (binding->is_chain && (err = time_choose(binding, &topic, name, &time_column, diag)))
+        return err;
     err = operator_plan_describe(&topic, &fields);
     bool is_unknown = fields.count == 0;
     if (!err)
         err = query_describe(&fields, time_column, &binding->arena, out);
+    if (!err && binding->is_chain && topic.view)
+        view_times_add(topic.view, time_column, &out->columns);
     for (size_t i = 0; i < fields.count; i++)
         binding->is_extended |= is_new_type(fields.list[i].type);
     query_fields_deinit(&fields);
     binding->is_extended |= topic.source && syntax_is_extended(topic.source);
-    out->name = topic.name.data ? topic.name : from->name;
+    out->name = name;
     out->is_changing |= topic.view && topic.view->summary.is_changing;
     out->tag = is_unknown ? OPERATOR_PLAN_UNKNOWN_FIELDS : 0;
     return err;
@@ -91,7 +157,7 @@ static bool calls_additions(struct slice rest)
     return false;
 }
 
-enum err operator_plan_bind(struct operator_binding *binding,
+static enum err select_bind(struct operator_binding *binding,
                             const struct syntax_statement *statement, struct syntax_error *error)
 {
     const struct plan_request request = {.text = statement->select,
@@ -101,21 +167,32 @@ enum err operator_plan_bind(struct operator_binding *binding,
                                          .arg = binding,
                                          .time_zone = statement->options.time_zone};
     struct plan *bound = &binding->bound;
-    arena_init(&binding->arena, BINDING_SIZE_MAX);
-    if (statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM) {
-        diag_set(&error->diag, "%s",
-                 "A sink cannot write Debezium's envelope. Without the option, it writes "
-                 "rows and tombstones.");
-        error->offset = SIZE_MAX;
-        return ERR_INVALID;
-    }
     enum err err = plan_bind(&request, bound);
+    bound->tree.emit = statement->emit;
+    if (!err && binding->is_out_of_memory)
+        err = syntax_token_no_memory(&bound->tree.tokens);
+    if (!err && binding->is_chain)
+        err = plan_chain_build(bound, &binding->chain);
     if (err && error->offset != SIZE_MAX)
         error->offset += (size_t)(statement->select.data - statement->text.data);
+    return err;
+}
+
+enum err operator_plan_bind_chain(struct operator_binding *binding, struct syntax_error *error)
+{
+    binding->is_chain = true;
+    return select_bind(binding, binding->request->statement, error);
+}
+
+enum err operator_plan_bind(struct operator_binding *binding,
+                            const struct syntax_statement *statement, struct syntax_error *error)
+{
+    const struct plan *bound = &binding->bound;
+    arena_init(&binding->arena, BINDING_SIZE_MAX);
+    enum err err = select_bind(binding, statement, error);
     if (err)
         return err;
     const struct syntax_results *columns = &bound->tree.query->columns;
-    bound->tree.emit = statement->emit;
     binding->is_rewritten = !slice_equal(bound->sql, statement->select);
     binding->is_extended |=
         binding->is_rewritten || syntax_is_extended(statement) || calls_additions(bound->sql);
@@ -157,6 +234,17 @@ static const struct syntax_expr *key_terms(const struct operator_plan *plan,
     return NULL;
 }
 
+void operator_plan_check_star(struct operator_planner *planner, const struct syntax_query *query,
+                              size_t column, size_t result)
+{
+    const struct operator_plan *plan = planner->plan;
+    if (planner->request && plan->columns[column].role == OPERATOR_OMITTED && !plan->is_copy &&
+        operator_plan_has_empty_star(query, result))
+        OPERATOR_REFUSE(planner, 0,
+                        "The fields of * are not known, because the topic has no record with "
+                        "fields yet. Name the columns, or declare them with CREATE SOURCE.");
+}
+
 void operator_plan_annotate(struct operator_planner *planner,
                             const struct operator_binding *binding)
 {
@@ -174,11 +262,7 @@ void operator_plan_annotate(struct operator_planner *planner,
             column->type = type;
         if (!plan->summary.is_changing)
             column->lag_ms = MAX(column->lag_ms, operator_plan_lag(plan, query, at));
-        if (planner->request && column->role == OPERATOR_OMITTED && !plan->is_copy &&
-            operator_plan_has_empty_star(query, at))
-            OPERATOR_REFUSE(planner, 0,
-                            "The fields of * are not known, because the topic has no record with "
-                            "fields yet. Name the columns, or declare them with CREATE SOURCE.");
+        operator_plan_check_star(planner, query, i, at);
     }
     struct syntax_data_type *types = is_typed ? operator_plan_key_types(planner) : NULL;
     size_t count = 0;

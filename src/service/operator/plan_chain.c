@@ -237,8 +237,9 @@ static void scan_resolve(struct operator_planner *planner, size_t index, bool ne
     struct operator_source *source = &plan->sources[stage->topic->tag];
     int *columns = operator_plan_allocate(planner, stage->column_count + 1, sizeof(*columns));
     plan->scan_columns[index] = columns;
-    plan->summary.inputs[stage->topic->tag].is_table = stage->is_changing || stage->is_lookup;
-    plan->summary.inputs[stage->topic->tag].is_stored = stage->is_changing || stage->is_lookup;
+    struct operator_input *input = &plan->summary.inputs[stage->topic->tag];
+    input->is_table = input->is_stored = stage->is_changing || stage->is_lookup;
+    input->is_watermark_given &= !input->is_table;
     source->needs_time |= needs_time;
     for (size_t i = 0; i < stage->column_count && !planner->err; i++) {
         columns[i] = stage->names[i].data
@@ -296,8 +297,10 @@ static void source_complete(struct operator_planner *planner, size_t index)
     source->uses_fields |=
         source->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM || source->fields.key_count > 0;
     operator_scan_needs(source, input);
-    text_add_format(&planner->signature, "input %s %d %d;", input->name.data, input->is_table,
-                    source->needs_time);
+    text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
+                    source->needs_time && source->declared_time.data
+                        ? (const char *)source->declared_time.data
+                        : "");
 }
 
 /* The state of a chain depends on all of its stages, so all of them are in its signature. */

@@ -8,8 +8,7 @@
 #define WINDOWS_MAX 64 /* SQLite joins no more tables */
 
 struct fit {
-    bool is_wrong; /* it relates rows of different windows */
-    const char *problem;
+    bool is_wrong;
     size_t stream_count;
     bool has_micros; /* the time of a stream counts microseconds */
 };
@@ -126,15 +125,9 @@ static void check_from(struct fit *fit, const struct syntax_from *from, struct w
     } else if (from->kind == SYNTAX_FROM_QUERY && from->query) {
         reads_windows = check_query(fit, from->query) != NO_WINDOWS;
     } else if (from->left) {
-        if (from->is_implicit)
-            fit->problem = "This topic changes its rows, so it can be read only as a table: JOIN "
-                           "LATEST(topic). A view with EMIT FINAL can be read as a stream.";
-        /* The binder has replaced such an item by a subquery, which hides what it is. */
-        else if (from->sql.data || from->left->kind != SYNTAX_FROM_TOPIC)
-            fit->problem = "In a continuous query, windows and LATEST take a topic, and a window "
-                           "is TUMBLE, HOP or SESSION over milliseconds, without an offset or a "
-                           "time zone. Declare a finer time as TIMESTAMP(3), and put a subquery "
-                           "into a view of its own.";
+        /* The binder has replaced an item with SQL by a subquery, which hides what it is. */
+        if (from->is_implicit || from->sql.data || from->left->kind != SYNTAX_FROM_TOPIC)
+            fit->is_wrong = true;
         else if (reads_windows)
             check_stream(fit, from->left);
     }
@@ -172,21 +165,11 @@ static enum reach check_query(struct fit *fit, const struct syntax_query *query)
     return reach;
 }
 
-const char *operator_plan_misfit(const struct syntax_tree *tree)
+bool operator_plan_is_misfit(const struct syntax_tree *tree)
 {
     struct fit fit = {0};
     (void)check_query(&fit, tree->query);
-    if (tree->emit == SYNTAX_EMIT_IMMEDIATE)
-        return "A join of streams writes a row when its span has passed. Remove EMIT IMMEDIATE.";
     /* Spans are read from the text, in milliseconds. */
-    if (fit.has_micros && fit.stream_count > 1)
-        return "A query over several streams needs times in milliseconds. Declare the time column "
-               "as TIMESTAMP(3).";
-    return fit.problem || !fit.is_wrong
-               ? fit.problem
-               : "This query relates different windows, but it would see one window at a time. "
-                 "Add a.window_start = b.window_start to its joins and subqueries, and "
-                 "window_start "
-                 "to PARTITION BY. To compare windows, write them to a view, and join that view "
-                 "with itself over a span.";
+    return fit.is_wrong || tree->emit == SYNTAX_EMIT_IMMEDIATE ||
+           (fit.has_micros && fit.stream_count > 1);
 }

@@ -25,9 +25,7 @@ void operator_plan_set_time(struct operator_planner *planner, const struct synta
     struct operator_source *source = &planner->plan->sources[table->tag];
     const char *name = operator_plan_name(planner, at);
     if (source->declared_time.data && !syntax_token_alike(source->declared_time, slice_text(name)))
-        OPERATOR_REFUSE(planner, at,
-                        "The time of this topic is %s. A topic has one time, which its "
-                        "source declares with WATERMARK.",
+        OPERATOR_REFUSE(planner, at, OPERATOR_PLAN_ONE_TIME,
                         (const char *)source->declared_time.data);
     source->declared_time = slice_text(name);
 }

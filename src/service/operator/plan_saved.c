@@ -8,6 +8,8 @@
 // binder wrote after the statement, and each input's fields as one blob of query_fields_save(). It
 // ends with the type and the lag of each column, and the type of each key. It is loaded without the
 // binder, so a change of the binder cannot change a stored query.
+//
+// Version 3 is that of chains; see plan_stages.c.
 #include "service/operator/plan.h"
 
 #define PRECISION_MAX 38
@@ -137,31 +139,56 @@ void operator_plan_load_types(struct operator_planner *planner)
         types[i] = type_load(planner);
 }
 
+static void stages_save(const struct operator_planner *planner, struct text *out)
+{
+    const struct operator_plan *plan = planner->plan;
+    operator_values_put_integer(out, (int64_t)plan->summary.input_count);
+    for (size_t i = 0; i < plan->summary.input_count; i++) {
+        blob_save(out, plan->summary.inputs[i].name);
+        source_save(planner, i, out);
+    }
+    operator_values_put_integer(out, (int64_t)plan->column_count);
+    for (size_t i = 0; i < plan->column_count; i++) {
+        blob_save(out, slice_text(plan->columns[i].name));
+        operator_values_put_integer(out, plan->columns[i].mark);
+    }
+    blob_save(out, planner->stages);
+}
+
+static void select_save(const struct operator_planner *planner, struct text *out)
+{
+    const struct operator_plan *plan = planner->plan;
+    size_t count = 0;
+    if (planner->version > 1)
+        blob_save(out, planner->select.tokens.text);
+    for (const struct syntax_table *table = planner->select.tables; table; table = table->next) {
+        if (table->kind >= SYNTAX_TABLE_SUBQUERY)
+            continue;
+        blob_save(out, plan->summary.inputs[table->tag].name);
+        if (table->tag == count)
+            source_save(planner, count++, out);
+    }
+    for (size_t i = 0; planner->version > 1 && i < plan->column_count; i++) {
+        type_save(out, plan->columns[i].type);
+        operator_values_put_integer(out, plan->columns[i].lag_ms);
+    }
+    for (size_t i = 0; planner->version > 1 && i < operator_plan_key_count(plan); i++)
+        type_save(out, plan->key_types[i]);
+}
+
 void operator_plan_save(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
     struct text out = {0};
-    size_t count = 0;
     if (planner->err)
         return;
     operator_plan_keep_put(planner->layout, &out);
     operator_values_put_integer(&out, planner->version);
     blob_save(&out, plan->statement.text);
-    if (planner->version > 1)
-        blob_save(&out, planner->select.tokens.text);
-    for (const struct syntax_table *table = planner->select.tables; table; table = table->next) {
-        if (table->kind >= SYNTAX_TABLE_SUBQUERY)
-            continue;
-        blob_save(&out, plan->summary.inputs[table->tag].name);
-        if (table->tag == count)
-            source_save(planner, count++, &out);
-    }
-    for (size_t i = 0; planner->version > 1 && i < plan->column_count; i++) {
-        type_save(&out, plan->columns[i].type);
-        operator_values_put_integer(&out, plan->columns[i].lag_ms);
-    }
-    for (size_t i = 0; planner->version > 1 && i < operator_plan_key_count(plan); i++)
-        type_save(&out, plan->key_types[i]);
+    if (planner->version == OPERATOR_PLAN_STAGED)
+        stages_save(planner, &out);
+    else
+        select_save(planner, &out);
     plan->saved.size = out.size;
     plan->saved.data = (const uint8_t *)operator_plan_keep(planner, &out);
 }

@@ -376,8 +376,7 @@ static void add_field(struct operator_planner *planner, const char *sql, const c
         at++;
     if (!is_added)
         OPERATOR_REFUSE(planner, at, "There is no column %s.", name);
-    plan->summary.note = operator_plan_format(
-        planner, "The newest records have no field %s. It is NULL in records that lack it.", name);
+    plan->summary.note = operator_plan_format(planner, OPERATOR_PLAN_NO_FIELD, name);
 }
 
 static sqlite3_stmt *prepare_adding(struct operator_planner *planner, const char *sql)
@@ -439,6 +438,25 @@ static void set_role(struct operator_planner *planner, struct operator_column *c
     column->label = slice_text(operator_plan_keep(planner, &label));
 }
 
+void operator_plan_set_roles(struct operator_planner *planner)
+{
+    struct operator_plan *plan = planner->plan;
+    bool has_value = false;
+    for (size_t i = 0, star_end = 0; i < plan->column_count && !planner->err; i++) {
+        star_end = is_star_at(plan, i) ? i + QUERY_COLUMN_SIZE + 1 : star_end;
+        if (i < star_end)
+            plan->columns[i].role = OPERATOR_OMITTED;
+        else
+            set_role(planner, &plan->columns[i]);
+        has_value |= plan->columns[i].role == OPERATOR_VALUE;
+    }
+    if (has_value && plan->fields.count > 0)
+        OPERATOR_REFUSE(planner, 0,
+                        "The column _value sets the whole value, so %s would be lost. "
+                        "Give _value another name with AS.",
+                        plan->fields.list[0].name);
+}
+
 void operator_plan_resolve(struct operator_planner *planner)
 {
     struct operator_plan *plan = planner->plan;
@@ -463,20 +481,7 @@ void operator_plan_resolve(struct operator_planner *planner)
                                                                        : 0};
     }
     sqlite3_finalize(statement);
-    bool has_value = false;
-    for (size_t i = 0, star_end = 0; i < plan->column_count && !planner->err; i++) {
-        star_end = is_star_at(plan, i) ? i + QUERY_COLUMN_SIZE + 1 : star_end;
-        if (i < star_end)
-            plan->columns[i].role = OPERATOR_OMITTED;
-        else
-            set_role(planner, &plan->columns[i]);
-        has_value |= plan->columns[i].role == OPERATOR_VALUE;
-    }
-    if (has_value && plan->fields.count > 0)
-        OPERATOR_REFUSE(planner, 0,
-                        "The column _value sets the whole value, so %s would be lost. "
-                        "Give _value another name with AS.",
-                        plan->fields.list[0].name);
+    operator_plan_set_roles(planner);
 }
 
 const char *operator_plan_prune(struct operator_planner *planner, const char *sql)

@@ -119,6 +119,32 @@ bool operator_plan_has_empty_star(const struct syntax_query *query, size_t colum
     return trace_query(&(struct trace){.rate = rate_unknown}, query, column) > 0;
 }
 
+/* --- marks ------------------------------------------------------------------------------------ */
+
+/* trace->column is the mark that is looked for. */
+static int64_t rate_mark(const struct trace *trace, const struct syntax_from *from, size_t column)
+{
+    const struct plan_topic *topic = topic_of(from);
+    for (size_t i = 0; topic && i < trace->plan->summary.input_count; i++) {
+        const struct query_field *field =
+            query_fields_find(&trace->plan->sources[i].fields, from->columns.list[column].name);
+        if (field && slice_equal(trace->plan->summary.inputs[i].name, topic->name))
+            return operator_table_mark(field) == trace->column ? 0 : NONE;
+    }
+    return NONE;
+}
+
+uint8_t operator_plan_mark(const struct operator_plan *plan, const struct syntax_query *query,
+                           size_t column)
+{
+    static const uint8_t marks[] = {QUERY_VALUE_BOOL, QUERY_VALUE_NESTED};
+    for (size_t i = 0; i < COUNT_OF(marks); i++)
+        if (trace_query(&(struct trace){rate_mark, NONE, .plan = plan, .column = marks[i]}, query,
+                        column) == 0)
+            return marks[i];
+    return 0;
+}
+
 /* --- windows ---------------------------------------------------------------------------------- */
 
 static int64_t rate_bound(const struct trace *trace, const struct syntax_from *from, size_t column)

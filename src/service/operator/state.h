@@ -155,6 +155,8 @@ struct operator_connection {
 /* Restricts the connection, and adds the tables leat_new_I, which has the current row of input I,
  * leat_held_I, which has its stored rows, and leat_row. Returns SQLite's result code. */
 NODISCARD int operator_table_add_all(struct operator_connection *connection);
+/* Returns the mark that all known values of a field have, or 0. */
+uint8_t operator_table_mark(const struct query_field *field);
 
 /* --- Tasks --- */
 

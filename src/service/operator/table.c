@@ -34,19 +34,27 @@ struct cursor {
 
 /* --- declaring -------------------------------------------------------------------------------- */
 
+uint8_t operator_table_mark(const struct query_field *field)
+{
+    unsigned seen = field->seen & ~(1u << QUERY_JSON_NULL);
+    if (field->type.kind == SYNTAX_JSON || seen == 1u << QUERY_JSON_NESTED)
+        return QUERY_VALUE_NESTED;
+    return seen == 1u << QUERY_JSON_BOOL ? QUERY_VALUE_BOOL : 0;
+}
+
 static void add_field(const struct operator_source *source, const struct query_field *field,
                       struct text *sql)
 {
-    unsigned seen = field->seen & ~(1u << QUERY_JSON_NULL);
+    uint8_t mark = operator_table_mark(field);
     /* As in the subquery of an ad-hoc window, the window's columns take these names. */
     bool is_hidden = source->has_window && (!sqlite3_stricmp(field->name, "window_start") ||
                                             !sqlite3_stricmp(field->name, "window_end"));
     /* The last word tells the planner the mark of a result column. It has no effect on affinity. */
-    char *column = sqlite3_mprintf(
-        ", \"%w%s\" %s%s", field->name, is_hidden ? ":1" : "", query_fields_type(field),
-        field->type.kind == SYNTAX_JSON || seen == 1u << QUERY_JSON_NESTED ? " NESTED"
-        : seen == 1u << QUERY_JSON_BOOL                                    ? " BOOLEAN"
-                                                                           : "");
+    char *column = sqlite3_mprintf(", \"%w%s\" %s%s", field->name, is_hidden ? ":1" : "",
+                                   query_fields_type(field),
+                                   mark == QUERY_VALUE_NESTED ? " NESTED"
+                                   : mark == QUERY_VALUE_BOOL ? " BOOLEAN"
+                                                              : "");
     sql->failed |= !column;
     text_add(sql, slice_text(column));
     sqlite3_free(column);

@@ -288,6 +288,14 @@ static const char *state_of(const struct plan_chain *chain, const struct plan_st
     }
 }
 
+bool plan_chain_keeps_streams(const struct plan_chain *chain, size_t index)
+{
+    const struct plan_stage *stage = &chain->stages[index];
+    return stage->kind == PLAN_JOIN && !stage->is_lookup && stage->time[0].column < 0 &&
+           (!chain->stages[stage->inputs[0]].is_changing ||
+            !chain->stages[stage->inputs[1]].is_changing);
+}
+
 void plan_chain_explain(const struct plan_chain *chain, size_t index, struct text *out)
 {
     static const char *const kinds[] = {"scan",      "map",  "union", "aggregate", "top",
