@@ -1,0 +1,228 @@
+"""Queries over changing inputs: keys, Debezium, missed tombstones, sinks, and rebuilds."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import unittest
+
+import continuous
+import pipelines
+
+from lib import case
+
+COMPACT = {"cleanup.policy": "compact"}
+UNCHANGED = "__debezium_unavailable_value"
+
+
+def event(operation, **row):
+    return {"before": None, "after": row or None, "op": operation}
+
+
+class ChangingCase(pipelines.PipelineCase):
+    def table(self, name, columns="id INT PRIMARY KEY, k TEXT, v INT", partitions=1, **settings):
+        self.make_topic(partitions, {**COMPACT, **settings}, name)
+        self.rows(f"CREATE SOURCE {name} ({columns})")
+
+    def put(self, name, *rows):
+        """A row is a tuple of id, k and v, or only an id for a tombstone."""
+        self.append(name, 0, [(str(row), None) if isinstance(row, int) else
+                              (str(row[0]), {"id": row[0], "k": row[1], "v": row[2]})
+                              for row in rows])
+
+    def debezium(self, name, partitions=1):
+        self.make_topic(partitions, name=name)
+        self.rows(f"CREATE SOURCE {name} (id INT PRIMARY KEY, note TEXT, total DECIMAL(20, 2)) "
+                  "WITH (envelope = 'debezium')")
+
+    def sink(self, name, select, *options):
+        self.rows(f"CREATE OR REPLACE SINK {name}_sink INTO {name} "
+                  f"WITH ({', '.join((continuous.QUICK, *options))}) AS {select}")
+
+    def history(self, topic):
+        return [(record.key().decode(), record.value() and json.loads(record.value()))
+                for record in self.consume(topic)]
+
+
+class InputTest(ChangingCase):
+    def test_the_primary_key_identifies_a_row(self):
+        self.table("spelled", partitions=3)
+        self.view("spellings", "SELECT id, v FROM spelled")
+        self.append("spelled", 0, [("1", {"v": 1}), ('{"id": 1}', {"id": 1, "v": 2}),
+                                   ("2", {"v": 3}), ('{"schema":{},"payload":{"id":2}}', None),
+                                   ("3", {"v": 4}), ("[3]", {"id": "3", "v": 5})])
+        for name in ("spellings", "spelled"):
+            self.becomes(f"SELECT id, v FROM {name}", [(1, 2), (3, 5)])
+        self.append("spelled", 0, [("1", {"id": 3, "v": 6})])
+        self.becomes("SELECT id, v FROM spellings", [(3, 5)])
+        self.until("spellings", dead_letters=1)
+        with self.raw() as client:
+            self.assertEqual([client.list_offset("spellings", index, -1)[0] for index in range(3)],
+                             [0, 0, 0])
+
+    def test_values_that_look_alike_keep_their_rows(self):
+        self.table("alike", "id INT PRIMARY KEY, k ANY, v INT")
+        self.make_topic(1, COMPACT, "named")
+        self.put("alike", (1, 1, 7), (2, "1", 8))
+        self.append("named", 0, [("7", {"name": "a"}), ("07", {"name": "b"})])
+        join = "SELECT id, name FROM alike JOIN LATEST(named) n ON n._key = v"
+        self.view("joined", join)
+        self.view("twins", "SELECT k, sum(v) AS v FROM alike GROUP BY k")
+        for select in (join, "SELECT id, name FROM joined"):
+            self.becomes(select, [(1, "a"), (1, "b")])
+        self.becomes("SELECT _key, v FROM twins", [("1", 7), ('["1"]', 8)])
+        self.put("alike", 1, (3, "1", 1))
+        self.becomes("SELECT _key, v FROM twins", [('["1"]', 9)])
+
+    def test_debezium(self):
+        self.debezium("events")
+        self.view("notes", "SELECT note, sum(total) AS total FROM events GROUP BY note")
+        select = "SELECT note, CAST(total AS TEXT) FROM notes"
+        self.append("events", 0, [
+            ('{"id":1}', event("r", id=1, note="long", total="12345678901234567.10")),
+            ('{"id":2}', {"schema": {}, "payload": event("c", id=2, note="long", total="0.20")}),
+            ('{"id":3}', event("c", id=3, note="short", total=1)),
+            ('{"id":2}', event("u", id=2, note=UNCHANGED, total="0.21")),
+            ('{"id":3}', event("d")), ('{"id":3}', None)])
+        self.becomes(select, [("long", "12345678901234567.31")])
+        self.append("events", 0, [event("t"), ('{"id":2}', event("c", id=2, note="new", total=2))])
+        self.becomes(select, [("new", "2.00")])
+        self.until("notes", dead_letters=0)
+
+    def test_a_truncate_event_among_partitions_needs_consent(self):
+        self.debezium("parted", 2)
+        self.view("remaining", "SELECT id FROM parted")
+        self.append("parted", 1, [("1", event("c", id=1))], 1000)
+        self.becomes("SELECT id FROM remaining", [(1,)])
+        self.append("parted", 0, [("2", event("c", id=2)), event("t")], 2000)
+        self.append("parted", 1, [("3", event("c", id=3))], 3000)
+        self.assertIn("truncated", self.until("remaining", state="paused")["reason"])
+        self.rows("ALTER MATERIALIZED VIEW remaining RESUME")
+        self.becomes("SELECT id FROM remaining", [(3,)])
+
+    def test_a_tombstone_that_was_removed_during_a_pause(self):
+        self.table("brief", **{"delete.retention.ms": "1", "segment.ms": "1",
+                               "min.cleanable.dirty.ratio": "0"})
+        self.put("brief", (1, "a", 1), (2, "a", 2))
+        self.view("complete", "SELECT id FROM brief WHERE k = 'a'")
+        self.until("complete", records_out=2)
+        self.rows("ALTER MATERIALIZED VIEW complete PAUSE")
+        self.put("brief", 1)
+        times = iter(range(2000, 10 ** 9, 1000))
+
+        def is_removed():
+            self.append("brief", 0, [("9", {"k": "b"})], next(times))
+            return "1" not in dict(self.history("brief"))
+        case.eventually(is_removed, continuous.TIMEOUT_S, 0.1)
+        self.rows("ALTER MATERIALIZED VIEW complete RESUME")
+        self.becomes("SELECT id FROM complete", [(2,)])
+        self.assertEqual(self.history("complete")[2:], [("1", None)])
+
+    def test_lost_and_replaced_input(self):
+        self.debezium("kept")
+        self.append("kept", 0, [("1", event("c", id=1))])
+        self.view("keeper", "SELECT id FROM kept")
+        self.until("keeper", records_out=1)
+        self.rows("ALTER MATERIALIZED VIEW keeper PAUSE")
+        self.append("kept", 0, [("2", event("c", id=2)), ("3", event("c", id=3))])
+        self.raw().delete_records("kept", 0, 2)
+        self.rows("ALTER MATERIALIZED VIEW keeper RESUME")
+        self.resume_after("keeper", "deleted before the query read them")
+        self.becomes("SELECT id FROM keeper", [(1,), (3,)])
+        self.raw().delete_topic("kept")
+        self.make_topic(name="kept")
+        self.append("kept", 0, [("3", event("r", id=3)), ("4", event("r", id=4))])
+        self.resume_after("keeper", "created again")
+        self.becomes("SELECT id FROM keeper", [(3,), (4,)])
+        self.until("keeper", records_out=4)
+
+    def resume_after(self, name, reason):
+        case.eventually(lambda: reason in (self.status(name)["reason"] or ""), continuous.TIMEOUT_S)
+        self.rows(f"ALTER MATERIALIZED VIEW {name} RESUME")
+
+    def test_the_first_result_is_complete(self):
+        self.table("shops")
+        self.make_topic(name="sales")
+        self.put("shops", (1, "a", 0))
+        self.view("relay", "SELECT shop FROM sales")
+        self.rows("ALTER MATERIALIZED VIEW relay PAUSE")
+        self.append("sales", 0, [{"shop": 1}] * 3)
+        self.view("sold", "SELECT k, count(shop) AS n FROM shops LEFT JOIN relay ON shop = id "
+                          "GROUP BY k")
+        self.view("most", "SELECT max(n) AS n FROM sold")
+        self.until("sold", records_in=1, backfilling=1, records_out=0)
+        self.server.restart(kill=True)
+        self.rows("ALTER MATERIALIZED VIEW relay RESUME")
+        self.until("most", backfilling=0)
+        self.assertEqual(self.history("sold"), [("a", {"k": "a", "n": 3})])
+        self.assertEqual(self.history("most"), [("[]", {"n": 3})])
+
+
+class OutputTest(ChangingCase):
+    def test_targets(self):
+        self.table("items")
+        self.put("items", (1, "a", 5), (2, "b", 6))
+        client = self.nats_client()
+        client.must("STREAM.CREATE.KV_sums", {"name": "KV_sums", "subjects": ["$KV.sums.>"],
+                                              "max_msgs_per_subject": 1})
+        for name in ("plain", "encoded"):
+            self.make_topic(name=name)
+        self.make_topic(1, {**COMPACT, "nats.subjects": "parts.>"}, "parts")
+        select = "SELECT k, sum(v) AS v FROM items GROUP BY k"
+        self.refused(f"CREATE SINK s INTO plain AS {select}", 400, "envelope = 'debezium'")
+        self.sink("plain", select, "envelope = 'debezium'")
+        self.sink("encoded", select, "envelope = 'debezium'", "format = 'avro'")
+        self.sink("sums", select)
+        self.sink("parts", "SELECT 'i' || id AS _key, 'parts.' || k AS _subject, v AS _timestamp, "
+                           "json_object('h', k) AS _headers, v FROM items")
+        self.rows("CREATE SOURCE encoded (k TEXT PRIMARY KEY, v INT) WITH (envelope = 'debezium')")
+        self.view("decoded", "SELECT k, v FROM encoded")
+        self.view("unpacked", "SELECT _key AS k, v FROM LATEST(KV_sums)")
+        for rows, wanted in (((), [("a", 5), ("b", 6)]), ((1, (2, "b", 7)), [("b", 7)])):
+            self.put("items", *rows)
+            for name in ("decoded", "unpacked"):
+                self.becomes(f"SELECT k, v FROM {name}", wanted)
+            self.until("plain_sink", records_out=4 if rows else 2)
+        self.assertEqual([(key, value["op"], value["before"], value["after"])
+                          for key, value in self.history("plain")[2:]],
+                         [("a", "d", {"k": "a", "v": 5}, None),
+                          ("b", "u", {"k": "b", "v": 6}, {"k": "b", "v": 7})])
+        self.becomes("SELECT _key, _subject, _timestamp, _headers ->> 'h', v FROM LATEST(parts)",
+                     [("i2", "parts.b", 7, "b", 7)])
+        self.sink("plain", select.replace("sum", "count"), "envelope = 'debezium'",
+                  "rebuild = true")
+        self.until("plain_sink", records_out=5)
+        self.assertEqual(self.history("plain")[4][1]["after"], {"k": "b", "v": 1})
+
+    def test_rebuilds_between_operators(self):
+        self.make_topic(1, COMPACT, "log")
+        self.put("log", (1, "a", 1), (2, "b", 2), (1, "a", 3))
+        replace = "CREATE OR REPLACE MATERIALIZED VIEW totals WITH (commit = '5ms'{}) AS {}"
+        fold = "SELECT k, sum(v) AS v FROM log GROUP BY k"
+        chain = fold.replace("log", "LATEST(log)")
+        self.view("totals", fold)
+        self.until("totals", records_out=2)
+        for number, (select, wanted) in enumerate((
+                (chain, [("a", 3), ("b", 2)]), (chain + " HAVING sum(v) > 2", [("a", 3)]),
+                (chain, [("a", 3), ("b", 2)]), (fold, [("a", 4), ("b", 2)]))):
+            self.rows(replace.format(", rebuild = true", select))
+            self.becomes("SELECT k, v FROM totals", wanted)
+            self.until("totals", records_out=3 + number, backfilling=0)
+            if select == chain:
+                self.rows(replace.format(", on_error = 'skip'", chain))
+                self.refused(replace.format("", chain.replace("AS v", "AS w")), 400, "rebuild")
+
+    def test_a_rebuilt_join_of_streams_repeats_nothing(self):
+        self.make_topic(name="pairs")
+        self.make_topic(1, COMPACT, "labels")
+        self.append("labels", 0, [("x", {"v": 5})])
+        self.append("pairs", 0, [{"id": 1}])
+        select = ("SELECT {} AS n FROM pairs a "
+                  "JOIN pairs b ON a.id = b.id JOIN LATEST(labels) l ON l._key = 'x'")
+        self.view("paired", select.format("a.id"))
+        self.until("paired", records_out=1)
+        self.rows("CREATE OR REPLACE MATERIALIZED VIEW paired WITH (rebuild = true) AS "
+                  + select.format("a.id + l.v"))
+        self.append("pairs", 0, [{"id": 2}])
+        self.becomes("SELECT n FROM paired", [(1,), (7,)])
+
+
+if __name__ == "__main__":
+    unittest.main()
