@@ -1,6 +1,8 @@
-"""Queries over changing inputs: keys, Debezium, missed tombstones, sinks, and rebuilds."""
+"""Queries over changing inputs: keys, Debezium, missed tombstones, sinks, rebuilds and masks."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import os
+import subprocess
 import unittest
 
 import continuous
@@ -42,6 +44,8 @@ class ChangingCase(pipelines.PipelineCase):
 
 
 class InputTest(ChangingCase):
+    kafka = ChangingCase.kafka + ", log.cleaner.backoff.ms: 20, log.retention.check.interval.ms: 20"
+
     def test_the_primary_key_identifies_a_row(self):
         self.table("spelled", partitions=3)
         self.view("spellings", "SELECT id, v FROM spelled")
@@ -222,6 +226,45 @@ class OutputTest(ChangingCase):
                   + select.format("a.id + l.v"))
         self.append("pairs", 0, [{"id": 2}])
         self.becomes("SELECT n FROM paired", [(1,), (7,)])
+
+
+class RightsTest(ChangingCase):
+    user = "admin"
+    kafka = ChangingCase.kafka + """, super.users: "User:admin"
+        authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+        listener.security.protocol.map: "PLAINTEXT:SASL_PLAINTEXT"
+        users { admin: secret, ana: secret }"""
+
+    def leat(self, *arguments):
+        properties = " ".join(f"{name}={value}" for name, value in self.client_settings().items()
+                              if name.startswith(("sasl", "security")))
+        subprocess.run([os.environ["LEAT"], *arguments], check=True, capture_output=True, env={
+            "LEAT_BOOTSTRAP": self.server.address, "LEAT_PROPERTIES": properties,
+            "LEAT_HTTP": f"127.0.0.1:{self.http_port}"})
+
+    def as_ana(self, function, *arguments):
+        self.user = "ana"
+        try:
+            function(*arguments)
+        finally:
+            del self.user
+
+    @continuous.needs_leat
+    def test_a_table_is_read_through_the_mask_of_the_creator(self):
+        self.leat("topic", "create", "cards", "-c", "cleanup.policy=compact")
+        self.rows("CREATE SOURCE cards (id INT PRIMARY KEY, card TEXT)")
+        self.write("cards", [{"id": 1, "card": "4111"}], lambda row: str(row["id"]))
+        for operation in ("create", "write"):
+            self.leat("acl", "allow", "ana", operation, "--prefix", "seen")
+        create = "CREATE MATERIALIZED VIEW seen AS SELECT id, card FROM cards"
+        self.as_ana(self.refused, create, 403, "cards")
+        self.leat("mask", "create", "cards", "cards", "card=const:x")
+        self.leat("mask", "allow", "cards", "ana")
+        self.as_ana(self.rows, create)
+        self.becomes("SELECT id, card FROM seen", [(1, "x")])
+        self.leat("acl", "allow", "ana", "read", "--prefix", "cards")
+        self.write("cards", [{"id": 2, "card": "4222"}], lambda row: str(row["id"]))
+        self.assertIn("mask", self.until("seen", state="paused")["reason"])
 
 
 if __name__ == "__main__":

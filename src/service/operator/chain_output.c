@@ -99,7 +99,8 @@ static bool has_envelope(const struct operator_task *task)
 static bool append(struct operator_node *node, const struct operator_delta *row)
 {
     struct slice resume = text_slice(&node->resume);
-    CHECK(row->weight > 0);
+    if (row->weight <= 0) /* only a damaged queue has this */
+        operator_file_fail(node->task, ERR_CORRUPT, NULL);
     for (int64_t i = operator_values_take_integer(&resume); i < row->weight; i++) {
         struct build_record *record = record_add(node->task, row->values, &row->origin, false);
         if (record && has_envelope(node->task))

@@ -312,6 +312,37 @@ static void signature_add(struct operator_planner *planner, struct slice saved)
     text_add_text(&planner->signature, "';");
 }
 
+/* These decide which records belong to one row. */
+static void key_sign(struct operator_planner *planner, const struct query_fields *fields)
+{
+    text_add_format(&planner->signature, "envelope %d;", fields->envelope);
+    for (size_t i = 0; i < fields->count; i++)
+        if (fields->list[i].key_place)
+            text_add_format(&planner->signature, "key %s %d %d %d;", fields->list[i].name,
+                            fields->list[i].type.kind, fields->list[i].type.precision,
+                            fields->list[i].type.scale);
+}
+
+/* A chain cannot write its rows again, so those of a changing result must keep their form. */
+static void output_check(struct operator_planner *planner)
+{
+    const struct operator_plan *plan = planner->plan;
+    const struct syntax_options *options = &plan->statement.options;
+    bool has_envelope = options->envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    for (size_t i = 0; i < plan->column_count; i++) {
+        if (has_envelope && plan->columns[i].role == OPERATOR_VALUE)
+            OPERATOR_REFUSE(planner, 0,
+                            "Debezium's envelope has a row of columns. Give _value another name.");
+        if (plan->summary.is_changing)
+            text_add_format(&planner->signature, "column %s %d;",
+                            (const char *)slice_or_empty(plan->columns[i].label).data,
+                            plan->columns[i].role);
+    }
+    if (plan->summary.is_changing)
+        text_add_format(&planner->signature, "form %d %d %d;", has_envelope, options->typed_output,
+                        options->encoding);
+}
+
 void operator_plan_chain(struct operator_planner *planner, struct slice saved)
 {
     struct operator_plan *plan = planner->plan;
@@ -343,4 +374,7 @@ void operator_plan_chain(struct operator_planner *planner, struct slice saved)
         types[i] = chain->columns.list[chain->key[i]].type;
     plan->key_types = types;
     signature_add(planner, saved);
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        key_sign(planner, &plan->sources[i].fields);
+    output_check(planner);
 }
