@@ -234,6 +234,7 @@ class RightsTest(ChangingCase):
         authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
         listener.security.protocol.map: "PLAINTEXT:SASL_PLAINTEXT"
         users { admin: secret, ana: secret }"""
+    settings = "authorization { users: [{ user: other, password: secret }] }"
 
     def leat(self, *arguments):
         properties = " ".join(f"{name}={value}" for name, value in self.client_settings().items()
