@@ -62,6 +62,53 @@ class BinderTest(typed.TypedCase):
                          [["9"]])
         self.assertEqual(self.reasons("zoned"), ["sql_error"])
 
+    def test_a_join_with_the_version_at_an_event_time(self):
+        prices = self.source(
+            "(item TEXT PRIMARY KEY, price INT, ts INT, WATERMARK FOR ts AS ts - 100)",
+            *((item.encode(), price and {"item": item, "price": price, "ts": typed.MS + ts})
+              for item, price, ts in (("a", 2, -20), ("a", 1, -30), ("b", 7, -25), ("a", 30, -10),
+                                      ("b", None, 0))))
+        sales = self.source(
+            "(n INT, item TEXT, ts INT, WATERMARK FOR ts AS ts - 100)",
+            *({"n": n, "item": item, "ts": typed.MS + ts} for n, (item, ts) in enumerate((
+                ("a", -31), ("a", -30), ("a", -21), ("a", -20), ("a", -5), ("b", -1), ("b", 0),
+                (None, 0), ("a", 500)))))
+        join = f"JOIN {prices} FOR SYSTEM_TIME AS OF s.ts AS p ON p.item = s.item AND p.price < 10"
+        select = f"SELECT s.n, p.price FROM {sales} s"
+        self.assertEqual(self.view("padded", f"{select} LEFT {join}", records_in=14), [])
+        self.server.stop()
+        self.server.start()
+        self.put(prices.strip('"'), (b"c", {"item": "c", "price": 1, "ts": typed.MS + 500}))
+        self.assertEqual(self.results("matched", f"{select} {join}", 4),
+                         [[1, 1], [2, 1], [3, 2], [5, 7]])
+        typed.case.eventually_equal(
+            lambda: [row["price"] for row in self.values("padded")],
+            [None, 1, 1, 2, None, 7, None, None], 60)
+        self.refused(f"{select} {join}", 400, "Only a continuous query")
+        for wrong, words in ((f"RIGHT {join}", "inner or a left join"),
+                             (join.replace("p.item = s.item", "p.price = s.n"), "PRIMARY KEY"),
+                             (join.replace("OF s.ts", "OF s.n"), "its WATERMARK"),
+                             (f"JOIN {sales} FOR SYSTEM_TIME AS OF s.ts p ON p.n = s.n",
+                              "needs a source with a PRIMARY KEY")):
+            self.refused(f"CREATE MATERIALIZED VIEW wrong AS {select} {wrong}", 400, words)
+
+    def test_a_column_that_is_the_processing_time(self):
+        t = self.source("(k TEXT, v INT, seen AS PROCTIME())", {"k": "x", "v": 1})
+        names = self.source(None, (b"x", {"name": "old"}), (b"x", {"name": "new"}))
+        self.assertEqual(self.table(f"SELECT name FROM {t} t JOIN {names} FOR SYSTEM_TIME AS OF "
+                                    "t.seen n ON n._key = t.k"), [["new"]])
+        self.assertIn("over of", self.sql("EXPLAIN CREATE MATERIALIZED VIEW previous AS SELECT "
+                                          f"lag(v) OVER (ORDER BY seen) FROM {t}").text)
+
+    def test_a_missing_time_zone_of_the_query_stops_it(self):
+        t = self.source(None, {"ts": 1})
+        self.rows("CREATE MATERIALIZED VIEW local AS SELECT window_start FROM "
+                  f"TUMBLE({t}, ts, INTERVAL '1' DAY, 'Mars/Olympus')")
+        error = typed.case.eventually(lambda: self.status("local")["error"], 60)
+        self.assertIn("cannot read a time zone", error)
+        self.assertEqual(self.reasons("local"), [])
+        self.rows("DROP MATERIALIZED VIEW local")
+
     def test_similar_to(self):
         for text, pattern, expected in (
                 ("404", "'4[0-9][0-9]'", 1), ("4040", "'4[0-9]{2}'", 0), ("ab", "'a|b'", 0),

@@ -214,7 +214,7 @@ class QueriesTest(ContinuousCase):
                      400, "BETWEEN")
         for select, operator in (
                 ("count(*) FROM dialect GROUP BY tumble(_timestamp, 10)", "fold"),
-                ("1 FROM dialect a JOIN dialect FOR SYSTEM_TIME AS OF a._timestamp", "pass"),
+                ("1 FROM dialect a JOIN dialect FOR SYSTEM_TIME AS OF PROCTIME()", "pass"),
                 ("_key::int FROM dialect", "pass"),
                 ("now() FROM dialect", "pass")):
             with self.subTest(select):

@@ -59,7 +59,10 @@ void operator_chain_open(struct operator_task *task)
                                               .column_count = last->column_count,
                                               .is_changing = last->is_changing};
     for (size_t i = 0; i < plan->stage_count; i++)
-        node_open(task, &chain->nodes[i], &plan->stages[i], ops_by_kind[plan->stages[i].kind]);
+        node_open(task, &chain->nodes[i], &plan->stages[i],
+                  plan->stages[i].kind == PLAN_JOIN && plan->stages[i].join == PLAN_AS_OF
+                      ? &operator_chain_versions_ops
+                      : ops_by_kind[plan->stages[i].kind]);
     node_open(task, &chain->nodes[plan->stage_count], &chain->output_stage,
               &operator_chain_output_ops);
     chain->node_count = plan->stage_count + 1;

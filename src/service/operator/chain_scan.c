@@ -200,6 +200,9 @@ size_t operator_chain_scan_record(struct operator_task *task)
     bool is_table = task->plan->summary.inputs[row->input].is_table;
     bool has_row = is_table ? table_admit(task, &name) : operator_input_admit(task, partition);
     size_t size = 0;
+    /* A table that is read as a stream of versions has tombstones, although they have no time. */
+    has_row |= !is_table && !row->record->raw_value.data &&
+               task->plan->sources[row->input].fields.envelope == SYNTAX_ENVELOPE_UPSERT;
     for (size_t i = 0; i < task->chain->node_count && (name.data || has_row); i++) {
         struct operator_node *node = &task->chain->nodes[i];
         if (!is_scan_of(node, row->input))

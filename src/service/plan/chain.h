@@ -83,6 +83,9 @@ enum plan_join {
     PLAN_LEFT,
     PLAN_RIGHT,
     PLAN_FULL,
+    /* A left join of an append-only input with the last version of its key up to its time. The
+     * right rows are the versions. Both inputs have a time, and that of the left one completes. */
+    PLAN_AS_OF,
     PLAN_SEMI,
     PLAN_ANTI,
 };

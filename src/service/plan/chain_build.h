@@ -328,6 +328,16 @@ bool plan_chain_has_only_keys(const struct chain_link *link);
 void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
                      struct chain_relation *inner, enum plan_join join);
 
+/* Builds a scan, and returns its columns. */
+struct chain_columns plan_chain_scan(struct chain_builder *builder, const struct syntax_from *from,
+                                     bool is_latest, struct chain_relation *rows);
+
+/* --- chain_versions.c --- */
+
+/* Builds the right side of a join with FOR SYSTEM_TIME AS OF an event time, and joins it. */
+void plan_chain_join_versions(struct chain_builder *builder, struct chain_scope *scope,
+                              const struct syntax_from *join, struct chain_condition *conditions);
+
 /* --- chain_subquery.c --- */
 
 /* Joins the subqueries of the expression that read topics, and makes their values known. */

@@ -280,9 +280,8 @@ static struct chain_column *column_named(struct chain_builder *builder,
     return &builder->spare_column;
 }
 
-static struct chain_columns build_scan(struct chain_builder *builder,
-                                       const struct syntax_from *from, bool is_latest,
-                                       struct chain_relation *rows)
+struct chain_columns plan_chain_scan(struct chain_builder *builder, const struct syntax_from *from,
+                                     bool is_latest, struct chain_relation *rows)
 {
     const struct plan_topic *topic = from->topic;
     *rows = (struct chain_relation){0};
@@ -364,7 +363,7 @@ static struct chain_columns build_item(struct chain_builder *builder,
     *rows = (struct chain_relation){.node = &builder->spare_node};
     builder->at = from->range.end > 0 ? from->range.begin : builder->at;
     if (from->kind == SYNTAX_FROM_TOPIC)
-        return build_scan(builder, from, false, rows);
+        return plan_chain_scan(builder, from, false, rows);
     if (from->kind == SYNTAX_FROM_FUNCTION) {
         plan_chain_refuse(builder, NULL,
                           "A function in FROM must follow the topic that it extends.");
@@ -377,8 +376,12 @@ static struct chain_columns build_item(struct chain_builder *builder,
     } else if (from->kind != SYNTAX_FROM_LATEST) {
         columns = build_item(builder, from->left, NULL, rows);
         columns = plan_chain_window(builder, rows, from, columns);
+    } else if (from->arguments) {
+        plan_chain_refuse(builder, NULL,
+                          "FOR SYSTEM_TIME AS OF an event time belongs on the right of an inner or "
+                          "a left join.");
     } else if (from->left->kind == SYNTAX_FROM_TOPIC) {
-        columns = build_scan(builder, from->left, true, rows);
+        columns = plan_chain_scan(builder, from->left, true, rows);
         rows->is_table = !from->is_implicit;
     } else {
         columns = build_item(builder, from->left, NULL, rows);
@@ -499,6 +502,9 @@ static void build_join(struct chain_builder *builder, struct chain_scope *scope,
                                                                        : own);
         if (join->join <= SYNTAX_JOIN_LEFT && is_inline(builder, join->right))
             join_inline(builder, scope, join, join->right);
+        else if (join->join <= SYNTAX_JOIN_LEFT && join->right->kind == SYNTAX_FROM_LATEST &&
+                 join->right->arguments)
+            plan_chain_join_versions(builder, scope, join, own);
         else
             join_item(builder, scope, join, own, above);
     }

@@ -275,6 +275,8 @@ static const char *state_of(const struct plan_chain *chain, const struct plan_st
     case PLAN_JOIN:
         if (stage->is_lookup)
             return "the rows of the table";
+        if (stage->join == PLAN_AS_OF)
+            return "rows until the watermark passes them, and one version for each key";
         return has_time ? "rows until the watermark passes their span"
                         : "every row of both inputs, without a bound";
     case PLAN_OVER:
@@ -300,7 +302,8 @@ void plan_chain_explain(const struct plan_chain *chain, size_t index, struct tex
 {
     static const char *const kinds[] = {"scan",      "map",  "union", "aggregate", "top",
                                         "partition", "join", "over",  "session"};
-    static const char *const joins[] = {"inner", "left", "right", "full", "semi", "anti"};
+    static const char *const joins[] = {"inner",    "left", "right", "full",
+                                        "temporal", "semi", "anti"};
     const struct plan_stage *stage = &chain->stages[index];
     if (stage->kind == PLAN_JOIN)
         text_add_format(out, "%s %s", joins[stage->join], stage->is_lookup ? "lookup " : "");

@@ -89,29 +89,52 @@ static void make_latest(struct binder *binder, struct syntax_from *from)
     latest_take_columns(binder, from);
 }
 
-static bool is_processing_time(const struct syntax_expr *time)
+/* The usual names of a processing time count as one, unless a source gives them a WATERMARK. */
+static bool is_processing_time(struct binder *binder, const struct syntax_expr *time)
 {
-    if (time->kind == SYNTAX_EXPR_CALL)
-        return plan_node_is(time->text, "proctime now current_timestamp");
-    return time->kind == SYNTAX_EXPR_NAME &&
-           plan_node_is(time->names[time->name_count - 1],
-                        "_timestamp proctime proc_time p_time processing_time");
+    if (time->kind != SYNTAX_EXPR_NAME)
+        return time->kind == SYNTAX_EXPR_CALL &&
+               plan_node_is(time->text, "proctime now current_timestamp");
+    struct slice name = time->names[time->name_count - 1];
+    for (const struct binder_item *item = binder->scope->items; item; item = item->next) {
+        const struct syntax_results *columns = &item->from->columns;
+        size_t at = plan_name_find(binder, columns, name);
+        if (item->from->topic && at != SIZE_MAX &&
+            (time->name_count == 1 || plan_name_is_item(item, time->names[0])) &&
+            (columns->list[at].is_processing || columns->list[at].time.is_set))
+            return columns->list[at].is_processing;
+    }
+    return plan_node_is(name, "proctime proc_time p_time processing_time");
+}
+
+/* The item keeps its time in arguments. Only a chain can evaluate it, so its SQL is a stand-in. */
+static void bind_versions(struct binder *binder, struct syntax_from *from)
+{
+    const struct plan_topic *topic = from->left->topic;
+    if (binder->request->is_ad_hoc)
+        plan_node_refuse(binder, from->arguments->range,
+                         "Only a continuous query can join the version at an event time. Use a "
+                         "materialized view, or AS OF PROCTIME() for the newest row of each key.");
+    if (!topic || !topic->has_versions)
+        plan_node_refuse(binder, from->range,
+                         "The version at an event time needs a source with a PRIMARY KEY and "
+                         "without Debezium's envelope. AS OF PROCTIME() joins the newest row.");
+    plan_expr_bind(binder, from->arguments);
+    from->sql = SLICE_LITERAL("(SELECT NULL)");
 }
 
 static void bind_latest(struct binder *binder, struct syntax_from *from)
 {
-    if (from->arguments && !is_processing_time(from->arguments))
-        plan_node_refuse(binder, from->arguments->range,
-                         "FOR SYSTEM_TIME AS OF takes only PROCTIME(), which joins the newest row "
-                         "of each key. For the version at an event time, use a subquery with "
-                         "ORDER BY time DESC LIMIT 1.");
-    from->arguments = NULL;
+    if (from->arguments && is_processing_time(binder, from->arguments))
+        from->arguments = NULL;
     binder->time_column = SLICE_NULL;
     if (from->left->kind == SYNTAX_FROM_TOPIC)
         bind_topic(binder, from->left);
     else
         plan_from_bind_table(binder, from->left);
     latest_take_columns(binder, from);
+    if (from->arguments)
+        bind_versions(binder, from);
 }
 
 /* --- subqueries ------------------------------------------------------------------------------- */

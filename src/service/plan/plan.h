@@ -15,7 +15,8 @@ struct plan_topic {
     bool is_changing;  /* a changing view, or a source with a primary key: FROM means LATEST */
     const size_t *key; /* columns that identify a row of LATEST, besides _key */
     size_t key_count;
-    size_t tag; /* for the caller */
+    bool has_versions; /* each record is a whole row of its key, or a tombstone */
+    size_t tag;        /* for the caller */
 };
 
 struct plan_request {

@@ -166,7 +166,7 @@ static void mistakes_are_refused(void **state)
         {"SELECT INTERVAL '1' YEAR", "7: An interval of months"},
         {"SELECT leat_decimal_abs(1)", "7: There is no function leat_decimal_abs."},
         {"SELECT 1 FROM TUMBLE(t, day, 5)", "24: A window needs a TIMESTAMP"},
-        {"SELECT 1 FROM a JOIN b FOR SYSTEM_TIME AS OF a.ts", "45: FOR SYSTEM_TIME AS OF takes"},
+        {"SELECT 1 FROM a JOIN b FOR SYSTEM_TIME AS OF a.ts", "21: The version at an event time"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         check(report_sql, cases[i][0], cases[i][1]);

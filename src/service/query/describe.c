@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/describe.h"
 
+#include "service/query/computed.h"
 #include "service/query/plan.h"
 #include "service/query/topic.h"
 
@@ -19,6 +20,16 @@ static const struct syntax_data_type types[QUERY_COLUMN_FIELDS] = {
     [QUERY_COLUMN_RAW_HEADERS] = {.kind = SYNTAX_TEXT},
     [QUERY_COLUMN_TIME_TYPES] = {.kind = SYNTAX_TEXT},
 };
+
+/* Returns true if the field is computed as _timestamp, which PROCTIME() also is. */
+static bool is_timestamp(const struct query_field *field)
+{
+    struct slice rest = slice_text(field->computed);
+    int column = -1;
+    return field->computed && field->computed[strspn(field->computed, " ")] == '?' &&
+           query_computed_next(&rest, &column) && column == QUERY_COLUMN_TIMESTAMP &&
+           !syntax_token_next(&rest).kind;
+}
 
 enum err query_describe(struct query_fields *fields, struct slice time_column, struct arena *arena,
                         struct plan_topic *out)
@@ -56,8 +67,14 @@ enum err query_describe(struct query_fields *fields, struct slice time_column, s
     }
     for (size_t i = 0; i < count; i++)
         list[i].time.is_set = syntax_token_alike(list[i].name, time_column);
+    for (size_t i = QUERY_COLUMN_FIELDS; i < count; i++)
+        if (is_timestamp(&fields->list[i - QUERY_COLUMN_FIELDS])) {
+            list[i].is_processing = !fields->time_column || !list[i].time.is_set;
+            list[i].time.is_set |= list[QUERY_COLUMN_TIMESTAMP].time.is_set;
+        }
     *out = (struct plan_topic){.columns = {list, count, !fields->is_declared},
                                .is_changing = fields->envelope != SYNTAX_ENVELOPE_NONE,
+                               .has_versions = fields->envelope == SYNTAX_ENVELOPE_UPSERT,
                                .key = key,
                                .key_count = fields->key_count};
     return ERR_OK;

@@ -20,6 +20,7 @@ struct syntax_result {
     struct slice name; /* unquoted, NUL-terminated */
     struct syntax_data_type type;
     struct syntax_time time;
+    bool is_processing;       /* of a topic: it is computed as PROCTIME(), and has no WATERMARK */
     bool is_hidden;           /* * leaves it out */
     bool is_used;             /* of an item of FROM: the query refers to it, also through * */
     struct syntax_expr *expr; /* of the result of a core: its value, also where it comes from * */
@@ -119,7 +120,7 @@ enum syntax_from_kind {
     SYNTAX_FROM_TOPIC,    /* schema (or null) and name */
     SYNTAX_FROM_QUERY,    /* query; a name that WITH defines has its name and its own copy */
     SYNTAX_FROM_FUNCTION, /* name and arguments: json_each, json_tree, unnest, generate_series */
-    SYNTAX_FROM_LATEST,   /* left; also FOR SYSTEM_TIME AS OF, whose time is in arguments */
+    SYNTAX_FROM_LATEST,   /* left; FOR SYSTEM_TIME AS OF has its time in arguments */
     SYNTAX_FROM_TUMBLE,   /* left, time_column, size_ms, offset_ms and zone */
     SYNTAX_FROM_HOP,      /* the same and slide_ms */
     SYNTAX_FROM_CUMULATE, /* the same, with the step in slide_ms */
