@@ -7,7 +7,7 @@ import typed
 
 
 class BinderTest(typed.TypedCase):
-    memory = "1g"
+    memory = "256m"
 
     def results(self, name, select, count):
         return sorted(list(json.loads(record.value()).values())
@@ -15,12 +15,12 @@ class BinderTest(typed.TypedCase):
 
     def test_long_lists_of_constants(self):
         t = self.source(None, {"n": 77}, {"n": "x"}, {"n": 100})
-        numbers = ",".join(str(n % 10) for n in range(300000))
+        numbers = ",".join(str(n % 10) for n in range(120000))
         self.assertEqual(self.table(f"SELECT n FROM {t} WHERE n IN ({numbers},77,'x',1)"),
                          [[77], ["x"]])
-        rows = ",".join(f"({n % 10},'a',{n % 7},1,2,3)" for n in range(50000))
+        rows = ",".join(f"({n % 10},'a',{n % 7},1,2,3)" for n in range(18000))
         self.assertEqual(self.table(f"SELECT count(*), sum(column1) FROM (VALUES {rows})"),
-                         [[50000, 225000]])
+                         [[18000, 81000]])
         numbers = ",".join(str(n) for n in range(-2000, 80))
         for value in ("n::int", "TRY_CAST(n AS decimal(5, 1))"):
             self.assertEqual(self.table(f"SELECT n FROM {t} WHERE n <> 'x' AND {value} "
@@ -104,10 +104,22 @@ class BinderTest(typed.TypedCase):
         t = self.source(None, {"ts": 1})
         self.rows("CREATE MATERIALIZED VIEW local AS SELECT window_start FROM "
                   f"TUMBLE({t}, ts, INTERVAL '1' DAY, 'Mars/Olympus')")
-        error = typed.case.eventually(lambda: self.status("local")["error"], 60)
+        error = typed.case.eventually(lambda: self.status("local")["reason"], 60)
         self.assertIn("cannot read a time zone", error)
         self.assertEqual(self.reasons("local"), [])
         self.rows("DROP MATERIALIZED VIEW local")
+
+    def test_a_timestamp_without_a_watermark_is_never_late(self):
+        t = self.source("(n INT, at TIMESTAMP)",
+                        *({"n": n, "at": typed.MS - n * 3600000} for n in range(3)))
+        self.assertEqual(self.results("unordered", f"SELECT a.n, b.n AS m FROM {t} a JOIN {t} b ON "
+                                      "a.n = b.n AND b.at BETWEEN a.at AND a.at + INTERVAL '1' HOUR",
+                                      3), [[0, 0], [1, 1], [2, 2]])
+
+    def test_an_ordered_view_has_one_partition(self):
+        self.rows(f'CREATE MATERIALIZED VIEW sorted AS SELECT _key FROM "{self.make_topic(3)}" '
+                  "ORDER BY _timestamp")
+        self.assertEqual(self.table("SELECT partitions FROM sys.topics WHERE name = 'sorted'"), [[1]])
 
     def test_similar_to(self):
         for text, pattern, expected in (

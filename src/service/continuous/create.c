@@ -135,7 +135,8 @@ static enum err inputs_fill(const struct planning *planning)
         const struct operator_input *input = &summary->inputs[i];
         const struct query_topic *topic = topic_find(planning, input->name);
         CHECK(topic);
-        if (!input->is_table || (input->is_stored && summary->is_changing))
+        if (!summary->is_ordered &&
+            (!input->is_table || (input->is_stored && summary->is_changing)))
             draft->partition_count =
                 MAX(draft->partition_count, (int32_t)topic->source.topic->partition_count);
         err = input_fill(change, &topic->source, input->is_table, &draft->inputs[i]);

@@ -87,6 +87,7 @@ struct operator_summary {
     bool is_split;       /* parallelism needs the stages OPERATOR_SPLIT and OPERATOR_KEYED */
     bool waits;          /* output waits for the watermark */
     bool uses_watermark; /* also only to drop late records or old state */
+    bool is_ordered;     /* by ORDER BY, which holds only within a partition of the target */
     bool can_restate;    /* it changes rows, and its state determines all of them */
     /* Describes the layout of the state; see operator_plan_continues(). */
     struct slice signature;

@@ -251,6 +251,7 @@ void operator_plan_annotate(struct operator_planner *planner,
     struct operator_plan *plan = planner->plan;
     const struct syntax_query *query = binding->bound.tree.query;
     bool is_typed = planner->version > 1;
+    plan->summary.is_ordered = query->order && !query->limit;
     bool *is_taken = operator_plan_allocate(planner, query->columns.count + 1, sizeof(bool));
     for (size_t i = 0; i < plan->column_count && !planner->err; i++) {
         struct operator_column *column = &plan->columns[i];

@@ -363,6 +363,10 @@ void operator_plan_chain(struct operator_planner *planner, struct slice saved)
     if (planner->err)
         return;
     plan->summary.is_changing = chain->stages[chain->stage_count - 1].is_changing;
+    const struct plan_stage *last = &chain->stages[chain->stage_count - 1];
+    while (last->kind == PLAN_MAP)
+        last = &chain->stages[last->inputs[0]];
+    plan->summary.is_ordered = last->kind == PLAN_OVER && last->key_count + last->call_count == 0;
     plan->is_copy = false;
     operator_plan_connect(planner);
     stages_check(planner);

@@ -57,12 +57,22 @@ static bool read_operand(struct spans *spans, struct syntax_range range, struct 
     return false;
 }
 
+/* Such a column has no WATERMARK, so its source makes no promise about its order. */
+static bool is_declared_timestamp(const struct operator_planner *planner,
+                                  const struct operand *operand)
+{
+    const struct query_fields *fields = &planner->plan->sources[operand->span->table->tag].fields;
+    const struct query_field *field =
+        query_fields_find(fields, syntax_token_inner(&planner->list[operand->column_at]));
+    return field && field->type.kind == SYNTAX_TIMESTAMP && !field->is_inferred;
+}
+
 /* Without a source, the column that is compared with the help of an INTERVAL is the time. */
 static bool is_time(struct spans *spans, const struct operand *operand, bool has_interval)
 {
     struct operator_planner *planner = spans->planner;
     const struct operator_source *source = &planner->plan->sources[operand->span->table->tag];
-    if (!source->declared_time.data && has_interval)
+    if (!source->declared_time.data && has_interval && !is_declared_timestamp(planner, operand))
         operator_plan_set_time(planner, operand->span->table, operand->column_at);
     return operator_plan_is_named(
         planner, operand->column_at,
