@@ -58,7 +58,7 @@ class OriginsTest(continuous.ContinuousCase):
         self.assertCountEqual(self.rows("SELECT k, ts FROM best"),
                               [{"k": "a", "ts": 5}, {"k": "b", "ts": 4}])
 
-    def test_a_query_that_relates_different_windows_is_refused(self):
+    def test_a_query_that_relates_different_windows_is_a_chain(self):
         self.declare("ticks")
         explain = "EXPLAIN CREATE MATERIALIZED VIEW related AS SELECT "
         for select in (
@@ -66,7 +66,7 @@ class OriginsTest(continuous.ContinuousCase):
                 f"c.n FROM {COUNTS} c JOIN {COUNTS} p ON p.n = c.n",
                 f"n FROM {COUNTS} WHERE n NOT IN (SELECT n FROM {COUNTS})",
                 f"lag(n) OVER (ORDER BY window_start) AS before FROM {COUNTS}"):
-            self.refused(explain + select, 400, "relates different windows")
+            self.assertEqual(self.rows(explain + select)[0]["plan"], "operator: chain")
         for select in (
                 f"c.n FROM {COUNTS} c JOIN {COUNTS} p ON p.window_end = c.window_end",
                 f"c.n FROM {COUNTS} c JOIN {COUNTS} p USING (window_start)",

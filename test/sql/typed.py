@@ -158,7 +158,9 @@ class InputTest(TypedCase):
                 self.rows(f"CREATE OR REPLACE SOURCE {topic} (id INT, ts TIMESTAMP({digits}) "
                           "FORMAT 'micros', WATERMARK FOR ts AS ts)")
         declare(6)
-        self.refused(f"CREATE MATERIALIZED VIEW paired AS {select}", 400, "TIMESTAMP(3)")
+        records = self.view("exact", select, ", idle = 'off'", records_in=7, records_out=2)
+        self.assertEqual([json.loads(record.value())["ts"][17:] for record in records],
+                         ["00.123000Z", "40.123000Z"])
         declare(3)
         records = self.view("paired", select, ", idle = 'off'", records_in=7, records_out=2)
         self.assertEqual([json.loads(record.value())["ts"][17:] for record in records],
@@ -303,11 +305,6 @@ class OutputTest(TypedCase):
             select = f"SELECT {terms}, count(*) AS n FROM {topic} GROUP BY {terms}"
             record, = self.view(name, select, records_out=1)
             self.assertEqual(record.key().decode(), key)
-
-    def test_options_without_an_effect_are_refused(self):
-        select = f"AS SELECT day FROM {self.prices()}"
-        self.refused(f"CREATE SINK s INTO {self.source(None)} WITH (envelope = 'debezium') "
-                     + select, 400, "rows and tombstones")
 
     def test_types_survive_a_restart(self):
         topic = self.source("(p DECIMAL(5, 2), s TIMESTAMP FORMAT 'seconds', d AS p + p)")

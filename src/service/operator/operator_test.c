@@ -595,38 +595,26 @@ static void a_keyed_task_waits_for_idle_senders_after_its_start(void **state)
 static void refusals_give_their_reason(void **state)
 {
     static const char *const all[][2] = {
-        {"SELECT a.v FROM t a JOIN u b ON a.k = b.k", "needs a span"},
-        {"SELECT a.v FROM t a JOIN u b ON b.ts BETWEEN a.ts AND a.ts + 5 OR 1", "needs a span"},
-        {"SELECT a.v FROM t a FULL JOIN u b ON b.ts BETWEEN a.ts AND a.ts + 5", "Use a LEFT JOIN"},
-        {"SELECT t.v FROM LATEST(c) JOIN t", "must begin with a stream"},
-        {"SELECT v FROM LATEST(c)", "needs a stream"},
-        {"SELECT v FROM t ORDER BY v", "row_number()"},
-        {"SELECT DISTINCT v FROM t", "Use GROUP BY"},
-        {"SELECT v, count(*) FROM t GROUP BY k", "must be in GROUP BY"},
+        {"SELECT a.v FROM t a JOIN u b ON b.ts BETWEEN a.ts AND a.ts + 5 OR 1", "or a span"},
+        {"SELECT t.v FROM LATEST(c) JOIN t", "needs an equality"},
+        {"SELECT v FROM t ORDER BY v", "only by its event time"},
+        {"SELECT v, count(*) FROM t GROUP BY k", "Add it to GROUP BY"},
         {"SELECT count(*) FROM t GROUP BY k COLLATE NOCASE", "COLLATE"},
-        {"SELECT group_concat(v) FROM t", "within a window"},
-        {"SELECT count(*) FROM t EMIT FINAL", "needs a window"},
-        {"SELECT count(*) FROM SESSION(t PARTITION BY k, ts, 5) GROUP BY window_start", "keys"},
+        {"SELECT count(*) FROM t EMIT FINAL", "group by a window"},
         {"SELECT count(*) FROM TUMBLE(t, v, 5)", "time of this topic is ts"},
-        {"SELECT k, count(*) FROM TUMBLE(t, ts, 5) GROUP BY k", "Add window_start to GROUP BY"},
-        {"SELECT count(*) FROM HOP(t, ts, 5, 10)", "Add GROUP BY window_start"},
-        {"WITH w AS (SELECT v FROM TUMBLE(t, ts, 5)) SELECT sum(v) FROM w", "Add GROUP BY"},
         {"SELECT * FROM t MATCH_RECOGNIZE (x)", "NOT EXISTS"},
         {"SELECT nothing_like_it FROM t", "no column nothing_like_it"},
         {"SELECT load_extension(k) FROM t", "load_extension"},
         {"SELECT _value, k FROM t", "would be lost"},
-        {"SELECT t.v FROM t RIGHT NATURAL JOIN LATEST(c)", "Use a LEFT JOIN"},
-        {"SELECT t.v FROM t RIGHT JOIN (LATEST(c) JOIN json_each('[1]'))", "Use a LEFT JOIN"},
-        {"WITH x AS (SELECT v FROM t) SELECT v FROM x WHERE v + 1 IN x", "only once"},
-        {"SELECT (SELECT max(t.v) FROM LATEST(c)) FROM t", "column of that subquery"},
+        {"SELECT t.v FROM t RIGHT JOIN (LATEST(c) JOIN json_each('[1]'))", "needs an equality"},
+        {"SELECT (SELECT max(t.v) FROM LATEST(c)) FROM t", "Write a join"},
         {"SELECT x FROM (SELECT (SELECT count(v)) AS x FROM t)", "column of that subquery"},
         {"SELECT (SELECT max(n)) FROM " RANKED("", "ORDER BY v"), "column of that subquery"},
         {"SELECT a.v FROM t a JOIN u b ON b.ts BETWEEN a.ts AND a.ts = 0 AND b.ts < a.ts",
-         "needs a span"},
-        {"SELECT _key, count(*) FROM t GROUP BY _key, k", "must include k"},
-        {"SELECT _key, v FROM " RANKED("", "PARTITION BY _key ORDER BY v"), "must include n"},
-        {"SELECT v AS _key FROM " RANKED("", "PARTITION BY k ORDER BY v"), "must include k"},
-        {"SELECT v FROM " RANKED("k AS n, ", "ORDER BY v"), "two columns named n"},
+         "or a span"},
+        {"SELECT _key, count(*) FROM t GROUP BY _key, k", "must include"},
+        {"SELECT _key, v FROM " RANKED("", "PARTITION BY _key ORDER BY v"), "must include"},
+        {"SELECT v AS _key FROM " RANKED("", "PARTITION BY k ORDER BY v"), "must include"},
         {"SELECT v FROM " RANKED("", "ORDER BY (k COLLATE NOCASE)"), "COLLATE"},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++) {
@@ -636,10 +624,40 @@ static void refusals_give_their_reason(void **state)
     }
 }
 
+static void a_chain_takes_what_the_other_operators_cannot(void **state)
+{
+    static const struct {
+        const char *select;
+        bool is_changing;
+    } all[] = {
+        {"SELECT a.v FROM t a JOIN u b ON a.k = b.k", false},
+        {"SELECT a.v FROM t a FULL JOIN u b ON b.ts BETWEEN a.ts AND a.ts + 5", false},
+        {"SELECT v FROM LATEST(c)", true},
+        {"SELECT DISTINCT v FROM t", false},
+        {"SELECT group_concat(v) FROM t", true},
+        {"SELECT count(*) FROM SESSION(t PARTITION BY k, ts, 5) GROUP BY window_start", true},
+        {"SELECT k, count(*) FROM TUMBLE(t, ts, 5) GROUP BY k", true},
+        {"SELECT count(*) FROM HOP(t, ts, 5, 10)", true},
+        {"WITH w AS (SELECT v FROM TUMBLE(t, ts, 5)) SELECT sum(v) FROM w", true},
+        {"SELECT t.v FROM t RIGHT NATURAL JOIN LATEST(c)", true},
+        {"WITH x AS (SELECT v FROM t) SELECT v FROM x WHERE v + 1 IN x", false},
+        {"SELECT v FROM " RANKED("k AS n, ", "ORDER BY v"), true},
+    };
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        struct syntax_error error = {0};
+        struct operator_plan *plan = plan_of("", all[i].select, &error);
+        if (!plan || plan->kind != OPERATOR_CHAIN ||
+            plan->summary.is_changing != all[i].is_changing)
+            fail_msg("%s: %s", all[i].select, error.diag.text);
+        operator_plan_free(plan);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refusals_give_their_reason),
+        cmocka_unit_test(a_chain_takes_what_the_other_operators_cannot),
         cmocka_unit_test(examples_give_their_records),
         cmocka_unit_test(a_keyed_task_waits_for_idle_senders_after_its_start),
         cmocka_unit_test(generated_queries_equal_the_batch_query),
