@@ -40,7 +40,7 @@ struct session {
     bool is_first;   /* JSON: no row has been printed yet */
     bool has_reader; /* stdout still has a reader */
     bool is_interactive;
-    bool is_continuous; /* EMIT CHANGES: print rows as they arrive */
+    bool is_continuous; /* EMIT CHANGES or SUBSCRIBE: print rows as they arrive */
     bool is_change;     /* CREATE, ALTER or DROP: the result is a confirmation */
     uint64_t rows_max;  /* 0 if there is no limit */
     uint64_t bytes_max; /* 0 if there is no limit */
@@ -232,7 +232,8 @@ static enum cli_exit run_query(struct session *session, struct slice query)
     session->is_first = session->has_reader = true;
     session->is_table = cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE;
     session->error.text[0] = 0;
-    session->is_continuous = strcasestr(cli_string(cli, query), "emit changes") != NULL;
+    session->is_continuous = cli_script_begins(query, "subscribe") ||
+                             strcasestr(cli_string(cli, query), "emit changes") != NULL;
     session->is_change = cli_script_begins(query, "create") || cli_script_begins(query, "alter") ||
                          cli_script_begins(query, "drop");
     text_init(&body);

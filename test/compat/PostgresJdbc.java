@@ -51,6 +51,20 @@ public class PostgresJdbc {
         print("key", catalog.getPrimaryKeys(null, "public", "sales"), "COLUMN_NAME");
     }
 
+    static void follow(Connection connection) throws SQLException {
+        Statement statement = connection.createStatement();
+        statement.executeUpdate("CREATE MATERIALIZED VIEW counts AS "
+            + "SELECT page, CAST(sum(n) AS INTEGER) AS n FROM clicks GROUP BY page");
+        statement.setFetchSize(1);
+        try (ResultSet rows = statement.executeQuery("SUBSCRIBE counts")) {
+            for (int i = 0; i < 2 && rows.next(); i++) {
+                System.out.println(
+                    rows.getString("_op") + " " + rows.getString("page") + " " + rows.getLong("n"));
+            }
+        }
+        connection.commit();
+    }
+
     public static void main(String[] arguments) throws SQLException {
         try (Connection connection = DriverManager.getConnection(arguments[0])) {
             System.out.println("valid " + connection.isValid(60) + " " + connection.getSchema());
@@ -69,6 +83,7 @@ public class PostgresJdbc {
             }
             connection.rollback();
             statement.executeUpdate("CREATE SOURCE IF NOT EXISTS other (n INTEGER)");
+            follow(connection);
         }
     }
 }

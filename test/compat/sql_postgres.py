@@ -1,14 +1,18 @@
-"""pgx, the JDBC driver and Grafana's kinds of queries on Leat, and our exchanges on PostgreSQL."""
+"""psql, three drivers and Grafana's kinds of queries on Leat, and our exchanges on PostgreSQL."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import datetime
 import glob
 import os
 import pathlib
+import re
+import signal
 import subprocess
 import tempfile
 import unittest
 
 import psycopg
+from psycopg.rows import dict_row
 
 from lib import case
 from lib import leatd
@@ -19,6 +23,8 @@ from lib.postgres_exchanges import EXCHANGES
 HERE = pathlib.Path(__file__).resolve().parent
 JARS = HERE.parent.parent / "build" / "postgres-jars"
 DRIVERS = ("42.7.4", "42.7.8")  # the later one has parameters in its catalog queries
+CREATE = ("CREATE MATERIALIZED VIEW counts AS "
+          "SELECT page, CAST(sum(n) AS INTEGER) AS n FROM clicks GROUP BY page")
 SALES = [{"id": 1, "shop": "a", "total": "1.99", "paid": False, "at": "2026-01-01T00:00:10Z"},
          {"id": 2, "shop": "a", "total": "2.05", "paid": True, "at": "2026-01-01T00:01:00.5Z"},
          {"id": 3, "shop": "b", "total": "7.00", "paid": True, "at": "2026-01-01T00:01:10Z"}]
@@ -83,10 +89,55 @@ class ClientsTest(postgres.PostgresCase):
     def rows(self, query, **params):
         return self.connection.execute(query).fetchall()
 
+    @contextlib.contextmanager
+    def clicks(self):
+        """A topic for the client's view, which is named counts."""
+        self.topic([{"page": "a", "n": 1}], name="clicks")
+        try:
+            yield
+        finally:
+            self.connection.execute("DROP MATERIALIZED VIEW IF EXISTS counts")
+            self.raw().delete_topic("clicks")
+
+    def follow(self, *command, **options):
+        """Returns the lines of a client, and changes its view when it has printed the first row."""
+        lines = []
+        with self.clicks(), subprocess.Popen(["timeout", "300", *map(str, command)], text=True,
+                                             stdout=subprocess.PIPE, **options) as client:
+            for line in client.stdout:
+                lines.append(line.rstrip("\n"))
+                if re.fullmatch(r"upsert\s(.*\s)?a\s1", lines[-1]):
+                    self.produce("clicks", [{"page": "a", "n": 2}])
+                elif command[0] == "stdbuf" and lines[-1].endswith("a\t3"):
+                    client.send_signal(signal.SIGINT)
+        self.assertEqual(client.returncode, command[0] == "stdbuf", lines)
+        return lines
+
+    def test_psql(self):
+        lines = self.follow("stdbuf", "-oL", "psql", "-X", self.url, "-c", CREATE,
+                            "-c", "COPY (SUBSCRIBE counts) TO STDOUT")
+        self.assertEqual(lines[0], "CREATE MATERIALIZED VIEW")
+        self.assertEqual([(line.split()[0], *line.split()[-2:]) for line in lines[1:]],
+                         [("upsert", "a", "1"), ("upsert", "a", "3")])
+
+    def test_psycopg(self):
+        with self.clicks(), psycopg.connect(self.url, autocommit=True, row_factory=dict_row) as own:
+            own.execute(CREATE)
+            with contextlib.closing(own.cursor().stream("SUBSCRIBE counts WHERE page = %s",
+                                                        ["a"])) as rows:
+                self.assertEqual(next(rows)["n"], 1)
+                self.produce("clicks", [{"page": "a", "n": 2}])
+                self.assertEqual(next(rows)["n"], 3)
+            with own.transaction(), own.cursor("named") as cursor:
+                self.assertEqual(cursor.execute("SUBSCRIBE counts").fetchone()["n"], 3)
+                self.assertFalse(own.execute("FETCH named WITH (timeout = '10ms')").fetchall())
+
     def test_pgx(self):
-        self.assertEqual(run("go", "run", "-buildvcs=false", ".", self.url, cwd=HERE / "pgx"),
+        self.assertEqual(self.follow("go", "run", "-buildvcs=false", ".", self.url,
+                                     cwd=HERE / "pgx"),
                          ["row 2 2.05 true 2026-01-01T00:01:00.5Z"] * 5 +
-                         ["batch 2 5", "table sales", "error 42P01", "cancel 57014"])
+                         ["batch 2 5", "table sales", "error 42P01", "cancel 57014",
+                          "upsert a 1", "upsert a 3", "cancel 57014"])
 
     def test_jdbc(self):
         for version in DRIVERS:
@@ -95,12 +146,13 @@ class ClientsTest(postgres.PostgresCase):
                 run("mvn", "-q", "-B", "dependency:copy", f"-DoutputDirectory={JARS}",
                     f"-Dartifact=org.postgresql:postgresql:{version}")
             self.assertEqual(
-                run("java", "-Duser.timezone=Asia/Kolkata", "-cp", jar, HERE / "PostgresJdbc.java",
-                    "jdbc:" + self.url),
+                self.follow("java", "-Duser.timezone=Asia/Kolkata", "-cp", jar,
+                            HERE / "PostgresJdbc.java", "jdbc:" + self.url),
                 ["valid true public", *["row 2 2.05 true 2026-01-01T00:01:00.500Z"] * 7,
                  "span 1", "schema pg_catalog", "schema public", "schema sys",
                  "table sales TABLE", "column total numeric 8 2", "column _timestamp timestamptz",
-                 "fetched 1", "fetched 2", "fetched 3", "cancel 57014"], version)
+                 "fetched 1", "fetched 2", "fetched 3", "cancel 57014", "upsert a 1", "upsert a 3"],
+                version)
 
     def test_the_constructs_of_grafanas_editor(self):
         self.assertEqual(self.rows("SELECT current_setting('server_version_num')::int / 100"),

@@ -26,6 +26,8 @@ leat_talk(NAME talk_sql_postgres SCRIPT postgres.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
   leat_talk(NAME talk_sql_postgres_rights SCRIPT postgres_rights.py LABEL talk TIMEOUT 300
     ENV LEAT=$<TARGET_FILE:leat>)
+  leat_talk(NAME talk_sql_subscribe SCRIPT subscribe.py LABEL talk TIMEOUT 300
+    ENV LEAT=$<TARGET_FILE:leat>)
   leat_talk(NAME talk_sql_typed SCRIPT typed.py LABEL talk TIMEOUT 300
     ENV LEAT=$<TARGET_FILE:leat>)
   leat_talk(NAME talk_sql_encoded SCRIPT encoded.py LABEL talk TIMEOUT 300

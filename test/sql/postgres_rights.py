@@ -144,6 +144,25 @@ class RightsTest(Case):
         self.connect("admin").execute("CREATE SOURCE pay (card TEXT, n INTEGER)")
         self.await_audit(event="change", principal="User:admin", name="pay")
 
+    def test_a_subscription_is_masked_and_ends_with_its_right(self):
+        self.topic("cards", {"card": "4111"})
+        http = "--http", f"127.0.0.1:{self.http}"
+        with self.assertRaises(psycopg.errors.InsufficientPrivilege):
+            self.rows("ana", "SUBSCRIBE cards")
+        self.leat("acl", "allow", "ana", "describe", "cards")
+        self.leat("mask", "create", "cards", "cards", "card=null", *http)
+        self.leat("mask", "allow", "cards", "ana", *http)
+        leatd.settle()
+        rows = self.connect("ana").cursor().stream("SUBSCRIBE cards")
+        self.assertNotIn("4111", str(next(rows)))
+        self.leat("produce", "cards", '{"card": "4222"}')
+        self.assertRegex(str(next(rows)), "insert.*card.: ?null")
+        self.leat("mask", "delete", "cards", "--yes", *http)
+        with self.assertRaises(psycopg.errors.InsufficientPrivilege):
+            next(rows)
+        self.await_audit(event="refusal", principal="User:ana",
+                         reason="ana may not read the topic cards.")
+
     def test_an_account_sees_only_its_own(self):
         self.topic("shared", {"n": 1})
         self.topic("shared", {"n": 2}, user="alice")

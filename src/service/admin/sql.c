@@ -7,14 +7,17 @@
 #include "service/admin/state.h"
 #include "service/admin/statement.h"
 #include "service/query/json.h"
-#include "service/syntax/syntax.h"
+#include "service/syntax/subscribe.h"
 
 #define BODY_SIZE_MAX ((size_t)1 << 20)
+/* Half of the port's connections, so that health checks and other requests still get one. */
+#define SUBSCRIPTIONS_MAX 128
 
 /* A running query and the HTTP call that receives its rows. */
 struct running_query {
     struct admin_call *call;
-    struct query_call *query; /* NULL before the start and after the end */
+    struct query_call *query;   /* NULL before the start and after the end */
+    size_t *subscription_count; /* NULL for a query */
     const char *content_type;
     bool is_csv;
     bool has_begun;  /* the response head has been sent */
@@ -28,6 +31,8 @@ static int status_of(enum err err)
     switch (err) {
     case ERR_ACCESS:
         return 403;
+    case ERR_OUT_OF_RANGE:
+        return 410;
     case ERR_TIMEOUT:
         return 408;
     case ERR_NO_MEMORY:
@@ -76,6 +81,11 @@ static void end_with_error_line(struct admin_call *call, const char *message)
 static void on_query_done(void *arg, const struct query_end *end)
 {
     struct running_query *running_query = arg;
+    const struct admin_call *call = running_query->call;
+    if (end->err == ERR_ACCESS && running_query->has_begun && call->admin) /* too late for 403 */
+        admin_audit_query(reactor_core(call->admin->options.reactor, 0),
+                          &(struct admin_actor){"HTTP", call->principal, &call->peer},
+                          end->message);
     if (end->err && !running_query->has_begun) {
         admin_call_refuse_at(running_query->call, status_of(end->err), end->message, end->offset);
     } else if (end->err && running_query->is_csv) {
@@ -86,6 +96,8 @@ static void on_query_done(void *arg, const struct query_end *end)
         begin(running_query);
         admin_end(running_query->call, true); /* the query wrote any error as its last line */
     }
+    if (running_query->subscription_count)
+        (*running_query->subscription_count)--;
     free(running_query);
 }
 
@@ -199,7 +211,7 @@ void admin_sql_caller(const struct admin_actor *actor, struct broker_caller *out
     out->by_subjects = true;
 }
 
-static void start(const struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
+static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_call *call)
 {
     const struct sockaddr_storage nowhere = {0};
     const struct admin_actor actor = {"HTTP", admin_principal(call),
@@ -214,20 +226,23 @@ static void start(const struct admin_sql *sql, struct parsed *parsed, struct adm
     parsed->request.output = on_rows;
     parsed->request.done = on_query_done;
     parsed->request.arg = running_query;
-    if (running_query)
+    bool is_subscription = syntax_subscribe_is(parsed->request.sql);
+    if (running_query && (!is_subscription || sql->subscription_count < SUBSCRIPTIONS_MAX))
         running_query->query = query_start(sql->query, &parsed->request);
     if (!running_query || !running_query->query) {
-        admin_refuse(call, 503, "Too many queries are running, or the server is stopping.");
+        admin_refuse(call, 503, query_refusal(parsed->request.sql));
         free(running_query);
         return;
     }
     running_query->call = call;
+    running_query->subscription_count = is_subscription ? &sql->subscription_count : NULL;
+    sql->subscription_count += is_subscription;
     running_query->is_csv = parsed->request.format == QUERY_FORMAT_CSV;
     running_query->content_type = running_query->is_csv ? ADMIN_SQL_CSV : ADMIN_SQL_JSON;
     admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
 }
 
-static void serve(const struct admin_sql *sql, struct admin_call *call)
+static void serve(struct admin_sql *sql, struct admin_call *call)
 {
     struct parsed parsed = {.request.format = QUERY_FORMAT_JSON};
     text_init(&parsed.sql);
@@ -248,7 +263,7 @@ static void serve(const struct admin_sql *sql, struct admin_call *call)
 /* A request that has arrived before the definitions of sources and views are known. */
 struct early_request {
     struct continuous_waiter waiter;
-    const struct admin_sql *sql;
+    struct admin_sql *sql;
     struct admin_call *call;
 };
 
@@ -261,7 +276,7 @@ static void on_loaded(struct continuous_waiter *waiter)
 
 static void handle(void *arg, struct slice query, struct admin_call *call)
 {
-    const struct admin_sql *sql = arg;
+    struct admin_sql *sql = arg;
     if (!continuous_is_loading(sql->continuous)) {
         serve(sql, call);
         return;

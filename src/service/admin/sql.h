@@ -12,6 +12,7 @@
 struct admin_sql {
     struct query *query;
     struct continuous *continuous;
+    size_t subscription_count;
     bool is_read_only; /* statements that change something are refused */
     struct admin_page page;
     struct admin_pages pages;

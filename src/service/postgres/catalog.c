@@ -255,7 +255,7 @@ static bool replace_table(struct place *at, struct syntax_token token, bool is_q
 static bool replace_public(struct place *at, const struct syntax_token *token)
 {
     const uint8_t *start = token->text.data;
-    bool may_be_table = is_table_position(at) || is(&at->previous, "SUBSCRIBE");
+    bool may_be_table = is_table_position(at) || syntax_token_is(&at->previous, "SUBSCRIBE TO");
     if (!may_be_table || !(is(token, "public") || is(token, "\"public\"")) || !take(at, "."))
         return false;
     text_add_format(at->all->out, "%*s", (int)(at->rest.data - start), "");

@@ -232,6 +232,10 @@ static const char *code_of(enum err err)
         return "53200";
     case ERR_RECORD_INVALID:
         return "22P02";
+    case ERR_OUT_OF_RANGE:
+        return "72000"; /* snapshot too old */
+    case ERR_NOT_FOUND:
+        return "42P01";
     case ERR_FENCED:
         return "0A000";
     case ERR_IO:
@@ -344,8 +348,8 @@ void postgres_portal_start(struct postgres_portal *portal, enum query_postgres_m
                                                 .arg = portal});
     text_deinit(&sql);
     if (!portal->query && !portal->error.code)
-        (void)postgres_command_fail(&portal->error, "53000",
-                                    "Too many queries are running, or the server is stopping.");
+        (void)postgres_command_fail(&portal->error, "53000", "%s",
+                                    query_refusal(portal->command.query));
 }
 
 /* --- definitions ------------------------------------------------------------------------------ */

@@ -29,8 +29,12 @@ static enum err batch_add(struct query_batches *batches, const struct query_batc
 static enum err batch_take(struct query_batches *batches, const struct query_batches_source *source,
                            const struct query_batch *batch)
 {
-    batches->first_base = MIN(batches->first_base, batch->header.base_offset);
     batches->record_count += batch->header.record_count;
+    const struct batch_header *header = &batch->header;
+    bool is_whole = header->base_offset + header->record_count == batch_last_offset(header) + 1;
+    batches->first_base = MIN(batches->first_base, header->base_offset);
+    if (is_whole && header->base_offset <= batches->whole_end)
+        batches->whole_end = MAX(batches->whole_end, batch_last_offset(header) + 1);
     return batch_is_wanted(source->read, &batch->header, &source->range) ? batch_add(batches, batch)
                                                                          : ERR_OK;
 }
@@ -128,8 +132,9 @@ static enum err headers_take(struct query_batches *batches, const struct store_c
 
 /* --- the list --------------------------------------------------------------------------------- */
 
-static void batches_clear(struct query_batches *batches)
+static void batches_clear(struct query_batches *batches, const struct broker_read *read)
 {
+    batches->whole_end = read->offset;
     batches->count = 0;
     batches->first_base = INT64_MAX;
     batches->record_count = 0;
@@ -157,11 +162,11 @@ enum err query_batches_fill(struct query_batches *batches,
                             const struct query_batches_source *source)
 {
     const struct store_read *store = &source->read->store;
-    batches_clear(batches);
+    batches_clear(batches, source->read);
     enum err err = pieces_take(batches, source);
     if (err != ERR_TRUNCATED)
         return err;
-    batches_clear(batches);
+    batches_clear(batches, source->read);
     err = copy_fill(batches, source->os, store);
     if (!err)
         err = piece_take(batches, slice_make(batches->copy, store->size), false, source);

@@ -23,6 +23,7 @@ struct query_batches {
     size_t capacity;
     int64_t first_base;   /* lowest base offset of any batch read; INT64_MAX if none */
     int64_t record_count; /* of all batches read, also of the omitted ones */
+    int64_t whole_end;    /* no record is missing from the offset of the read up to this one */
     uint8_t *copy;        /* contiguous copy of the read, used if some of its chunks are in files */
     size_t copy_capacity;
 };

@@ -24,7 +24,8 @@ static enum err fail(struct query_engine *engine, enum err err, const struct syn
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
-static enum err topic_find(struct query_engine *engine, struct slice name, struct query_topic **out)
+enum err query_binding_find(struct query_engine *engine, struct slice name,
+                            struct query_topic **out)
 {
     size_t count = 0;
     struct query_binding_topic *entry = engine->bound_topics;
@@ -113,13 +114,14 @@ static enum err describe(void *arg, const struct syntax_from *from, struct slice
         return describe_system(&engine->plan_arena, table->columns, &description->columns);
     enum err err = from->schema.data && !syntax_token_alike(from->schema, SLICE_LITERAL("main"))
                        ? ERR_OK
-                       : topic_find(engine, from->name, &topic);
+                       : query_binding_find(engine, from->name, &topic);
     return err || !topic ? err : describe_topic(engine, topic, time_column, description);
 }
 
-static enum err row_key_set(struct query_engine *engine, const struct query_fields *fields,
-                            struct syntax_table *table)
+const char *query_binding_row_key(struct query_engine *engine, const struct query_fields *fields)
 {
+    if (fields->key_count == 0)
+        return "_raw_key";
     struct text sql = {0};
     for (size_t i = 0; i < fields->count; i++) {
         if (!fields->list[i].key_place)
@@ -128,10 +130,10 @@ static enum err row_key_set(struct query_engine *engine, const struct query_fiel
         syntax_tree_print_quoted(&sql, slice_text(fields->list[i].name), '`');
         text_add_text(&sql, ")");
     }
-    table->row_key =
+    const char *key =
         sql.failed ? NULL : (const char *)arena_copy(&engine->arena, text_slice(&sql)).data;
     text_deinit(&sql);
-    return table->row_key ? ERR_OK : ERR_NO_MEMORY;
+    return key;
 }
 
 enum err query_binding_set_row_keys(struct query_engine *engine)
@@ -142,7 +144,7 @@ enum err query_binding_set_row_keys(struct query_engine *engine)
              entry && table->kind == SYNTAX_TABLE_LATEST; entry = entry->next)
             if (entry->topic && entry->topic->fields.key_count > 0 &&
                 slice_equal(entry->name, syntax_token_inner(&tokens[table->name_at])) &&
-                row_key_set(engine, &entry->topic->fields, table))
+                !(table->row_key = query_binding_row_key(engine, &entry->topic->fields)))
                 return ERR_NO_MEMORY;
     return ERR_OK;
 }

@@ -20,5 +20,11 @@ size_t query_binding_origin(const struct query_engine *engine, size_t offset);
  * never reports such a table as missing. */
 const char *query_binding_hidden(const struct query_engine *engine);
 void query_binding_close(struct query_engine *engine);
+/* Returns the SQL that identifies a row of a changing topic, or NULL if out of memory. */
+const char *query_binding_row_key(struct query_engine *engine, const struct query_fields *fields);
 /* Makes LATEST of a source identify its rows by its primary key. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err query_binding_set_row_keys(struct query_engine *engine);
+/* Opens a topic for the engine, or finds it if it is open. *out is NULL if there is none. An error
+ * other than ERR_NO_MEMORY is also set in the meter. */
+NODISCARD enum err query_binding_find(struct query_engine *engine, struct slice name,
+                                      struct query_topic **out);

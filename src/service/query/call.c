@@ -8,6 +8,7 @@
 #include "lib/json/json.h"
 #include "service/query/json.h"
 #include "service/query/postgres.h"
+#include "service/query/subscription.h"
 #include "service/query/tail.h"
 
 #define CHUNK_SIZE    ((size_t)64 << 10) /* size of an output chunk */
@@ -121,7 +122,7 @@ static bool chunk_flush(struct query_call *call)
     return true;
 }
 
-/* An EMIT CHANGES query has no limits unless the request sets them. */
+/* A query that waits for new records has no limits unless the request sets them. */
 static void take_limits(struct query_call *call)
 {
     const struct query_limits *limits = &call->request.limits;
@@ -136,7 +137,7 @@ static void take_limits(struct query_call *call)
 static enum err begin(struct query_call *call)
 {
     struct slice sql = call->request.sql;
-    call->is_tail = query_tail_strip(&sql);
+    call->is_tail = call->is_subscription || query_tail_strip(&sql);
     take_limits(call);
     call->engine.replies = call->replies;
     call->engine.meter = &call->meter;
@@ -152,12 +153,14 @@ static enum err begin(struct query_call *call)
     enum err err = query_engine_open(&call->engine);
     if (!err && call->request.postgres)
         err = query_postgres_configure(call);
+    if (!err && call->is_subscription)
+        err = query_subscription_open(call, &sql);
     if (!err)
         err = query_engine_prepare(&call->engine, sql, &call->statement);
     if (!err && !call->request.postgres)
         err = bind_all(call);
     if (!err && call->is_tail)
-        err = query_tail_begin(call);
+        err = call->is_subscription ? query_subscription_begin(call) : query_tail_begin(call);
     if (err)
         return err;
     if (call->request.postgres)
@@ -207,13 +210,48 @@ static void finish(struct query_call *call)
     add_end(call);
     call->end.err = call->meter.err;
     call->end.message = call->meter.diag.text;
-    call->end.offset = call->engine.error_at;
     sqlite3_finalize(call->statement);
+    query_subscription_close(call);
+    call->end.offset = call->engine.error_at;
     query_engine_close(&call->engine);
     query_meter_settle(call->meter.memory);
 }
 
-/* Produces one row. Returns true if there may be more. */
+/* Appends the current row of call->statement. Returns false after an error. */
+static bool add_row(struct query_call *call)
+{
+    if (call->rows == call->rows_max) {
+        diag_set(&call->meter.diag,
+                 "The query returns more rows than its limit of %" PRIu64
+                 ". Add a LIMIT, or raise limits.rows (leat sql --max-rows).",
+                 call->rows_max);
+        call->meter.err = ERR_LIMIT;
+        return false;
+    }
+    enum err err = ERR_OK;
+    if (call->request.postgres) {
+        err = query_postgres_add_row(call);
+    } else {
+        query_output_add_row(&call->output, call->statement);
+        if (call->output.text.failed)
+            err = call_fail(call, ERR_NO_MEMORY, err_text(ERR_NO_MEMORY));
+    }
+    call->rows++;
+    return !err;
+}
+
+static void end_round(struct query_call *call)
+{
+    sqlite3_stmt *rows = call->statement;
+    if (call->request.postgres)
+        query_postgres_add_note(call);
+    call->statement = call->subscription ? query_subscription_end_round(call) : NULL;
+    if (call->statement)
+        (void)add_row(call);
+    call->statement = rows;
+}
+
+/* Produces at most one row. Returns true if there may be more. */
 static bool step(struct query_call *call)
 {
     query_meter_set_current(&call->meter);
@@ -221,25 +259,12 @@ static bool step(struct query_call *call)
     query_meter_set_current(NULL);
     if (call->meter.err) /* SQLite tolerates some failed allocations */
         return false;
-    if (result == SQLITE_ROW && call->rows == call->rows_max) {
-        diag_set(&call->meter.diag,
-                 "The query returns more rows than its limit of %" PRIu64
-                 ". Add a LIMIT, or raise limits.rows (leat sql --max-rows).",
-                 call->rows_max);
-        call->meter.err = ERR_LIMIT;
-    } else if (result == SQLITE_ROW && call->request.postgres) {
-        enum err err = query_postgres_add_row(call);
-        call->rows++;
-        return !err;
-    } else if (result == SQLITE_ROW) {
-        query_output_add_row(&call->output, call->statement);
-        call->rows++;
-        if (!call->output.text.failed)
-            return true;
-        (void)call_fail(call, ERR_NO_MEMORY, err_text(ERR_NO_MEMORY));
-    } else if (result != SQLITE_DONE) {
+    if (result == SQLITE_ROW)
+        return (call->subscription && query_subscription_omits(call)) || add_row(call);
+    if (result != SQLITE_DONE)
         (void)query_engine_fail(&call->engine, result);
-    }
+    else if (call->is_tail)
+        end_round(call);
     return false;
 }
 
@@ -293,6 +318,8 @@ static bool run_slice(struct query_call *call)
         err = begin(call);
     else if (call->phase == QUERY_CALL_SUSPENDED)
         err = query_tail_resume(call);
+    if (!err && call->phase == QUERY_CALL_SUSPENDED && call->subscription)
+        query_subscription_resume(call);
     call->phase = QUERY_CALL_RUNNING;
     bool is_done = err || only_describes(call) || produce_rows(call);
     uint64_t spent_ns = os->ops->mono_ns(os) - start_ns;

@@ -9,8 +9,8 @@
 enum query_call_phase {
     QUERY_CALL_NEW,
     QUERY_CALL_RUNNING,
-    QUERY_CALL_FLUSHING,  /* EMIT CHANGES: all new records are read; their rows are being sent */
-    QUERY_CALL_SUSPENDED, /* EMIT CHANGES: waiting for new records */
+    QUERY_CALL_FLUSHING,  /* is_tail: all new records are read; their rows are being sent */
+    QUERY_CALL_SUSPENDED, /* is_tail: waiting for new records */
     QUERY_CALL_ENDING,    /* only the remaining output is left to send */
 };
 
@@ -27,7 +27,9 @@ struct query_call {
     size_t *worker_count;        /* core 0: number of queries on the thread */
     bool has_chunk_arrived;      /* core 0: a chunk is waiting for query_continue() */
     bool has_dropped_output;     /* core 0: a chunk was dropped after cancellation */
+    bool is_subscription;
     struct query *query;
+    struct query_tails *tails;
     struct list node; /* core 0: entry in the list of all queries */
     struct query_request request;
     struct broker_caller caller;
@@ -50,7 +52,8 @@ struct query_call {
     uint64_t rows;
     uint64_t rows_max;
     enum query_call_phase phase;
-    bool is_tail;            /* EMIT CHANGES */
+    bool is_tail; /* EMIT CHANGES or SUBSCRIBE */
+    struct query_subscription *subscription;
     struct query_tail *tail; /* core 0: set while the query waits for new records */
 };
 

@@ -93,6 +93,10 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
 
 static bool part_matches(struct query_cursor *cursor, const struct query_cursor_part *part)
 {
+    const struct query_topic *topic = cursor->topic;
+    if (topic->admits &&
+        !topic->admits(topic->admits_arg, part->reader.options.partition, part->reader.offset))
+        return false;
     if (!cursor->has_key)
         return true;
     struct slice key =

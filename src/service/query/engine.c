@@ -77,6 +77,7 @@ static int configure(struct query_engine *engine)
 enum err query_engine_open(struct query_engine *engine)
 {
     engine->error_at = SIZE_MAX;
+    arena_init(&engine->arena, engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE);
     int result =
         sqlite3_open_v2(":memory:", &engine->db,
                         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, "leat");
@@ -407,7 +408,6 @@ static enum err create_hidden_topics(struct query_engine *engine)
 enum err query_engine_prepare(struct query_engine *engine, struct slice sql, sqlite3_stmt **out)
 {
     engine->written = sql;
-    arena_init(&engine->arena, engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE);
     enum err err = text_bind(engine);
     err = err ? err : create_hidden_topics(engine);
     while (!err && query_meter_check(engine->meter)) {

@@ -22,7 +22,7 @@ struct query_engine {
     struct query_reply_queue *replies;
     struct query_meter *meter;
     const struct broker_caller *caller;
-    bool is_tail; /* EMIT CHANGES */
+    bool is_tail; /* EMIT CHANGES or SUBSCRIBE */
     bool typed_output;
     /* As in struct plan_request. They may be set before query_engine_prepare(). */
     struct slice time_zone;

@@ -9,6 +9,7 @@
 #include "service/query/host.h"
 #include "service/query/sort.h"
 #include "service/query/tail.h"
+#include "service/syntax/subscribe.h"
 
 #define ABANDON_NS UINT64_C(2000000000) /* how long shutdown waits for cancelled queries */
 
@@ -30,6 +31,8 @@ struct query {
     bool has_sqlite; /* the first query initializes SQLite, so an unused service costs nothing */
     struct list calls;
     size_t count;
+    size_t subscription_count; /* part of count */
+    struct query_tails tails;
     bool is_refusing;
     bool is_abandoned;
     struct core_timer abandon_timer;
@@ -51,6 +54,7 @@ enum err query_open(const struct query_options *options, struct query **out)
     for (size_t i = 0; i < COUNT_OF(query->workers); i++)
         query->workers[i].query = query;
     list_init(&query->calls);
+    query_tail_open(&query->tails, query->core);
     core_timer_init(&query->abandon_timer, abandon);
     *out = query;
     return ERR_OK;
@@ -149,6 +153,7 @@ static void call_has_ended(struct core *core, struct core_message *message)
     list_remove(&call->node);
     if (--call->query->count == 0 && call->query->is_refusing)
         core_timer_cancel(core, &call->query->abandon_timer);
+    call->query->subscription_count -= call->is_subscription;
     (*call->worker_count)--;
     /* A query that had finished may still have lost its last rows to the cancellation. */
     bool is_cut = call->end.err == ERR_CANCELLED || call->has_dropped_output;
@@ -172,13 +177,18 @@ static bool copy(struct slice *bytes)
 
 struct query_call *query_start(struct query *query, const struct query_request *request)
 {
-    bool may_start = !query->is_refusing && query->count < QUERY_COUNT_MAX;
+    bool is_subscription = syntax_subscribe_is(request->sql);
+    bool has_room = is_subscription ? query->subscription_count < QUERY_SUBSCRIPTIONS_MAX
+                                    : query->count - query->subscription_count < QUERY_COUNT_MAX;
+    bool may_start = !query->is_refusing && has_room;
     struct worker *worker = may_start ? worker_find(query) : NULL;
     struct query_call *call = worker ? calloc(1, sizeof(*call)) : NULL;
     if (!call)
         return NULL;
     *call = (struct query_call){
+        .is_subscription = is_subscription,
         .query = query,
+        .tails = &query->tails,
         .request = *request,
         .caller = *request->caller,
         .end_message.run = call_has_ended,
@@ -201,10 +211,17 @@ struct query_call *query_start(struct query *query, const struct query_request *
     }
     list_push_back(&query->calls, &call->node);
     query->count++;
+    query->subscription_count += is_subscription;
     worker->count++;
     broker_hold(query->core);
     os_queue_push(worker->work_queue, &call->work);
     return call;
+}
+
+const char *query_refusal(struct slice sql)
+{
+    return syntax_subscribe_is(sql) ? "Too many subscriptions are open, or the server is stopping."
+                                    : "Too many queries are running, or the server is stopping.";
 }
 
 void query_continue(struct query_call *call)
@@ -287,6 +304,7 @@ void query_close(struct query *query)
     for (size_t i = 0; i < COUNT_OF(query->workers); i++)
         may_free &= worker_stop(&query->workers[i]);
     budget_release(query->memory.budget, atomic_load(&query->memory.sqlite));
+    query_tail_close(&query->tails);
     query_sort_close(&query->sort);
     if (query->has_sqlite)
         (void)sqlite3_shutdown();

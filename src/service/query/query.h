@@ -12,10 +12,11 @@ struct query_options;
 struct query_postgres;
 
 enum query_limit {
-    QUERY_WORK_SECONDS_MAX = 300, /* time limit of a query, excluding waits for its client */
-    QUERY_COUNT_MAX = 64,         /* concurrent queries */
-    QUERY_THREADS_MAX = 3,        /* another thread starts only when all running ones are busy */
-    QUERY_MEMORY_SHARE = 8,       /* all queries together may use 1/n of the memory budget */
+    QUERY_WORK_SECONDS_MAX = 300,   /* time limit of a query, excluding waits for its client */
+    QUERY_COUNT_MAX = 64,           /* concurrent queries */
+    QUERY_SUBSCRIPTIONS_MAX = 1000, /* these do not count as queries */
+    QUERY_THREADS_MAX = 3,          /* another thread starts only when all running ones are busy */
+    QUERY_MEMORY_SHARE = 8,         /* all queries together may use 1/n of the memory budget */
 };
 
 #define QUERY_ROWS_MAX  UINT64_C(100000000) /* default; a request may set another limit */
@@ -111,7 +112,7 @@ enum query_format {
     QUERY_FORMAT_POSTGRES, /* see service/query/postgres.h */
 };
 
-/* Limits of a query. 0 selects the default, which is unlimited for EMIT CHANGES. */
+/* Limits of a query. 0 selects the default, which is unlimited for EMIT CHANGES and SUBSCRIBE. */
 struct query_limits {
     uint64_t rows;  /* rows in the result */
     uint64_t bytes; /* bytes read from topics, in stored size */
@@ -147,6 +148,8 @@ struct query_request {
 /* Starts a query; never invokes a callback before it returns. Returns NULL if there are too many
  * queries, memory runs out, or the server is stopping. */
 struct query_call *query_start(struct query *query, const struct query_request *request);
+/* Returns the message for a statement that query_start() has refused. */
+const char *query_refusal(struct slice sql);
 void query_continue(struct query_call *call);
 /* Cancels a query whose client has gone. No more output is delivered, and done follows soon. */
 void query_cancel(struct query_call *call);

@@ -109,6 +109,25 @@ static bool count_bytes(struct query_reader *reader, size_t size)
     return false;
 }
 
+static enum err fail_for_loss(struct query_reader *reader, int64_t offset)
+{
+    struct query_meter *meter = reader->options.meter;
+    query_source_explain_loss((size_t)reader->options.partition, offset, &meter->diag);
+    return meter->err = ERR_OUT_OF_RANGE;
+}
+
+/* A gap that compaction has left may have been a tombstone, once tombstones can have expired. */
+static enum err check_gaps(struct query_reader *reader, const struct broker_read *read)
+{
+    const struct query_source *source = reader->options.source;
+    struct os *os = reader->options.meter->os;
+    int64_t end = read->store.size > 0 ? read->store.offset_next : INT64_MAX;
+    bool has_gap = reader->batches.whole_end < MIN(end, reader->options.range.high);
+    return source->is_strict && has_gap && os->ops->wall_ms(os) >= source->tombstones_ms
+               ? fail_for_loss(reader, reader->batches.whole_end)
+               : ERR_OK;
+}
+
 /* Waits for the current fetch. Like a consumer, it fetches again after damaged records, or from the
  * new log start offset. */
 static enum err fetch_finish(struct query_reader *reader)
@@ -130,7 +149,9 @@ static enum err fetch_finish(struct query_reader *reader)
             return reader_fail(reader, err);
         else
             break;
-        if (offset <= fetch->offset)
+        if (reader->options.source->is_strict && err == ERR_OUT_OF_RANGE)
+            return fail_for_loss(reader, fetch->offset);
+        if (offset <= fetch->offset || reader->options.source->is_strict)
             return reader_fail(reader, err);
         if (offset >= reader->options.range.high)
             return ERR_NOT_FOUND;
@@ -146,7 +167,7 @@ static enum err fetch_finish(struct query_reader *reader)
                                                 .is_counting = reader->options.is_counting,
                                                 .counts_times = reader->options.counts_times};
     enum err err = query_batches_fill(&reader->batches, &source);
-    return err ? reader_fail(reader, err) : ERR_OK;
+    return err ? reader_fail(reader, err) : check_gaps(reader, &fetch->look.read);
 }
 
 /* If a read ends with records that are too old, tries to skip ahead with the time index. */

@@ -8,7 +8,10 @@
 
 #include "broker/mask.h"
 #include "broker/staleness.h"
+#include "broker/topic_config.h"
 #include "lib/base/nearest.h"
+
+enum purpose { OPENING, ADVANCING, COMPARING };
 
 struct source_open {
     struct query_core_call core_call;
@@ -18,7 +21,8 @@ struct source_open {
     /* the subject that the caller may not subscribe to; empty if an ACL denied access */
     uint8_t missing[BROKER_AUTHORIZER_SUBJECT_SIZE];
     size_t missing_size;
-    bool is_advancing;
+    enum purpose purpose;
+    enum err err; /* unless status is QUERY_SOURCE_OK */
     struct broker_routed_batch looks;
     struct diag why; /* set with QUERY_SOURCE_FAILED */
 };
@@ -87,6 +91,14 @@ static bool looks_make(const struct query_source *source, struct broker_routed_b
     return looks->list != NULL;
 }
 
+void query_source_explain_loss(size_t partition, int64_t offset, struct diag *diag)
+{
+    diag_set(diag,
+             "The position is too old: retention has removed records or tombstones of partition "
+             "%zu from offset %lld on. " QUERY_SOURCE_BEGIN_AGAIN,
+             partition, (long long)offset);
+}
+
 static void fail(struct source_open *open, enum err err)
 {
     open->status = QUERY_SOURCE_FAILED;
@@ -106,8 +118,16 @@ static void spans_are_known(struct broker_routed_batch *looks)
             diag_set(&open->why, "Partition %zu of the topic cannot be read: %s.", i, why.text);
             break;
         }
-        span->low = open->is_advancing ? span->high : look->log_start;
+        if (open->purpose == COMPARING) {
+            open->status = look->end == span->high ? QUERY_SOURCE_OK : QUERY_SOURCE_FAILED;
+            continue;
+        }
+        span->low = open->purpose == ADVANCING ? span->high : look->log_start;
         span->high = MAX(look->end, span->low);
+        if (open->source->is_strict && span->low < look->log_start) {
+            fail(open, open->err = ERR_OUT_OF_RANGE);
+            query_source_explain_loss(i, span->low, &open->why);
+        }
     }
     free(looks->list);
     query_core_call_reply(&open->core_call);
@@ -116,7 +136,11 @@ static void spans_are_known(struct broker_routed_batch *looks)
 static void spans_request(struct core *core, struct source_open *open)
 {
     open->looks.done = spans_are_known;
+    if (open->purpose != COMPARING)
+        open->source->looked_ms = core_os(core)->ops->wall_ms(core_os(core));
     if (looks_make(open->source, &open->looks)) {
+        for (size_t i = 0; i < open->looks.count; i++)
+            open->looks.list[i].read_committed = open->purpose != COMPARING;
         broker_routed_all_ends(core, &open->looks);
         return;
     }
@@ -130,6 +154,7 @@ static void forbid(const struct core *core, struct source_open *open, struct sli
     struct slice subject =
         broker_authorizer_subject_missing(core, open->source->caller, name, memory);
     open->status = QUERY_SOURCE_FORBIDDEN;
+    open->err = ERR_ACCESS;
     open->missing_size = MIN(subject.size, sizeof(open->missing));
     if (open->missing_size > 0)
         memcpy(open->missing, subject.data, open->missing_size);
@@ -159,12 +184,49 @@ static const struct broker_topic *look_up(struct core *core, struct source_open 
     return topic;
 }
 
+/* Checks the rights again, and takes the topic's current version. Records a failure in open. */
+static void refresh(struct core *core, struct source_open *open)
+{
+    struct query_source *source = open->source;
+    const struct broker_topic *old = source->topic;
+    const struct broker_topic *now = broker_topic_find_id(core, BROKER_SCOPE_BOTH, &old->id);
+    if (!query_source_is_allowed(core, source)) {
+        forbid(core, open, old->name);
+        return;
+    }
+    if (!now || now->partition_count < old->partition_count) {
+        fail(open, open->err = ERR_NOT_FOUND);
+        diag_set(&open->why, "The topic %.*s was deleted.", (int)source->name_size,
+                 (const char *)source->name);
+        return;
+    }
+    struct query_span *spans = reallocarray(source->spans, now->partition_count, sizeof(*spans));
+    if (!spans) {
+        fail(open, ERR_NO_MEMORY);
+        return;
+    }
+    for (uint32_t i = old->partition_count; i < now->partition_count; i++)
+        spans[i] = (struct query_span){0, 0};
+    source->spans = spans;
+    source->topic = broker_topic_ref(now);
+    broker_topic_unref(old);
+    if (!strstr(now->config->cleanup_policy, "compact") ||
+        __builtin_add_overflow(source->looked_ms, now->config->delete_retention_ms,
+                               &source->tombstones_ms))
+        source->tombstones_ms = INT64_MAX;
+}
+
 static void open_run(struct core *core, struct query_core_call *core_call)
 {
     struct source_open *open = CONTAINER_OF(core_call, struct source_open, core_call);
     struct query_source *source = open->source;
-    if (open->is_advancing) {
-        spans_request(core, open);
+    if (open->purpose == ADVANCING)
+        refresh(core, open);
+    if (open->purpose != OPENING) {
+        if (open->status)
+            query_core_call_reply(core_call);
+        else
+            spans_request(core, open);
         return;
     }
     const struct broker_topic *topic = look_up(core, open);
@@ -176,6 +238,7 @@ static void open_run(struct core *core, struct query_core_call *core_call)
     memmove(source->name, name.data, name.size);
     source->name_size = name.size;
     source->topic = broker_topic_ref(topic);
+    source->tombstones_ms = INT64_MAX;
     source->spans = calloc(topic->partition_count, sizeof(*source->spans));
     if (source->spans) {
         spans_request(core, open);
@@ -185,23 +248,28 @@ static void open_run(struct core *core, struct query_core_call *core_call)
     query_core_call_reply(core_call);
 }
 
-static enum query_source_status open_or_advance(struct query_source *source, struct slice name,
-                                                bool is_advancing, struct diag *diag)
+static enum query_source_status request(struct query_source *source, struct slice name,
+                                        enum purpose purpose, enum err *err, struct diag *diag)
 {
+    *err = ERR_IO;
     struct source_open *open = calloc(1, sizeof(*open));
     struct slice user = source->caller->principal->name;
     if (!open) {
         diag_set(diag, "%s", err_text(ERR_NO_MEMORY));
         return QUERY_SOURCE_FAILED;
     }
-    *open = (struct source_open){
-        .core_call.run = open_run, .source = source, .name = name, .is_advancing = is_advancing};
+    *open = (struct source_open){.core_call.run = open_run,
+                                 .source = source,
+                                 .name = name,
+                                 .purpose = purpose,
+                                 .err = ERR_IO};
     query_core_call_send(source->replies, &open->core_call);
     if (!query_core_call_wait(&open->core_call)) {
         diag_set(diag, "The server is stopping.");
         return QUERY_SOURCE_FAILED;
     }
     enum query_source_status status = open->status;
+    *err = status ? open->err : ERR_OK;
     if (status == QUERY_SOURCE_FAILED)
         *diag = open->why;
     if (status == QUERY_SOURCE_FORBIDDEN)
@@ -216,12 +284,22 @@ static enum query_source_status open_or_advance(struct query_source *source, str
 enum query_source_status query_source_open(struct query_source *source, struct slice name,
                                            struct diag *diag)
 {
-    return open_or_advance(source, name, false, diag);
+    enum err err;
+    return request(source, name, OPENING, &err, diag);
 }
 
 enum err query_source_advance(struct query_source *source, struct diag *diag)
 {
-    return open_or_advance(source, SLICE_NULL, true, diag) ? ERR_IO : ERR_OK;
+    enum err err;
+    (void)request(source, query_source_name(source), ADVANCING, &err, diag);
+    return err;
+}
+
+bool query_source_is_at_end(struct query_source *source)
+{
+    struct diag diag;
+    enum err err;
+    return request(source, SLICE_NULL, COMPARING, &err, &diag) == QUERY_SOURCE_OK;
 }
 
 /* --- closing ---------------------------------------------------------------------------------- */

@@ -27,6 +27,9 @@ struct query_topic {
     bool is_changing;               /* a view that replaces rows writes the topic */
     bool is_changed;                /* fields were added since the table was created */
     enum query_topic_search search; /* the result for the last missing field */
+    /* If set, a scan of the log skips the records for which this returns false. */
+    bool (*admits)(void *arg, int32_t partition, int64_t offset);
+    void *admits_arg;
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
 

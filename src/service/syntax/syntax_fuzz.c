@@ -1,6 +1,7 @@
 // Fuzzes the parsers: errors lie within the text, and a plain query is not changed by rewriting.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/syntax/select.h"
+#include "service/syntax/subscribe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -28,9 +29,28 @@ static void parse(struct arena *arena, struct slice text)
     text_deinit(&out);
 }
 
+static void parse_subscription(struct slice text)
+{
+    struct syntax_error error;
+    struct syntax_subscribe statement;
+    if (syntax_subscribe_parse(text, &statement, &error)) {
+        CHECK(error.offset <= text.size);
+        return;
+    }
+    /* The condition is put in parentheses, which it must not close. */
+    size_t depth = 0;
+    for (struct syntax_token token; (token = syntax_token_next(&statement.condition)).kind;) {
+        depth += syntax_token_is(&token, "(");
+        CHECK(!syntax_token_is(&token, ")") || depth-- > 0);
+    }
+    CHECK(depth == 0 && syntax_token_is_name(&statement.name));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena;
+    if (syntax_subscribe_is(slice_make(data, size)))
+        parse_subscription(slice_make(data, size));
     arena_init(&arena, 0);
     parse(&arena, slice_make(data, size));
     arena_deinit(&arena);

@@ -28,6 +28,22 @@ func code(err error) string {
 	return failure.Code
 }
 
+func follow(ctx context.Context, conn *pgx.Conn) {
+	_, err := conn.Exec(ctx, "CREATE MATERIALIZED VIEW counts AS "+
+		"SELECT page, CAST(sum(n) AS INTEGER) AS n FROM clicks GROUP BY page")
+	check(err)
+	rows, err := conn.Query(ctx, "SUBSCRIBE counts WHERE page = $1", "a")
+	check(err)
+	for i := 0; i < 2 && rows.Next(); i++ {
+		row, err := pgx.RowToMap(rows)
+		check(err)
+		fmt.Println(row["_op"], row["page"], row["n"])
+	}
+	check(conn.PgConn().CancelRequest(ctx))
+	rows.Close()
+	fmt.Println("cancel", code(rows.Err()))
+}
+
 func main() {
 	ctx := context.Background()
 	conn, err := pgx.Connect(ctx, os.Args[1])
@@ -71,6 +87,7 @@ func main() {
 	check(conn.PgConn().CancelRequest(ctx))
 	rows.Close()
 	fmt.Println("cancel", code(rows.Err()))
+	follow(ctx, conn)
 	check(conn.Ping(ctx))
 	check(conn.Close(ctx))
 }
