@@ -66,7 +66,7 @@ struct operator_accumulator {
     int64_t count; /* of arguments that are not NULL; for first_value and last_value, of all */
     struct query_value value;
     bool is_stale;            /* the least or greatest value was retracted */
-    struct operator_sum *sum; /* only for the functions that add */
+    struct operator_sum *sum; /* for the functions that add; a variance has that of squares next */
 };
 
 /* The accumulators of one group, one for each call of the stage. They use the space 'm'. */

@@ -1,18 +1,28 @@
 // The accumulators of aggregate functions, to which arguments are added and from which they leave.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A stored accumulator is its count, followed by its sum (sum.c) or its value if it has one. A call
-// with DISTINCT, and a min or max that can lose arguments, also keeps a multiset:
+// A stored accumulator is its count, followed by its sums (sum.c) or its value if it has one. A
+// call with DISTINCT, and a min or max that can lose arguments, also keeps a multiset:
 //   'm' group call ordered-argument [form]  ->  count argument
 #include <math.h>
 
 #include "service/function/decimal.h"
 #include "service/operator/chain_group.h"
 
+static bool is_spread(const struct plan_call *call)
+{
+    return call->function >= PLAN_VAR_POP && call->function <= PLAN_STDDEV_SAMP;
+}
+
 static bool adds(const struct plan_call *call)
 {
     return call->function == PLAN_SUM || call->function == PLAN_TOTAL ||
-           call->function == PLAN_AVG || call->function == PLAN_DECIMAL_SUM;
+           call->function == PLAN_AVG || call->function == PLAN_DECIMAL_SUM || is_spread(call);
+}
+
+static size_t sum_count(const struct plan_call *call)
+{
+    return (size_t)adds(call) + is_spread(call);
 }
 
 static bool is_extreme(const struct plan_call *call)
@@ -105,6 +115,51 @@ static void refresh(const struct operator_totals *totals, size_t call)
     operator_chain_stop(&cursor);
 }
 
+/* --- variances -------------------------------------------------------------------------------- */
+
+#define PARTS 3 /* reals that hold the square of an integer times a count without rounding */
+
+/* Takes a sum apart into reals of falling magnitude. */
+static void split(struct operator_sum sum, double *out_parts)
+{
+    for (size_t i = 0; i < PARTS; i++) {
+        out_parts[i] = operator_sum_real(&sum);
+        if (isfinite(out_parts[i]))
+            operator_sum_add_real(&sum, out_parts[i], -1);
+    }
+}
+
+static void add_square(struct operator_sum *to, const double *parts, size_t count, int64_t weight)
+{
+    for (size_t i = 0; i < count * count; i++) {
+        double a = parts[i / count], b = parts[i % count], product = a * b;
+        operator_sum_add_real(to, isfinite(product) ? product : INFINITY, weight);
+        if (isfinite(product))
+            operator_sum_add_real(to, fma(a, b, -product), weight);
+    }
+}
+
+/* The difference of two large sums is exact, so a frame of equal values has the variance 0. */
+static struct query_value spread_result(const struct plan_call *call,
+                                        const struct operator_accumulator *from)
+{
+    int64_t freedom =
+        from->count - (call->function == PLAN_VAR_SAMP || call->function == PLAN_STDDEV_SAMP);
+    struct operator_sum spread = {0};
+    double sums[PARTS], squares[PARTS];
+    split(from->sum[0], sums);
+    split(from->sum[1], squares);
+    if (freedom <= 0 || !isfinite(squares[0]) || !isfinite(sums[0] * sums[0]))
+        return QUERY_VALUE_NULL;
+    for (size_t i = 0; i < PARTS; i++)
+        operator_sum_add_real(&spread, squares[i], from->count);
+    add_square(&spread, sums, PARTS, -1);
+    long double variance = (long double)fmax(operator_sum_real(&spread), 0) / from->count / freedom;
+    return (struct query_value){
+        .type = SQLITE_FLOAT,
+        .real = (double)(call->function >= PLAN_STDDEV_POP ? sqrtl(variance) : variance)};
+}
+
 /* --- arguments -------------------------------------------------------------------------------- */
 
 /* SQLite decides which number a text or a blob counts as. */
@@ -137,6 +192,10 @@ static void add_term(struct operator_task *task, const struct plan_call *call,
         operator_sum_add_real(sum, term.real, weight);
     else if (term.type == SQLITE_INTEGER)
         operator_sum_add_integer(sum, term.integer, weight);
+    if (is_spread(call) && term.type == SQLITE_FLOAT)
+        add_square(sum + 1, &term.real, 1, weight);
+    else if (is_spread(call) && term.type == SQLITE_INTEGER)
+        operator_sum_add_integer(sum + 1, (__int128)term.integer * term.integer, weight);
 }
 
 static void add_extreme(struct operator_totals *totals, size_t index, struct query_value argument,
@@ -202,6 +261,10 @@ const char *operator_chain_totals_result(struct operator_totals *totals, size_t 
     *out = planned->function == PLAN_COUNT ? query_value_integer(from->count) : from->value;
     if (!adds(planned) || (from->count == 0 && planned->function != PLAN_TOTAL))
         return NULL;
+    if (is_spread(planned)) {
+        *out = spread_result(planned, from);
+        return NULL;
+    }
     if (planned->function == PLAN_DECIMAL_SUM)
         return decimal_result(totals, from->sum, out);
     if (planned->function == PLAN_SUM && from->sum->real_count == 0) {
@@ -226,9 +289,9 @@ void operator_chain_totals_put(struct operator_totals *totals, struct text *out)
         const struct plan_call *call = &totals->node->stage->calls[i];
         refresh(totals, i);
         operator_values_put_integer(out, totals->list[i].count);
-        if (adds(call))
-            operator_sum_put(out, totals->list[i].sum);
-        else if (is_extreme(call) || is_positional(call))
+        for (size_t n = 0; n < sum_count(call); n++)
+            operator_sum_put(out, &totals->list[i].sum[n]);
+        if (is_extreme(call) || is_positional(call))
             operator_values_put(out, &totals->list[i].value, 1);
     }
 }
@@ -245,15 +308,15 @@ bool operator_chain_totals_take(struct operator_totals *totals, struct slice *by
         struct operator_accumulator *to = &totals->list[i];
         to->value = QUERY_VALUE_NULL;
         if (adds(call)) {
-            to->sum = arena_alloc_array(totals->arena, 1, sizeof(*to->sum));
+            to->sum = arena_alloc_array(totals->arena, sum_count(call), sizeof(*to->sum));
             has_memory = to->sum != NULL;
         }
         if (!is_stored || !has_memory)
             continue;
         to->count = operator_values_take_integer(bytes);
-        if (adds(call))
-            operator_sum_take(bytes, to->sum);
-        else if (is_extreme(call) || is_positional(call))
+        for (size_t n = 0; n < sum_count(call); n++)
+            operator_sum_take(bytes, &to->sum[n]);
+        if (is_extreme(call) || is_positional(call))
             operator_file_take(task, bytes, &to->value, 1);
         to->value = keep(totals, to->value);
         operator_chain_check(totals->node, *bytes);

@@ -83,10 +83,24 @@ static bool is_tied_by_in(const struct syntax_expr *expr)
 
 /* --- the walk --------------------------------------------------------------------------------- */
 
+/* Returns true for the event time of a window's group, or of rows that a subquery has windowed. */
+static bool is_time_of_windows(const struct syntax_expr *expr, bool is_nested)
+{
+    if (!expr)
+        return false;
+    if (expr->kind != SYNTAX_EXPR_NAME)
+        return is_time_of_windows(expr->operands, is_nested || expr->is_aggregate);
+    if (expr->from && expr->from->kind == SYNTAX_FROM_QUERY && expr->from->query)
+        return expr->column < expr->from->query->cores->columns.count &&
+               is_time_of_windows(expr->from->query->cores->columns.list[expr->column].expr, true);
+    return is_nested && expr->from && operator_plan_is_window(expr->from) && expr->time.is_set;
+}
+
 /* A function with OVER applies to each window, unless its order shows that it means several. */
 static bool spans_windows(const struct syntax_window *over)
 {
-    bool spans = over->order && operator_plan_bound(over->order->expr) >= 0;
+    bool spans = over->order && (operator_plan_bound(over->order->expr) >= 0 ||
+                                 is_time_of_windows(over->order->expr, false));
     for (const struct syntax_expr *term = over->partition; term; term = term->next)
         spans &= operator_plan_bound(term) < 0;
     return spans;

@@ -345,7 +345,8 @@ enum err plan_chain_build(const struct plan *plan, struct plan_chain *out)
     if (plan->tree.emit == SYNTAX_EMIT_FINAL && plan_chain_is_changing(&result.rows))
         plan_chain_refuse(builder, NULL,
                           "The rows of this query can change at any time, so none is final. Use "
-                          "EMIT CHANGES, or group by a window over the event time.");
+                          "EMIT CHANGES, or group by a window over the event time. A function with "
+                          "OVER must be ordered by the WATERMARK column of its source.");
     if (!builder->err)
         describe_output(builder, &result, &chain);
     if (!builder->err)

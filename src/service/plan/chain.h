@@ -45,6 +45,10 @@ enum plan_function {
     PLAN_MIN,
     PLAN_MAX,
     PLAN_DECIMAL_SUM,
+    PLAN_VAR_POP,
+    PLAN_VAR_SAMP,
+    PLAN_STDDEV_POP,
+    PLAN_STDDEV_SAMP,
     /* Only in PLAN_OVER. */
     PLAN_ROW_NUMBER,
     PLAN_LAG,

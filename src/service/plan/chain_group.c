@@ -64,6 +64,10 @@ static bool choose_function(struct found *found)
         {"bool_or", PLAN_MAX},
         {"leat_decimal_sum", PLAN_DECIMAL_SUM},
         {"leat_decimal_avg", PLAN_DECIMAL_SUM},
+        {"var_pop", PLAN_VAR_POP},
+        {"var_samp", PLAN_VAR_SAMP},
+        {"stddev_pop", PLAN_STDDEV_POP},
+        {"stddev_samp", PLAN_STDDEV_SAMP},
         {"row_number", PLAN_ROW_NUMBER},
         {"lag", PLAN_LAG},
         {"first_value", PLAN_FIRST_VALUE},
@@ -103,6 +107,14 @@ static void prepare_call(struct chain_builder *builder, struct chain_scope *scop
     found->argument = first ? plan_chain_value(builder, scope, first) : NULL;
     if (found->call.function == PLAN_LAG && first && first->next && first->next->next)
         found->fallback = plan_chain_value(builder, scope, first->next->next);
+    /* The function itself rejects a text that is not a number, which sum() would count as 0. */
+    if (first && found->call.function >= PLAN_VAR_POP && found->call.function <= PLAN_STDDEV_SAMP) {
+        const char *ref = found->argument->ref;
+        found->argument = plan_chain_compute(
+            builder, &scope->rows,
+            plan_chain_format(builder, "iif(%s >= '', (SELECT sum(%s) + var_pop(%s)), %s)", ref,
+                              ref, ref, ref));
+    }
     bool is_logic = expr->text.data[0] == 'b';
     if (!expr->filter && !is_logic)
         return;

@@ -245,7 +245,7 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
         plan_chain_refuse(builder, NULL,
                           "This join would compare all rows with each other. It needs an equality "
                           "with the tables before it, or a span such as b.ts BETWEEN a.ts AND a.ts "
-                          "+ INTERVAL '1' HOUR.");
+                          "+ INTERVAL '1' HOUR over the WATERMARK columns of both sources.");
     rows->facts = join_facts(builder, link, sides, node);
     join_keys(builder, link, sides, join, rows);
     for (size_t side = 0; is_bounded && side < (join < PLAN_SEMI ? 2U : 1U); side++)

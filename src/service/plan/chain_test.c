@@ -116,6 +116,10 @@ static void joins_forget_rows_outside_their_span(void **state)
         {"SELECT b.v FROM t a, t b WHERE a.k = b.k", "_timestamp,_key,k k,v inner1 key1"},
         {"SELECT 1 FROM t a LEFT JOIN t b ON a.k = b.k", "left1~ key4"},
         {"SELECT 1 FROM t a LEFT JOIN t b ON b.ts BETWEEN a.ts - 3 AND a.ts + 7", "left0@7@3 "},
+        {"SELECT 1 FROM t a LEFT JOIN t b ON b.ts - (a.ts + 1) BETWEEN -4 AND 6", "left0@7@3 "},
+        {"SELECT 1 FROM t a JOIN t b ON abs(b.ts + 2 - a.ts) <= 5", "inner0@3@7 "},
+        {"SELECT 1 FROM t a JOIN t b ON a.k = b.k AND abs(b.ts - a.ts) BETWEEN 9 AND a.v",
+         "inner1 "},
         {"SELECT 1 FROM t a JOIN t b ON a.k = b.k AND b.ts > a.ts", "inner1 "},
         {"SELECT 1 FROM " SUMS("10") " x JOIN " SUMS("60") " y ON x.a = y.a", "inner1@59@59 "},
         {"SELECT count(*) FROM TUMBLE((SELECT a.ts FROM t a JOIN t b ON b.ts BETWEEN a.ts AND a.ts "

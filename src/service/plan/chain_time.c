@@ -178,6 +178,36 @@ void plan_chain_derive_extreme(struct chain_builder *builder, struct chain_scope
                         lag_ms - base.ms - plan_chain_lag(builder, scope->rows.facts, time));
 }
 
+struct bound {
+    int64_t ms;
+    int sign;
+};
+
+/* Learns from x - y <= ms, or from x - y >= ms with the sign -1. */
+static void learn_difference(struct chain_builder *builder, const struct chain_scope *scope,
+                             const struct syntax_expr *expr, struct bound bound,
+                             const struct chain_fact **facts)
+{
+    bool is_absolute = expr->kind == SYNTAX_EXPR_CALL && expr->operands &&
+                       slice_equal_text(expr->text, "abs") && bound.sign > 0;
+    expr = is_absolute ? expr->operands : expr;
+    /* The binder converts a difference of microseconds to milliseconds. */
+    bool is_scaled = is_operator(expr, "/") && expr->operands->next->kind == SYNTAX_EXPR_LITERAL &&
+                     slice_equal_text(expr->operands->next->text, "1000.0");
+    expr = is_scaled ? expr->operands : expr;
+    if (!is_operator(expr, "-"))
+        return;
+    struct shifted x = shifted_of(builder, scope, expr->operands);
+    struct shifted y = shifted_of(builder, scope, expr->operands->next);
+    int64_t units = is_scaled ? 1000 : 1;
+    if (!x.column || !y.column || x.units_per_ms != units || y.units_per_ms != units)
+        return;
+    if (bound.sign > 0)
+        plan_chain_fact(builder, facts, x.column, y.column, bound.ms - x.ms + y.ms);
+    if (bound.sign < 0 || is_absolute)
+        plan_chain_fact(builder, facts, y.column, x.column, bound.sign * bound.ms + x.ms - y.ms);
+}
+
 static void learn_order(struct chain_builder *builder, const struct chain_scope *scope,
                         const struct syntax_expr *lesser, const struct syntax_expr *greater,
                         const struct chain_fact **facts)
@@ -185,6 +215,11 @@ static void learn_order(struct chain_builder *builder, const struct chain_scope 
     struct shifted a = shifted_of(builder, scope, lesser), b = shifted_of(builder, scope, greater);
     if (a.column && b.column && a.units_per_ms == b.units_per_ms)
         plan_chain_fact(builder, facts, a.column, b.column, b.ms - a.ms);
+    int64_t ms = 0;
+    if (plan_chain_constant(greater, &ms))
+        learn_difference(builder, scope, lesser, (struct bound){ms, 1}, facts);
+    else if (plan_chain_constant(lesser, &ms))
+        learn_difference(builder, scope, greater, (struct bound){ms, -1}, facts);
 }
 
 void plan_chain_learn(struct chain_builder *builder, const struct chain_scope *scope,
