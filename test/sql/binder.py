@@ -84,6 +84,13 @@ class BinderTest(typed.TypedCase):
         typed.case.eventually_equal(
             lambda: [row["price"] for row in self.values("padded")],
             [None, 1, 1, 2, None, 7, None, None], 60)
+        # Both versions are late, and only the first is newer than the current one of its key.
+        self.put(prices.strip('"'), *((b"a", {"item": "a", "price": price, "ts": typed.MS + ts})
+                                      for price, ts in ((5, 10), (6, -15))),
+                 (b"c", {"item": "c", "price": 1, "ts": typed.MS + 900}))
+        self.put(sales.strip('"'), {"n": 9, "item": "c", "ts": typed.MS + 900})
+        self.until("matched", records_out=5, dead_letters=0)
+        self.assertIn({"n": 8, "price": 5}, self.values("matched"))
         self.refused(f"{select} {join}", 400, "Only a continuous query")
         for wrong, words in ((f"RIGHT {join}", "inner or a left join"),
                              (join.replace("p.item = s.item", "p.price = s.n"), "PRIMARY KEY"),
@@ -112,14 +119,15 @@ class BinderTest(typed.TypedCase):
     def test_a_timestamp_without_a_watermark_is_never_late(self):
         t = self.source("(n INT, at TIMESTAMP)",
                         *({"n": n, "at": typed.MS - n * 3600000} for n in range(3)))
-        self.assertEqual(self.results("unordered", f"SELECT a.n, b.n AS m FROM {t} a JOIN {t} b ON "
-                                      "a.n = b.n AND b.at BETWEEN a.at AND a.at + INTERVAL '1' HOUR",
-                                      3), [[0, 0], [1, 1], [2, 2]])
+        select = (f"SELECT a.n, b.n AS m FROM {t} a JOIN {t} b ON a.n = b.n AND "
+                  "b.at BETWEEN a.at AND a.at + INTERVAL '1' HOUR")
+        self.assertEqual(self.results("unordered", select, 3), [[0, 0], [1, 1], [2, 2]])
 
     def test_an_ordered_view_has_one_partition(self):
         self.rows(f'CREATE MATERIALIZED VIEW sorted AS SELECT _key FROM "{self.make_topic(3)}" '
                   "ORDER BY _timestamp")
-        self.assertEqual(self.table("SELECT partitions FROM sys.topics WHERE name = 'sorted'"), [[1]])
+        self.assertEqual(self.table("SELECT partitions FROM sys.topics WHERE name = 'sorted'"),
+                         [[1]])
 
     def test_similar_to(self):
         for text, pattern, expected in (

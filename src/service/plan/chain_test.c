@@ -34,7 +34,7 @@ static void summarize(const struct plan_chain *chain, struct text *out)
 {
     static const char *const kinds[] = {"",          "", "union", "group",  "top",
                                         "partition", "", "over",  "session"};
-    static const char *const joins[] = {"inner", "left", "right", "full", "semi", "anti"};
+    static const char *const joins[] = {"inner", "left", "right", "full", "as_of", "semi", "anti"};
     for (const struct plan_stage *stage = chain->stages; stage < chain->stages + chain->stage_count;
          stage++) {
         if (stage->kind == PLAN_MAP)
@@ -126,7 +126,7 @@ static void joins_forget_rows_outside_their_span(void **state)
          "+ 7), ts, 10) GROUP BY window_end",
          "inner0@7@0 group3@6 "},
         {"SELECT 1 FROM t JOIN LATEST(u) ON t.k = u._key", "_key~? inner1? "},
-        {"SELECT 1 FROM t JOIN c ON t.k = c._key", "_key~ inner1~ key2"},
+        {"SELECT 1 FROM t JOIN c ON t.k = c._key", "_key~ inner1~ key3"},
         {"SELECT 1 FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE b.k = a.k AND b.ts BETWEEN "
          "a.ts AND a.ts + 7)",
          "anti1@7@0 "},
