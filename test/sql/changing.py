@@ -38,6 +38,10 @@ class ChangingCase(pipelines.PipelineCase):
         self.rows(f"CREATE OR REPLACE SINK {name}_sink INTO {name} "
                   f"WITH ({', '.join((continuous.QUICK, *options))}) AS {select}")
 
+    def pause(self, name):
+        self.rows(f"ALTER MATERIALIZED VIEW {name} PAUSE")
+        self.until(name, state="paused")
+
     def history(self, topic):
         return [(record.key().decode(), record.value() and json.loads(record.value()))
                 for record in self.consume(topic)]
@@ -107,7 +111,7 @@ class InputTest(ChangingCase):
         self.put("brief", (1, "a", 1), (2, "a", 2))
         self.view("complete", "SELECT id FROM brief WHERE k = 'a'")
         self.until("complete", records_out=2)
-        self.rows("ALTER MATERIALIZED VIEW complete PAUSE")
+        self.pause("complete")
         self.put("brief", 1)
         times = iter(range(2000, 10 ** 9, 1000))
 
@@ -124,9 +128,9 @@ class InputTest(ChangingCase):
         self.append("kept", 0, [("1", event("c", id=1))])
         self.view("keeper", "SELECT id FROM kept")
         self.until("keeper", records_out=1)
-        self.rows("ALTER MATERIALIZED VIEW keeper PAUSE")
+        self.pause("keeper")
         self.append("kept", 0, [("2", event("c", id=2)), ("3", event("c", id=3))])
-        self.raw().delete_records("kept", 0, 2)
+        self.assertEqual(self.raw().delete_records("kept", 0, 2), (2, 0))
         self.rows("ALTER MATERIALIZED VIEW keeper RESUME")
         self.resume_after("keeper", "deleted before the query read them")
         self.becomes("SELECT id FROM keeper", [(1,), (3,)])
@@ -138,15 +142,25 @@ class InputTest(ChangingCase):
         self.until("keeper", records_out=4)
 
     def resume_after(self, name, reason):
-        case.eventually(lambda: reason in (self.status(name)["reason"] or ""), continuous.TIMEOUT_S)
+        case.eventually(lambda: reason in (self.status(name)["reason"] or ""), continuous.TIMEOUT_S,
+                        what=lambda: self.status(name))
         self.rows(f"ALTER MATERIALIZED VIEW {name} RESUME")
+
+    def test_a_lookup_in_an_aggregate_counts_every_record(self):
+        for name in ("visits", "asks"):
+            self.make_topic(name=name)
+        self.append("visits", 0, [{"k": "a"}] * 3)
+        self.append("asks", 0, [{"k": "a"}])
+        self.view("answers", "SELECT t.n FROM asks JOIN (SELECT k, count(*) AS n FROM visits "
+                             "GROUP BY k) FOR SYSTEM_TIME AS OF PROCTIME() t ON t.k = asks.k")
+        self.becomes("SELECT n FROM answers", [(3,)])
 
     def test_the_first_result_is_complete(self):
         self.table("shops")
         self.make_topic(name="sales")
         self.put("shops", (1, "a", 0))
         self.view("relay", "SELECT shop FROM sales")
-        self.rows("ALTER MATERIALIZED VIEW relay PAUSE")
+        self.pause("relay")
         self.append("sales", 0, [{"shop": 1}] * 3)
         self.view("sold", "SELECT k, count(shop) AS n FROM shops LEFT JOIN relay ON shop = id "
                           "GROUP BY k")
@@ -222,9 +236,11 @@ class OutputTest(ChangingCase):
                   "JOIN pairs b ON a.id = b.id JOIN LATEST(labels) l ON l._key = 'x'")
         self.view("paired", select.format("a.id"))
         self.until("paired", records_out=1)
+        self.pause("paired")
         self.rows("CREATE OR REPLACE MATERIALIZED VIEW paired WITH (rebuild = true) AS "
                   + select.format("a.id + l.v"))
         self.append("pairs", 0, [{"id": 2}])
+        self.rows("ALTER MATERIALIZED VIEW paired RESUME")
         self.becomes("SELECT n FROM paired", [(1,), (7,)])
 
 

@@ -42,10 +42,10 @@ static enum err position_check(struct continuous_task *task, struct continuous_p
                                     "The source %s was deleted and created again. RESUME reads the "
                                     "new topic from its beginning.",
                                     input->stored->name);
-    if (is_new && input->planned->is_stored)
+    if (is_new && input->planned->is_changing)
         continuous_reread_begin(input);
     if (partition->position >= 0 && partition->position < partition->log_start &&
-        input->planned->is_stored && keeps_latest(input)) {
+        input->planned->is_changing && keeps_latest(input)) {
         enum err err = continuous_reread_check(input);
         if (err)
             return err;
@@ -275,7 +275,7 @@ static enum err records_read(struct continuous_partition *partition, struct cont
             fetch.offset, partition->index, partition->input->stored->name);
     if (err)
         return damage_pass(&collection, err, store->offset_next);
-    if (partition->input->planned->is_stored && !partition->input->begins_again &&
+    if (partition->input->planned->is_changing && !partition->input->begins_again &&
         has_gap(&reads->batches, store, fetch.offset)) {
         err = continuous_reread_check(partition->input);
         reads->is_outdated |= partition->input->begins_again;

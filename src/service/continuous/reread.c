@@ -85,7 +85,7 @@ void continuous_reread_note(struct continuous_task *task)
         struct continuous_input *input = task->partitions[first].input;
         while (end < task->partition_count && task->partitions[end].input == input)
             end++;
-        if (input->planned->is_stored)
+        if (input->planned->is_changing)
             input_note(input, &task->partitions[first], &task->partitions[end]);
     }
 }

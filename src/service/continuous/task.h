@@ -331,7 +331,7 @@ NODISCARD enum err continuous_input_read(struct continuous_task *task,
 void continuous_input_release(struct continuous_task *task, struct continuous_reads *reads);
 
 /* --- reread.c: on a thread --- */
-/* Moves the positions of a table with is_stored to its beginning, for continuous_input_seek(). */
+/* Moves the positions of a table with is_changing to its beginning, for continuous_input_seek(). */
 void continuous_reread_begin(struct continuous_input *input);
 /* Call it for a gap in the unread offsets of such a table. It may do the same, or fail the task. */
 NODISCARD enum err continuous_reread_check(struct continuous_input *input);

@@ -195,20 +195,21 @@ size_t operator_chain_scan_record(struct operator_task *task)
 {
     const struct operator_row *row = &task->row;
     struct operator_partition *partition = &task->partitions[row->input].list[row->partition];
+    const struct operator_input *input = &task->plan->summary.inputs[row->input];
     const struct operator_origin origin = origin_of(task, operator_state_watermark(partition));
     struct slice name = SLICE_NULL;
-    bool is_table = task->plan->summary.inputs[row->input].is_table;
-    bool has_row = is_table ? table_admit(task, &name) : operator_input_admit(task, partition);
+    bool has_row =
+        input->is_changing ? table_admit(task, &name) : operator_input_admit(task, partition);
     size_t size = 0;
     /* A table that is read as a stream of versions has tombstones, although they have no time. */
-    has_row |= !is_table && !row->record->raw_value.data &&
+    has_row |= !input->is_changing && !row->record->raw_value.data &&
                task->plan->sources[row->input].fields.envelope == SYNTAX_ENVELOPE_UPSERT;
     for (size_t i = 0; i < task->chain->node_count && (name.data || has_row); i++) {
         struct operator_node *node = &task->chain->nodes[i];
         if (!is_scan_of(node, row->input))
             continue;
         size -= node->queue.size;
-        if (is_table) {
+        if (input->is_changing) {
             normalize(node, name, has_row);
         } else {
             text_clear(&node->value);
@@ -263,7 +264,7 @@ static bool sweep(struct operator_node *node)
 static bool flush(struct operator_node *node)
 {
     const struct operator_task *task = node->task;
-    return !task->plan->summary.inputs[node->stage->topic->tag].is_table ||
+    return !node->stage->is_changing ||
            (sweep(node) &&
             (!task->chain->epoch.has_tables || (operator_chain_purge(node, 'd', SLICE_NULL) &&
                                                 operator_chain_purge(node, 't', SLICE_NULL))));

@@ -303,7 +303,7 @@ void operator_seek(struct operator_task *task, size_t input, uint32_t partition,
 
 void operator_reread(struct operator_task *task, size_t input)
 {
-    CHECK(task->plan->summary.inputs[input].is_stored);
+    CHECK(task->plan->summary.inputs[input].is_changing);
     task->chain->rereads |= UINT32_C(1) << input;
 }
 

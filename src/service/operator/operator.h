@@ -68,6 +68,7 @@ struct operator_input {
     bool is_table; /* LATEST: every task reads all of it, from its beginning */
     /* A table whose rows are in the changelog, so that they outlast its records. */
     bool is_stored;
+    bool is_changing; /* a stored table whose records replace and delete rows */
     /* Its view supplies the watermark; see operator_read.watermark_ms. */
     bool is_watermark_given;
     /* The members of struct operator_record that the query uses. The others may be left null. */
@@ -175,9 +176,9 @@ struct operator_position operator_position(const struct operator_task *task, siz
 /* Sets a position between steps. The next step stores it, unless that step is rolled back. Moving
  * backwards in a table without is_stored forgets the rows of that partition. */
 void operator_seek(struct operator_task *task, size_t input, uint32_t partition, int64_t offset);
-/* Announces that all partitions of a table with is_stored are read again from their beginning. The
- * output waits for their ends, and the rows that did not appear again are then deleted. It lasts
- * like operator_seek(). */
+/* Announces that all partitions of a table with is_changing are read again from their beginning.
+ * The output waits for their ends, and the rows that did not appear again are then deleted. It
+ * lasts like operator_seek(). */
 void operator_reread(struct operator_task *task, size_t input);
 uint64_t operator_state_size(const struct operator_task *task); /* in bytes, at the last commit */
 

@@ -239,6 +239,7 @@ static void scan_resolve(struct operator_planner *planner, size_t index, bool ne
     plan->scan_columns[index] = columns;
     struct operator_input *input = &plan->summary.inputs[stage->topic->tag];
     input->is_table = input->is_stored = stage->is_changing || stage->is_lookup;
+    input->is_changing = stage->is_changing;
     input->is_watermark_given &= !input->is_table;
     source->needs_time |= needs_time;
     for (size_t i = 0; i < stage->column_count && !planner->err; i++) {
