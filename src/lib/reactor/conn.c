@@ -162,8 +162,11 @@ static struct conn *conn_new(struct core *core, int fd, const struct sockaddr_st
         conn->local.ss_family = AF_UNSPEC;
     address_unmap(&conn->peer);
     address_unmap(&conn->local);
-    if (peer->ss_family == AF_INET || peer->ss_family == AF_INET6)
+    if (peer->ss_family == AF_INET || peer->ss_family == AF_INET6) {
         os->ops->sockopt(os, fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+        /* Nothing else notices that the host of a client that waits without a limit has gone. */
+        os->ops->sockopt(os, fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof(one));
+    }
     return conn;
 }
 
