@@ -115,12 +115,16 @@ class RightsTest(Case):
     def test_a_scram_user_ends_with_its_removal(self):
         self.leat("user", "create", "sam", stdin=b"sam\n")
         leatd.settle()
-        connection = self.connect("sam")
+        connection, holder = self.connect("sam"), self.connect("sam")
+        holder.execute("DECLARE c CURSOR WITH HOLD FOR VALUES (1), (2)")
+        self.assertEqual(holder.execute("FETCH c").fetchall(), [(1,)])
         self.assertEqual(connection.execute("SELECT current_user").fetchall(), [("sam",)])
         self.leat("user", "delete", "sam", "--yes")
         leatd.settle()
         with self.assertRaisesRegex(psycopg.OperationalError, "removed or changed"):
             connection.execute("SELECT 1")
+        with self.assertRaisesRegex(psycopg.OperationalError, "removed or changed"):
+            holder.execute("FETCH c")
 
     def test_acls_and_masks(self):
         self.topic("pay", {"card": "4111", "n": 1})

@@ -251,9 +251,7 @@ static bool copy_parameters(struct postgres_portal *to, const struct query_postg
 /* The statements of one simple query form a transaction. */
 static bool is_in_block(const struct postgres_session *session)
 {
-    struct slice rest = text_slice(&session->script);
-    return session->status != 'I' ||
-           (postgres_command_next(&rest).data && postgres_command_next(&rest).data);
+    return session->status != 'I' || (session->script.data && session->has_several);
 }
 
 /* The query begins at once, so that an endless one misses nothing before the first FETCH. */
@@ -417,6 +415,9 @@ void postgres_execute(struct postgres_portal *portal, uint32_t row_limit)
         wire_postgres_add(&session->out, 'I', SLICE_NULL);
         return;
     }
+    /* A cursor or a suspended portal may hold rows that were read before the user was removed. */
+    if (!postgres_renew(session))
+        return;
     session->job = (struct postgres_job){.portal = portal};
     session->postgres->statement_count += !portal->is_started;
     if (!postgres_execute_is_allowed(session, command, &error) ||

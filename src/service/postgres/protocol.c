@@ -124,6 +124,8 @@ void postgres_protocol_continue(struct postgres_session *session)
         script_end(session);
         return;
     }
+    struct slice later = rest;
+    session->has_several = session->script_at > 0 || postgres_command_next(&later).data;
     session->script_at = script->size - rest.size;
     session->script_start = (size_t)((const char *)sql.data - script->data);
     struct postgres_portal *portal = postgres_portal_new(session, SLICE_LITERAL(""), sql, &error);

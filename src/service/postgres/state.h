@@ -130,6 +130,7 @@ struct postgres_session {
     struct text script;  /* a simple query; data is NULL between them */
     size_t script_at;    /* of its next statement */
     size_t script_start; /* of its current statement */
+    bool has_several;    /* statements in the simple query */
     bool is_skipping;    /* until Sync, after an error */
     bool is_leaving;     /* the server stops when the job has ended */
     struct map statements;
