@@ -245,6 +245,22 @@ void operator_plan_check_star(struct operator_planner *planner, const struct syn
                         "fields yet. Name the columns, or declare them with CREATE SOURCE.");
 }
 
+/* A plan of version 1 has no types. Without this, a client of PostgreSQL would get the numbers of a
+ * view that is still empty as text, because the sample shows nothing. */
+static void note_number(struct operator_plan *plan, const struct operator_column *column,
+                        const struct syntax_result *result)
+{
+    struct query_field *field = query_fields_find(&plan->fields, slice_text(column->name));
+    const struct syntax_expr *expr = result->expr;
+    bool is_sum = expr && expr->kind == SYNTAX_EXPR_CALL &&
+                  syntax_token_alike(expr->text, SLICE_LITERAL("sum"));
+    if (!field || field->seen || column->role != OPERATOR_MEMBER ||
+        (result->type.kind != SYNTAX_INTEGER && result->type.kind != SYNTAX_REAL && !is_sum))
+        return;
+    field->seen = 1U << QUERY_JSON_NUMBER;
+    field->has_fractions = result->type.kind != SYNTAX_INTEGER;
+}
+
 void operator_plan_annotate(struct operator_planner *planner,
                             const struct operator_binding *binding)
 {
@@ -261,6 +277,8 @@ void operator_plan_annotate(struct operator_planner *planner,
         struct syntax_data_type type = query->columns.list[at].type;
         if (is_typed || (type.kind == SYNTAX_TIMESTAMP && type.is_numeric))
             column->type = type;
+        else
+            note_number(plan, column, &query->columns.list[at]);
         if (!plan->summary.is_changing)
             column->lag_ms = MAX(column->lag_ms, operator_plan_lag(plan, query, at));
         operator_plan_check_star(planner, query, i, at);
