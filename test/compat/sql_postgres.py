@@ -24,7 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 JARS = HERE.parent.parent / "build" / "postgres-jars"
 DRIVERS = ("42.7.4", "42.7.8")  # the later one has parameters in its catalog queries
 CREATE = ("CREATE MATERIALIZED VIEW counts AS "
-          "SELECT page, CAST(sum(n) AS INTEGER) AS n FROM clicks GROUP BY page")
+          "SELECT page, sum(n) AS n FROM clicks GROUP BY page")
 SALES = [{"id": 1, "shop": "a", "total": "1.99", "paid": False, "at": "2026-01-01T00:00:10Z"},
          {"id": 2, "shop": "a", "total": "2.05", "paid": True, "at": "2026-01-01T00:01:00.5Z"},
          {"id": 3, "shop": "b", "total": "7.00", "paid": True, "at": "2026-01-01T00:01:10Z"}]

@@ -20,6 +20,7 @@ TIMEOUT_S = postgres.TIMEOUT_S
 
 class SubscribeTest(postgres.PostgresCase):
     kafka = "log.cleaner.backoff.ms: 50"
+    memory = "256m"  # allows more subscriptions than HTTP does
     time_ms = 1700000000000
 
     def put(self, topic, *rows, partition=0):
@@ -148,6 +149,18 @@ class SubscribeTest(postgres.PostgresCase):
             self.assertEqual(changes(), [("upsert", 4, 4)])
             self.producer.delete_topic("prices")
             self.assertRegex(next(rows)["@error"]["message"], "deleted|cannot be read")
+
+    def test_an_empty_view_has_numbers_and_no_progress_row_splits_a_transaction(self):
+        self.make_topic(4, {"retention.ms": "-1"}, "ticks")
+        self.rows("CREATE SOURCE ticks (k INTEGER)")
+        self.rows("CREATE MATERIALIZED VIEW even AS SELECT k, count(*) AS n FROM ticks GROUP BY k")
+        with self.over_postgres("SUBSCRIBE even WITH (progress, after = ?)") as rows:
+            for n in range(1, 6):
+                self.put("ticks", *((None, {"k": k}) for k in range(12)))
+                found = []
+                while not found:
+                    found = self.until_progress(rows)[0]
+                self.assertEqual([row["n"] for row in found], [n] * 12)
 
     def test_only_committed_records(self):
         name = self.topic([{"n": 0}])

@@ -46,7 +46,8 @@ static int set_sort_size(struct query_engine *engine)
     char sql[96];
     size_t size = engine->meter->memory->budget->size_max / QUERY_MEMORY_SHARE / SORT_SHARE;
     size_t page_size = PAGE_SIZE_MIN;
-    while (page_size < PAGE_SIZE_MAX && page_size * 2 * SORT_PAGES_MIN <= size)
+    /* A query that waits for records keeps the pages of its schema for a long time. */
+    while (!engine->is_tail && page_size < PAGE_SIZE_MAX && page_size * 2 * SORT_PAGES_MIN <= size)
         page_size *= 2;
     (void)snprintf(sql, sizeof(sql), "PRAGMA page_size = %zu; PRAGMA cache_size = -%zu", page_size,
                    size / 1024 + 1);

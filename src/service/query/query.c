@@ -175,10 +175,17 @@ static bool copy(struct slice *bytes)
     return is_there;
 }
 
+/* A waiting subscription holds about 64 KiB in SQLite, so they get half of the queries' memory. */
+static size_t subscriptions_max(const struct query *query)
+{
+    size_t size = query->memory.budget->size_max / QUERY_MEMORY_SHARE / 2;
+    return MIN(size / ((size_t)64 << 10), (size_t)QUERY_SUBSCRIPTIONS_MAX);
+}
+
 struct query_call *query_start(struct query *query, const struct query_request *request)
 {
     bool is_subscription = syntax_subscribe_is(request->sql);
-    bool has_room = is_subscription ? query->subscription_count < QUERY_SUBSCRIPTIONS_MAX
+    bool has_room = is_subscription ? query->subscription_count < subscriptions_max(query)
                                     : query->count - query->subscription_count < QUERY_COUNT_MAX;
     bool may_start = !query->is_refusing && has_room;
     struct worker *worker = may_start ? worker_find(query) : NULL;
