@@ -27,6 +27,7 @@ static bool own_nodes(struct core *core, const struct broker_partition *partitio
         return false;
     *id = broker_node_id(broker_of(core));
     *out = (struct broker_routed_nodes){.leader = broker_partition_is_offline(partition) ? -1 : *id,
+                                        .leader_epoch = broker_partition_epoch(partition),
                                         .replicas = id,
                                         .replica_count = 1,
                                         .in_sync = id,
@@ -45,6 +46,7 @@ bool broker_routed_nodes(struct core *core, const struct broker_topic *topic, in
     if (!image || !cluster_image_partition(image, &topic->id, partition, arena, &found))
         return false;
     *out = (struct broker_routed_nodes){.leader = found.leader,
+                                        .leader_epoch = found.leader_epoch,
                                         .replicas = found.replicas,
                                         .replica_count = found.replicas_count,
                                         .in_sync = found.isr,

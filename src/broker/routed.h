@@ -12,6 +12,7 @@
 /* --- Leader and replicas of a partition --- */
 struct broker_routed_nodes {
     int32_t leader; /* -1 if there is no leader */
+    int32_t leader_epoch;
     const int32_t *replicas;
     size_t replica_count;
     const int32_t *in_sync;

@@ -383,6 +383,7 @@ static void plan_statement(struct operator_planner *planner)
         plan_operator(planner);
     if (!planner->err)
         operator_plan_type_fields(plan);
+    operator_plan_mark_key(planner);
     operator_plan_save(planner);
     /* A position in the binder's text means nothing to the user. */
     if (planner->err && tokens->error->offset != SIZE_MAX)

@@ -219,6 +219,10 @@ void operator_plan_annotate(struct operator_planner *planner,
 /* Gives the fields of the output the types of their columns, for the queries that read them. */
 void operator_plan_type_fields(struct operator_plan *plan);
 
+/* plan_key.c */
+/* Marks the fields of a changing view by which queries can look its rows up. */
+void operator_plan_mark_key(struct operator_planner *planner);
+
 /* plan_fit.c */
 /* Returns true if pass, fold, hold and rank would evaluate the query wrongly. */
 bool operator_plan_is_misfit(const struct syntax_tree *tree);

@@ -8,6 +8,7 @@
 #include "broker/subject.h"
 #include "jetstream/stream/record.h"
 #include "service/query/find.h"
+#include "service/query/key_lookup.h"
 #include "service/query/lookup.h"
 #include "service/query/recent.h"
 #include "service/query/value.h"
@@ -30,6 +31,8 @@ static void parts_close(struct query_cursor *cursor)
     cursor->parts = NULL;
     cursor->part_count = 0;
     cursor->at = NULL;
+    query_key_lookup_free(cursor->by_key);
+    cursor->by_key = NULL;
 }
 
 void query_cursor_deinit(struct query_cursor *cursor)
@@ -73,7 +76,8 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
         .source = &cursor->topic->source,
         .meter = engine->meter,
         .partition = (int32_t)partition,
-        .range = {MAX(span->low, plan->offsets.low), MIN(span->high, plan->offsets.high),
+        .range = {MAX(span->low, plan->offsets.low),
+                  cursor->ignores_end ? plan->offsets.high : MIN(span->high, plan->offsets.high),
                   plan->offsets.time_min_ms},
         .is_backward = plan->order & QUERY_PLAN_BACKWARD,
         .cache = query_topic_cache(cursor->topic, partition),
@@ -227,6 +231,30 @@ static enum err next_merged(struct query_cursor *cursor)
     return ERR_OK;
 }
 
+/* --- lookups by key --------------------------------------------------------------------------- */
+
+/* SQLite does not recheck these conditions. */
+static bool is_in_range(const struct query_plan *plan, const struct query_reader *reader)
+{
+    int32_t partition = reader->options.partition;
+    return partition >= plan->partitions.low && partition < plan->partitions.high &&
+           reader->offset >= plan->offsets.low && reader->offset < plan->offsets.high &&
+           reader->timestamp_ms >= plan->offsets.time_min_ms;
+}
+
+static enum err next_by_key(struct query_cursor *cursor)
+{
+    struct query_cursor_part *part = cursor->at = &cursor->parts[0];
+    enum err err;
+    do {
+        if (part->is_open)
+            query_reader_close(&part->reader);
+        err = query_key_lookup_next(cursor->by_key, &part->reader);
+        part->is_open = !err;
+    } while (!err && !(is_in_range(&cursor->plan, &part->reader) && part_matches(cursor, part)));
+    return err;
+}
+
 /* --- the current value ------------------------------------------------------------------------ */
 
 static struct slice value_of(struct query_cursor *cursor)
@@ -354,8 +382,8 @@ static enum err found_next(struct query_cursor *cursor)
 static bool lookup_start(struct query_cursor *cursor, enum err *out_err)
 {
     const struct query_plan *plan = &cursor->plan;
-    bool may = plan->equal && !plan->is_narrow && plan->order == QUERY_PLAN_ANY &&
-               !cursor->topic->engine->is_counting;
+    bool may = plan->equal && !cursor->by_key && !plan->is_narrow &&
+               plan->order == QUERY_PLAN_ANY && !cursor->topic->engine->is_counting;
     uint64_t columns = plan->columns | (uint64_t)plan->is_key_exact << QUERY_COLUMN_KEY;
     const struct query_lookup *lookup =
         may ? query_lookup_get(cursor->topic, plan->equal_column, columns, out_err) : NULL;
@@ -386,6 +414,8 @@ enum err query_cursor_start(struct query_cursor *cursor, const struct query_plan
     if (plan->is_empty || plan->partitions.low >= end)
         return ERR_NOT_FOUND;
     enum err err = key_fill(cursor);
+    if (!err && plan->key_count > 0)
+        err = query_key_lookup_new(cursor->topic, plan, &cursor->by_key);
     if (err || lookup_start(cursor, &err))
         return err;
     err = row_open(cursor);
@@ -427,8 +457,9 @@ enum err query_cursor_next(struct query_cursor *cursor)
         return err;
     }
     do {
-        err =
-            cursor->plan.order & QUERY_PLAN_MERGED ? next_merged(cursor) : next_sequential(cursor);
+        err = cursor->by_key                           ? next_by_key(cursor)
+              : cursor->plan.order & QUERY_PLAN_MERGED ? next_merged(cursor)
+                                                       : next_sequential(cursor);
         cursor->is_extracted = false;
         cursor->is_decoded = false;
     } while (!err && cursor->has_equal && !field_matches(cursor));
@@ -593,8 +624,17 @@ static struct query_value column_of(void *arg, int column)
     }
 }
 
+struct query_value query_cursor_value(struct query_cursor *cursor, int column)
+{
+    return column_of(cursor, column);
+}
+
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column)
 {
+    if ((size_t)column == query_topic_column_count(cursor->topic)) {
+        sqlite3_result_int(context, cursor->by_key != NULL); /* SYNTAX_LOOKED_UP */
+        return;
+    }
     if (cursor->lookup || cursor->recent) {
         const int *positions =
             cursor->recent ? cursor->recent->positions : cursor->lookup->positions;

@@ -21,7 +21,8 @@ struct query_cursor {
     struct text equal; /* required value of the field plan.equal_column */
     bool has_equal;
     bool is_end;
-    int64_t time_ms; /* timestamp of the current row when it represents many records */
+    bool ignores_end; /* it may read stable records that are newer than the query */
+    int64_t time_ms;  /* timestamp of the current row when it represents many records */
     /* newest timestamp of a counted partition, for a second row; INT64_MIN if none is due */
     int64_t newest_ms;
     struct query_cursor_part *parts; /* one per partition when merging, otherwise one */
@@ -38,6 +39,7 @@ struct query_cursor {
     const struct query_lookup *lookup; /* source of the rows; NULL: the log */
     sqlite3_stmt *found;               /* statement that reads from lookup */
     struct query_recent *recent;       /* source of the rows for a newest-first plan, or NULL */
+    struct query_key_lookup *by_key;   /* source of the rows for a lookup in LATEST, or NULL */
     struct text scratch;
 };
 
@@ -50,6 +52,8 @@ NODISCARD enum err query_cursor_start_recent(struct query_cursor *cursor, const 
                                              int count, sqlite3_value **values);
 NODISCARD enum err query_cursor_next(struct query_cursor *cursor);
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column);
+/* Returns a column of the current record. Its bytes are valid until the next call. */
+struct query_value query_cursor_value(struct query_cursor *cursor, int column);
 /* Returns a row id that is unique within the topic. SQLite uses it to skip duplicates. */
 int64_t query_cursor_row(const struct query_cursor *cursor);
 

@@ -192,6 +192,44 @@ bool query_decode_header(const struct record_header *header, struct text *out)
     return true;
 }
 
+struct finding {
+    struct schemas_decode_id id;
+    bool is_key;
+    uint8_t state; /* 0: unknown; 1: of another topic; 2: of this topic */
+};
+
+static uint8_t state_of(const struct schemas_reader *reader)
+{
+    return reader ? (uint8_t)(1 + schemas_reader_is_of_topic(reader)) : 0;
+}
+
+static bool cache_list(const struct query_decode_cache *cache, bool is_key, struct text *list)
+{
+    for (size_t i = 0; i < cache->count; i++) {
+        const struct finding *findings = (const void *)list->data;
+        struct finding finding = {cache->known[i].id, is_key, state_of(cache->known[i].reader)};
+        size_t at = 0, count = list->size / sizeof(finding);
+        while (at < count && (findings[at].is_key != is_key ||
+                              !schemas_decode_id_equal(&findings[at].id, &finding.id)))
+            at++;
+        if (at == QUERY_DECODE_SCHEMAS_MAX)
+            return false;
+        if (at == count)
+            text_add(list, slice_make(&finding, sizeof(finding)));
+    }
+    return !list->failed && cache->next == 0;
+}
+
+bool query_decode_agree(struct query_decode *decode, bool has_values, struct text *list)
+{
+    const struct finding *findings = (const void *)list->data;
+    for (size_t i = 0; i < list->size / sizeof(*findings); i++)
+        if (state_of(reader_of(decode, &findings[i].id, findings[i].is_key)) != findings[i].state)
+            return false;
+    return cache_list(&decode->keys, true, list) &&
+           (!has_values || cache_list(&decode->values, false, list));
+}
+
 static void cache_refresh(struct query_decode_cache *cache)
 {
     size_t count = 0;

@@ -159,7 +159,7 @@ static enum err text_parse(struct query_engine *engine, struct slice sql)
 {
     struct syntax_error error;
     struct syntax_tokens *tokens = &engine->select.tokens;
-    engine->select = (struct syntax_select){0};
+    engine->select = (struct syntax_select){.has_lookups = true};
     *tokens = (struct syntax_tokens){.text = sql, .arena = &engine->arena, .error = &error};
     enum err err = syntax_select_parse(&engine->select);
     tokens->error = NULL;

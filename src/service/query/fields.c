@@ -150,6 +150,7 @@ enum err query_fields_merge(struct query_fields *fields, const struct query_fiel
             field->has_fractions = from->has_fractions;
             field->schema_type = from->schema_type;
         }
+        field->is_view_key |= from->is_view_key;
         if (from->is_inferred) {
             field->type = from->type;
             field->format = from->format;

@@ -23,6 +23,7 @@ struct query_field {
     /* Of a computed column: an expression for SQLite, in which ?N is column N - 1 of the topic. */
     char *computed;
     uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
+    bool is_view_key;   /* part of the key of the view that writes it; only a hint for lookups */
     /* The type comes from a view or a schema; see query_fields_conversion(). */
     bool is_inferred;
     /* The type that the schemas of all sampled records give the field, or ANY. */

@@ -6,6 +6,9 @@
 // per value. The first is p (partition), o (offset), t (time), k (key), K (key, and is_exact()
 // holds) or e (column EQUAL). The second is '=', '<', '>', '[' for <=, or ']' for >=. SQLite
 // rechecks a condition unless is_exact() holds, so the scan may return extra records for it.
+//
+// A lookup in LATEST appends " COLUMN VALUE IS_LIST" in decimal for each column of the key. VALUE
+// is the index of a value, which may follow those of the conditions.
 #include "service/query/plan.h"
 
 #include <math.h>
@@ -15,6 +18,7 @@
 
 #define PLAN_TEXT_SIZE 256
 #define VALUES_MAX     64
+#define LOOKUP_COST    1000.0 /* a lookup reads a batch */
 
 struct chooser {
     const struct query_plan_topic *topic;
@@ -175,15 +179,67 @@ static void take_order(struct chooser *chooser)
     info->orderByConsumed = info->nOrderBy > 0;
 }
 
+/* Returns the condition with = or IN on the column, or -1. */
+static int equality_find(const struct chooser *chooser, int column)
+{
+    sqlite3_index_info *info = chooser->info;
+    int found = -1;
+    for (int i = 0; i < info->nConstraint; i++) {
+        const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
+        if (constraint->usable && constraint->iColumn == column &&
+            constraint->op == SQLITE_INDEX_CONSTRAINT_EQ &&
+            strcmp(sqlite3_vtab_collation(info, i), "BINARY") == 0 &&
+            (found < 0 || sqlite3_vtab_in(info, found, -1)))
+            found = i;
+    }
+    return found;
+}
+
+/* Returns false unless there are conditions on all these columns. */
+static bool take_key(struct chooser *chooser, const int *columns, size_t count, sqlite3_str *text)
+{
+    sqlite3_index_info *info = chooser->info;
+    if (count == 0 || (size_t)chooser->value_count + count > QUERY_PLAN_KEYS_MAX)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (equality_find(chooser, columns[i]) < 0)
+            return false;
+    for (size_t i = 0; i < count; i++) {
+        int at = equality_find(chooser, columns[i]);
+        int *value = &info->aConstraintUsage[at].argvIndex;
+        *value = *value ? *value : ++chooser->value_count;
+        sqlite3_str_appendf(text, " %d %d %d", columns[i], *value - 1,
+                            sqlite3_vtab_in(info, at, 1) != 0);
+    }
+    chooser->cost = MIN(chooser->cost, LOOKUP_COST);
+    return true;
+}
+
+bool query_plan_has_key(const struct query_plan_topic *topic, sqlite3_index_info *info)
+{
+    const struct chooser chooser = {.topic = topic, .info = info};
+    bool is_latest = false, has_all = topic->key_count > 0;
+    for (int i = 0; i < info->nConstraint; i++)
+        is_latest |= info->aConstraint[i].iColumn == topic->looked_up_column;
+    for (size_t i = 0; i < topic->key_count; i++)
+        has_all &= equality_find(&chooser, topic->keys[i]) >= 0;
+    return is_latest && (has_all || equality_find(&chooser, QUERY_COLUMN_KEY) >= 0);
+}
+
 int query_plan_choose(const struct query_plan_topic *topic, sqlite3_index_info *info)
 {
     double all = (double)topic->record_count + 10;
     struct chooser chooser = {
         .topic = topic, .info = info, .equal_column = -1, .cost = all, .rows = all};
     take_conditions(&chooser);
-    take_order(&chooser);
-    info->idxStr = sqlite3_mprintf("%llx %d %s", (unsigned long long)info->colUsed,
-                                   chooser.equal_column, chooser.text);
+    sqlite3_str *text = sqlite3_str_new(NULL);
+    sqlite3_str_appendf(text, "%llx %d %s", (unsigned long long)info->colUsed, chooser.equal_column,
+                        chooser.text);
+    if (!query_plan_has_key(topic, info) ||
+        (!take_key(&chooser, topic->keys, topic->key_count, text) &&
+         !take_key(&chooser, &(int){QUERY_COLUMN_KEY}, 1, text)))
+        take_order(&chooser);
+    info->idxStr = sqlite3_str_finish(text);
     info->needToFreeIdxStr = 1;
     info->estimatedCost = chooser.cost;
     info->estimatedRows = (sqlite3_int64)chooser.rows + 1;
@@ -239,13 +295,14 @@ static void narrow(struct query_range *range, const struct query_range *by)
 void query_plan_read(struct query_plan *plan, int number, const char *text, sqlite3_value **values)
 {
     char *letters;
+    sqlite3_value **first = values;
     const struct query_range all = {INT64_MIN, INT64_MAX, INT64_MIN};
     *plan = (struct query_plan){.columns = strtoull(text, &letters, 16),
                                 .order = number,
                                 .offsets = all,
                                 .partitions = all};
     plan->equal_column = (int)strtol(letters, &letters, 10);
-    for (letters++; *letters; letters += 2, values++) {
+    for (letters++; *letters && *letters != ' '; letters += 2, values++) {
         struct query_range bound;
         bool is_key = letters[0] == 'k' || letters[0] == 'K';
         if (is_key || letters[0] == 'e') {
@@ -266,5 +323,11 @@ void query_plan_read(struct query_plan *plan, int number, const char *text, sqli
             plan->offsets.time_min_ms = MAX(plan->offsets.time_min_ms, bound.low);
         else
             narrow(letters[0] == 'p' ? &plan->partitions : &plan->offsets, &bound);
+    }
+    while (*letters) {
+        struct query_plan_key *key = &plan->keys[plan->key_count++];
+        key->column = (int)strtol(letters, &letters, 10);
+        key->value = first[strtol(letters, &letters, 10)];
+        key->is_list = strtol(letters, &letters, 10) != 0;
     }
 }

@@ -33,13 +33,19 @@ enum query_plan_order {
 
 enum query_plan_limit {
     QUERY_PLAN_MERGED_MAX = 64, /* maximum number of merged partitions; each needs buffers */
+    QUERY_PLAN_KEYS_MAX = 32,   /* SQLite passes whole lists only among the first 32 values */
 };
 
 /* Topic statistics for query_plan_choose(), which implements SQLite's xBestIndex. */
 struct query_plan_topic {
     uint32_t partition_count;
-    int64_t record_count; /* estimate over all partitions */
+    int64_t record_count;          /* estimate over all partitions */
+    int looked_up_column;          /* SYNTAX_LOOKED_UP */
+    int keys[QUERY_PLAN_KEYS_MAX]; /* the columns that identify a row of LATEST, besides _key */
+    size_t key_count;
 };
+/* Returns true if the topic is read as LATEST, with = or IN on all columns of a key. */
+bool query_plan_has_key(const struct query_plan_topic *topic, sqlite3_index_info *info);
 NODISCARD int query_plan_choose(const struct query_plan_topic *topic, sqlite3_index_info *info);
 
 /* The chosen plan with its values. */
@@ -52,6 +58,13 @@ struct query_plan {
     bool is_key_exact;             /* the key is a constant string, which SQLite does not recheck */
     int equal_column;              /* the column that must equal the value in `equal`; -1 if none */
     sqlite3_value *equal;
+    /* A lookup in LATEST: the columns of a key, with a value or the list of IN for each */
+    struct query_plan_key {
+        int column;
+        bool is_list;
+        sqlite3_value *value;
+    } keys[QUERY_PLAN_KEYS_MAX];
+    size_t key_count;
     bool is_narrow;     /* other conditions also restrict the scan */
     bool is_empty;      /* no record can match */
     bool has_text_time; /* a lower bound on _timestamp is a non-numeric string */

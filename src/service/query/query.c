@@ -7,6 +7,7 @@
 #include "lib/os/priority.h"
 #include "service/query/call.h"
 #include "service/query/host.h"
+#include "service/query/key_index.h"
 #include "service/query/sort.h"
 #include "service/query/tail.h"
 #include "service/syntax/subscribe.h"
@@ -28,6 +29,7 @@ struct query {
     struct worker workers[QUERY_THREADS_MAX];
     struct query_memory memory;
     struct query_sort sort;
+    struct query_key_cache keys;
     bool has_sqlite; /* the first query initializes SQLite, so an unused service costs nothing */
     struct list calls;
     size_t count;
@@ -55,6 +57,7 @@ enum err query_open(const struct query_options *options, struct query **out)
         query->workers[i].query = query;
     list_init(&query->calls);
     query_tail_open(&query->tails, query->core);
+    query_key_index_open(&query->keys, query->core, query->memory.budget);
     core_timer_init(&query->abandon_timer, abandon);
     *out = query;
     return ERR_OK;
@@ -204,6 +207,7 @@ struct query_call *query_start(struct query *query, const struct query_request *
         .replies = &worker->replies,
         .meter = {.os = core_os(query->core), .memory = &query->memory},
         .engine.options = &query->options,
+        .engine.keys = &query->keys,
         .left_ns = QUERY_WORK_SECONDS_MAX * UINT64_C(1000000000),
     };
     security_principal_ref(call->caller.principal);
@@ -313,6 +317,7 @@ void query_close(struct query *query)
     budget_release(query->memory.budget, atomic_load(&query->memory.sqlite));
     query_tail_close(&query->tails);
     query_sort_close(&query->sort);
+    query_key_index_close(&query->keys);
     if (query->has_sqlite)
         (void)sqlite3_shutdown();
     if (may_free)

@@ -141,6 +141,8 @@ static enum err fetch_finish(struct query_reader *reader)
         const struct broker_read *read = &fetch->look.read;
         enum err err = fetch->look.err;
         int64_t offset;
+        reader->mask = read->mask;
+        reader->has_damage |= err == ERR_CORRUPT;
         if (err == ERR_CORRUPT)
             offset = read->store.offset_next;
         else if (err == ERR_OUT_OF_RANGE)

@@ -63,7 +63,9 @@ struct query_reader {
     size_t position_capacity;
     size_t left; /* records left in the batch, when counting or reading backwards */
     struct batch_header header;
-    int64_t end; /* backwards: query_reader_cache.end of the open batch */
+    int64_t end;     /* backwards: query_reader_cache.end of the open batch */
+    uint64_t mask;   /* of the last read */
+    bool has_damage; /* damaged records were skipped */
     /* The current record, without its headers. Its slices are valid until the next call. */
     struct record record;
     int64_t offset;

@@ -86,8 +86,8 @@ static void add_condition(sqlite3_str *sql, const struct query_topic *topic,
     const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
     const char *sign = constraint->usable ? operator_of(constraint->op) : NULL;
     sqlite3_value *value;
-    if (!sign || constraint->iColumn < 0 || sqlite3_vtab_in(info, i, -1) ||
-        strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
+    if (!sign || (size_t)constraint->iColumn >= query_topic_column_count(topic) ||
+        sqlite3_vtab_in(info, i, -1) || strcmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
         return;
     const char *name = query_topic_name_of(topic, (size_t)constraint->iColumn);
     const char *type = query_topic_type_of(topic, (size_t)constraint->iColumn);

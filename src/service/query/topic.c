@@ -43,7 +43,7 @@ bool query_topic_is_column(struct slice name)
         if (strlen(columns[i][0]) == name.size &&
             sqlite3_strnicmp(columns[i][0], (const char *)name.data, (int)name.size) == 0)
             return true;
-    return false;
+    return syntax_token_alike(name, SLICE_LITERAL(SYNTAX_LOOKED_UP));
 }
 
 size_t query_topic_column_count(const struct query_topic *topic)
@@ -262,7 +262,7 @@ static int declare(sqlite3 *db, struct query_topic *topic)
     text_init(&sql);
     text_add_text(&sql, "CREATE TABLE topic(");
     query_topic_add_columns(&topic->fields, &sql);
-    text_add_text(&sql, ")");
+    text_add_text(&sql, ",`" SYNTAX_LOOKED_UP "` INTEGER HIDDEN)");
     int result = sql.failed ? SQLITE_NOMEM : sqlite3_declare_vtab(db, sql.data);
     text_deinit(&sql);
     return result;
@@ -351,12 +351,17 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     const struct topic_table *table = CONTAINER_OF(base, struct topic_table, base);
     if (has_text_time(info))
         return refuse_text_time(table->topic);
-    int result = query_recent_choose(table->topic, info);
-    if (result != SQLITE_DONE)
-        return result;
-    const struct query_plan_topic topic = {table->topic->source.topic->partition_count,
-                                           table->topic->record_count};
-    return query_plan_choose(&topic, info);
+    struct query_plan_topic topic = {.partition_count = table->topic->source.topic->partition_count,
+                                     .record_count = table->topic->record_count,
+                                     .looked_up_column =
+                                         (int)query_topic_column_count(table->topic)};
+    const struct query_fields *fields = &table->topic->fields;
+    for (size_t i = 0; i < fields->count && topic.key_count < COUNT_OF(topic.keys); i++)
+        if (fields->key_count > 0 ? fields->list[i].key_place > 0 : fields->list[i].is_view_key)
+            topic.keys[topic.key_count++] = (int)(QUERY_COLUMN_FIELDS + i);
+    int result =
+        query_plan_has_key(&topic, info) ? SQLITE_DONE : query_recent_choose(table->topic, info);
+    return result == SQLITE_DONE ? query_plan_choose(&topic, info) : result;
 }
 
 /* --- cursors ---------------------------------------------------------------------------------- */

@@ -6,6 +6,9 @@
 
 #define SYNTAX_HOP_WINDOWS_MAX 100000 /* the size of a hopping window divided by its slide */
 
+/* A hidden column of topics. It is 1 in a row that is known to be the newest of its key. */
+#define SYNTAX_LOOKED_UP "_found by key"
+
 /* The tokens [begin, end). */
 struct syntax_range {
     uint32_t begin;
@@ -74,6 +77,7 @@ struct syntax_select {
     struct syntax_block *blocks;
     struct syntax_table *tables;
     bool has_additions; /* SQLite does not accept the text as it is */
+    bool has_lookups;   /* the caller may set it: topics have the column SYNTAX_LOOKED_UP */
 };
 
 /* The caller sets text, arena and error of select->tokens, and zeroes the rest. Text that is not

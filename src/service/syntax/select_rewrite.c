@@ -32,18 +32,19 @@ bool syntax_select_names(const struct syntax_select *select, const char *name)
 }
 
 /* In these templates, $n is the topic, $t its time column, $s the size, $d the slide, $c the number
- * of slides in a window, $k the keys of a session, $r the key of a row, and $h the hidden columns
- * that the query names. A row whose time is not an integer is in no window. A topic may have fields
- * named like the window's columns, such as those of a view; the columns come first so that they
- * take the names. */
+ * of slides in a window, $k the keys of a session, $r the key of a row, $l the test for a row that
+ * a lookup has found, and $h the hidden columns that the query names. A row whose time is not an
+ * integer is in no window. A topic may have fields named like the window's columns, such as those
+ * of a view; the columns come first so that they take the names. */
 #define FLOOR    "$t - ($t % $d + $d) % $d"
 #define HAS_TIME " WHERE typeof($t) = 'integer'"
 static const char *const templates[] = {
     [SYNTAX_TABLE_LATEST] =
-        "(SELECT *$h FROM $n WHERE (+_partition, +_offset) IN (SELECT _p, _o FROM (SELECT _p, _o, "
+        "(SELECT *$h FROM $n WHERE $l(+_partition, +_offset) IN (SELECT _p, _o FROM (SELECT _p, "
+        "_o, "
         "max(printf('%020d%010d', _t, _p)) FROM (SELECT $r AS _k, _partition AS _p, "
         "max(_offset) AS _o, _timestamp AS _t FROM $n WHERE _raw_key IS NOT NULL GROUP BY "
-        "$r, _partition) GROUP BY _k)) AND _raw_value IS NOT NULL)",
+        "$r, _partition) GROUP BY _k))) AND _raw_value IS NOT NULL)",
     [SYNTAX_TABLE_TUMBLE] =
         "(SELECT " FLOOR " AS window_start, " FLOOR " + $s AS window_end, *$h FROM $n" HAS_TIME ")",
     [SYNTAX_TABLE_HOP] =
@@ -88,6 +89,14 @@ static void write_variable(const struct rewrite *rewrite, const struct syntax_ta
         break;
     case 'r':
         text_add_text(out, table->row_key ? table->row_key : "_raw_key");
+        break;
+    case 'l':
+        /* The first condition shows the topic that it is read as a table. SQLite evaluates the
+         * subquery after OR only when a row needs it. */
+        if (rewrite->select->has_lookups && !table->body)
+            text_add_text(out, "`" SYNTAX_LOOKED_UP "` >= 0 AND (`" SYNTAX_LOOKED_UP "` OR ");
+        else
+            text_add_text(out, "(");
         break;
     case 'h':
         text_add_text(out, table->body ? "" : rewrite->hidden);
