@@ -1,8 +1,15 @@
-"""Benchmarks a producer while a query reads another topic."""
+"""Benchmarks a producer while a query reads another topic, and lookups by key.
+
+Run as a program, it measures the lookups: LEATD=build/release/leatd python3 bench/queries.py [KEYS]
+"""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
+import pathlib
+import random
+import sys
 import threading
+import time
 
 # No record contains this string, so every record is read and compared.
 QUERY = "SELECT count(*) AS found FROM old WHERE _value LIKE '%no record has this%'"
@@ -72,3 +79,54 @@ def rows(metrics):
     return {"produce-16k-5-sql": ("100 B records, 16 KiB batches, 5 in flight; quiet: no query; "
                                   "leatd: a query reads another topic meanwhile",
                                   Beside(metrics))}
+
+
+def lookups(key_count=1_000_000, repeats=1000):
+    """Prints the times of lookups over HTTP in a view with so many keys in four partitions."""
+    sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "test"))
+    import confluent_kafka
+    from confluent_kafka import admin
+
+    from lib import case
+    from lib import leatd
+
+    port = leatd.free_port()
+    server = leatd.Server(config=f'http: "127.0.0.1:{port}"', memory="512mib")
+    client = http.client.HTTPConnection("127.0.0.1", port, timeout=300)
+
+    def ask(sql, **params):
+        began = time.perf_counter()
+        client.request("POST", "/api/v1/sql",
+                       json.dumps({"sql": sql, "params": params, "stats": True}))
+        text = client.getresponse().read().decode()
+        return (time.perf_counter() - began) * 1000, [json.loads(x) for x in text.splitlines()]
+
+    try:
+        server.start()
+        administrator = admin.AdminClient(case.connect(server.address))
+        administrator.create_topics([admin.NewTopic("t", 4, 1)])["t"].result()
+        producer = confluent_kafka.Producer({**case.connect(server.address),
+                                             "queue.buffering.max.messages": 0})
+        for n in range(key_count):
+            producer.produce("t", f'{{"k":"k{n}"}}')
+        producer.flush()
+        ask("CREATE MATERIALIZED VIEW v AS SELECT k, count(*) AS n FROM t GROUP BY k")
+        case.eventually(lambda: ask("SELECT count(*) AS n FROM sys.queries WHERE records_out >= :n",
+                                    n=key_count)[1][1]["n"], 600, 0.5)
+        for column in ("_key", "k"):
+            times = []
+            for _ in range(repeats + 1):
+                key = f"k{random.randrange(key_count)}"
+                spent_ms, lines = ask(f"SELECT k, n FROM v WHERE {column} = :k", k=key)
+                assert lines[1:-1] == [{"k": key, "n": 1}], lines
+                times.append(spent_ms)
+            first, rest, end = times[0], sorted(times[1:]), lines[-1]["@end"]
+            print(f"{column}: first {first:.0f} ms, median {rest[repeats // 2]:.2f} ms, p99 "
+                  f"{rest[repeats * 99 // 100]:.2f} ms; the last read {end['records']} record "
+                  f"in {end['bytes']} bytes")
+    finally:
+        server.close()
+
+
+if __name__ == "__main__":
+    lookups(*map(int, sys.argv[1:]))

@@ -168,22 +168,22 @@ class RightsTest(Case):
                          reason="ana may not read the topic cards.")
 
     def test_a_lookup_applies_rights_and_masks(self):
-        self.leat("topic", "create", "cards")
-        self.leat("produce", "cards", "--key", "a", '{"id": "a", "card": "4111"}')
-        self.connect("admin").execute("CREATE SOURCE cards (id TEXT, card TEXT, PRIMARY KEY (id))")
-        by_key, by_id = (f"SELECT card FROM cards WHERE {name} = 'a'" for name in ("_key", "id"))
+        self.leat("topic", "create", "keyed")
+        self.leat("produce", "keyed", "--key", "a", '{"id": "a", "card": "4111"}')
+        self.connect("admin").execute("CREATE SOURCE keyed (id TEXT, card TEXT, PRIMARY KEY (id))")
+        by_key, by_id = (f"SELECT card FROM keyed WHERE {name} = 'a'" for name in ("_key", "id"))
         self.assertEqual(self.rows("admin", by_key) + self.rows("admin", by_id), [("4111",)] * 2)
         with self.assertRaises(psycopg.errors.InsufficientPrivilege):
             self.rows("ana", by_key)
-        self.leat("acl", "allow", "ana", "describe", "cards")
+        self.leat("acl", "allow", "ana", "describe", "keyed")
         http = ("--http", f"127.0.0.1:{self.http}")
         for rule, wanted in (("card=null", [[(None,)], [(None,)]]), ("id=null", [[("4111",)], []]),
-                             ("_key=hash", [[], [("4111",)]])):
-            self.leat("mask", "create", "cards", "cards", rule, *http)
-            self.leat("mask", "allow", "cards", "ana", *http)
+                             ("key=redact", [[], [("4111",)]])):
+            self.leat("mask", "create", "keyed", "keyed", rule, *http)
+            self.leat("mask", "allow", "keyed", "ana", *http)
             leatd.settle()
             self.assertEqual([self.rows("ana", by_key), self.rows("ana", by_id)], wanted, rule)
-            self.leat("mask", "delete", "cards", "--yes", *http)
+            self.leat("mask", "delete", "keyed", "--yes", *http)
 
     def test_an_account_sees_only_its_own(self):
         self.topic("shared", {"n": 1})

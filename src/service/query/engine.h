@@ -23,7 +23,7 @@ struct query_engine {
     struct query_meter *meter;
     const struct broker_caller *caller;
     struct query_key_cache *keys; /* NULL: LATEST always scans */
-    bool is_tail; /* EMIT CHANGES or SUBSCRIBE */
+    bool is_tail;                 /* EMIT CHANGES or SUBSCRIBE */
     bool typed_output;
     /* As in struct plan_request. They may be set before query_engine_prepare(). */
     struct slice time_zone;
