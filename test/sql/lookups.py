@@ -138,7 +138,8 @@ class LookupTest(postgres.PostgresCase, continuous.ContinuousCase):
             return rng.choice((
                 f"{column} = {some[0]}", f"{column} IN ({', '.join(some)})",
                 f"{column} IN (SELECT {some[0]} UNION ALL SELECT {some[1]})",
-                f"{column} = {some[0]} AND _partition = 1", f"{column} = {some[0]} AND _offset > 9"))
+                f"{column} = {some[0]} AND _partition = 1",
+                f"{column} = {some[0]} AND _offset > 9"))
 
         def agrees(table, where):
             """The limit keeps the condition from the topic. Compaction may run between the two."""

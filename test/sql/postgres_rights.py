@@ -178,7 +178,7 @@ class RightsTest(Case):
         self.leat("acl", "allow", "ana", "describe", "keyed")
         http = ("--http", f"127.0.0.1:{self.http}")
         for rule, wanted in (("card=null", [[(None,)], [(None,)]]), ("id=null", [[("4111",)], []]),
-                             ("key=redact", [[], [("4111",)]])):
+                             ("key=last:0", [[], [("4111",)]])):
             self.leat("mask", "create", "keyed", "keyed", rule, *http)
             self.leat("mask", "allow", "keyed", "ana", *http)
             leatd.settle()
