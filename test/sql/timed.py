@@ -59,6 +59,8 @@ class TimedTest(pipelines.PipelineCase):
         self.add("offers", 110, 111, 99)
         self.assertEqual(self.until("prompt", records_out=3, records_in=7)["watermark"], 100)
         self.assertEqual(self.until("held", records_in=7)["records_out"], 0)
+        self.refused(f"CREATE OR REPLACE MATERIALIZED VIEW held WITH (rebuild = true) AS {select} "
+                     "EMIT IMMEDIATE", 400, "lose or repeat")
         sizes = []
         for start in range(1, 5):
             for name in ("asks", "offers"):
@@ -118,6 +120,14 @@ class TimedTest(pipelines.PipelineCase):
                   "FROM TUMBLE(beats, ts, 10) GROUP BY window_time), ts, 50) GROUP BY window_end",
                   "idle = '50ms'")
         self.becomes("SELECT n FROM peak", [(2,)])
+
+    def test_over_that_looks_ahead_changes_its_rows(self):
+        self.declare("stops")
+        answer, = self.rows("CREATE MATERIALIZED VIEW ahead AS SELECT ts, lead(ts) OVER "
+                            "(ORDER BY ts) AS next FROM stops")
+        self.assertIn("keeps every record", answer["message"])
+        self.add("stops", 1, 9, 5)
+        self.becomes("SELECT ts, next FROM ahead", [(1, 5), (5, 9), (9, None)])
 
     def test_a_topic_has_one_time(self):
         self.declare("clocked")

@@ -68,6 +68,13 @@ static enum err rebuild(struct continuous_change *change)
                                       before->is_changing ? "rows that change"
                                                           : "rows that never change",
                                       before->is_changing ? "only appends rows" : "changes rows");
+    if (!before->is_changing && !after->is_changing && before->uses_watermark &&
+        after->uses_watermark && before->waits != after->waits)
+        return continuous_change_fail(
+            change, ERR_INVALID,
+            "Only one of the two queries waits for the watermark, so a rebuild would lose or "
+            "repeat "
+            "the rows that are waiting. Drop the query and create it again.");
     draft->generations = arena_alloc_array(&change->arena, old->generation + 1, sizeof(int64_t));
     if (!draft->generations)
         return continuous_change_fail(change, ERR_NO_MEMORY,

@@ -284,6 +284,8 @@ static void check(const char *select, const char *model, size_t step_size)
     compare(job, model ? model : select);
     if (!has_stream) /* only the positions and the epoch are left */
         assert_int_equal(RUN(job, "SELECT count(v) FROM log"), 2);
+    if (summary->waits && summary->input_count == 1) /* the last rows, and frames of ROWS */
+        assert_in_range(RUN(job, "SELECT count(v) FROM log"), 3, strstr(select, "ROWS") ? 50 : 20);
     operator_close(job->task);
     assert_int_equal(unlink(job->path), 0);
     assert_int_equal(sqlite3_close(job->db), SQLITE_OK);

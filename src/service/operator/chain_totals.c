@@ -107,8 +107,14 @@ static void refresh(const struct operator_totals *totals, size_t call)
     if (!accumulator->is_stale)
         return;
     set_name(totals, call);
-    struct operator_cursor cursor = {node, operator_file_bytes(node->task, &node->key),
-                                     .is_reverse = false};
+    /* No member precedes the lost value, but many deleted ones may, as in a rising series. */
+    const struct plan_order order = {.is_descending =
+                                         node->stage->calls[call].function == PLAN_MAX};
+    size_t size = node->key.size;
+    operator_chain_put_ordered(&node->key, &accumulator->value, &order);
+    struct slice from = operator_file_bytes(node->task, &node->key);
+    struct operator_cursor cursor = {
+        .node = node, .prefix = slice_make(from.data, MIN(size, from.size)), .from = from};
     bool has_member = accumulator->count > 0 && !node->task->err && operator_chain_next(&cursor);
     accumulator->value = has_member ? set_member(totals, cursor.value) : QUERY_VALUE_NULL;
     accumulator->is_stale = false;

@@ -174,6 +174,12 @@ static void explain(struct operator_planner *planner)
             summary->note = "The join has no time span, so it keeps every record of its streams. "
                             "To bound its state, add a condition such as b.ts BETWEEN a.ts AND "
                             "a.ts + INTERVAL '1' HOUR.";
+        const struct plan_stage *stage = &plan->chain.stages[i];
+        if (stage->kind == PLAN_PARTITION && stage->is_changing &&
+            !plan->chain.stages[stage->inputs[0]].is_changing)
+            summary->note = "The query keeps every record, and evaluates all rows of a key again "
+                            "when one arrives. To bound its state, add a window to the keys, or "
+                            "order OVER by the WATERMARK column and end it at the current row.";
     }
     operator_plan_explain(planner, "waits for", summary->waits ? "the watermark" : "nothing");
     operator_plan_explain_output(planner);
