@@ -124,7 +124,7 @@ static void compare(struct binder *binder, struct syntax_expr *operands,
         query_convert(query, converted[count]);
 }
 
-/* Returns true if literals beside one of the values may be converted. */
+/* Returns true if a value of the list can cause a conversion of literals. */
 static bool converts_literals(const struct syntax_expr *list)
 {
     for (const struct syntax_expr *expr = list; expr; expr = expr->next)

@@ -40,7 +40,7 @@ struct binder_item {
     bool is_packed; /* a lateral subquery, whose rows are JSON arrays in SQLite */
 };
 
-/* A field of a stream that a join compares with one of another stream and an INTERVAL. */
+/* A field that a join compares with a field of another stream and an INTERVAL. */
 struct binder_span {
     struct binder_span *next;
     const struct syntax_from *from;

@@ -65,7 +65,7 @@ static bool explain_path(const struct query_engine *engine, const char *column, 
     return false;
 }
 
-/* Returns true if the query uses the name as the first one of a path, such as name.field. */
+/* Returns true if the query has a path that begins with the name, such as name.field. */
 static bool is_qualifier(struct slice rest, struct slice name)
 {
     struct syntax_token before = {0}, last = {0};

@@ -117,7 +117,7 @@ static unsigned class_of(const struct syntax_token *token)
                                                   : 0;
 }
 
-/* Moves to the end of an item, and returns a hash of its classes, or 0 if it is no constant. */
+/* Moves to the end of an item, and returns a hash of its classes, or 0 for an expression. */
 static uint64_t shape_of(const struct syntax_token *list, uint32_t *at)
 {
     uint64_t shape = 0;
