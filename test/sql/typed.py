@@ -255,6 +255,19 @@ class EnvelopeTest(TypedCase):
         self.assertEqual({name: row[name] for name in row if name[0] != "_"},
                          {"id": 1, "total": "MDk=", "at": MS * 1000})
 
+    def test_the_schema_of_kafka_connect(self):
+        def event(number, scale, unit):
+            columns = [{"name": "org.apache.kafka.connect.data.Decimal", "field": "total",
+                        "parameters": {"scale": scale}},
+                       {"name": f"io.debezium.time.{unit}Timestamp", "field": "at"}]
+            return {"id": number}, {"schema": {"fields": [{"fields": columns, "field": "after"}]},
+                                    "payload": {"op": "c", "after": {"total": "1234", "at": 5000}}}
+        topic = self.source("(id INT PRIMARY KEY, total DECIMAL(10, 2), at TIMESTAMP(3)) "
+                            "WITH (envelope = 'debezium')", event(1, "2", "Micro"), event(2, "0", ""))
+        self.assertEqual(self.table(f"SELECT total, at FROM {topic} ORDER BY id"),
+                         [[decimal.Decimal("-26588.24"), "1970-01-01T00:00:00.005Z"],
+                          [decimal.Decimal("-2658824"), "1970-01-01T00:00:05.000Z"]])
+
 
 class OutputTest(TypedCase):
     LARGE = "12345678901234567890.10"

@@ -47,6 +47,20 @@ static void row_put(struct operator_node *node, struct slice old, struct text *o
     }
 }
 
+/* Returns true if Debezium has left out a value of the current record. */
+static bool is_incomplete(struct operator_node *node)
+{
+    struct operator_task *task = node->task;
+    if (task->plan->sources[task->row.input].fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return false;
+    for (size_t i = 0; i < node->stage->column_count; i++)
+        if (columns_of(node)[i] >= QUERY_COLUMN_FIELDS &&
+            query_row_is_unchanged(operator_scan_fields(task),
+                                   (size_t)columns_of(node)[i] - QUERY_COLUMN_FIELDS))
+            return true;
+    return false;
+}
+
 static struct operator_origin origin_of(const struct operator_task *task, int64_t watermark_ms)
 {
     const struct operator_row *row = &task->row;
@@ -118,6 +132,12 @@ static void normalize(struct operator_node *node, struct slice name, bool has_ro
         (is_outdated(&version, &old) && !is_gone(node, &old)))
         return;
     size_t head_size = node->value.size;
+    if (has_row && !stored.data && is_incomplete(node)) {
+        operator_output_reject(task, row, "bad_value",
+                               "Debezium has left out a large value, and the key has no earlier "
+                               "row. Give the table REPLICA IDENTITY FULL in PostgreSQL.");
+        has_row = false;
+    }
     if (has_row)
         row_put(node, old.row, &node->value);
     struct slice value = operator_file_bytes(task, &node->value);

@@ -348,6 +348,7 @@ static enum err equal_fill(struct query_cursor *cursor)
     size_t field = (size_t)plan->equal_column - QUERY_COLUMN_FIELDS;
     cursor->has_equal = plan->equal && plan->equal_column >= QUERY_COLUMN_FIELDS &&
                         is_plain_text(plan->equal) && is_wanted(plan->columns, field) &&
+                        cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM &&
                         query_row_is_plain(&cursor->topic->fields.list[field]);
     return cursor->has_equal ? bytes_copy(plan->equal, &cursor->equal) : ERR_OK;
 }

@@ -2,7 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/query/envelope.h"
 
+#include <strings.h>
+
+#include "lib/base/base64.h"
 #include "service/query/json.h"
+#include "service/schemas/decode.h"
 
 struct event {
     struct slice operation, after, payload;
@@ -58,8 +62,115 @@ struct slice query_envelope_payload(struct slice json)
 
 bool query_envelope_is_unchanged(struct slice json)
 {
-    /* The second is the same in base64, for bytea, and the third is for arrays of text. */
-    return slice_equal_text(json, "\"__debezium_unavailable_value\"") ||
-           slice_equal_text(json, "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"") ||
-           slice_equal_text(json, "[\"__debezium_unavailable_value\"]");
+    static const char *const placeholders[] = {
+        "\"__debezium_unavailable_value\"", "[\"__debezium_unavailable_value\"]",
+        "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"", /* bytea */
+        "[\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"]",
+        "[\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"]", /* uuid[] */
+        /* An array of integers, and an hstore. */
+        ("[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,"
+         "97,108,117,101]"),
+        "\"{\\\"__debezium_unavailable_value\\\":\\\"__debezium_unavailable_value\\\"}\""};
+    for (size_t i = 0; i < COUNT_OF(placeholders) && json.size >= strlen(placeholders[0]); i++)
+        if (slice_equal_text(json, placeholders[i]))
+            return true;
+    return false;
+}
+
+/* --- Kafka Connect's schemas ------------------------------------------------------------------ */
+
+struct slice query_envelope_schema(struct slice json)
+{
+    /* The converter writes it first, so a value without one need not be searched. */
+    struct query_json_member first;
+    return json.data && query_json_begin(&json) && query_json_next(&json, &first) &&
+                   slice_equal_text(first.name, "schema")
+               ? first.value
+               : SLICE_NULL;
+}
+
+static struct slice member_of(struct slice object, const char *name)
+{
+    return object.data ? query_json_member(object, name) : SLICE_NULL;
+}
+
+/* Returns the contents of a string as they are written, and any other value unchanged. */
+static struct slice unquoted(struct slice json)
+{
+    return json.size >= 2 && json.data[0] == '"' ? slice_make(json.data + 1, json.size - 2)
+                                                 : slice_or_empty(json);
+}
+
+/* As in a record, a name in another case matches only if none is equal. */
+static struct slice field_find(struct slice schema, const char *name)
+{
+    struct slice fields = member_of(schema, "fields"), field, similar = SLICE_NULL;
+    if (!fields.data || !query_json_begin_array(&fields))
+        return SLICE_NULL;
+    while (query_json_next_element(&fields, &field)) {
+        struct slice found = unquoted(member_of(field, "field"));
+        if (slice_equal_text(found, name))
+            return field;
+        if (!similar.data && found.size == strlen(name) &&
+            strncasecmp((const char *)found.data, name, found.size) == 0)
+            similar = field;
+    }
+    return similar;
+}
+
+static bool scale_read(struct slice json, int32_t *out)
+{
+    int64_t scale;
+    struct slice text = unquoted(json);
+    if (text.size == 0 || !query_json_integer(text, &scale) || scale != (int32_t)scale)
+        return false;
+    *out = (int32_t)scale;
+    return true;
+}
+
+struct query_envelope_type query_envelope_type(struct slice schema, const char *column)
+{
+    static const struct {
+        const char *name;
+        uint8_t kind, scale;
+    } times[] = {{"io.debezium.time.Date", SCHEMAS_MARK_DATE, 0},
+                 {"org.apache.kafka.connect.data.Date", SCHEMAS_MARK_DATE, 0},
+                 {"org.apache.kafka.connect.data.Timestamp", SCHEMAS_MARK_TIME, 3},
+                 {"io.debezium.time.Timestamp", SCHEMAS_MARK_LOCAL_TIME, 3},
+                 {"io.debezium.time.MicroTimestamp", SCHEMAS_MARK_LOCAL_TIME, 6},
+                 {"io.debezium.time.NanoTimestamp", SCHEMAS_MARK_LOCAL_TIME, 9}};
+    struct query_envelope_type type = {0};
+    struct slice after = field_find(schema, "after");
+    struct slice field = field_find(member_of(after, "fields").data ? after : schema, column);
+    struct slice name = unquoted(member_of(field, "name"));
+    for (size_t i = 0; i < COUNT_OF(times); i++)
+        if (slice_equal_text(name, times[i].name))
+            type.time = (struct schemas_mark){
+                .kind = times[i].kind, .precision = times[i].scale, .scale = times[i].scale};
+    type.is_decimal = slice_equal_text(name, "io.debezium.data.VariableScaleDecimal") ||
+                      (slice_equal_text(name, "org.apache.kafka.connect.data.Decimal") &&
+                       scale_read(member_of(member_of(field, "parameters"), "scale"), &type.scale));
+    return type;
+}
+
+struct slice query_envelope_number(struct query_envelope_type type, struct slice json,
+                                   struct text *scratch)
+{
+    uint8_t bytes[SCHEMAS_DECODE_DECIMAL_SIZE_MAX / 3 * 4];
+    size_t size;
+    if (!type.is_decimal || !json.data || query_envelope_is_unchanged(json))
+        return json;
+    struct slice text = json;
+    if (query_json_kind(json) == QUERY_JSON_NESTED)
+        text = scale_read(member_of(json, "scale"), &type.scale) ? member_of(json, "value")
+                                                                 : SLICE_NULL;
+    if (!text.data || query_json_kind(text) != QUERY_JSON_TEXT)
+        return json;
+    text = query_json_text(text, scratch);
+    if (text.size == 0 || text.size > sizeof(bytes) ||
+        !base64_read(text, BASE64_PADDED, bytes, &size))
+        return json;
+    text_clear(scratch);
+    schemas_decode_decimal_write(scratch, slice_make(bytes, size), type.scale);
+    return scratch->failed ? json : text_slice(scratch);
 }

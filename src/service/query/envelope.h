@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "service/schemas/parsed.h"
 #include "service/syntax/syntax.h"
 
 enum query_envelope_change {
@@ -20,3 +21,19 @@ enum query_envelope_change query_envelope_open(enum syntax_envelope envelope, st
 struct slice query_envelope_payload(struct slice json);
 /* Returns true if the JSON is Debezium's placeholder for a large value that has not changed. */
 bool query_envelope_is_unchanged(struct slice json);
+
+/* The logical type of a column, from the schema in Kafka Connect's wrapper. */
+struct query_envelope_type {
+    struct schemas_mark time; /* of a date or timestamp */
+    bool is_decimal;
+    int32_t scale; /* of a decimal that is a string */
+};
+/* Returns the schema of a key or value, or null if it has none. */
+struct slice query_envelope_schema(struct slice json);
+/* Finds a column in the schema of a key or of a change event. The result is zero if the column is
+ * absent or has no such type. */
+struct query_envelope_type query_envelope_type(struct slice schema, const char *column);
+/* Returns a decimal in Debezium's binary form as a number in scratch, and any other JSON as it is.
+ * The caller checks scratch->failed. */
+struct slice query_envelope_number(struct query_envelope_type type, struct slice json,
+                                   struct text *scratch);

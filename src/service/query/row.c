@@ -17,7 +17,9 @@ struct query_row_slot {
     uint64_t generation; /* of the record that value belongs to */
     struct query_value value;
     struct text bytes;
-    int *arguments; /* of a computed field: the columns that it uses */
+    struct query_envelope_type types[2]; /* according to row->heads */
+    struct text number;                  /* the digits of a decimal in binary form */
+    int *arguments;                      /* of a computed field: the columns that it uses */
     size_t argument_count;
 };
 
@@ -84,6 +86,7 @@ void query_row_deinit(struct query_row *row)
 {
     for (size_t i = 0; row->slots && i < row->context->fields->count; i++) {
         text_deinit(&row->slots[i].bytes);
+        text_deinit(&row->slots[i].number);
         free(row->slots[i].arguments);
     }
     free((void *)row->wanted.fields);
@@ -91,6 +94,8 @@ void query_row_deinit(struct query_row *row)
     free(row->checked);
     free(row->slots);
     text_deinit(&row->scratch);
+    for (size_t i = 0; i < COUNT_OF(row->heads); i++)
+        text_deinit(&row->heads[i]);
     *row = (struct query_row){0};
 }
 
@@ -126,7 +131,8 @@ static void make_ready(struct query_row *row)
         struct query_row_slot *slot = &row->slots[i];
         if (!slot->is_wanted)
             continue;
-        slot->is_plain = query_row_is_plain(&fields->list[i]);
+        slot->is_plain =
+            fields->envelope != SYNTAX_ENVELOPE_DEBEZIUM && query_row_is_plain(&fields->list[i]);
         slot->position = (uint32_t)row->wanted.count;
         if (!fields->list[i].computed)
             row->wanted.fields[row->wanted.count++] = &fields->list[i];
@@ -237,6 +243,25 @@ static void complain(struct query_row *row, const struct query_field *field, str
     text_deinit(&type);
 }
 
+/* Kafka Connect repeats the schema in each key and value. It is parsed only when it changes. */
+static const struct query_envelope_type *type_of(struct query_row *row, size_t index, bool is_key)
+{
+    const struct query_fields *fields = row->context->fields;
+    struct text *head = &row->heads[is_key];
+    struct slice json = is_key ? row->column(row->arg, QUERY_COLUMN_KEY).bytes : row->value;
+    if (head->size > 0 && json.size >= head->size && memcmp(json.data, head->data, head->size) == 0)
+        return &row->slots[index].types[is_key];
+    struct slice schema = query_envelope_schema(json);
+    if (!schema.data || query_json_kind(schema) != QUERY_JSON_NESTED)
+        return NULL;
+    for (size_t i = 0; i < fields->count; i++)
+        if (row->slots[i].is_wanted)
+            row->slots[i].types[is_key] = query_envelope_type(schema, fields->list[i].name);
+    text_clear(head);
+    text_add(head, slice_make(json.data, (size_t)(schema.data - json.data) + schema.size));
+    return &row->slots[index].types[is_key];
+}
+
 /* json is the field's member, or null. */
 static struct query_value convert(struct query_row *row, size_t index, struct slice json)
 {
@@ -249,6 +274,15 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
     bool is_of_key = !input.json.data && field->key_place;
     if (is_of_key)
         input.json = key_json(row, field);
+    const struct query_envelope_type *type =
+        input.json.data && row->context->fields->envelope == SYNTAX_ENVELOPE_DEBEZIUM
+            ? type_of(row, index, is_of_key)
+            : NULL;
+    if (type) {
+        input.mark = &type->time;
+        input.json = query_envelope_number(*type, input.json, &slot->number);
+        row->result = slot->number.failed ? SQLITE_NOMEM : row->result;
+    }
     text_clear(&slot->bytes);
     if (query_fields_conversion(field) <= SYNTAX_JSON)
         value = query_value_field(input.json, query_fields_conversion(field), &slot->bytes);

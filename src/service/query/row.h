@@ -43,6 +43,7 @@ struct query_row {
     uint64_t generation; /* counts the records */
     struct slice value, object, marks;
     struct text scratch;
+    struct text heads[2]; /* of the last value and key: the bytes up to the end of the schema */
 };
 
 /* Call query_row_deinit() also after an error. Errors: ERR_NO_MEMORY, and ERR_INVALID if the time
@@ -67,7 +68,8 @@ NODISCARD bool query_row_check(struct query_row *row);
  * must be wanted. Call it before any field is read. Sets is_bad and returns false if the record key
  * has no primary key; only sets is_bad if the value has another one. */
 NODISCARD bool query_row_key(struct query_row *row, struct text *out);
-/* Returns true if the field is always query_value_field() of its member. */
+/* Returns true if the field is query_value_field() of its member, unless the envelope is
+ * Debezium's. */
 bool query_row_is_plain(const struct query_field *field);
 /* Returns the member of a wanted field, or null if it is absent or computed. */
 struct slice query_row_json(struct query_row *row, size_t field);
