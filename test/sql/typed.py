@@ -263,7 +263,8 @@ class EnvelopeTest(TypedCase):
             return {"id": number}, {"schema": {"fields": [{"fields": columns, "field": "after"}]},
                                     "payload": {"op": "c", "after": {"total": "1234", "at": 5000}}}
         topic = self.source("(id INT PRIMARY KEY, total DECIMAL(10, 2), at TIMESTAMP(3)) "
-                            "WITH (envelope = 'debezium')", event(1, "2", "Micro"), event(2, "0", ""))
+                            "WITH (envelope = 'debezium')",
+                            event(1, "2", "Micro"), event(2, "0", ""))
         self.assertEqual(self.table(f"SELECT total, at FROM {topic} ORDER BY id"),
                          [[decimal.Decimal("-26588.24"), "1970-01-01T00:00:00.005Z"],
                           [decimal.Decimal("-2658824"), "1970-01-01T00:00:05.000Z"]])
