@@ -39,8 +39,11 @@ class ChangingCase(pipelines.PipelineCase):
                   f"WITH ({', '.join((continuous.QUICK, *options))}) AS {select}")
 
     def pause(self, name):
+        """In a cluster, the node that runs queries has seen the pause when it runs a later one."""
         self.rows(f"ALTER MATERIALIZED VIEW {name} PAUSE")
-        self.until(name, state="paused")
+        self.view(f"after_{name}", f"SELECT _key AS k FROM {name}", "on_error = 'skip'")
+        self.until(f"after_{name}", state="running")
+        self.rows(f"DROP MATERIALIZED VIEW after_{name}")
 
     def history(self, topic):
         return [(record.key().decode(), record.value() and json.loads(record.value()))
@@ -208,6 +211,17 @@ class OutputTest(ChangingCase):
                   "rebuild = true")
         self.until("plain_sink", records_out=5)
         self.assertEqual(self.history("plain")[4][1]["after"], {"k": "b", "v": 1})
+
+    def test_a_row_that_the_target_refuses_deletes_the_previous_one(self):
+        self.table("texts")
+        self.nats_client().must("STREAM.CREATE.KV_small", {
+            "name": "KV_small", "subjects": ["$KV.small.>"], "max_msg_size": 200})
+        self.sink("small", "SELECT k FROM texts")
+        self.put("texts", (1, "short", 0))
+        self.becomes("SELECT _value ->> 'k' FROM LATEST(KV_small)", [("short",)])
+        self.put("texts", (1, "long" * 100, 0))
+        self.until("small_sink", dead_letters=1)
+        self.becomes("SELECT _key FROM LATEST(KV_small)", [])
 
     def test_rebuilds_between_operators(self):
         self.make_topic(1, COMPACT, "log")

@@ -314,6 +314,24 @@ static enum err output_add(struct building *building, const struct operator_outp
     return err;
 }
 
+/* A row of a chain that the target refuses must not leave the previous row of its key there. */
+static enum err row_add(struct building *building, const struct operator_output *output)
+{
+    const struct continuous_task *task = building->task;
+    const struct operator_summary *summary = operator_plan_summary(task->query->plan);
+    int64_t count = task->progress.counts.records_out;
+    enum err err = output_add(building, output);
+    if (err || task->progress.counts.records_out > count || !output->record.value.data ||
+        !summary->is_changing || strcmp(summary->kind, "chain") != 0 ||
+        summary->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM)
+        return err;
+    const struct operator_output tombstone = {
+        .record = {.timestamp_ms = building->wall_ms, .key = output->record.key},
+        .partition = output->partition,
+        .subject = output->subject};
+    return output_problem(building, &tombstone) ? ERR_OK : output_add(building, &tombstone);
+}
+
 static void building_init(struct building *building, struct continuous_task *task)
 {
     const struct broker_topic *topic = task->target.topic;
@@ -453,7 +471,7 @@ enum err continuous_output_build(struct continuous_task *task)
         err = task->role == OPERATOR_SPLIT
                   ? record_add(task, &task->by_key, (uint32_t)result->outputs[i].partition,
                                &result->outputs[i].record)
-                  : output_add(&building, &result->outputs[i]);
+                  : row_add(&building, &result->outputs[i]);
     for (size_t i = 0; i < result->dead_letter_count && !err; i++)
         err = dead_letter_add(&building, &result->dead_letters[i].record);
     for (size_t i = 0; i < result->change_count && !err; i++)
