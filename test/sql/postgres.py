@@ -138,6 +138,10 @@ class TypesTest(Case):
         self.assertEqual(client.ask(query(f"SELECT max(k) AS a, sum(k) * 2 AS b, max(m) AS c FROM "
                                           f"(SELECT n AS k, m FROM {topic})"))[0],
                          "T:a/1700,b/1700,c/25")
+        # Grafana's macro $__timeEpoch needs a number.
+        self.assertEqual(client.ask(query(
+            f"SELECT extract(epoch from _timestamp) AS t, extract(second from _timestamp) AS s "
+            f"FROM {topic}"))[:2], ["T:t/1700,s/1700", "D:1700000000,20"])
         self.assertEqual(
             client.ask(parse(f"SELECT _offset FROM {topic} WHERE n < $1 AND f = $2"),
                        postgres.describe("S"), bind(b"1.5", b"true"), execute(), SYNC),

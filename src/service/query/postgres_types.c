@@ -126,7 +126,7 @@ static bool is_one_of(const struct syntax_expr *expr, const char *words)
 static uint32_t type_of_call(struct search *search, const struct syntax_expr *expr)
 {
     uint32_t type = OPEN;
-    if (is_one_of(expr, "sum abs floor ceil ceiling trunc round sign mod median"))
+    if (is_one_of(expr, "sum abs floor ceil ceiling trunc round sign mod median date_part"))
         return WIRE_POSTGRES_NUMERIC;
     if (expr->operands && is_one_of(expr, "nullif first_value last_value nth_value lag lead "
                                           "arg_min arg_max min_by max_by any_value"))
