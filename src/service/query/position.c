@@ -43,8 +43,8 @@ bool query_position_apply(struct slice text, struct query_source *source, struct
     if (!take_number(&rest, &time_ms) || rest.size == 0)
         return refuse(diag, malformed);
     if (!uuid_equal(&id, &source->topic->id))
-        return refuse(diag, "The position belongs to another topic, or to an earlier one of this "
-                            "name. " QUERY_SOURCE_BEGIN_AGAIN);
+        return refuse(diag, "The position belongs to another topic, or the topic was created "
+                            "again. " QUERY_SOURCE_BEGIN_AGAIN);
     source->looked_ms = MIN(source->looked_ms, time_ms);
     for (uint32_t i = 0; i < source->topic->partition_count; i++) {
         int64_t offset = 0; /* of a partition that was added later */

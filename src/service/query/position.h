@@ -11,6 +11,6 @@
 /* Appends the position at the end of the source's spans. */
 void query_position_add(struct text *out, const struct query_source *source);
 /* Moves the end of the spans of a source that has just been opened back to the position. Returns
- * false, with the reason in diag, if the text is no position of this topic. */
+ * false, with the reason in diag, if the text is not a valid position. */
 NODISCARD bool query_position_apply(struct slice text, struct query_source *source,
                                     struct diag *diag);

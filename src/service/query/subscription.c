@@ -39,7 +39,7 @@ struct query_subscription {
     /* Only for a changing topic */
     sqlite3_stmt *snapshot_records;
     sqlite3_stmt *change_records;
-    sqlite3_stmt *records; /* one of the two, or NULL if the round sends all records */
+    sqlite3_stmt *records; /* the round's list, or NULL if it sends all records */
     int records_result;    /* of its last step; SQLITE_OK before the first */
 };
 

@@ -310,8 +310,8 @@ void query_tail_wake(struct query_call *call)
 
 /* --- changes of topics and rights, on core 0 -------------------------------------------------- */
 
-/* Wakes the queries that read the topic with this id, if there is one, and those that have lost the
- * right to read a topic. */
+/* Wakes the queries that read the topic with this id. If id is NULL, it wakes the queries that have
+ * lost a right. */
 static void wake_affected(struct query_tails *tails, const struct uuid *id)
 {
     list_for_each_safe (node, following, &tails->waiting) {

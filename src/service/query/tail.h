@@ -5,7 +5,7 @@
 #include "lib/base/map.h"
 #include "service/query/call.h"
 
-/* What the suspended queries of the service share; owned by core 0. */
+/* The shared state of all suspended queries; owned by core 0. */
 struct query_tails {
     struct core *core;
     struct list waiting;

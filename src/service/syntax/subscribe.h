@@ -4,7 +4,7 @@
 
 #include "service/syntax/token.h"
 
-/* All texts are parts of the statement. */
+/* The slices point into the statement's text. */
 struct syntax_subscribe {
     struct syntax_token name;
     struct slice condition;    /* null without WHERE; its parentheses match */
@@ -15,7 +15,7 @@ struct syntax_subscribe {
 
 /* Returns true if the text begins with SUBSCRIBE. It reads only that word. */
 bool syntax_subscribe_is(struct slice text);
-/* Parses such a text, which may end with a semicolon. The binder checks the condition. Errors:
- * ERR_INVALID, described in error. */
+/* Parses a SUBSCRIBE statement, which may end with a semicolon. The binder checks the condition.
+ * Errors: ERR_INVALID, described in error. */
 NODISCARD enum err syntax_subscribe_parse(struct slice text, struct syntax_subscribe *out,
                                           struct syntax_error *error);
