@@ -92,6 +92,7 @@ class Elections(queries.Controllers):
         self.ids = {}         # topic name: id
         self.triggers = {}    # topic name: a function to call when it is created
         self.partitions = {}  # (topic id, index): the fields of its record
+        self.uninformed = None  # a node that gets no new metadata
         super().__init__()
 
     def change(self, fields, **changes):
@@ -116,6 +117,14 @@ class Elections(queries.Controllers):
                         leader=isr[0], leader_epoch=0, directories=[bytes(16)] * len(replicas))
         self.triggers.pop(topic["name"], lambda: None)()
         return 0
+
+    def on_fetch(self, request):
+        answer = super().on_fetch(request)
+        if request.get("replica_state", request)["replica_id"] == self.uninformed:
+            self.changed.wait(0.05)
+            offset = request["topics"][0]["partitions"][0]["fetch_offset"]
+            answer["responses"][0]["partitions"][0].update(records=b"", high_watermark=offset)
+        return answer
 
     def on_deletetopics(self, request):
         gone = [each["topic_id"] for each in request["topics"]]
@@ -251,6 +260,64 @@ class FailoverTest(QueryCase):
         self.status(second, "copy", state="running", node=7, records_in=self.count)
         self.until(lambda: list(files.glob("*.db")), lambda paths: len(paths) == 1)
         self.assertEqual([first.stop(), second.stop()], [0, 0])
+
+    def test_a_thawed_node_does_not_take_a_trimmed_by_key_topic_for_a_loss(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        self.rows(first, f"CREATE MATERIALIZED VIEW sums "
+                  f"WITH (commit = '5ms', parallelism = 2) AS {SUMS}")
+        self.write(first)
+        self.status(first, "sums", records_in=self.count, lag=0)
+        by_key = next(name for name in self.controller.ids if name.endswith(".by-key"))
+        self.controller.elect(7, STATE)
+        self.controller.elect(8, by_key)
+        self.write(first)
+        self.status(first, "sums", state="running", node=7, records_in=self.count, lag=0)
+        self.assert_equal_to(first, "sums", SUMS)
+        self.controller.uninformed = 7
+        first.process.send_signal(signal.SIGSTOP)
+        self.controller.elect(8, is_alone=True)
+        self.status(second, "sums", node=8)
+        self.write(second)
+        self.assert_equal_to(second, "sums", SUMS)
+        self.until(lambda: self.rows(second, f'SELECT _offset FROM "{by_key}"'),
+                   lambda rows: rows == [])
+        first.process.send_signal(signal.SIGCONT)
+        said = self.until(first.tail, lambda text: "has continued" in text or "deleted b" in text)
+        self.assertNotIn("deleted before", said)
+        self.controller.uninformed = None
+        self.status(first, "sums", state="running", node=8)
+
+    def test_a_lookup_sees_the_records_that_replace_truncated_ones(self):
+        def put(member, key):
+            producer = confluent_kafka.Producer(case.connect(member.address))
+            producer.produce("orders", order(0), key, partition=0)
+            self.assertEqual(producer.flush(WAIT_S), 0)
+
+        def finds(*keys):
+            self.until(lambda: self.ask(first, "SELECT _key FROM LATEST(orders) WHERE _key IN "
+                                               "('kept', 'lost', 'new') ORDER BY 1").rows,
+                       lambda rows: rows == [{"_key": key} for key in keys])
+
+        first, second = self.run_members(self.member(7), self.member(8))
+        put(first, "kept")
+        second.kill()
+        self.controller.elect(7, is_alone=True)
+        put(first, "lost")
+        finds("kept", "lost")
+        first.process.send_signal(signal.SIGSTOP)
+        second.start()
+        self.until(second.report, lambda report: report["state"] == "running")
+        with self.controller.changed:
+            for fields in self.controller.partitions.values():
+                self.controller.change(fields, leader=8, isr=[8],
+                                       leader_epoch=fields["leader_epoch"] + 1)
+            self.controller.changed.notify_all()
+        put(second, "new")
+        first.process.send_signal(signal.SIGCONT)
+        self.until(lambda: self.ask(first, "SELECT 1 FROM orders WHERE _key = 'new'").rows, bool)
+        self.assertEqual(self.rows(first, "SELECT _offset FROM LATEST(orders) WHERE _key = 'new'"),
+                         [{"_offset": 1}])
+        finds("kept", "new")
 
     def test_a_view_has_its_latest_rows_while_the_definitions_cannot_be_read(self):
         first, second = self.run_members(self.member(7), self.member(8))
