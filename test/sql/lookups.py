@@ -83,6 +83,30 @@ class LookupTest(postgres.PostgresCase, continuous.ContinuousCase):
     def read_for(query, wanted):
         return wanted[0][0] if "count(*)" in query else len(wanted)
 
+    def test_a_view_indexes_a_table_by_an_expression(self):
+        self.make_topic(name="people")
+        self.make_topic(name="visits")
+        self.append("people", [(f"p{n}", {"after": {"id": n, "age": n % 90}}) for n in range(500)])
+        self.append("people", [("p1", None), ("p2", {"after": {"id": 900, "age": 5}})])
+        self.append("visits", [(f"v{n}", {"who": n}) for n in (0, 1, 2, 95, 900)])
+        select = ("SELECT who, p.after ->> 'age' AS age FROM visits "
+                  "LEFT JOIN LATEST(people) p ON p.after ->> 'id' {} who")
+
+        def operator(sign, options=continuous.QUICK):
+            rows = self.rows(f"EXPLAIN CREATE MATERIALIZED VIEW ages WITH ({options}) AS "
+                             + select.format(sign))
+            return next(word for word in ("chain", "pass") if word in str(rows[0]))
+
+        self.assertEqual([operator("="), operator("<"), operator("=", "parallelism = 2")],
+                         ["chain", "pass", "pass"])
+        for _ in range(2):
+            self.rows(f"CREATE OR REPLACE MATERIALIZED VIEW ages WITH ({continuous.QUICK}) AS "
+                      + select.format("="))
+        self.until("ages", records_out=5)
+        self.assertEqual(self.read("SELECT _key, who, age FROM ages")[0],
+                         [("v0", 0, 0), ("v1", 1, None), ("v2", 2, None), ("v900", 900, 5),
+                          ("v95", 95, 5)])
+
     def test_only_stable_records_of_the_present_topic_count(self):
         query = "SELECT v FROM LATEST(moves) WHERE _key = 'a'"
         self.make_topic(name="moves")

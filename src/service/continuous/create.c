@@ -155,11 +155,14 @@ static enum err plan_run(struct continuous_job *job)
                                            .meter = &job->meter,
                                            .typed_output = change->statement.options.typed_output,
                                            .caller = &change->caller}};
-    const struct operator_plan_request request = {.statement = &change->statement,
-                                                  .describe = describe,
-                                                  .arg = &planning,
-                                                  .meter = &job->meter,
-                                                  .is_legacy = change->is_legacy};
+    const struct operator_plan_request request = {
+        .statement = &change->statement,
+        .describe = describe,
+        .arg = &planning,
+        .meter = &job->meter,
+        .is_legacy = change->is_legacy,
+        .earlier =
+            change->query && !continuous_replace_rebuilds(change) ? change->query->plan : NULL};
     struct syntax_error error;
     enum err err = operator_plan_new(&request, &change->plan, &error);
     if (err) {

@@ -39,6 +39,7 @@ struct operator_plan_request {
     void *arg;
     struct query_meter *meter;
     bool is_legacy; /* a node of the cluster can load only plans of version 1 */
+    const struct operator_plan *earlier; /* whose state the query must keep, or NULL */
 };
 /* Chooses the operator. SQLite must be initialized. Errors, all described in error: ERR_INVALID for
  * a query that is wrong or refused, ERR_NO_MEMORY, and those of describe and of the meter. */

@@ -441,6 +441,36 @@ static enum err plan_bound(struct operator_binding *binding, int64_t version,
     return plan_make(&planner, request->statement->text, out, error);
 }
 
+/* Returns true if the plan reads a whole table for each record. */
+static bool scans_table(const struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->chain.stage_count; i++) {
+        const struct plan_stage *stage = &plan->chain.stages[i];
+        if (stage->kind == PLAN_JOIN && stage->is_lookup && stage->key_count == 0)
+            return true;
+    }
+    for (size_t i = 0; i < plan->summary.input_count && plan->kind != OPERATOR_CHAIN; i++)
+        if (plan->summary.inputs[i].is_table && plan->sources[i].probe_count == 0)
+            return true;
+    return false;
+}
+
+/* Only a chain indexes a table by an expression. The plan stays if no chain can do better. */
+static void plan_improve(struct operator_binding *binding, struct operator_plan **plan)
+{
+    const struct operator_plan_request *request = binding->request;
+    struct operator_plan *chain = NULL;
+    struct syntax_error error;
+    if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
+        !scans_table(*plan) || operator_plan_bind_chain(binding, &error) ||
+        plan_bound(binding, OPERATOR_PLAN_STAGED, &chain, &error))
+        return;
+    bool is_better =
+        !scans_table(chain) && chain->summary.is_changing == (*plan)->summary.is_changing;
+    operator_plan_free(is_better ? *plan : chain);
+    *plan = is_better ? chain : *plan;
+}
+
 /* The other operators are faster, and older releases have them, so a chain is the last choice. */
 static enum err plan_choose(struct operator_binding *binding, struct operator_plan **out,
                             struct syntax_error *error)
@@ -448,6 +478,8 @@ static enum err plan_choose(struct operator_binding *binding, struct operator_pl
     enum err err = plan_bound(binding, binding->is_extended ? OPERATOR_PLAN_TYPED : 1, out, error);
     bool is_misfit = operator_plan_is_misfit(&binding->bound.tree) ||
                      binding->request->statement->options.envelope == SYNTAX_ENVELOPE_DEBEZIUM;
+    if (!err && !is_misfit)
+        plan_improve(binding, out);
     if (err != ERR_INVALID && (err || !is_misfit))
         return err;
     operator_plan_free(*out);
