@@ -309,7 +309,7 @@ struct continuous_reads {
     size_t size;         /* charged to the budget */
     size_t decoded_size; /* of what schemas have decoded */
     bool is_whole;       /* all partitions were read as far as the last look found them */
-    bool is_outdated;    /* a table's positions have moved to its beginning since they were made */
+    bool is_outdated;    /* a table is read from its beginning, so the list is obsolete */
     struct query_batches batches;
     struct codec_output unpacked;
     struct text scratch;

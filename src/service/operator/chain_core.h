@@ -34,7 +34,7 @@ struct operator_chain {
     bool is_loaded; /* the epoch and the queues are those of the file */
     bool has_lookups;
     bool has_changing_scans;
-    uint32_t rereads; /* those that operator_reread() has announced for the next step */
+    uint32_t rereads; /* the tables of operator_reread(), for the next step */
     int64_t pending_ms;
     uint64_t random;
     struct operator_node *running;

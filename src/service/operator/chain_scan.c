@@ -7,7 +7,7 @@
 //   'r' name  the version and the row
 //   'd' name  the version of a deletion, while other partitions may still have an older record
 //   't'       the version of the last truncate event, for as long
-//   'x'       flush must look for rows that are gone; those of a run before this number are
+//   'x'       flush must retract truncated rows, and the rows of runs below this number
 #include "service/operator/chain_core.h"
 #include "service/operator/chain_group.h"
 

@@ -324,7 +324,7 @@ static void key_sign(struct operator_planner *planner, const struct query_fields
                             fields->list[i].type.scale);
 }
 
-/* A chain cannot write its rows again, so those of a changing result must keep their form. */
+/* A chain cannot write its rows again, so a changing result must keep its form. */
 static void output_check(struct operator_planner *planner)
 {
     const struct operator_plan *plan = planner->plan;
