@@ -20,7 +20,7 @@ from lib import case
 from lib import seed
 from lib import sql
 
-ROUNDS = int(os.environ.get("LEAT_ROUNDS", "3"))
+ROUNDS = int(os.environ.get("LEAT_ROUNDS", "9"))
 TIMEOUT_S = 120 * case.SLOWER
 STATEMENTS = 6
 PARTITIONS = {"t": 3, "u": 2}
@@ -206,7 +206,7 @@ class Round:
         self.views[name] = select
         statement = f"CREATE MATERIALIZED VIEW {name} WITH (idle = 'off') AS {select.ours}{emit}"
         plan = "\n".join(row["plan"] for row in self.test.rows("EXPLAIN " + statement))
-        self.test.assertIn("final records", plan, statement)
+        self.test.assertIn("final records", plan, [view.ours for view in self.views.values()])
         self.test.assertNotIn("every row", plan, statement)
         self.test.rows(statement)
         return name
@@ -220,6 +220,8 @@ class Round:
             form = draw.choice((forms.aggregate, forms.aggregate, forms.over, forms.over, forms.top,
                                 forms.join, forms.join, forms.join_windows, forms.union))
             select = form(source)
+            if form == forms.union and source.ours in self.views:  # no window names its time
+                self.test.rows(f"CREATE SOURCE {source.ours} (WATERMARK FOR ts AS ts)")
             if left > 0 and draw.random() < 0.7:
                 source = fill("({s})", s=select)
                 continue
