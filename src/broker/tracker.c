@@ -96,6 +96,7 @@ static void records_take(struct broker_tracker *tracker)
 {
     const struct broker_read *read = &tracker->call.read;
     tracker->limit = read->limit;
+    tracker->is_whole = read->limit >= read->high_watermark;
     tracker->is_empty = read->store.offset_next <= tracker->offset;
     /* A batch may lie across two chunks. */
     for (unsigned i = 0; i < read->store.chunk_count; i++)
@@ -167,7 +168,7 @@ static void step_begin(struct broker_tracker *tracker, const struct broker_topic
 {
     CHECK(!tracker->is_busy); /* two reads from one offset would deliver out of order */
     tracker->is_busy = true;
-    tracker->is_restarted = tracker->is_empty = false;
+    tracker->is_restarted = tracker->is_empty = tracker->is_whole = false;
     tracker->limit = INT64_MAX;
     tracker->call = (struct broker_routed_call){
         .done = done, .topic = broker_topic_ref(topic), .read_committed = true, .may_retry = true};

@@ -43,6 +43,7 @@ struct broker_tracker {
     int64_t end;    /* the result of broker_tracker_find_end(), or -1 */
     int64_t limit;  /* after a successful step: more can be read now if offset is below it */
     bool is_empty;  /* after a successful step: it was a read that found nothing */
+    bool is_whole;  /* the same: it was a read, and no open transaction hides records from it */
     bool is_busy;   /* a step has begun, and done has not been called */
     /* private */
     const struct broker_tracker_ops *ops;

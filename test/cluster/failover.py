@@ -287,6 +287,26 @@ class FailoverTest(QueryCase):
         self.controller.uninformed = None
         self.status(first, "sums", state="running", node=8)
 
+    def test_a_backlog_of_a_view_on_another_node_closes_no_window_early(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        self.rows(first, "CREATE MATERIALIZED VIEW timed WITH (commit = '5ms') AS "
+                         "SELECT shop AS _key, id * 100 AS at FROM orders")
+        before = set(self.controller.ids)
+        self.rows(first, "CREATE MATERIALIZED VIEW counted WITH (commit = '5ms', idle = 'off') AS "
+                         "SELECT count(*) AS n FROM TUMBLE(timed, at, 100000) "
+                         "GROUP BY window_start")
+        self.controller.elect(7, STATE)
+        self.controller.elect(8, next(name for name in set(self.controller.ids) - before
+                                      if name.startswith(STATE)))
+        self.write(first, 14)
+        self.status(second, "counted", node=8, records_in=14)
+        self.status(second, "timed", node=7, records_out=14)
+        self.rows(first, "ALTER MATERIALIZED VIEW timed PAUSE")
+        self.write(first, 30100 - 14)
+        self.rows(first, "ALTER MATERIALIZED VIEW timed RESUME")
+        self.status(second, "counted", records_in=30100, records_out=30, dead_letters=0)
+        self.assertEqual(self.rows(second, "SELECT DISTINCT n FROM counted"), [{"n": 1000}])
+
     def test_a_lookup_sees_the_records_that_replace_truncated_ones(self):
         def put(member, key):
             producer = confluent_kafka.Producer(case.connect(member.address))

@@ -13,11 +13,16 @@
 //
 // A reader takes these facts before it looks at the view's topic. They apply once it has read up to
 // the ends that this look found, which is also true of a status that has arrived late.
+//
+// A task commits output that is out of order only after its status "behind" is committed. A reader
+// on another node trusts the order of records once it has read the statuses again after them.
 #include "lib/base/units.h"
 #include "service/continuous/shared.h"
 #include "service/continuous/task.h"
 
-#define STATUS_DELAY_NS NS_PER_S /* another node learns within this time that a task is behind */
+/* Producers write one partition after another, and a view that keeps up merges them in that order.
+ * Its readers tolerate this much skew. */
+#define SKEW_NS NS_PER_S
 
 /* --- on core 0 -------------------------------------------------------------------------------- */
 
@@ -46,6 +51,7 @@ static void input_follow(struct continuous_input *input)
     input->view = (struct continuous_view){.is_present = view != NULL,
                                            .is_pending = is_unknown,
                                            .is_behind = is_unknown,
+                                           .known_ns = core_now_ns(own->continuous->core),
                                            .watermark_ms = OPERATOR_NO_TIME,
                                            .frontier = is_unknown ? 0 : own->continuous->serial};
     if (!view)
@@ -61,6 +67,8 @@ static void input_follow(struct continuous_input *input)
             continue;
         input->view.is_pending |= status->has_pending && !is_by_key;
         input->view.is_behind |= status->is_behind;
+        if (own->continuous->shared && view->tasks[i].stage == CONTINUOUS_STAGE_STOPPED)
+            input->view.known_ns = own->continuous->shared->known_ns;
         input->view.frontier = MIN(input->view.frontier, status->frontier);
     }
 }
@@ -150,7 +158,8 @@ static int64_t watermark_confirmed(struct continuous_partition *partition)
 {
     const struct continuous_input *input = partition->input;
     const struct continuous_task *task = input->task;
-    if (task->look_ns < partition->candidate_ns + STATUS_DELAY_NS)
+    if (input->view.known_ns <= partition->candidate_ns ||
+        task->look_ns < partition->candidate_ns + SKEW_NS)
         return OPERATOR_NO_TIME;
     int64_t own_ms = partition->candidate_ms;
     partition->candidate_ms =

@@ -112,6 +112,8 @@ static void step_done(struct broker_tracker *tracker, enum err err)
     if (!err && tracker->is_empty)
         tracker->offset = MAX(tracker->offset, tracker->limit);
     bool has_more = tracker->offset < tracker->limit;
+    if (!err && !has_more && tracker->is_whole)
+        shared->reached_ns = shared->read_ns;
     if (shared->sync_ended != shared->sync_begun && (err || tracker->offset >= tracker->end)) {
         shared->needs_sweep |= !err && !shared->is_loaded;
         shared->is_loaded |= !err;
@@ -166,6 +168,7 @@ static void read_run(struct core *core, struct core_timer *timer)
         shared->sync_begun = shared->sync_wanted;
         broker_tracker_find_end(&shared->tracker, topic);
     } else {
+        shared->read_ns = core_now_ns(core);
         broker_tracker_read(&shared->tracker, topic);
     }
 }
@@ -231,6 +234,7 @@ bool continuous_shared_apply(struct continuous_shared *shared)
                      record->offset, err_text(err));
         pending_free(record);
     }
+    shared->known_ns = shared->reached_ns;
     if (shared->sync_ended != shared->sync_wanted)
         return false;
     if (!shared->needs_sweep || !shared->is_loaded || continuous->load_err ||

@@ -22,6 +22,11 @@ struct continuous_shared {
     uint64_t sync_wanted;
     uint64_t sync_begun;
     uint64_t sync_ended;
+    /* When the running read began, the last one that reached the end, and the last such one whose
+     * records are applied. All that was committed before known_ns is applied. */
+    uint64_t read_ns;
+    uint64_t reached_ns;
+    uint64_t known_ns;
     struct continuous_job sweep;
     bool is_loaded; /* a sync of this topic has succeeded */
     bool needs_sweep;
@@ -78,6 +83,9 @@ void continuous_propose_resume(struct continuous_shared *shared);
 void continuous_status_init(struct continuous_shared *shared);
 /* Has the statuses of this node's tasks published soon, if they have changed. Accepts NULL. */
 void continuous_status_publish(struct continuous_shared *shared);
+/* Returns false if the task must not commit its output yet, because other nodes cannot know that it
+ * is behind. continuous_task_wake() is then called when they can. */
+bool continuous_status_announce(struct continuous_task *task);
 /* Notes the status of a task that a node has published. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err continuous_status_apply(struct continuous_shared *shared, struct slice key,
                                            struct slice value);

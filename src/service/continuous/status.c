@@ -106,6 +106,36 @@ void continuous_status_publish(struct continuous_shared *shared)
                        core_now_ns(shared->continuous->core) + PUBLISH_NS);
 }
 
+/* The readers of a view that changes rows use no watermark. */
+static bool needs_announcement(const struct continuous_task *task)
+{
+    const struct continuous_query *query = task->query;
+    return query->continuous->shared && task->status.is_behind && !task->is_announced &&
+           query->definition->statement.object == SYNTAX_VIEW && task->role != OPERATOR_SPLIT &&
+           !operator_plan_summary(query->plan)->is_changing;
+}
+
+bool continuous_status_announce(struct continuous_task *task)
+{
+    if (!needs_announcement(task))
+        return true;
+    struct continuous_shared *shared = task->query->continuous->shared;
+    if (!shared->continuous->is_stopping)
+        core_timer_set(task->core, &shared->status_timer, 0);
+    return false;
+}
+
+/* After a failure the waiting tasks are not woken, so that the next attempt has the usual delay. */
+static void task_published(struct continuous_task *task, enum err err)
+{
+    if (err)
+        task->published_crc = 0;
+    task->is_announced |= task->is_announcing && !err;
+    task->is_announcing = false;
+    if (!err && task->stage == CONTINUOUS_STAGE_COMMIT && !task->is_busy)
+        continuous_task_wake(task);
+}
+
 static void publish_done(struct broker_call *call)
 {
     struct continuous_shared *shared =
@@ -114,8 +144,8 @@ static void publish_done(struct broker_call *call)
     shared->is_publishing = false;
     list_for_each (node, &shared->continuous->queries) {
         const struct continuous_query *query = LIST_ENTRY(node, struct continuous_query, node);
-        for (size_t i = 0; call->err && i < query->task_count; i++)
-            query->tasks[i].published_crc = 0;
+        for (size_t i = 0; i < query->task_count; i++)
+            task_published(&query->tasks[i], call->err);
     }
     continuous_status_publish(shared);
     continuous_proceed(shared->continuous);
@@ -138,8 +168,11 @@ static void task_add(struct continuous_task *task, struct text *value, struct bu
                                         .key =
                                             slice_make(key, KEY_HEAD_SIZE + task->query->key.size),
                                         .value = text_slice(value)};
-    if (build_add(build, &record) == ERR_OK)
-        task->published_crc = crc;
+    if (build_add(build, &record))
+        return;
+    task->published_crc = crc;
+    task->is_announcing = task->status.is_behind;
+    task->is_announced &= task->status.is_behind;
 }
 
 static void batch_send(struct continuous_shared *shared, const struct broker_topic *topic,
@@ -220,6 +253,7 @@ enum err continuous_status_apply(struct continuous_shared *shared, struct slice 
         return ERR_OK;
     /* If the task runs here, its predecessor was late and must not have the last word. */
     task->published_crc = 0;
+    task->is_announced = false;
     if (task->stage != CONTINUOUS_STAGE_STOPPED)
         continuous_status_publish(shared);
     else if (is_news)

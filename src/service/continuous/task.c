@@ -187,6 +187,7 @@ static void start(struct continuous_task *task)
     task->limit_check_ns = task->due_ns = 0;
     task->status.has_pending = task->status.is_behind = true;
     task->published_crc = 0;
+    task->is_announcing = task->is_announced = false;
     task->result = (struct operator_result){0};
     atomic_store(&task->job.meter.is_cancelled, false);
     if (task->status.state != CONTINUOUS_STATE_RETRYING)
@@ -405,7 +406,8 @@ static bool stage_begin(struct continuous_task *task)
         submit(task, continuous_step_run);
         return false;
     case CONTINUOUS_STAGE_COMMIT:
-        call(task, continuous_port_commit);
+        if (continuous_status_announce(task))
+            call(task, continuous_port_commit);
         return false;
     case CONTINUOUS_STAGE_FINISH:
         submit(task, continuous_step_finish);
@@ -513,7 +515,8 @@ void continuous_task_done(struct continuous_task *task, enum err err)
 void continuous_task_wake(struct continuous_task *task)
 {
     task->is_woken = true;
-    if (task->stage == CONTINUOUS_STAGE_WAIT || task->stage == CONTINUOUS_STAGE_CLOSE)
+    if (task->stage == CONTINUOUS_STAGE_WAIT || task->stage == CONTINUOUS_STAGE_CLOSE ||
+        task->stage == CONTINUOUS_STAGE_COMMIT)
         advance(task);
 }
 

@@ -84,7 +84,8 @@ struct continuous_input {
         bool is_present;
         bool is_pending;
         bool is_behind;
-        bool is_waking; /* its watermark is withheld for a while */
+        bool is_waking;    /* its watermark is withheld for a while */
+        uint64_t known_ns; /* is_behind covers all output that was committed before this time */
         int64_t watermark_ms;
         int64_t frontier;
     } view;
@@ -150,6 +151,8 @@ struct continuous_task {
     struct continuous_status status;
     struct continuous_published published;
     uint32_t published_crc; /* of the record that this node has published last */
+    bool is_announcing;     /* a record that says it is behind is being appended */
+    bool is_announced;      /* its newest record says so, and is committed */
     enum continuous_stage stage;
     enum continuous_halt halt;
     bool is_busy;     /* a job or a call of the port is pending */
