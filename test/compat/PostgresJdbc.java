@@ -54,7 +54,7 @@ public class PostgresJdbc {
     static void follow(Connection connection) throws SQLException {
         Statement statement = connection.createStatement();
         statement.executeUpdate("CREATE MATERIALIZED VIEW counts AS "
-            + "SELECT page, CAST(sum(n) AS INTEGER) AS n FROM clicks GROUP BY page");
+            + "SELECT page, sum(n) AS n FROM clicks GROUP BY page");
         statement.setFetchSize(1);
         try (ResultSet rows = statement.executeQuery("SUBSCRIBE counts")) {
             for (int i = 0; i < 2 && rows.next(); i++) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 func check(err error) {
@@ -30,14 +31,16 @@ func code(err error) string {
 
 func follow(ctx context.Context, conn *pgx.Conn) {
 	_, err := conn.Exec(ctx, "CREATE MATERIALIZED VIEW counts AS "+
-		"SELECT page, CAST(sum(n) AS INTEGER) AS n FROM clicks GROUP BY page")
+		"SELECT page, sum(n) AS n FROM clicks GROUP BY page")
 	check(err)
 	rows, err := conn.Query(ctx, "SUBSCRIBE counts WHERE page = $1", "a")
 	check(err)
 	for i := 0; i < 2 && rows.Next(); i++ {
 		row, err := pgx.RowToMap(rows)
 		check(err)
-		fmt.Println(row["_op"], row["page"], row["n"])
+		n, err := row["n"].(pgtype.Numeric).Int64Value()
+		check(err)
+		fmt.Println(row["_op"], row["page"], n.Int64)
 	}
 	check(conn.PgConn().CancelRequest(ctx))
 	rows.Close()
