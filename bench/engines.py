@@ -1,8 +1,8 @@
 """Runs the queries of streaming.py in leatd, in Flink and in Kafka Streams."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# A query reads the topics PREFIX_orders and PREFIX_payments, and writes PREFIX_out. The broker is
-# always leatd.
+# A query reads the topics PREFIX_orders, PREFIX_payments and PREFIX_customers, and writes
+# PREFIX_out. The broker is always leatd.
 import http.client
 import json
 import os
@@ -14,9 +14,11 @@ import kafka
 import results
 
 FLINK_VERSION = "2.2.1"
+MEMORY_MIB = 2048  # the heap of a peer, and the setting memory of leatd
 # The parallel collector needs the least CPU. Compiler threads must not exit, because their CPU time
 # is subtracted.
-JAVA = ["java", "-Xms2g", "-Xmx2g", "-XX:+UseParallelGC", "-XX:-UseDynamicNumberOfCompilerThreads"]
+JAVA = ["java", f"-Xms{MEMORY_MIB}m", f"-Xmx{MEMORY_MIB}m", "-XX:+UseParallelGC",
+        "-XX:-UseDynamicNumberOfCompilerThreads"]
 # The columns of the output, and the query. Flink's name for the event time differs.
 QUERIES = {
     "filter": ("id BIGINT, shop STRING, total BIGINT",
@@ -28,16 +30,20 @@ QUERIES = {
              "SELECT o.id, o.total, p.total AS paid FROM {prefix}_orders o "
              "JOIN {prefix}_payments p ON p.id = o.id "
              "AND p.{ts} BETWEEN o.{ts} AND o.{ts} + INTERVAL '10' SECOND"),
+    "tables": ("id BIGINT, ts BIGINT, shop STRING, moved BIGINT, total BIGINT",
+               "SELECT o.id, o.ts, o.shop, c.ts AS moved, c.total FROM {prefix}_orders o "
+               "JOIN {prefix}_customers c ON c.id = o.buyer"),
 }
 INPUTS = ("orders", "payments")
+TABLES = ("orders", "customers")
 
 
 def flink_path(build: pathlib.Path) -> pathlib.Path:
     return kafka.jars_path(build).with_name(f"flink-{FLINK_VERSION}")
 
 
-def fetch_peers(build: pathlib.Path) -> bool:
-    return kafka.fetch_peer(build) and subprocess.run(
+def fetch_flink(build: pathlib.Path) -> bool:
+    return subprocess.run(
         [results.ROOT / "tools/flink_jars", flink_path(build).parent], stdout=subprocess.DEVNULL,
         check=False).returncode == 0
 
@@ -47,16 +53,17 @@ class Leat:
 
     name = "leatd"
 
-    def __init__(self, bench: Any) -> None:
+    def __init__(self, bench: Any, memory_mib: int = MEMORY_MIB) -> None:
         self.bench = bench
         data = bench.fresh_data()
         config = bench.folder / "http.conf"
-        config.write_text(f'http: "127.0.0.1:{bench.link_port}"\n', encoding="utf-8")
+        config.write_text(f'http: "127.0.0.1:{bench.link_port}"\nmemory: {memory_mib}mib\n',
+                          encoding="utf-8")
         self.server, _ = bench.start(
             [bench.leatd_path, "--config", config, "--data", data, "--listen",
              f"127.0.0.1:{bench.port}", "--nats-listen", "none"], pinned=False)
 
-    def sql(self, statement: str) -> None:
+    def sql(self, statement: str) -> list[Any]:
         client = http.client.HTTPConnection("127.0.0.1", self.bench.link_port, timeout=60)
         try:
             client.request("POST", "/api/v1/sql", json.dumps({"sql": statement}))
@@ -66,11 +73,14 @@ class Leat:
             client.close()
         if response.status != 200:
             raise self.bench.failed(f"{statement}: {text}")
+        return [json.loads(line) for line in text.splitlines()]
 
     def start(self, query: str, prefix: str, _commit_ms: int = 0) -> None:
-        for topic in INPUTS:
+        topics, rest = (TABLES, "buyer INTEGER, PRIMARY KEY (id)") if query == "tables" else (
+            INPUTS, "WATERMARK FOR ts AS ts - INTERVAL '1' SECOND")
+        for topic in topics:
             self.sql(f"CREATE SOURCE IF NOT EXISTS {prefix}_{topic} (ts INTEGER, id INTEGER, "
-                     "shop TEXT, total INTEGER, WATERMARK FOR ts AS ts - INTERVAL '1' SECOND)")
+                     f"shop TEXT, total INTEGER, {rest})")
         self.sql(f"CREATE SINK running INTO {prefix}_out WITH (idle = 'off') AS "
                  + QUERIES[query][1].format(prefix=prefix, ts="ts"))
 
@@ -102,25 +112,38 @@ class Flink(Jvm):
 
     def __init__(self, bench: Any) -> None:
         super().__init__(bench, flink_path(bench.arguments.build), "test/compat/FlinkSql.java")
-        self.send("SET pipeline.object-reuse true",
+        # One task keeps the changes in order, so the sink needs no copy of the result.
+        self.send("SET pipeline.object-reuse true", "SET table.exec.sink.upsert-materialize NONE",
                   f"SET execution.checkpointing.dir file://{bench.folder}/checkpoints")
 
     def table(self, topic: str, columns: str, options: str) -> str:
-        return (f"CREATE TABLE {topic} ({columns}) WITH ('connector' = 'kafka', 'format' = 'json', "
+        connector = ("'upsert-kafka', 'key.format' = 'json', 'value.format' = 'json'"
+                     if "PRIMARY KEY" in columns else "'kafka', 'format' = 'json'")
+        return (f"CREATE TABLE {topic} ({columns}) WITH ('connector' = {connector}, "
                 f"'topic' = '{topic}', 'properties.bootstrap.servers' = '{self.address}', "
                 f"{options})")
 
     def start(self, query: str, prefix: str, commit_ms: int) -> None:
         output, select = QUERIES[query]
         columns = "id BIGINT, shop STRING, total BIGINT"
-        if query != "filter":
+        topics, start, buffer = INPUTS, "'scan.startup.mode' = 'earliest-offset', ", ""
+        if query == "tables":
+            key = ", PRIMARY KEY (id) NOT ENFORCED"
+            topics, start, output = TABLES, "", output + key
+            columns += ", ts BIGINT, buyer BIGINT" + key
+            # Like Leat, the sink then writes only the last change of a key in each transaction.
+            buffer = ("'sink.buffer-flush.max-rows' = '100000', "
+                      f"'sink.buffer-flush.interval' = '{commit_ms} ms', ")
+        elif query != "filter":
             columns += (", ts BIGINT, event_time AS TO_TIMESTAMP_LTZ(ts, 3), "
                         "WATERMARK FOR event_time AS event_time - INTERVAL '1' SECOND")
         self.send(
             f"SET execution.checkpointing.interval {commit_ms} ms",
-            *(self.table(f"{prefix}_{topic}", columns, "'scan.startup.mode' = 'earliest-offset', "
-                         "'properties.isolation.level' = 'read_committed'") for topic in INPUTS),
-            self.table(f"{prefix}_out", output, "'sink.delivery-guarantee' = 'exactly-once', "
+            *(self.table(f"{prefix}_{topic}", columns,
+                         start + "'properties.isolation.level' = 'read_committed'")
+              for topic in topics),
+            self.table(f"{prefix}_out", output,
+                       buffer + "'sink.delivery-guarantee' = 'exactly-once', "
                        f"'sink.transactional-id-prefix' = '{prefix}', "
                        "'properties.transaction.timeout.ms' = '600000'"),
             f"INSERT INTO {prefix}_out " + select.format(prefix=prefix, ts="event_time"), "START")

@@ -20,6 +20,8 @@ from results import Run
 RATE, CPU = "records_s", "cpu_s_m"  # CPU seconds per million messages are microseconds per message
 OWN_CPU = "own_cpu_s_m"  # without the controllers
 HEADLINE = ("natsbench-", "perf-")
+# The prefixes of the rows in each block of tables. Each block may be from another commit.
+GROUPS = {"cluster": results.CLUSTER_ROWS, "streaming": results.STREAMING_ROWS, "figures": ("",)}
 PEERS = ("kafka", "nats-server")  # with their defaults
 # The row and part of each ratio in the project's README.
 SUMMARY = (("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
@@ -33,11 +35,11 @@ class Refused(Exception):
     """The input cannot be published."""
 
 
-def group_of(runs: Sequence[Run], is_cluster: bool) -> list[Run]:
-    """Returns the runs that have rows of the NATS cluster, or other rows, reduced to those."""
+def group_of(runs: Sequence[Run], group: str) -> list[Run]:
+    """Returns the runs that have rows of the group, reduced to those."""
     def chosen(rows: dict[str, Any]) -> dict[str, Any]:
         return {name: row for name, row in rows.items()
-                if name.startswith(results.CLUSTER_ROWS) == is_cluster}
+                if next(each for each in GROUPS if name.startswith(GROUPS[each])) == group}
 
     return [{**run, "failures": chosen(run["failures"]), "rows": chosen(run["rows"])}
             for run in runs if chosen(run["rows"])]
@@ -113,12 +115,13 @@ def figures(pair: Pair) -> list[tuple[str, ...]]:
     omitted."""
     return [(unit, mine, other, ratio)
             for _, _, unit, _, other, mine, ratio, _ in results.lines_of(pair)
-            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None]
+            if not re.match(r"p\d", unit) or pair.ratio("mb_s") is None
+            or pair.name.startswith(results.STREAMING_ROWS)]
 
 
 def table(pairs: Sequence[Pair]) -> list[str]:
     """Returns the rows with a rate and a cost per message, then every figure of the other rows."""
-    lines = results.markdown(
+    lines = [] if not any(map(is_per_message, pairs)) else results.markdown(
         ["load", "beside", "Leat, msg/s", "other, msg/s", "rate ratio", "Leat, µs CPU",
          "other, µs CPU", "CPU ratio"], 2,
         [[label(pair), peer(pair), *cells(pair, RATE), *cells(pair, CPU)]
@@ -126,8 +129,8 @@ def table(pairs: Sequence[Pair]) -> list[str]:
     rest = [[label(pair), peer(pair) or "-", *map("<br>".join, zip(*figures(pair)))]
             for pair in pairs if not is_per_message(pair) and figures(pair)]
     if rest:
-        lines += ["", *results.markdown(["load", "beside", "figure", "Leat", "other", "ratio"], 3,
-                                        rest)]
+        lines += [""] if lines else []
+        lines += results.markdown(["load", "beside", "figure", "Leat", "other", "ratio"], 3, rest)
     return lines
 
 
@@ -205,12 +208,15 @@ def fill(path: pathlib.Path, blocks: dict[str, list[str]]) -> str:
 
 def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict[pathlib.Path, str]:
     """Returns the content that each file must have. A group without new rows keeps its old ones."""
-    single, cluster = (group_of(new, each) or group_of(old, each) for each in (False, True))
+    single, cluster, streaming = (group_of(new, each) or group_of(old, each)
+                                  for each in ("figures", "cluster", "streaming"))
     pairs, cluster_pairs = rows_of(single), rows_of(cluster)
     blocks = {name: [conditions(runs), "", *table(found)] for name, runs, found in
-              (("figures", single, pairs), ("cluster", cluster, cluster_pairs)) if runs}
+              (("figures", single, pairs), ("cluster", cluster, cluster_pairs),
+               ("streaming", streaming, rows_of(streaming))) if runs}
     report, front = root / "bench/README.md", root / "README.md"
-    return {root / "bench/results.json": json.dumps([*single, *cluster], indent=1) + "\n",
+    saved = json.dumps([*single, *cluster, *streaming], indent=1)
+    return {root / "bench/results.json": saved + "\n",
             root / "bench/chart.svg": chart(pairs),
             report: fill(report, {**blocks, "losses": losses([*pairs, *cluster_pairs])}),
             front: fill(front, {"ratios": summary(pairs)})}
@@ -220,7 +226,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("runs", nargs="*", type=pathlib.Path,
                         help="files from `bench/run --json`, which replace the rows of "
-                        "nats-cluster, the other rows, or both in bench/results.json")
+                        "nats-cluster, of streaming, or the others in bench/results.json")
     parser.add_argument("--check", action="store_true",
                         help="write nothing, and fail if a file is out of date")
     parser.add_argument("--root", type=pathlib.Path, default=results.ROOT, help="the repository")

@@ -133,7 +133,7 @@ class PublishedTest(unittest.TestCase):
 
     def test_the_report_is_short(self) -> None:
         lines = (results.ROOT / "bench/README.md").read_text(encoding="utf-8").splitlines()
-        self.assertLessEqual(len(lines), 200)
+        self.assertLessEqual(len(lines), 215)
 
 
 if __name__ == "__main__":

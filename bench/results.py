@@ -21,6 +21,7 @@ QUIET_CPUS_MAX = 0.25
 # The prefixes of the rows of `nats-cluster`, which have their own tables and commit in the report.
 CLUSTER_ROWS = ("natsbench-route", "natsbench-slow-worker", "natsbench-baseline", "replicated-",
                 "cluster-repair")
+STREAMING_ROWS = ("streaming-", "kstreams-")  # likewise
 
 
 @dataclasses.dataclass

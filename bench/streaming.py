@@ -8,6 +8,7 @@ import collections
 import concurrent.futures
 import functools
 import json
+import pathlib
 import random
 import statistics
 import sys
@@ -20,11 +21,12 @@ import engines
 import queries
 import warm
 
-PEERS = engines.Flink, engines.Streams
 TIMEOUT_S = 120
-ORDERS = {"filter": 1_000_000, "sum": 1_000_000, "join": 100_000}  # in a round, one a millisecond
+# In a round, one a millisecond.
+ORDERS = {"filter": 1_000_000, "sum": 1_000_000, "join": 100_000, "tables": 100_000}
+MEASURED_ROUNDS = 3
 # A JVM's warm-up for a query ends at this share of --warm-limit, counted from the JVM's start.
-WARM_UNTIL = {"filter": 0.35, "sum": 0.58, "join": 0.82}
+WARM_UNTIL = {"filter": 0.3, "sum": 0.55, "join": 0.78, "tables": 1}
 COMMIT_MS = 1000  # for the peers' CPU figures; a shorter interval would cost them more
 LATENCY_COMMIT_MS = 100
 LATENCY_RECORDS_S = 1000
@@ -65,18 +67,62 @@ class Load:
         return (b"%d" % key if self.query == "join" else b"shop-%03d" % shop,
                 TAIL % (at, key, key % 1_000_000, shop, total))
 
+    def marker(self, index: int) -> tuple[bytes, bytes]:
+        return self.record(0, -1 - index, 0, 0)
+
+
+class Changes:
+    """A round for the join of tables. It changes every customer and `count` random orders, and a
+    tenth of the changes are deletions. The times make each row differ from the previous round's."""
+
+    query = "tables"
+
+    def __init__(self, count: int, padding: int = 0) -> None:
+        choices, buyers = random.Random(1), count // 10
+        keys = {"customers": choices.sample(range(buyers), buyers),
+                "orders": [choices.randrange(count) for _ in range(count)]}
+        self.count = count + buyers
+        self.records: dict[str, list[tuple[bytes, bytes | None]]] = {}
+        self.tables: dict[str, dict[int, Any]] = {}
+        for topic, each in keys.items():
+            rows = [(key, None if choices.random() < 0.1 else
+                     (at, choices.randrange(buyers), f"shop-{at % 1000:03}" + "x" * padding,
+                      choices.randrange(1000))) for at, key in enumerate(each)]
+            self.records[topic] = [self.record(key, row) for key, row in rows]
+            self.tables[topic] = {key: row for key, row in dict(rows).items() if row}
+
+    def record(self, key: int, row: Any) -> tuple[bytes, Any]:
+        return b'{"id":%d}' % key, row and (
+            b'%07d,"id":%d,"buyer":%d,"status":"accepted","currency":"EUR","channel":"web",'
+            b'"shop":"%s","total":%d}' % (row[0], key, row[1], row[2].encode(), row[3]))
+
+    def marker(self, _index: int) -> tuple[bytes, bytes]:
+        return self.record(-1, (0, -1, "", 0))
+
+    def rows(self, epoch: int) -> collections.Counter[Any]:
+        """Returns the result after the round. Its first row is that of the two markers."""
+        base_ms, last_ms = epoch * 10**7, (epoch + EPOCH_STEP) * 10**7
+        customers = self.tables["customers"]
+        return collections.Counter([(-1, last_ms, "", last_ms, 0), *(
+            (key, base_ms + at, shop, base_ms + customers[buyer][0], customers[buyer][3])
+            for key, (at, buyer, shop, _) in self.tables["orders"].items() if buyer in customers)])
+
 
 class Topics:
     """The input and the output of one query, with their clients."""
 
     def __init__(self, bench: Any, prefix: str) -> None:
         self.bench, self.prefix, self.epoch = bench, prefix, FIRST_EPOCH
+        self.table: dict[bytes, Any] = {}  # the rows of a changing result, by their record keys
         self.client, admin = cluster.Cluster.client(), cluster.Cluster.client("admin")
         self.contacts = {"bootstrap.servers": f"127.0.0.1:{bench.port}", "log_level": 0}
+        is_changing = prefix.endswith("tables")
         creator = admin.AdminClient(self.contacts)
         for created in creator.create_topics(
-                [admin.NewTopic(f"{prefix}_{name}", 1, 1, config={"retention.ms": "-1"})
-                 for name in (*engines.INPUTS, "out")]).values():
+                [admin.NewTopic(f"{prefix}_{name}", 1, 1, config={
+                    "retention.ms": "-1",
+                    "cleanup.policy": "compact" if is_changing and name == "out" else "delete"})
+                 for name in {*engines.INPUTS, *engines.TABLES, "out"}]).values():
             created.result()
         self.consumer = self.client.Consumer({
             **self.contacts, "group.id": prefix + "-check", "enable.auto.commit": False,
@@ -91,17 +137,17 @@ class Topics:
         producer.init_transactions(TIMEOUT_S)
         return producer
 
-    def write(self, load: Load) -> None:
+    def write(self, load: Load | Changes) -> None:
         """Writes a round and leaves its transaction open. A last record in each topic has the time
-        of the next round. It closes all windows, and changes no row."""
+        of the next round. It closes all windows, or marks the end of the changes."""
         self.producer.begin_transaction()
         head, produce = HEAD % self.epoch, self.producer.produce
         self.epoch += EPOCH_STEP
         for index, (name, records) in enumerate(load.records.items()):
             topic = f"{self.prefix}_{name}"
             for key, tail in records:
-                produce(topic, head + tail, key)
-            key, tail = load.record(0, -1 - index, 0, 0)
+                produce(topic, tail and head + tail, key)
+            key, tail = load.marker(index)
             produce(topic, HEAD % self.epoch + tail, key)
         self.producer.flush(TIMEOUT_S)
 
@@ -115,6 +161,22 @@ class Topics:
             values += [message.value()
                        for message in self.consumer.consume(min(count - len(values), 10_000), 1)]
         return values
+
+    def follow(self, rows: collections.Counter[Any], server: Any) -> None:
+        """Applies the changes of the result until it equals the rows."""
+        until_s, wrong = time.monotonic() + TIMEOUT_S, set(rows) ^ set(self.table.values())
+        while wrong:
+            if time.monotonic() > until_s or server.process.poll() is not None:
+                raise self.bench.failed(f"{self.prefix}: {len(wrong)} rows are wrong or missing, "
+                                        f"such as {wrong.pop()} [{server.last_words()}]")
+            for message in self.consumer.consume(10_000, 0.02):
+                if old := self.table.pop(message.key(), None):
+                    wrong ^= {old}
+                if message.value() is not None:
+                    new = self.table[message.key()] = tuple(json.loads(message.value()).values())
+                    wrong ^= {new}
+        if len(self.table) != len(rows):
+            raise self.bench.failed(f"{self.prefix}: a row has several keys")
 
     def verify(self, values: list[bytes], rows: collections.Counter[Any]) -> None:
         found = collections.Counter(tuple(json.loads(value).values()) for value in values)
@@ -141,13 +203,29 @@ def idle(server: Any, seconds: float) -> warm.Measurement:
     return {"idle_cpu_ms_s": (own_cpu_s(server) - before_s) * 1e3 / seconds}
 
 
-def run_round(topics: Topics, load: Load, server: Any) -> warm.Measurement:
+def settle(server: Any) -> None:
+    """Waits up to a second until the server is nearly idle. Otherwise leatd would be charged for
+    writing the input to its segments, which a peer is not."""
+    for _ in range(20):
+        before_s = own_cpu_s(server)
+        time.sleep(0.05)
+        if own_cpu_s(server) - before_s < 0.002:
+            return
+
+
+def run_round(topics: Topics, load: Load | Changes, server: Any) -> warm.Measurement:
+    rows = load.rows(topics.epoch) if isinstance(load, Changes) else load.rows
     topics.write(load)
+    settle(server)
     before_s = own_cpu_s(server)
     topics.producer.commit_transaction(TIMEOUT_S)
-    values = topics.read(load.rows.total(), server)
-    cpu_s = own_cpu_s(server) - before_s
-    topics.verify(values, load.rows)
+    if isinstance(load, Changes):
+        topics.follow(rows, server)
+        cpu_s = own_cpu_s(server) - before_s
+    else:
+        values = topics.read(rows.total(), server)
+        cpu_s = own_cpu_s(server) - before_s
+        topics.verify(values, rows)
     return {"records": load.count, "records_cpu_s": load.count / cpu_s,
             "cpu_s_m": cpu_s / load.count * 1e6}
 
@@ -176,17 +254,26 @@ def latency(topics: Topics, seconds: float) -> warm.Measurement:
             "p99_ms": statistics.quantiles(delays_ms, n=100)[98]}
 
 
-def load_of(bench: Any, query: str) -> Load:
-    return Load(query, min(max(round(ORDERS[query] * bench.arguments.scale), 1000), 5_000_000))
+def load_of(bench: Any, query: str) -> Any:
+    count = min(max(round(ORDERS[query] * bench.arguments.scale), 1000), 5_000_000)
+    return Changes(count) if query == "tables" else Load(query, count)
+
+
+def median_of(measurements: list[warm.Measurement], key: str) -> warm.Measurement:
+    ordered = sorted(measurements, key=lambda each: each[key])
+    return {**ordered[len(ordered) // 2], "rounds": [each[key] for each in measurements]}
 
 
 class Queries:
-    """Each engine runs the three queries in turn, and then the filter under a light load."""
+    """Leat and a peer each run the queries in turn, and then the filter under a light load."""
 
     metrics = (("records_cpu_s", "records/CPU s", 0), ("p99_ms", "p99 ms", 0),
                ("idle_cpu_ms_s", "CPU ms/s", 2))
 
-    def side(self, bench: Any, engine: Any, loads: list[Load]) -> dict[str, warm.Measurement]:
+    def __init__(self, peer: type[engines.Jvm], names: tuple[str, ...]) -> None:
+        self.peer, self.names = peer, names
+
+    def side(self, bench: Any, engine: Any, loads: list[Any]) -> dict[str, warm.Measurement]:
         out, began_s, is_jvm = {}, time.monotonic(), isinstance(engine, engines.Jvm)
         for load in loads:
             print(f"bench: {engine.name}: {load.query}", file=sys.stderr)
@@ -196,7 +283,8 @@ class Queries:
             until_s = began_s + WARM_UNTIL[load.query] * bench.arguments.warm_limit
             facts = warm.jvm(bench, [engine.server], once, until_s) if is_jvm else {
                 "warm_up": [once()]}
-            out[load.query] = {**once(), **facts}
+            out[load.query] = {
+                **median_of([once() for _ in range(MEASURED_ROUNDS)], "cpu_s_m"), **facts}
             topics.close()
             engine.stop()
         topics = Topics(bench, f"{engine.name}_latency")
@@ -209,8 +297,8 @@ class Queries:
 
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
         out = {}
-        loads = [load_of(bench, query) for query in ORDERS]
-        for peer in (None, *PEERS):
+        loads = [load_of(bench, query) for query in self.names]
+        for peer in (None, self.peer):
             broker = engines.Leat(bench)
             engine = peer(bench) if peer else broker
             try:
@@ -247,26 +335,56 @@ class Backfill:
             topics.producer.commit_transaction(TIMEOUT_S)
         produce = functools.partial(bench.generate, leat.server, **queries.Beside.shape, warm=2000,
                                     seconds=bench.arguments.seconds, pinned=False)
-        out = {"quiet": produce(topic="quiet")[0]}
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            began_s = time.monotonic()
-            running = pool.submit(self.backfill, leat, topics, load, is_over)
-            try:
-                out["leatd"] = produce(topic="busy")[0]
-            finally:
-                is_over.set()
-        outputs = running.result()
-        out["leatd"]["backfill_records_s"] = len(outputs) * load.count / (
-            time.monotonic() - began_s)
-        for values in outputs:
-            topics.verify(values, load.rows)
+        quiet, busy = [], []
+        for turn in range(MEASURED_ROUNDS):
+            quiet.append(produce(topic=f"quiet-{turn}")[0])
+            is_over.clear()
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                began_s = time.monotonic()
+                running = pool.submit(self.backfill, leat, topics, load, is_over)
+                try:
+                    busy.append(produce(topic=f"busy-{turn}")[0])
+                finally:
+                    is_over.set()
+            outputs = running.result()
+            busy[-1]["backfill_records_s"] = len(outputs) * load.count / (
+                time.monotonic() - began_s)
+            for values in outputs:
+                topics.verify(values, load.rows)
         topics.close()
-        return out
+        return {"quiet": median_of(quiet, "p99_us"), "leatd": median_of(busy, "p99_us")}
+
+
+class State:
+    """The join of tables with the least memory that a server accepts. The first round builds the
+    state, and the measured one changes all of it."""
+
+    metrics = (("memory_mib", "MiB of memory", 0), ("state_mib", "MiB of state", 0),
+               ("rss_mib", "MiB of peak RSS", 0), ("records_cpu_s", "records/CPU s", 0))
+    MEMORY_MIB, ORDERS, PADDING = 32, 75_000, 3000
+
+    def measure(self, bench: Any) -> dict[str, warm.Measurement]:
+        leat = engines.Leat(bench, self.MEMORY_MIB)
+        load = Changes(max(round(self.ORDERS * bench.arguments.scale), 1000), self.PADDING)
+        topics = Topics(bench, "large_tables")
+        leat.start("tables", topics.prefix)
+        run_round(topics, load, leat.server)
+        out = run_round(topics, load, leat.server)
+        topics.close()
+        state_size = leat.sql("SELECT state_size FROM sys.queries")[0]["state_size"]
+        status = pathlib.Path(f"/proc/{leat.server.pid}/status").read_text(encoding="utf-8")
+        return {"leatd": {**out, "memory_mib": self.MEMORY_MIB, "state_mib": state_size / (1 << 20),
+                          "rss_mib": int(status.partition("VmHWM:")[2].split()[0]) / 1024}}
 
 
 ROWS = {
-    "streaming-queries": ("a filter, a windowed sum and a join, exactly once; the filter's delay "
-                          "at 1,000 records/s, and its idle cost", Queries()),
+    "streaming-queries": (
+        "a filter, a windowed sum, a join with a span and a join of tables, exactly once; the "
+        "filter's delay at 1,000 records/s, and its idle cost. CPU: all of leatd, or Flink's JVM "
+        "without its JIT compiler and without the broker", Queries(engines.Flink, tuple(ORDERS))),
+    "kstreams-queries": ("the same beside Kafka Streams, without the join of tables",
+                         Queries(engines.Streams, ("filter", "sum", "join"))),
+    "streaming-state": ("a join of tables whose state exceeds the setting memory", State()),
     "streaming-backfill": ("100 B records, 16 KiB batches, 5 in flight; quiet: no query; leatd: a "
                            "continuous query reads history meanwhile", Backfill()),
 }
