@@ -309,7 +309,8 @@ static bool extract_member(struct query_wanted *wanted, const struct query_json_
         const struct query_field *field = wanted->fields[at];
         if (field->name_size != member->name.size || wanted->values[at].data)
             continue;
-        if (memcmp(field->spelling, member->name.data, member->name.size) != 0) {
+        if ((member->name.size > 0 && (uint8_t)field->spelling[0] != member->name.data[0]) ||
+            memcmp(field->spelling, member->name.data, member->name.size) != 0) {
             *has_similar |= (((uint8_t)field->name[0] ^ member->name.data[0]) & ~0x20) == 0;
             continue;
         }
@@ -318,6 +319,43 @@ static bool extract_member(struct query_wanted *wanted, const struct query_json_
         return true;
     }
     return false;
+}
+
+/* Notes the text between two values, if it is short enough. */
+static void gap_learn(const struct query_wanted *wanted, struct query_gap *gap, const uint8_t *from,
+                      const struct query_json_member *member)
+{
+    size_t size = (size_t)(member->value.data - from);
+    if (size > sizeof(gap->words)) {
+        gap->size = 0;
+        return;
+    }
+    *gap = (struct query_gap){.size = (uint8_t)size,
+                              .name_at = (uint8_t)(member->name.data - from),
+                              .name_size = (uint8_t)member->name.size};
+    memcpy(gap->words, from, size);
+    memset(gap->masks, 0xff, size);
+    for (size_t i = 0; i < wanted->count; i++)
+        gap->may_match |= wanted->fields[i]->name_size == member->name.size;
+}
+
+/* Does what query_json_scan_next() would, if the text begins with the gap. */
+static bool gap_skip(const struct query_gap *gap, struct slice *rest, struct query_json_member *out)
+{
+    uint64_t words[COUNT_OF(gap->words)], difference = 0;
+    if (gap->size == 0 || rest->size < sizeof(words))
+        return false;
+    memcpy(words, rest->data, sizeof(words));
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        difference |= (words[i] & gap->masks[i]) ^ gap->words[i];
+    const uint8_t *value = rest->data + gap->size, *end = rest->data + rest->size;
+    const uint8_t *at = difference ? NULL : query_json_scan_value_end(value, end);
+    if (!at)
+        return false;
+    *out = (struct query_json_member){slice_make(rest->data + gap->name_at, gap->name_size),
+                                      query_json_scan_rest_from(value, at)};
+    *rest = query_json_scan_rest_from(at, end);
+    return true;
 }
 
 bool query_fields_extract(struct query_wanted *wanted, struct slice value)
@@ -330,8 +368,20 @@ bool query_fields_extract(struct query_wanted *wanted, struct slice value)
         wanted->values[i] = SLICE_NULL;
     if (!object_begin(&value))
         return true;
-    for (struct slice rest = value; missing > 0 && query_json_scan_next(&rest, &member);)
+    struct slice rest = value;
+    for (size_t i = 0; missing > 0; i++) {
+        struct query_gap *gap = i < wanted->gap_count ? &wanted->gaps[i] : NULL;
+        const uint8_t *from = rest.data;
+        if (gap && gap_skip(gap, &rest, &member)) {
+            missing -= gap->may_match && extract_member(wanted, &member, &has_similar);
+            continue;
+        }
+        if (!query_json_scan_next(&rest, &member))
+            break;
+        if (gap && (size_t)(rest.data - from) + rest.size >= sizeof(gap->words))
+            gap_learn(wanted, gap, from, &member);
         missing -= extract_member(wanted, &member, &has_similar);
+    }
     bool has_escapes = missing > 0 && memchr(value.data, '\\', value.size);
     if (missing == 0 || (!has_escapes && !has_similar))
         return true;

@@ -96,12 +96,25 @@ const char *query_fields_type(const struct query_field *field);
  * "TEXT", or "" for mixed types. */
 const char *query_fields_reported_type(const char *declared);
 
+/* The text between two values of the previous record, with the name of a member. The records of a
+ * topic mostly have the same names in the same order, so it usually need not be scanned again. */
+struct query_gap {
+    uint64_t words[3];
+    uint64_t masks[3];
+    uint8_t size; /* 0: it is not known */
+    uint8_t name_at;
+    uint8_t name_size;
+    bool may_match; /* a wanted field has a name of this size */
+};
+
 /* The fields that one query uses. */
 struct query_wanted {
     const struct query_field **fields;
     struct slice *values; /* values in the current record; null if the field is absent */
     size_t count;
-    size_t hint; /* index of the field that probably comes next */
+    size_t hint;            /* index of the field that probably comes next */
+    struct query_gap *gaps; /* for the first members; zeroed whenever the fields change */
+    size_t gap_count;
 };
 /* Sets values, and stops when all are found. A member with the field's exact spelling is preferred
  * to one that differs in case. Returns false if memory runs out. */

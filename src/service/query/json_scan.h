@@ -2,6 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#if defined(__SSE2__)
+#include <emmintrin.h>
+#endif
+
 #include "lib/base/endian.h"
 #include "service/query/json.h"
 
@@ -14,7 +18,7 @@ static inline struct slice query_json_scan_rest_from(const uint8_t *at, const ui
 
 static inline const uint8_t *query_json_scan_skip_blanks(const uint8_t *at, const uint8_t *end)
 {
-    while (at != end && (*at == ' ' || *at == '\n' || *at == '\r' || *at == '\t'))
+    while (at != end && *at <= ' ' && (*at == ' ' || *at == '\n' || *at == '\r' || *at == '\t'))
         at++;
     return at;
 }
@@ -29,6 +33,17 @@ static inline uint64_t query_json_scan_zeros(uint64_t word)
  * unterminated. */
 static inline const uint8_t *query_json_scan_string_end(const uint8_t *at, const uint8_t *end)
 {
+#if defined(__SSE2__)
+    for (; end - at >= 16; at += 16) {
+        __m128i bytes = _mm_loadu_si128((const __m128i *)at);
+        unsigned quotes = (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')));
+        unsigned escapes = (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\')));
+        if (escapes & (quotes ^ (quotes - 1))) /* one precedes the first quote */
+            break;
+        if (quotes)
+            return at + __builtin_ctz(quotes);
+    }
+#endif
     for (;;) {
         while (end - at >= 8) {
             uint64_t word = le64_get(at);
@@ -81,6 +96,8 @@ static inline const uint8_t *query_json_scan_value_end(const uint8_t *at, const 
     if (*at == '{' || *at == '[')
         return query_json_scan_nested_end(at, end);
     const uint8_t *start = at;
+    while (at != end && (unsigned)*at - '0' <= 9)
+        at++;
     while (at != end && *at > ' ' && *at != ',' && *at != '}' && *at != ']' && *at != '"')
         at++;
     return at == start || at == end ? NULL : at; /* a number at the end may be truncated */

@@ -74,12 +74,42 @@ static void fields_are_learnt_and_found(void **state)
     query_fields_deinit(&fields);
 }
 
+/* One text alternates with copies of it in which one byte differs. */
+static void earlier_records_do_not_change_the_result(void **state)
+{
+    static const char text[] = "{\"ab\":1,\"id\":22, \"no\" :\"a text of more than 16 bytes\","
+                               "\"ID\":3,\"ix\":[4],\"a name of more than 24 bytes\":5,\"ab\":6}";
+    static const char bytes[] = " \"\\,:idx";
+    struct query_fields fields = {0};
+    struct query_gap gaps[5] = {{.size = 0}};
+    struct slice values[2][3];
+    assert_true(query_fields_add(&fields, SLICE_LITERAL("id")) &&
+                query_fields_add(&fields, SLICE_LITERAL("ix")) &&
+                query_fields_add(&fields, SLICE_LITERAL("ab")));
+    const struct query_field *asked[] = {&fields.list[0], &fields.list[1], &fields.list[2]};
+    struct query_wanted plain = {.fields = asked, .values = values[0], .count = 3};
+    struct query_wanted learning = {
+        .fields = asked, .values = values[1], .count = 3, .gaps = gaps, .gap_count = 5};
+    for (size_t i = 0; i < 2 * (sizeof(text) - 1) * (sizeof(bytes) - 1); i++) {
+        char record[sizeof(text)];
+        memcpy(record, text, sizeof(text));
+        if (i % 2)
+            record[i / 2 / (sizeof(bytes) - 1)] = bytes[i / 2 % (sizeof(bytes) - 1)];
+        assert_true(query_fields_extract(&plain, slice_text(record)));
+        assert_true(query_fields_extract(&learning, slice_text(record)));
+        assert_memory_equal(values[0], values[1], sizeof(values[0]));
+        assert_true(i % 2 || (slice_equal_text(values[1][1], "[4]") && gaps[2].size > 0));
+    }
+    query_fields_deinit(&fields);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts_are_unescaped),
         cmocka_unit_test(numbers_are_exact),
         cmocka_unit_test(fields_are_learnt_and_found),
+        cmocka_unit_test(earlier_records_do_not_change_the_result),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

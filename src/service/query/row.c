@@ -9,6 +9,8 @@
 #include "service/query/computed.h"
 #include "service/query/plan.h"
 
+#define GAP_COUNT 32
+
 struct query_row_slot {
     bool is_wanted;
     bool is_plain;
@@ -73,8 +75,11 @@ enum err query_row_init(struct query_row *row, struct query_row_context *context
     row->wanted.values = calloc(fields->count + 1, sizeof(*row->wanted.values));
     row->checked = calloc(fields->count + 1, sizeof(*row->checked));
     row->slots = calloc(fields->count + 1, sizeof(*row->slots));
-    if (!row->wanted.fields || !row->wanted.values || !row->checked || !row->slots)
+    row->wanted.gaps = calloc(GAP_COUNT, sizeof(*row->wanted.gaps));
+    if (!row->wanted.fields || !row->wanted.values || !row->checked || !row->slots ||
+        !row->wanted.gaps)
         return ERR_NO_MEMORY;
+    row->wanted.gap_count = GAP_COUNT;
     for (size_t i = 0; i < fields->count; i++)
         if (fields->list[i].computed &&
             !arguments_find(&row->slots[i], fields->list[i].computed, i))
@@ -91,6 +96,7 @@ void query_row_deinit(struct query_row *row)
     }
     free((void *)row->wanted.fields);
     free(row->wanted.values);
+    free(row->wanted.gaps);
     free(row->checked);
     free(row->slots);
     text_deinit(&row->scratch);
