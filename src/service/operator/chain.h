@@ -56,6 +56,7 @@ struct operator_node {
     /* Private to the core */
     const struct operator_stage_ops *ops;
     struct operator_entry *cache;
+    struct operator_entry *last; /* of the last read, or NULL */
     uint8_t spaces[256];
     struct text queue;
     size_t queue_stored_size;
@@ -163,7 +164,7 @@ struct slice operator_chain_get(struct operator_node *node, struct slice key);
 /* A null value deletes the key. An empty value is a value. */
 void operator_chain_set(struct operator_node *node, struct slice key, struct slice value);
 
-/* Visits the keys that begin with prefix. The caller sets the first four members and zeroes the
+/* Visits the keys that begin with prefix. The caller sets the first five members and zeroes the
  * rest. Any keys may be set or deleted meanwhile; the cursor sees the changes that are ahead of it.
  * Several cursors may be open, but none when a call of the stage returns. */
 struct operator_cursor {
@@ -172,6 +173,7 @@ struct operator_cursor {
     /* Null, or the first key to visit if it exists. Only the first call of next reads it. */
     struct slice from;
     bool is_reverse;
+    bool is_repeated; /* the step is likely to visit the prefix again */
     /* The current entry, valid until the next call. The value also ends when its key is set. */
     struct slice key;
     struct slice value;

@@ -314,7 +314,8 @@ static bool probe_run(struct probe *probe, struct slice prefix)
     struct operator_node *node = probe->node;
     const struct plan_stage *stage = node->stage;
     size_t side = probe->row->side;
-    struct operator_cursor cursor = {.node = node, .prefix = prefix};
+    struct operator_cursor cursor = {
+        .node = node, .prefix = prefix, .is_repeated = !is_numbered(node, side)};
     /* Later changes of the other side cannot take a match away from such a row. */
     bool needs_one = is_filter(stage) && side == 0 && (stage->is_lookup || is_numbered(node, 1));
     if (node->resume.size > 0) {

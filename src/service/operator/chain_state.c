@@ -10,6 +10,11 @@
 #define HEAD_SIZE  9  /* of a changelog key */
 #define VISIT_SIZE 16 /* the charge to a step for each entry that a cursor passes */
 
+#define RANGE_COUNT_MAX 32 /* a longer range is not copied to the cache */
+
+/* Whether the cache has all keys of the file that begin with an entry's key. */
+enum range { RANGE_UNKNOWN, RANGE_CACHED, RANGE_LONG };
+
 /* Whether the file has a key, or any key of a space. */
 enum presence { UNKNOWN, ABSENT, PRESENT };
 
@@ -21,6 +26,7 @@ struct operator_entry {
     uint32_t value_size;
     uint32_t capacity;
     uint8_t presence;
+    uint8_t range;
     bool is_dirty;
     struct operator_entry *next[];
 };
@@ -162,13 +168,13 @@ struct slice operator_chain_get(struct operator_node *node, struct slice key)
     struct path path;
     if (!has_cache(node))
         return SLICE_NULL;
-    struct operator_entry *entry = search(node, key, &path);
+    struct operator_entry *entry = node->last = search(node, key, &path);
     if (entry && slice_equal(entry->key, key))
         return value_of(entry);
     if (!is_space_stored(node, key))
         return SLICE_NULL;
     sqlite3_stmt *rows = query(node, OPERATOR_SQL_ENTRY_GET, key, SLICE_NULL);
-    entry = insert(node, key, &path, rows ? PRESENT : ABSENT);
+    entry = node->last = insert(node, key, &path, rows ? PRESENT : ABSENT);
     if (entry && rows)
         assign(node->task, entry, operator_file_data(node->task, rows, 0));
     (void)sqlite3_reset(rows);
@@ -180,7 +186,11 @@ static void set(struct operator_node *node, struct slice key, struct slice value
     struct path path;
     if (!has_cache(node))
         return;
-    struct operator_entry *entry = search(node, key, &path);
+    /* Most changes follow a read of their key. Only a removal from the list needs the path. */
+    struct operator_entry *entry = node->last;
+    if (!entry || !slice_equal(entry->key, key) || (!value.data && entry->presence == ABSENT))
+        entry = search(node, key, &path);
+    node->last = NULL;
     if (!entry || !slice_equal(entry->key, key)) {
         bool is_absent = is_new || !is_space_stored(node, key);
         entry = is_absent && !value.data ? NULL
@@ -238,7 +248,7 @@ void operator_chain_write_back(struct operator_node *node)
         if (entry->is_dirty)
             write_entry(node, entry);
     (void)operator_file_bytes(node->task, &node->task->changes);
-    node->cache = NULL;
+    node->cache = node->last = NULL;
     memset(node->spaces, UNKNOWN, sizeof(node->spaces));
 }
 
@@ -276,6 +286,41 @@ static const struct operator_entry *cached_after(const struct operator_cursor *c
     return entry && has_prefix(entry->key, cursor->prefix) ? entry : NULL;
 }
 
+/* Copies a short range to the cache, because a join reads the partners of a key for every change of
+ * that key. Returns false if the file may have further keys with the prefix. */
+static bool range_cache(struct operator_node *node, struct slice prefix)
+{
+    struct operator_task *task = node->task;
+    struct path path;
+    struct operator_entry *entry = search(node, prefix, &path);
+    if (entry && slice_equal(entry->key, prefix) && entry->range != RANGE_UNKNOWN)
+        return entry->range == RANGE_CACHED;
+    sqlite3_stmt *rows = query(node, OPERATOR_SQL_ENTRY_FROM, prefix, SLICE_NULL);
+    enum range range = RANGE_CACHED;
+    size_t size_max = task->produced_size + task->options.step_size / 64;
+    for (size_t count = 0; rows; rows = operator_file_next(task, rows), count++) {
+        struct slice key = operator_file_blob(task, rows, 0);
+        if (!has_prefix(key, prefix))
+            break;
+        if (count == RANGE_COUNT_MAX || task->produced_size > size_max) {
+            range = RANGE_LONG;
+            break;
+        }
+        entry = search(node, key, &path);
+        if ((!entry || !slice_equal(entry->key, key)) &&
+            (entry = insert(node, key, &path, PRESENT)))
+            assign(task, entry, operator_file_data(task, rows, 1));
+    }
+    (void)sqlite3_reset(rows);
+    /* The prefix would have been the first key, so it is absent unless it is in the cache now. */
+    entry = search(node, prefix, &path);
+    if (!entry || !slice_equal(entry->key, prefix))
+        entry = insert(node, prefix, &path, ABSENT);
+    if (entry)
+        entry->range = (uint8_t)range;
+    return range == RANGE_CACHED;
+}
+
 static const struct operator_entry *cursor_start(struct operator_cursor *cursor)
 {
     bool has_from = cursor->from.data && slice_compare(cursor->from, cursor->prefix) > 0;
@@ -283,7 +328,8 @@ static const struct operator_entry *cursor_start(struct operator_cursor *cursor)
                          : has_from         ? cursor->from
                                             : cursor->prefix;
     cursor->is_started = true;
-    if (is_space_stored(cursor->node, cursor->prefix))
+    if (is_space_stored(cursor->node, cursor->prefix) &&
+        !(cursor->is_repeated && range_cache(cursor->node, cursor->prefix)))
         cursor->rows = query(
             cursor->node, cursor->is_reverse ? OPERATOR_SQL_ENTRY_BEFORE : OPERATOR_SQL_ENTRY_FROM,
             bound, SLICE_NULL);
