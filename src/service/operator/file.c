@@ -7,6 +7,7 @@
 //   meta     the schema, the progress, and the caller's mark
 //   entries  the changelog records 'g'
 //   rows_I   the rows in the changelog records 'h' of input I, or the copy of a table
+//   pieces   the pieces of rows that are indexed in memory instead (resident.c)
 //   tombstones  the keys that were deleted from tables since these were last read to their ends
 //   spool    result rows of a window that did not fit into one step
 //   results  the same for a stage PLAN_PARTITION of a chain
@@ -16,7 +17,10 @@
 #include "lib/base/crc32c.h"
 #include "service/function/function.h"
 #include "service/operator/chain_core.h"
+#include "service/operator/resident.h"
 #include "service/query/vfs.h"
+
+#define SMALL_DATA_SIZE 512
 
 struct operator_prepared {
     struct operator_prepared *next;
@@ -157,28 +161,35 @@ static sqlite3_stmt *prepare(struct operator_task *task, const struct operator_q
     return statement;
 }
 
-static int bind_data(sqlite3_stmt *statement, struct slice data)
+static int bind_data(sqlite3_stmt *statement, struct slice data, uint8_t small[SMALL_DATA_SIZE])
 {
-    uint8_t *copy = malloc(data.size + 4);
+    uint8_t *copy = data.size + 4 <= SMALL_DATA_SIZE ? small : malloc(data.size + 4);
     if (!copy)
         return SQLITE_NOMEM;
     memcpy(copy, data.data, data.size);
     le32_put(copy + data.size, crc32c(0, data.data, data.size));
-    return sqlite3_bind_blob64(statement, 5, copy, data.size + 4, free);
+    return sqlite3_bind_blob64(statement, 5, copy, data.size + 4,
+                               copy == small ? SQLITE_STATIC : free);
 }
 
 sqlite3_stmt *operator_file_query(struct operator_task *task, const struct operator_query *query)
 {
     sqlite3_stmt *statement = task->err ? NULL : prepare(task, query);
     int count = statement ? sqlite3_bind_parameter_count(statement) : 0, result = SQLITE_OK;
+    /* A statement that stores data returns no rows. It ends within this call, and the next call
+     * binds all its parameters again, so they need no copies. */
+    uint8_t small[SMALL_DATA_SIZE];
+    bool ends = count >= 5;
+    CHECK(!ends || sqlite3_column_count(statement) == 0);
     for (int i = 1; i <= count && !result; i++) {
         struct slice key = slice_or_empty(query->blobs[0]);
         if (i <= 3)
             result = sqlite3_bind_int64(statement, i, query->numbers[i - 1]);
         else if (i == 4)
-            result = sqlite3_bind_blob64(statement, i, key.data, key.size, SQLITE_TRANSIENT);
+            result = sqlite3_bind_blob64(statement, i, key.data, key.size,
+                                         ends ? SQLITE_STATIC : SQLITE_TRANSIENT);
         else if (i == 5)
-            result = bind_data(statement, slice_or_empty(query->blobs[1]));
+            result = bind_data(statement, slice_or_empty(query->blobs[1]), small);
         else
             result = sqlite3_bind_int64(statement, i, (int64_t)query->hashes[i - 6]);
     }
@@ -260,6 +271,8 @@ static void add_schema(const struct operator_plan *plan, struct text *sql)
     if (plan->kind == OPERATOR_CHAIN)
         text_add_text(sql, "CREATE TABLE results (stage, run, key, count, "
                            "PRIMARY KEY (stage, run, key)) WITHOUT ROWID;");
+    if (operator_resident_applies(plan))
+        text_add_text(sql, "CREATE TABLE pieces (id INTEGER PRIMARY KEY, input, data);");
     for (size_t input = 0; input < plan->summary.input_count; input++) {
         const struct operator_source *source = &plan->sources[input];
         if (plan->kind == OPERATOR_CHAIN ||
@@ -344,6 +357,7 @@ void operator_file_open(struct operator_task *task)
 void operator_file_close(struct operator_task *task)
 {
     operator_chain_close(task);
+    operator_resident_release(task);
     operator_scan_close(task);
     sqlite3_finalize(task->scan);
     sqlite3_finalize(task->result);

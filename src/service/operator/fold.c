@@ -287,11 +287,11 @@ static void emit(struct operator_task *task, struct group *group, int64_t start_
         rename_output(task, keys);
 }
 
-static void flush_group(struct operator_task *task, struct group *group)
+static void flush_group(struct operator_task *task, struct group *group, int64_t last_ms)
 {
     int64_t time_ms = (int64_t)be64_get(group->key.data);
     struct slice key = slice_make(group->key.data + TIME_SIZE, group->key.size - TIME_SIZE);
-    struct slice stored = operator_entry_get(task, time_ms, key);
+    struct slice stored = time_ms <= last_ms ? operator_entry_get(task, time_ms, key) : SLICE_NULL;
     if (group->owner) {
         if (!stored.data)
             operator_entry_set(task, time_ms, key, SLICE_LITERAL(""));
@@ -311,11 +311,16 @@ static void flush_group(struct operator_task *task, struct group *group)
 static void flush(struct operator_task *task)
 {
     void **groups = operator_entry_sort_groups(task);
+    /* The groups of a slide that began in this step need no lookup. */
+    int64_t last_ms =
+        task->groups.count > 0
+            ? operator_file_number(task, &(struct operator_query){.sql = OPERATOR_SQL_ENTRY_LAST})
+            : OPERATOR_NEVER;
     /* Distinct values come first, because they add to the counts of their groups. */
     for (int is_group = 0; is_group < 2; is_group++)
         for (size_t i = 0; i < task->groups.count && !task->err; i++)
             if (is_group == !((struct group *)groups[i])->owner)
-                flush_group(task, groups[i]);
+                flush_group(task, groups[i], last_ms);
 }
 
 /* --- closing windows -------------------------------------------------------------------------- */

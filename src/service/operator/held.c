@@ -6,9 +6,9 @@
 // origin and the used columns of a row. A row's id is the piece's number followed by INDEX_BITS for
 // its index. A piece gets its tombstone with the deletion of its last row, so a restore can bring
 // back rows that were done with; the progress keeps them from being evaluated again.
-#include "service/operator/state.h"
+#include "service/operator/resident.h"
 
-#define INDEX_BITS     16
+#define INDEX_BITS     OPERATOR_PIECE_BITS
 #define PIECE_SIZE_MAX (512 << 10)
 #define KEY_SIZE       10
 
@@ -20,19 +20,25 @@ void operator_held_put_session(const struct operator_plan *plan, const struct qu
             out, &values[plan->sources[plan->driver].slots[plan->session_columns[i]]], 1);
 }
 
-void operator_held_insert(struct operator_task *task, int64_t id, struct slice data)
+void operator_held_describe(struct operator_task *task, struct slice data, struct operator_row *out,
+                            uint64_t hashes[OPERATOR_PROBES_MAX])
 {
     struct query_value *values = task->values[OPERATOR_LOADED];
-    struct slice rest = data;
-    struct operator_row row;
-    uint64_t hashes[OPERATOR_PROBES_MAX] = {0};
-    operator_scan_take_origin(task, &rest, &row);
-    const struct operator_source *source = &task->plan->sources[row.input];
-    operator_file_take(task, &rest, values, source->used_count);
+    operator_scan_take_origin(task, &data, out);
+    const struct operator_source *source = &task->plan->sources[out->input];
+    operator_file_take(task, &data, values, source->used_count);
     for (int i = 0; i < source->probe_count; i++)
         for (int j = 0; j < source->probes[i].count; j++)
             hashes[i] = operator_values_hash(hashes[i],
                                              &values[source->slots[source->probes[i].columns[j]]]);
+}
+
+void operator_held_insert(struct operator_task *task, int64_t id, struct slice data)
+{
+    const struct query_value *values = task->values[OPERATOR_LOADED];
+    struct operator_row row;
+    uint64_t hashes[OPERATOR_PROBES_MAX] = {0};
+    operator_held_describe(task, data, &row, hashes);
     struct operator_query query = {OPERATOR_SQL_ROW_SET, row.input, .numbers = {id, row.partition},
                                    .blobs = {task->row.raw_key, data}, .hashes = hashes};
     if (id >= 0 && !task->err) {
@@ -44,7 +50,14 @@ void operator_held_insert(struct operator_task *task, int64_t id, struct slice d
     (void)operator_file_query(task, &query);
 }
 
-static void change(struct operator_task *task, size_t input, int64_t number, struct slice value)
+void operator_held_insert_piece(struct operator_task *task, int64_t number, struct slice bytes)
+{
+    for (int64_t id = number << INDEX_BITS; bytes.size > 0 && !task->err; id++)
+        operator_held_insert(task, id, operator_values_take_bytes(&bytes));
+}
+
+void operator_held_change(struct operator_task *task, size_t input, int64_t number,
+                          struct slice value)
 {
     uint8_t key[KEY_SIZE] = {'h', (uint8_t)input};
     be64_put(key + 2, (uint64_t)number);
@@ -57,7 +70,9 @@ static void finish_piece(struct operator_task *task, size_t input)
     if (piece->count == 0)
         return;
     task->produced_size -= MIN(task->produced_size, piece->rows.size);
-    change(task, input, piece->number, operator_file_bytes(task, &piece->rows));
+    operator_held_change(task, input, piece->number, operator_file_bytes(task, &piece->rows));
+    if (operator_resident_applies(task->plan))
+        operator_resident_add(task, input, piece->number, text_slice(&piece->rows));
     text_deinit(&piece->rows);
     piece->count = 0;
 }
@@ -73,7 +88,9 @@ void operator_held_add(struct operator_task *task, struct slice columns)
         finish_piece(task, task->row.input);
     if (piece->count == 0)
         piece->number = task->progress.piece_next++;
-    operator_held_insert(task, piece->number << INDEX_BITS | piece->count++, data.bytes);
+    if (!operator_resident_applies(task->plan))
+        operator_held_insert(task, piece->number << INDEX_BITS | piece->count, data.bytes);
+    piece->count++;
     operator_values_put(&piece->rows, &data, 1);
     task->produced_size += data.bytes.size;
 }
@@ -97,12 +114,15 @@ void operator_held_restore(struct operator_task *task, struct slice key, struct 
         operator_file_fail(task, ERR_CORRUPT, NULL);
         return;
     }
-    struct operator_query query =
-        piece_query(OPERATOR_SQL_DELETE_PIECE, key.data[1], (int64_t)be64_get(key.data + 2));
-    if (!value.data)
-        (void)operator_file_query(task, &query);
-    for (int64_t id = query.numbers[0]; value.size > 0 && !task->err; id++)
-        operator_held_insert(task, id, operator_values_take_bytes(&value));
+    int64_t number = (int64_t)be64_get(key.data + 2);
+    struct operator_query query = piece_query(OPERATOR_SQL_DELETE_PIECE, key.data[1], number);
+    if (operator_resident_applies(task->plan))
+        operator_resident_remove(task, number);
+    (void)operator_file_query(task, &query);
+    if (operator_resident_applies(task->plan) && value.size > 0)
+        operator_resident_add(task, key.data[1], number, value);
+    else
+        operator_held_insert_piece(task, number, value);
 }
 
 void operator_held_delete(struct operator_task *task, const struct operator_query *query)
@@ -120,7 +140,7 @@ void operator_held_delete(struct operator_task *task, const struct operator_quer
             struct operator_query left =
                 piece_query(OPERATOR_SQL_ROW_IN_PIECE, query->input, number);
             if (operator_file_number(task, &left) == OPERATOR_NEVER)
-                change(task, query->input, number, SLICE_NULL);
+                operator_held_change(task, query->input, number, SLICE_NULL);
         }
         map_deinit(&seen);
     }

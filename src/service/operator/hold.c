@@ -1,6 +1,6 @@
 // Hold: runs the user's SELECT over held rows once the watermark has passed them.
 // SPDX-License-Identifier: Apache-2.0
-#include "service/operator/state.h"
+#include "service/operator/resident.h"
 
 #define ROW_COST 64 /* bytes charged for a row, so that steps without output end too */
 
@@ -10,9 +10,8 @@ static bool is_stream(const struct operator_task *task, size_t input)
 }
 
 /* Makes a stored row the current one. */
-static void load(struct operator_task *task, sqlite3_stmt *rows)
+static void load(struct operator_task *task, struct slice data)
 {
-    struct slice data = operator_file_data(task, rows, 1);
     operator_scan_take_origin(task, &data, &task->row);
     task->row.values = task->values[OPERATOR_HELD];
     operator_file_take(task, &data, task->row.values,
@@ -25,6 +24,8 @@ static void purge(struct operator_task *task, int64_t below_ms)
         if (is_stream(task, input))
             operator_held_delete(task, &(struct operator_query){OPERATOR_SQL_DELETE_BELOW, input,
                                                                 .numbers = {below_ms}});
+    if (operator_resident_applies(task->plan))
+        operator_resident_purge(task, below_ms);
 }
 
 /* --- one window or session -------------------------------------------------------------------- */
@@ -82,7 +83,7 @@ static void reject_row(struct operator_task *task, sqlite3_stmt *rows)
     uint8_t id[8] = {0};
     struct slice key = slice_make(id, sizeof(id));
     be64_put(id, (uint64_t)task->only_id);
-    load(task, rows);
+    load(task, operator_file_data(task, rows, 1));
     if (!operator_entry_get(task, task->window_end_ms, key).data &&
         !operator_entry_get(task, task->row.time_ms, key).data)
         operator_output_reject(task, &task->row, "sql_error", task->diag.text);
@@ -179,13 +180,12 @@ static void close_windows(struct operator_task *task)
     operator_entry_purge(task, operator_progress_open_from(task));
 }
 
-/* Starts the driving rows that the watermark has passed, after the given one. */
-static sqlite3_stmt *sweep_start(struct operator_task *task, int64_t time_ms, int64_t id)
+/* Selects the driving rows that the watermark has passed, after the given one. */
+static struct operator_query sweep_query(struct operator_task *task, int64_t time_ms, int64_t id)
 {
-    return operator_file_query(
-        task, &(struct operator_query){
-                  OPERATOR_SQL_ROW_AFTER, task->plan->driver,
-                  .numbers = {time_ms, task->progress.watermark_ms - task->plan->after_ms, id}});
+    return (struct operator_query){
+        OPERATOR_SQL_ROW_AFTER, task->plan->driver,
+        .numbers = {time_ms, task->progress.watermark_ms - task->plan->after_ms, id}};
 }
 
 /* A row ends its session if no row of its key follows within the gap. Earlier sessions of the key
@@ -217,10 +217,11 @@ static bool end_session(struct operator_task *task, int64_t id)
 
 static void close_sessions(struct operator_task *task)
 {
-    sqlite3_stmt *rows = sweep_start(task, task->swept_ms, task->swept_id);
+    const struct operator_query query = sweep_query(task, task->swept_ms, task->swept_id);
+    sqlite3_stmt *rows = operator_file_query(task, &query);
     for (; rows && !operator_state_is_full(task); rows = operator_file_next(task, rows)) {
         int64_t id = sqlite3_column_int64(rows, 0), time_ms = sqlite3_column_int64(rows, 2);
-        load(task, rows);
+        load(task, operator_file_data(task, rows, 1));
         if (!end_session(task, id))
             break;
         task->swept_ms = time_ms;
@@ -235,13 +236,13 @@ static void close_sessions(struct operator_task *task)
 static bool next_driver(struct operator_task *task)
 {
     struct operator_progress *progress = &task->progress;
-    if (task->has_row)
-        task->sweep = operator_file_next(task, task->sweep);
+    if (task->has_row && !operator_resident_next(task, task->sweep))
+        task->sweep = NULL;
     if (!task->sweep)
         return false;
-    load(task, task->sweep);
+    load(task, task->sweep->data);
     progress->done_ms = task->row.time_ms;
-    progress->done_id = sqlite3_column_int64(task->sweep, 0);
+    progress->done_id = task->sweep->id;
     task->produced_size += ROW_COST;
     return !task->err;
 }
@@ -249,9 +250,12 @@ static bool next_driver(struct operator_task *task)
 static void close_spans(struct operator_task *task)
 {
     struct operator_progress *progress = &task->progress;
-    task->sweep = sweep_start(task, progress->done_ms, progress->done_id);
+    const struct operator_query query = sweep_query(task, progress->done_ms, progress->done_id);
+    struct operator_rows rows = {0};
+    task->sweep = operator_resident_first(task, &rows, &query) ? &rows : NULL;
     operator_scan_run(task, task->scan, next_driver, operator_output_pass);
-    (void)sqlite3_reset(task->sweep);
+    operator_resident_stop(&rows);
+    task->sweep = NULL;
     if (!operator_state_is_full(task)) {
         progress->done_ms = progress->watermark_ms - task->plan->after_ms;
         progress->done_id = -1;
@@ -276,11 +280,16 @@ static int64_t pending(struct operator_task *task)
         return next_window(task);
     bool is_session = task->plan->kind == OPERATOR_SESSIONS;
     const struct operator_query query = {
-        OPERATOR_SQL_ROW_NEXT_TIME, task->plan->driver,
-        .numbers = {is_session ? task->swept_ms : task->progress.done_ms, 0,
+        OPERATOR_SQL_ROW_AFTER, task->plan->driver,
+        .numbers = {is_session ? task->swept_ms : task->progress.done_ms, INT64_MAX,
                     is_session ? task->swept_id : task->progress.done_id}};
-    int64_t time_ms = operator_file_number(task, &query);
-    return time_ms == OPERATOR_NEVER ? time_ms : time_ms + task->plan->after_ms + 1;
+    struct operator_rows rows = {0};
+    struct operator_row first = {0};
+    bool has_row = operator_resident_first(task, &rows, &query);
+    if (has_row)
+        operator_scan_take_origin(task, &rows.data, &first);
+    operator_resident_stop(&rows);
+    return has_row ? first.time_ms + task->plan->after_ms + 1 : OPERATOR_NEVER;
 }
 
 const struct operator_kind_ops operator_hold_ops = {operator_held_add, operator_held_flush,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "service/operator/chain_core.h"
+#include "service/operator/resident.h"
 
 #define STEP_SIZE_MIN 4096 /* so that every step makes progress */
 #define PAGE_SIZE     4096
@@ -67,6 +68,7 @@ static void load(struct operator_task *task)
     for (size_t i = 0; i < task->plan->summary.input_count; i++)
         task->has_tombstones |= task->plan->summary.inputs[i].is_table;
     task->has_row = false;
+    operator_resident_release(task);
     if (task->chain)
         task->chain->is_loaded = false;
     measure(task);

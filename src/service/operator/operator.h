@@ -123,7 +123,7 @@ struct operator_options {
     struct query_meter *meter;        /* for cancellation; a failed call clears its err */
     enum operator_stage stage;
     uint32_t task_index;    /* below the option parallelism */
-    size_t cache_size;      /* SQLite's page cache, in bytes */
+    size_t cache_size;      /* in bytes, of SQLite's page cache and of a join's rows in memory */
     size_t step_size;       /* a step stops when it has produced about this many bytes */
     size_t record_size_max; /* of an output record's key, value and headers together */
     size_t generation;      /* a file of another one is replaced */

@@ -146,8 +146,8 @@ static void job_init(struct job *job, const struct operator_plan *plan, int numb
                      struct topic *output)
 {
     *job = (struct job){.options = {plan, format("%s/%d", directory, number), .meter = &meter,
-                                    .cache_size = 1 << 20, .step_size = draw(2) ? 4096 : 1 << 22,
-                                    .record_size_max = 1000},
+                                    .cache_size = draw(2) ? 512u << draw(5) : 1 << 20,
+                                    .step_size = draw(2) ? 4096 : 1 << 22, .record_size_max = 1000},
                         .output = output};
 }
 

@@ -19,6 +19,7 @@ enum operator_state_limit {
     OPERATOR_PROBE_COLUMNS_MAX = 4,
     OPERATOR_TERMS_MAX = 256, /* keys, sort terms, aggregates or columns of a group */
     OPERATOR_COLUMNS_MAX = 2000,
+    OPERATOR_PIECE_BITS = 16, /* of the id of a held row, for its index in its piece */
 };
 
 /* --- Plans --- */
@@ -287,7 +288,8 @@ struct operator_task {
         int64_t number;
         int64_t count;
     } pieces[OPERATOR_INPUTS_MAX];
-    sqlite3_stmt *sweep;
+    struct operator_resident *resident; /* NULL until it is used */
+    struct operator_rows *sweep;
     int64_t swept_ms; /* sessions: like done_ms and done_id, but from the start after a restore */
     int64_t swept_id;
     struct operator_chain *chain; /* NULL for the other operators */
@@ -473,6 +475,14 @@ void operator_output_change(struct operator_task *task, struct slice head, struc
 /* held.c: the stored rows of an input */
 /* data is a row's origin and used columns. */
 void operator_held_insert(struct operator_task *task, int64_t id, struct slice data);
+void operator_held_insert_piece(struct operator_task *task, int64_t number, struct slice bytes);
+/* Reads a row's origin, and its columns into values[OPERATOR_LOADED]. hashes are zero at first, and
+ * get the hash of each probe. */
+void operator_held_describe(struct operator_task *task, struct slice data, struct operator_row *out,
+                            uint64_t hashes[OPERATOR_PROBES_MAX]);
+/* Writes a piece, or its tombstone, to the changelog. */
+void operator_held_change(struct operator_task *task, size_t input, int64_t number,
+                          struct slice value);
 /* Appends the key of the session of a row, given its used columns. */
 void operator_held_put_session(const struct operator_plan *plan, const struct query_value *values,
                                struct text *out);

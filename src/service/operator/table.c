@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "service/operator/chain.h"
+#include "service/operator/resident.h"
 #include "service/query/topic.h"
 
 #define SHORT_TEXT_SIZE 64
@@ -28,7 +29,7 @@ struct cursor {
     const struct table *table;
     struct operator_task *task;
     bool is_end;
-    sqlite3_stmt *rows;          /* of a held table */
+    struct operator_rows rows;   /* of a held table */
     struct query_value values[]; /* likewise */
 };
 
@@ -208,19 +209,18 @@ static int cursor_open(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
 
 static int cursor_close(sqlite3_vtab_cursor *base)
 {
-    (void)sqlite3_reset(cursor_of(base)->rows);
+    operator_resident_stop(&cursor_of(base)->rows);
     free(cursor_of(base));
     return SQLITE_OK;
 }
 
-static int held_load(struct cursor *cursor, sqlite3_stmt *rows)
+static int held_load(struct cursor *cursor, bool has_row)
 {
     struct operator_task *task = cursor->task;
     struct operator_row origin;
-    cursor->rows = rows;
-    cursor->is_end = !rows;
-    if (rows) {
-        struct slice data = operator_file_data(task, rows, 1);
+    cursor->is_end = !has_row;
+    if (has_row) {
+        struct slice data = cursor->rows.data;
         operator_scan_take_origin(task, &data, &origin);
         operator_file_take(task, &data, cursor->values,
                            task->plan->sources[cursor->table->input].used_count);
@@ -248,7 +248,6 @@ static int held_start(struct cursor *cursor, int number, sqlite3_value **values)
     struct operator_query query = {is_table ? OPERATOR_SQL_ROW_ALL : OPERATOR_SQL_ROW_RANGE, input,
                                    .numbers = {INT64_MIN, INT64_MAX}};
     int probe = number % TABLE_HAS_LOW - 1;
-    (void)sqlite3_reset(cursor->rows);
     if (!is_table && plan->size_ms) {
         query.numbers[0] = task->window_start_ms;
         query.numbers[1] =
@@ -271,7 +270,7 @@ static int held_start(struct cursor *cursor, int number, sqlite3_value **values)
         query.sql = OPERATOR_SQL_ROW_PROBE;
         query.probe = probe;
     }
-    return held_load(cursor, operator_file_query(task, &query));
+    return held_load(cursor, operator_resident_first(task, &cursor->rows, &query));
 }
 
 static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *text, int count,
@@ -290,7 +289,7 @@ static int cursor_next(sqlite3_vtab_cursor *base)
     struct cursor *cursor = cursor_of(base);
     struct operator_task *task = cursor->task;
     if (cursor->table->kind == TABLE_HELD)
-        return held_load(cursor, operator_file_next(task, cursor->rows));
+        return held_load(cursor, operator_resident_next(task, &cursor->rows));
     cursor->is_end = cursor->table->kind == TABLE_ROW || !task->plan->is_streaming ||
                      !operator_scan_advance(task);
     return task->err ? SQLITE_ERROR : SQLITE_OK;
@@ -339,8 +338,9 @@ static int cursor_row(sqlite3_vtab_cursor *base, sqlite3_int64 *out)
     const struct cursor *cursor = cursor_of(base);
     const struct operator_row *row = &cursor->task->row;
     uint64_t count = cursor->task->partitions[row->input].count;
-    *out = cursor->rows ? sqlite3_column_int64(cursor->rows, 0)
-                        : (int64_t)((uint64_t)row->offset * count + row->partition);
+    *out = cursor->table->kind == TABLE_HELD
+               ? cursor->rows.id
+               : (int64_t)((uint64_t)row->offset * count + row->partition);
     return SQLITE_OK;
 }
 
