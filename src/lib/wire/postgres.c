@@ -326,7 +326,7 @@ bool wire_postgres_next_column(struct slice *rest, struct wire_postgres_column *
     return !r.error;
 }
 
-/* A message may have been cut within a character, and drivers refuse such a text. */
+/* A message may have been cut within a character, and drivers refuse invalid UTF-8. */
 static void add_field(struct text *out, const char *code, const char *value)
 {
     struct slice text = slice_text(value);

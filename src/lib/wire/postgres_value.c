@@ -62,7 +62,7 @@ const struct wire_postgres_type_info *wire_postgres_value_type_at(size_t index)
 
 /* --- numbers ---------------------------------------------------------------------------------- */
 
-/* The digits before and after the point of a text, and its exponent. */
+/* The digits before and after the point of a number, and its exponent. */
 struct number {
     bool is_negative;
     struct slice whole, fraction;

@@ -1,7 +1,7 @@
-// Tells a task how complete the views that it reads are, and finds how complete its own output is.
+// Finds how complete the views that a task reads are, and how complete its own output is.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of a view's topic says nothing about the records that the view has yet to process. Each
+// The end of a view's topic does not account for the records that the view has yet to process. Each
 // task therefore has three facts in its status:
 //
 //   The output watermark. No later row has a time attribute below it.
@@ -9,7 +9,7 @@
 //     sources had when that query was created, through all views in between. A task that knows a
 //     number looks at its inputs after that query's creation, so no clocks are compared.
 //   Whether it is behind. A task with a backlog reads one partition after another, so a column that
-//     is no time attribute is then in no order.
+//     is not a time attribute is then unordered.
 //
 // A reader takes these facts before it looks at the view's topic. They apply once it has read up to
 // the ends that this look found, which is also true of a status that has arrived late.

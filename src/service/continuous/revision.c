@@ -1,4 +1,4 @@
-// Leads a task from the state and the output of a replaced definition to those of the new one.
+// Converts the state and the output of a task after its definition has been replaced.
 // SPDX-License-Identifier: Apache-2.0
 //
 // The task does this in ordinary steps, and stores its phase with its progress. It is therefore

@@ -20,7 +20,7 @@ NODISCARD bool function_format_print(const struct function_format *format, int64
 /* Sets the dialect to the first in which the pattern determines a time: it has a year, has no field
  * twice, and has none without the larger ones. Returns false if there is no such dialect. */
 NODISCARD bool function_format_choose(struct function_format *format);
-/* Parses a text by a chosen format. An offset in the text replaces format->zone. Returns false if
+/* Parses a string by a chosen format. An offset in it replaces format->zone. Returns false if
  * the text does not match or is not a date of the calendar. */
 NODISCARD bool function_format_parse(struct function_format *format, struct slice text,
                                      int64_t *out_local_us);

@@ -1,4 +1,4 @@
-// Takes words and numbers from the front of a text, for the parsers of times.
+// Takes words and numbers from the front of a string, for the parsers of times.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

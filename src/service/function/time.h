@@ -49,7 +49,7 @@ static inline int64_t function_time_floor(int64_t time, int64_t unit)
  * such zone. */
 NODISCARD bool function_time_zone_find(struct os *os, struct map *cache, struct slice name,
                                        struct function_time_zone *out);
-/* Takes Z, UTC, GMT or an offset from the front of a text. */
+/* Takes Z, UTC, GMT or an offset from the front of a string. */
 NODISCARD bool function_time_take_offset(struct slice *rest, int32_t *out_s);
 /* The times of these three must be within a few days of the valid range. */
 int64_t function_time_to_local(struct function_time_zone zone, int64_t time_us);

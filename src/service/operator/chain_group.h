@@ -32,7 +32,7 @@ void operator_chain_store(struct operator_node *node, char space, struct slice r
 struct slice operator_chain_skip(struct operator_node *node, struct slice bytes, size_t count);
 /* Fails the task if the bytes are null, as they are after a damaged value was taken. */
 void operator_chain_check(struct operator_node *node, struct slice bytes);
-/* Appends a byte that tells apart the values of one group, such as 1, 1.0 and true. */
+/* Appends a byte that distinguishes the values of one group, such as 1, 1.0 and true. */
 void operator_chain_put_form(struct text *out, const struct query_value *value);
 /* Adds to the count with which the value of a key begins, and returns the sum. The rest of the
  * value is set when the key is created. A count of 0 deletes the key. */

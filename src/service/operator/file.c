@@ -342,7 +342,7 @@ void operator_file_open(struct operator_task *task)
     if (!task->err)
         (void)operator_file_check(task, operator_table_add_all(connection));
     schema_check(task);
-    /* It is no part of the checked schema, so that the files of earlier releases stay valid. */
+    /* It is not part of the checked schema, so that the files of earlier releases stay valid. */
     for (size_t i = 0; i < task->plan->summary.input_count; i++)
         if (task->plan->summary.inputs[i].is_table)
             operator_file_execute(task, "CREATE TABLE IF NOT EXISTS tombstones (input, key, part, "

@@ -415,7 +415,7 @@ static bool restate(struct operator_task *task, struct text *position)
         struct group *group = group_new(task, task->plan->function_count);
         struct slice key = operator_file_blob(task, rows, 0), rest = key;
         operator_file_take(task, &rest, task->values[OPERATOR_LOADED], task->plan->key_count);
-        if (group && rest.size == 0) { /* it is no distinct value */
+        if (group && rest.size == 0) { /* the entry is not a distinct value */
             merge(task, group, operator_file_data(task, rows, 1));
             bool was_visible = group->is_visible;
             group->timestamp_ms = task->step->wall_ms;

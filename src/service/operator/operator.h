@@ -239,7 +239,7 @@ struct operator_revision {
     size_t record_count;
 };
 /* Finds how far a task of any plan has written its output, from its last changelog records 'p' and
- * 'b', which may be null. Appends for each input that is no table the number of its partitions and
+ * 'b', which may be null. Appends for each stream input the number of its partitions and
  * their positions, as values of values.h. Returns the watermark. */
 int64_t operator_revise_boundary(struct slice progress, struct slice earlier, size_t stream_count,
                                  struct text *out);

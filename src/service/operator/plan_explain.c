@@ -3,7 +3,7 @@
 #include "lib/base/duration.h"
 #include "service/operator/plan.h"
 
-#define PROPERTIES_MAX (8 + OPERATOR_INPUTS_MAX) /* without those of stages */
+#define PROPERTIES_MAX (8 + OPERATOR_INPUTS_MAX) /* without the rows of stages */
 
 void operator_plan_explain(struct operator_planner *planner, const char *name, const char *value)
 {

@@ -127,7 +127,7 @@ static void bind_values(struct binder *binder, struct syntax_core *core)
 
 /* --- time ------------------------------------------------------------------------------------- */
 
-/* Returns the column of FROM behind the result column that a window names, as far as it is plain.
+/* Returns the column of FROM that the window's time column copies, if it is a plain reference.
  */
 static struct slice time_column_behind(const struct syntax_core *core, struct slice name)
 {
@@ -150,7 +150,7 @@ static bool is_bound(const struct syntax_expr *expr)
     return is_bound(inner->list[expr->column].expr);
 }
 
-/* A join of streams holds rows back for as long as its condition says, which only the planner of
+/* A join of streams holds rows back for as long as its condition needs, which only the planner of
  * that join knows. The bounds of windows are complete on both sides at once. */
 static void times_restrict(const struct binder_scope *scope)
 {

@@ -12,7 +12,7 @@
 /* The values of a list, other than NULL and parameters without a type. */
 struct survey {
     unsigned kinds;      /* bit n: a value has the type n */
-    bool has_inexact;    /* a REAL that is no literal */
+    bool has_inexact;    /* a REAL that is not a literal */
     bool has_unknown;    /* text or ANY */
     bool has_instant;    /* a TIMESTAMP that is not numeric */
     bool has_truth;      /* a BOOLEAN that is not numeric */

@@ -12,7 +12,7 @@ NODISCARD enum err query_binding_bind(struct query_engine *engine);
 struct query_topic *query_binding_take(struct query_engine *engine, const char *name);
 /* Sets engine->types for the prepared statement. Errors are in the meter. */
 NODISCARD enum err query_binding_finish(struct query_engine *engine, sqlite3_stmt *statement);
-/* After SQLite has refused a text that the parser refused too, keeps the error that is later. */
+/* After SQLite has refused a query that the parser refused too, keeps the error that is later. */
 void query_binding_choose_error(struct query_engine *engine);
 /* Converts an offset in plan.sql into one in the written text, or SIZE_MAX. */
 size_t query_binding_origin(const struct query_engine *engine, size_t offset);

@@ -124,7 +124,7 @@ static bool parse_real(struct slice text, double *out)
     return true;
 }
 
-/* Returns SQLITE_MISMATCH if the text is no value of the type. */
+/* Returns SQLITE_MISMATCH if the text is not valid for the type. */
 static int bind_value(struct query_call *call, int index, struct slice text,
                       struct syntax_data_type type)
 {

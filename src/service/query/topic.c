@@ -316,7 +316,7 @@ static int table_disconnect(sqlite3_vtab *base)
     return SQLITE_OK;
 }
 
-/* A string that is no time sorts after all numbers, so the condition would match all records or
+/* A string that is not a time sorts after all numbers, so the condition would match all records or
  * none. */
 static bool is_text_time(sqlite3_value *value)
 {

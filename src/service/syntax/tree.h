@@ -217,7 +217,7 @@ struct syntax_tree {
 /* The caller sets text, arena and error of tree->tokens, and zeroes the rest. A second call with
  * the same tree reuses its tokens. Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err syntax_tree_parse(struct syntax_tree *tree);
-/* The same for a text that is one expression. */
+/* The same for a single expression. */
 NODISCARD enum err syntax_tree_parse_expr(struct syntax_tree *tree, struct syntax_expr **out);
 
 struct syntax_printer {
