@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # LEAT_PREVIOUS names the release's leatd; the samples do not need it.
+import contextlib
+import http.client
 import json
 import os
 import sys
@@ -134,6 +136,25 @@ class RollingTest(founded.FoundedCase):
         self.wait_whole()
         self.load_goes_on()
         self.consume()
+
+    def explain_chain(self):
+        """Returns the plan or the refusal of a query that the release cannot run."""
+        request = {"sql": "EXPLAIN CREATE MATERIALIZED VIEW keys AS SELECT _key AS k "
+                          f"FROM LATEST({founded.TOPIC})"}
+        connection = http.client.HTTPConnection("127.0.0.1", self.nodes[0].http_port, timeout=60)
+        with contextlib.closing(connection):
+            connection.request("POST", "/api/v1/sql", json.dumps(request),
+                               {"Content-Type": "application/json"})
+            return connection.getresponse().read().decode()
+
+    def test_a_chain_waits_for_the_last_node(self):
+        with mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"])):
+            self.found()
+        self.nodes[0].restart()
+        self.until(lambda: "Upgrade all nodes" in self.explain_chain(), self.explain_chain)
+        for node in self.nodes[1:]:
+            node.restart()
+        self.until(lambda: "operator: chain" in self.explain_chain(), self.explain_chain)
 
     def test_to_this_version_and_back_under_load(self):
         previous = os.path.abspath(os.environ["LEAT_PREVIOUS"])
