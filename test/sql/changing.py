@@ -53,6 +53,21 @@ class ChangingCase(pipelines.PipelineCase):
 class InputTest(ChangingCase):
     kafka = ChangingCase.kafka + ", log.cleaner.backoff.ms: 20, log.retention.check.interval.ms: 20"
 
+    def test_a_condition_protects_a_cast(self):
+        self.table("guarded")
+        self.put("guarded", (1, "2", 2), (2, "n/a", 2), (3, "7", 7))
+        cast = "CAST(a.k AS DECIMAL(5, 1))"
+        count = f"(SELECT count(*) FROM guarded b WHERE b.v = {cast})"
+        for i, (select, rows) in enumerate((
+                (f"sum({cast}) FILTER (WHERE k <> 'n/a') AS x, count(*) AS y", [(9, 3)]),
+                (f"id AS x, CASE WHEN k = 'n/a' THEN -1 WHEN id = 1 THEN {count} "
+                 f"ELSE {count} * 10 END AS y", [(1, 2), (2, -1), (3, 10)]))):
+            self.view(f"guarded{i}", f"SELECT {select} FROM guarded a")
+            self.becomes(f"SELECT x, y FROM guarded{i}", rows)
+        self.view("guarded2", "SELECT a.id AS x, b.id AS y FROM guarded a "
+                              "JOIN guarded b ON (a.v, b.id) = (b.v, a.id + 1)")
+        self.becomes("SELECT x, y FROM guarded2", [(1, 2)])
+
     def test_the_primary_key_identifies_a_row(self):
         self.table("spelled", partitions=3)
         self.view("spellings", "SELECT id, v FROM spelled")

@@ -96,12 +96,16 @@ struct chain_known {
     const struct chain_known *next;
     const struct syntax_expr *expr;
     struct chain_column *column;
+    bool is_guarded; /* it has its value only where this very expression is evaluated */
 };
 
 struct chain_scope {
     struct chain_relation rows;
     const struct chain_known *known;
     bool is_grouped;
+    /* If set, values are computed only where this condition holds, and are NULL elsewhere. They
+     * belong to a FILTER or a branch of CASE, which may protect them from an error. */
+    const char *guard;
 };
 
 /* A term of a conjunction. */

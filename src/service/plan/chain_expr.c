@@ -78,7 +78,7 @@ void plan_chain_know(struct chain_builder *builder, struct chain_scope *scope,
     struct chain_known *known = plan_chain_alloc(builder, 1, sizeof(*known));
     if (!known)
         return;
-    *known = (struct chain_known){scope->known, expr, column};
+    *known = (struct chain_known){scope->known, expr, column, scope->guard != NULL};
     scope->known = known;
 }
 
@@ -95,7 +95,7 @@ struct chain_column *plan_chain_resolve(struct chain_builder *builder,
     for (const struct chain_known *known = scope->known;
          known && expr->kind != SYNTAX_EXPR_LITERAL && plan_chain_spend(builder, 1);
          known = known->next)
-        if (plan_chain_same(known->expr, expr))
+        if (known->is_guarded ? known->expr == expr : plan_chain_same(known->expr, expr))
             return known->column;
     return NULL;
 }
@@ -432,7 +432,10 @@ struct chain_column *plan_chain_value(struct chain_builder *builder, struct chai
     struct chain_column *column = plan_chain_resolve(builder, scope, expr);
     if (column)
         return column;
-    column = plan_chain_compute(builder, &scope->rows, term.sql);
+    column = plan_chain_compute(
+        builder, &scope->rows,
+        scope->guard ? plan_chain_format(builder, "iif(%s, %s, NULL)", scope->guard, term.sql)
+                     : term.sql);
     column->type = expr->type;
     column->affinity = affinity_of(expr);
     column->unstable = term.unstable;

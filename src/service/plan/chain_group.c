@@ -104,7 +104,12 @@ static void prepare_call(struct chain_builder *builder, struct chain_scope *scop
                               "in the call, as in array_agg(x ORDER BY y).");
         return;
     }
+    if (expr->filter)
+        plan_chain_translate(&term, expr->filter);
+    plan_chain_require(&term);
+    scope->guard = term.unstable ? NULL : term.sql;
     found->argument = first ? plan_chain_value(builder, scope, first) : NULL;
+    scope->guard = NULL;
     if (found->call.function == PLAN_LAG && first && first->next && first->next->next)
         found->fallback = plan_chain_value(builder, scope, first->next->next);
     /* The function itself rejects a text that is not a number, which sum() would count as 0. */
@@ -118,9 +123,6 @@ static void prepare_call(struct chain_builder *builder, struct chain_scope *scop
     bool is_logic = expr->text.data[0] == 'b';
     if (!expr->filter && !is_logic)
         return;
-    if (expr->filter)
-        plan_chain_translate(&term, expr->filter);
-    plan_chain_require(&term);
     found->argument = plan_chain_compute(
         builder, &scope->rows,
         plan_chain_format(builder, "iif(%s, %s%s, NULL)", expr->filter ? term.sql : "1",

@@ -87,6 +87,13 @@ static bool link_equality(struct chain_builder *builder, struct chain_link *link
     return true;
 }
 
+static bool is_row_equality(const struct syntax_expr *condition)
+{
+    return condition->kind == SYNTAX_EXPR_BINARY && slice_equal_text(condition->text, "=") &&
+           condition->operands->kind == SYNTAX_EXPR_ROW &&
+           condition->operands->next->kind == SYNTAX_EXPR_ROW;
+}
+
 void plan_chain_link(struct chain_builder *builder, struct chain_link *link,
                      struct chain_scope *inner, const struct syntax_expr *condition)
 {
@@ -95,6 +102,12 @@ void plan_chain_link(struct chain_builder *builder, struct chain_link *link,
         (link_equality(builder, link, inner, a, a->next) ||
          link_equality(builder, link, inner, a->next, a)))
         return;
+    /* The pairs of (a, b) = (c, d) become keys, and the whole condition remains as a filter. */
+    if (is_row_equality(condition))
+        for (const struct syntax_expr *left = a->operands, *right = a->next->operands;
+             left && right; left = left->next, right = right->next)
+            if (!link_equality(builder, link, inner, left, right))
+                (void)link_equality(builder, link, inner, right, left);
     struct chain_term term = translate(builder, inner, link->outer->rows.node, condition);
     plan_chain_require(&term);
     struct chain_column *filter = plan_chain_column(builder, NULL, term.sql);
@@ -242,10 +255,11 @@ void plan_chain_join(struct chain_builder *builder, struct chain_link *link,
     if (is_lookup)
         mark_lookup(right);
     if (link->keys[0].count == 0 && !is_lookup && !is_bounded && !left.is_small && !inner->is_small)
-        plan_chain_refuse(builder, NULL,
-                          "This join would compare all rows with each other. It needs an equality "
-                          "with the tables before it, or a span such as b.ts BETWEEN a.ts AND a.ts "
-                          "+ INTERVAL '1' HOUR over the WATERMARK columns of both sources.");
+        plan_chain_refuse(
+            builder, NULL,
+            "This join would compare all rows with each other. It needs an equality (=) "
+            "with the tables before it, or a span such as b.ts BETWEEN a.ts AND a.ts "
+            "+ INTERVAL '1' HOUR over the WATERMARK columns of both sources.");
     rows->facts = join_facts(builder, link, sides, node);
     join_keys(builder, link, sides, join, rows);
     for (size_t side = 0; is_bounded && side < (join < PLAN_SEMI ? 2U : 1U); side++)

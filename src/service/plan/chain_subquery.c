@@ -137,6 +137,42 @@ struct lifting {
     struct chain_scope *scope;
 };
 
+/* Returns the guard for what is evaluated only if the condition is true, or only if it is not. */
+static const char *narrow(struct chain_builder *builder, const struct chain_scope *scope,
+                          const char *guard, const struct syntax_expr *condition, bool holds)
+{
+    struct chain_term term = {.builder = builder, .scope = scope};
+    plan_chain_translate(&term, condition);
+    if (term.missing || term.stateful || term.unstable)
+        return guard;
+    return plan_chain_format(builder, "iif(%s, iif(%s, %d, %d), 0)", guard ? guard : "1", term.sql,
+                             holds, !holds);
+}
+
+static bool note_subquery(void *arg, const struct syntax_expr *expr)
+{
+    *(bool *)arg |= expr->query != NULL;
+    return true;
+}
+
+/* The operands are pairs of a condition and a value, and may end with a value for all other rows.
+ */
+static void lift_branches(struct chain_builder *builder, struct chain_scope *scope,
+                          const struct syntax_expr *operand)
+{
+    const char *outer = scope->guard, *rest = outer;
+    for (; operand && operand->next; operand = operand->next->next) {
+        scope->guard = rest;
+        plan_chain_lift(builder, scope, operand);
+        scope->guard = narrow(builder, scope, rest, operand, true);
+        plan_chain_lift(builder, scope, operand->next);
+        rest = narrow(builder, scope, rest, operand, false);
+    }
+    scope->guard = rest;
+    plan_chain_lift(builder, scope, operand);
+    scope->guard = outer;
+}
+
 static bool lift_one(void *arg, const struct syntax_expr *expr)
 {
     struct chain_builder *builder = ((struct lifting *)arg)->builder;
@@ -144,6 +180,14 @@ static bool lift_one(void *arg, const struct syntax_expr *expr)
     struct chain_column *column;
     if (builder->err || plan_chain_resolve(builder, scope, expr))
         return false;
+    if ((expr->kind == SYNTAX_EXPR_CASE && !expr->has_base) ||
+        (expr->kind == SYNTAX_EXPR_CALL && slice_equal_text(expr->text, "iif"))) {
+        bool has_subqueries = false;
+        plan_chain_walk(expr, note_subquery, &has_subqueries);
+        if (has_subqueries)
+            lift_branches(builder, scope, expr->operands);
+        return false;
+    }
     if (!expr->query || !plan_chain_reads_topics(builder, expr->query))
         return true;
     if (expr->kind == SYNTAX_EXPR_SUBQUERY) {
