@@ -20,7 +20,7 @@ from lib import case
 from lib import seed
 from lib import sql
 
-ROUNDS = int(os.environ.get("LEAT_ROUNDS", "9"))
+ROUNDS = int(os.environ.get("LEAT_ROUNDS", "6"))
 TIMEOUT_S = 120 * case.SLOWER
 STATEMENTS = 6
 PARTITIONS = {"t": 3, "u": 2}

@@ -72,7 +72,7 @@ static enum err rebuild(struct continuous_change *change)
         after->uses_watermark && before->waits != after->waits)
         return continuous_change_fail(
             change, ERR_INVALID,
-            "Only one of the two queries waits for the watermark, so a rebuild would lose or "
+            "The queries differ in whether they wait for the watermark, so a rebuild would lose or "
             "repeat "
             "the rows that are waiting. Drop the query and create it again.");
     draft->generations = arena_alloc_array(&change->arena, old->generation + 1, sizeof(int64_t));

@@ -7,7 +7,7 @@
 //   'k' keys                            ->  the members of struct series, and the accumulators
 //   'r' keys number                     ->  the time and the arguments of a row in a bounded frame
 //   'e' time-in-ms keys                 ->  empty; no later row has an earlier one in a RANGE frame
-// The terms are those of ORDER BY after the time. The tie is the row's input and partition, its
+// The terms follow the time in ORDER BY. The tie is the row's input and partition, its
 // offset, and a sequence, so the order does not depend on which partition was read first.
 #include "service/operator/chain_group.h"
 
