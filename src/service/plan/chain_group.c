@@ -112,7 +112,7 @@ static void prepare_call(struct chain_builder *builder, struct chain_scope *scop
     scope->guard = NULL;
     if (found->call.function == PLAN_LAG && first && first->next && first->next->next)
         found->fallback = plan_chain_value(builder, scope, first->next->next);
-    /* var_pop() fails for a text that is not numeric. The stage would count it as 0. */
+    /* var_pop() fails for nonnumeric text, which the stage would add as 0. */
     if (first && found->call.function >= PLAN_VAR_POP && found->call.function <= PLAN_STDDEV_SAMP) {
         const char *ref = found->argument->ref;
         found->argument = plan_chain_compute(
