@@ -1,7 +1,4 @@
-"""Benchmarks a producer while a query reads another topic, and lookups by key.
-
-Run as a program, it measures the lookups: LEATD=build/release/leatd python3 bench/queries.py [KEYS]
-"""
+"""Benchmarks a producer while a query reads another topic, and lookups by key."""
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
@@ -82,7 +79,10 @@ def rows(metrics):
 
 
 def lookups(key_count=1_000_000, repeats=1000):
-    """Prints the times of lookups over HTTP in a view with so many keys in four partitions."""
+    """Prints the times of lookups over HTTP in a view with key_count keys in four partitions.
+
+    Run it as: LEATD=path/to/leatd python3 bench/queries.py [KEYS]
+    """
     sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "test"))
     import confluent_kafka
     from confluent_kafka import admin

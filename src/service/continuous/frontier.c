@@ -51,13 +51,12 @@ static void input_follow(struct continuous_input *input)
     input->view = (struct continuous_view){.is_present = view != NULL,
                                            .is_pending = is_unknown,
                                            .is_behind = is_unknown,
-                                           .known_ns = core_now_ns(own->continuous->core),
                                            .watermark_ms = OPERATOR_NO_TIME,
                                            .frontier = is_unknown ? 0 : own->continuous->serial};
     if (!view)
         return;
     view->has_readers |= !is_by_key;
-    continuous_status_refresh(view);
+    input->view.known_ns = continuous_status_refresh(view);
     input->view.is_waking = input->planned->is_watermark_given && is_waking(view);
     if (!input->view.is_waking)
         input->view.watermark_ms = continuous_parallel_watermark(view, true);
@@ -67,8 +66,6 @@ static void input_follow(struct continuous_input *input)
             continue;
         input->view.is_pending |= status->has_pending && !is_by_key;
         input->view.is_behind |= status->is_behind;
-        if (own->continuous->shared && view->tasks[i].stage == CONTINUOUS_STAGE_STOPPED)
-            input->view.known_ns = own->continuous->shared->known_ns;
         input->view.frontier = MIN(input->view.frontier, status->frontier);
     }
 }

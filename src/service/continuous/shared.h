@@ -22,11 +22,9 @@ struct continuous_shared {
     uint64_t sync_wanted;
     uint64_t sync_begun;
     uint64_t sync_ended;
-    /* When the running read began, the last one that reached the end, and the last such one whose
-     * records are applied. All that was committed before known_ns is applied. */
-    uint64_t read_ns;
-    uint64_t reached_ns;
-    uint64_t known_ns;
+    uint64_t read_ns;    /* the start of the current read */
+    uint64_t reached_ns; /* the start of the last read that reached the end */
+    uint64_t known_ns;   /* every record that was committed before this time is applied */
     struct continuous_job sweep;
     bool is_loaded; /* a sync of this topic has succeeded */
     bool needs_sweep;
@@ -84,12 +82,13 @@ void continuous_status_init(struct continuous_shared *shared);
 /* Has the statuses of this node's tasks published soon, if they have changed. Accepts NULL. */
 void continuous_status_publish(struct continuous_shared *shared);
 /* Returns false if the task must not commit its output yet, because other nodes cannot know that it
- * is behind. continuous_task_wake() is then called when they can. */
-bool continuous_status_announce(struct continuous_task *task);
+ * is behind. continuous_task_wake() is then called when they can. Accepts NULL. */
+bool continuous_status_announce(struct continuous_shared *shared, struct continuous_task *task);
 /* Notes the status of a task that a node has published. Errors: ERR_NO_MEMORY. */
 NODISCARD enum err continuous_status_apply(struct continuous_shared *shared, struct slice key,
                                            struct slice value);
-/* Updates the status of those tasks of the query that do not run on this node. */
-void continuous_status_refresh(struct continuous_query *query);
+/* Updates the status of those tasks of the query that do not run on this node. Returns a time; the
+ * statuses are at least as new as all output that was committed before it. */
+uint64_t continuous_status_refresh(struct continuous_query *query);
 /* Returns the node on which a task of the query belongs, or -1 if there is none. */
 int32_t continuous_status_node(const struct continuous_query *query, uint32_t task_index);

@@ -110,16 +110,15 @@ void continuous_status_publish(struct continuous_shared *shared)
 static bool needs_announcement(const struct continuous_task *task)
 {
     const struct continuous_query *query = task->query;
-    return query->continuous->shared && task->status.is_behind && !task->is_announced &&
+    return task->status.is_behind && !task->is_announced &&
            query->definition->statement.object == SYNTAX_VIEW && task->role != OPERATOR_SPLIT &&
            !operator_plan_summary(query->plan)->is_changing;
 }
 
-bool continuous_status_announce(struct continuous_task *task)
+bool continuous_status_announce(struct continuous_shared *shared, struct continuous_task *task)
 {
-    if (!needs_announcement(task))
+    if (!shared || !needs_announcement(task))
         return true;
-    struct continuous_shared *shared = task->query->continuous->shared;
     if (!shared->continuous->is_stopping)
         core_timer_set(task->core, &shared->status_timer, 0);
     return false;
@@ -294,9 +293,13 @@ static void task_refresh(struct continuous_task *task)
     }
 }
 
-void continuous_status_refresh(struct continuous_query *query)
+uint64_t continuous_status_refresh(struct continuous_query *query)
 {
+    uint64_t known_ns = core_now_ns(query->continuous->core);
     for (size_t i = 0; query->continuous->shared && i < query->task_count; i++)
-        if (query->tasks[i].stage == CONTINUOUS_STAGE_STOPPED)
+        if (query->tasks[i].stage == CONTINUOUS_STAGE_STOPPED) {
             task_refresh(&query->tasks[i]);
+            known_ns = query->continuous->shared->known_ns;
+        }
+    return known_ns;
 }

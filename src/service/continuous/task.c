@@ -406,7 +406,7 @@ static bool stage_begin(struct continuous_task *task)
         submit(task, continuous_step_run);
         return false;
     case CONTINUOUS_STAGE_COMMIT:
-        if (continuous_status_announce(task))
+        if (continuous_status_announce(task->query->continuous->shared, task))
             call(task, continuous_port_commit);
         return false;
     case CONTINUOUS_STAGE_FINISH:

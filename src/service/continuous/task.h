@@ -151,8 +151,8 @@ struct continuous_task {
     struct continuous_status status;
     struct continuous_published published;
     uint32_t published_crc; /* of the record that this node has published last */
-    bool is_announcing;     /* a record that says it is behind is being appended */
-    bool is_announced;      /* its newest record says so, and is committed */
+    bool is_announcing;     /* a status with is_behind is being appended */
+    bool is_announced;      /* its newest status has is_behind, and is committed */
     enum continuous_stage stage;
     enum continuous_halt halt;
     bool is_busy;     /* a job or a call of the port is pending */

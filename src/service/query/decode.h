@@ -41,7 +41,7 @@ struct query_decode {
 };
 
 /* Adds the schemas that the decoder has met to a list. Returns false if the list is full, or if the
- * decoder does not find one of them as the list says; it may then decode a record differently. */
+ * decoder resolves a listed schema differently, and so may decode a record differently. */
 NODISCARD bool query_decode_agree(struct query_decode *decode, bool has_values, struct text *list);
 /* Forgets which ids were unknown, because they may have been registered since. */
 void query_decode_refresh(struct query_decode *decode);

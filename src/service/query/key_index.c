@@ -7,7 +7,7 @@
 #include "broker/mask.h"
 
 #define SECOND_NS    UINT64_C(1000000000)
-#define IDLE_NS      (10 * SECOND_NS) /* an index that is unused for so long makes room for others */
+#define IDLE_NS      (10 * SECOND_NS) /* an index may be evicted after this idle time */
 #define KEEP_NS      (3600 * SECOND_NS)
 #define RETRY_NS     (60 * SECOND_NS)
 #define CAPACITY_MIN 16
@@ -143,7 +143,7 @@ static void index_free(struct query_key_index *index)
     free(index);
 }
 
-/* Frees the indexes that were unused for so long. Returns true if there was one. */
+/* Frees the indexes that have been idle for idle_ns. Returns true if any was freed. */
 static bool evict(struct query_key_cache *cache, uint64_t idle_ns)
 {
     bool has_freed = false;
@@ -220,7 +220,7 @@ static struct query_key_index *index_get(const struct loan *loan, uint64_t mask)
     return index;
 }
 
-/* Adds new partitions, and clears those whose leader has changed. */
+/* Adds new partitions, and clears each partition whose leader has changed. */
 static bool partitions_follow(struct query_key_index *index, const struct broker_topic *topic)
 {
     const size_t size = sizeof(*index->partitions);
@@ -273,7 +273,7 @@ static void lend(struct core *core, struct query_core_call *core_call)
     query_core_call_reply(core_call);
 }
 
-/* No reply is needed, because this message arrives before the one that ends the query. */
+/* No reply is needed, because this message arrives before the end message of the query. */
 static void take_back(struct core *core, struct core_message *message)
 {
     struct query_key_index *index = CONTAINER_OF(message, struct query_key_index, return_message);

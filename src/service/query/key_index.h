@@ -25,7 +25,7 @@ struct query_key_partition {
     int64_t end;                    /* the records before this offset are indexed */
     int32_t leader_epoch;           /* an unclean election can replace committed records */
     struct query_key_table offsets; /* from the hash of a row's key to its newest record */
-    /* From the hash of the indexed columns to those of the rows' keys, where the two differ. */
+    /* From the hash of the indexed columns to the hash of a row's key, if the two differ. */
     struct query_key_table aliases;
 };
 

@@ -14,9 +14,9 @@
 #include "service/query/cursor.h"
 #include "service/query/key_index.h"
 
-#define PIECE_RECORDS 65536 /* after indexing so many, a thread lets others have the index */
-#define READ_COST     256   /* a read costs as much as scanning so many records */
-#define SKIP_SHARE    32    /* and so many other records of its batch as much as scanning one */
+#define PIECE_RECORDS 65536 /* records that a thread indexes before it returns the index */
+#define READ_COST     256   /* the cost of one read, in scanned records */
+#define SKIP_SHARE    32    /* skipping a record of a batch costs 1/n of scanning it */
 #define COST_MIN      (64 * READ_COST)
 
 struct hit {
@@ -82,8 +82,8 @@ static struct query_value normal_of(struct query_value value, struct text *scrat
     return value;
 }
 
-/* Appends one of count values. Different values give different bytes, which are mostly those of a
- * view's default key. */
+/* Appends one of count values. Different values give different bytes, which usually equal a view's
+ * default key. */
 static void value_add(struct query_key_lookup *lookup, struct query_value value, size_t index,
                       size_t count)
 {
@@ -213,7 +213,7 @@ static enum err cursor_start(struct query_key_lookup *lookup, uint32_t partition
     return query_cursor_start(&lookup->cursor, &plan);
 }
 
-/* Indexes new records of a partition. Errors: those of a read, ERR_AGAIN if there is more to do,
+/* Indexes new records of a partition. Errors: read errors, ERR_AGAIN if there is more to do,
  * and ERR_LIMIT without an error in the meter if the index is of no use. */
 static enum err partition_update(struct query_key_lookup *lookup, struct query_key_index *index,
                                  uint32_t number, size_t *record_count)

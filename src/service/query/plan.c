@@ -8,7 +8,7 @@
 // rechecks a condition unless is_exact() holds, so the scan may return extra records for it.
 //
 // A lookup in LATEST appends " COLUMN VALUE IS_LIST" in decimal for each column of the key. VALUE
-// is the index of a value, which may follow those of the conditions.
+// is the index of a value, which may follow the values of the conditions.
 #include "service/query/plan.h"
 
 #include <math.h>
