@@ -82,7 +82,7 @@ static struct query_value normal_of(struct query_value value, struct text *scrat
     return value;
 }
 
-/* Appends one of count values. Different values give different bytes, which usually equal a view's
+/* Appends the column at index of a key. The encoding is unambiguous, and usually equals a view's
  * default key. */
 static void value_add(struct query_key_lookup *lookup, struct query_value value, size_t index,
                       size_t count)
