@@ -356,19 +356,18 @@ class Backfill:
 
 
 class State:
-    """The join of tables with the least memory that a server accepts. The first round builds the
-    state, and the measured one changes all of it."""
+    """The join of tables with the least memory that a server accepts. One round builds the
+    state, and a third of its records change earlier rows."""
 
     metrics = (("memory_mib", "MiB of memory", 0), ("state_mib", "MiB of state", 0),
                ("rss_mib", "MiB of peak RSS", 0), ("records_cpu_s", "records/CPU s", 0))
-    MEMORY_MIB, ORDERS, PADDING = 32, 75_000, 3000
+    MEMORY_MIB, ORDERS, PADDING = 32, 68_000, 3000
 
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
         leat = engines.Leat(bench, self.MEMORY_MIB)
         load = Changes(max(round(self.ORDERS * bench.arguments.scale), 1000), self.PADDING)
         topics = Topics(bench, "large_tables")
         leat.start("tables", topics.prefix)
-        run_round(topics, load, leat.server)
         out = run_round(topics, load, leat.server)
         topics.close()
         state_size = leat.sql("SELECT state_size FROM sys.queries")[0]["state_size"]
