@@ -501,6 +501,16 @@ static void examples_give_their_records(void **state)
             R(a, 1, 1) "5000 " R(a, 2, 2) "5000 " R(b, 3, 2000) R(a, 4, 2001), "=1 =3 =4 ");
 }
 
+/* A long span holds more rows than a small cache takes, and its sweep needs several steps. */
+static void a_join_merges_the_rows_in_memory_and_in_the_file(void **state)
+{
+    for (int i = 0; i < 24; i++)
+        check(
+            "hold",
+            "SELECT a.ts, b.v FROM t a JOIN u b ON a.k = b.k AND b.ts BETWEEN a.ts AND a.ts + 300",
+            false);
+}
+
 static void state_stays_level_over_100_spans(void **state)
 {
     struct syntax_error error;
@@ -662,6 +672,7 @@ int main(void)
         cmocka_unit_test(a_keyed_task_waits_for_idle_senders_after_its_start),
         cmocka_unit_test(generated_queries_equal_the_batch_query),
         cmocka_unit_test(a_full_step_is_followed_by_another),
+        cmocka_unit_test(a_join_merges_the_rows_in_memory_and_in_the_file),
         cmocka_unit_test(state_stays_level_over_100_spans)};
     (void)!text_parse_u64(slice_text(getenv("LEAT_SEED")), &seed);
     budget_init(&budget, 1 << 30);
