@@ -3,8 +3,8 @@
 //
 // Most rows of a join live for seconds, and the file's indexes would take most of their cost. The
 // file therefore has such a piece only as one blob, in the table pieces, from which it is loaded
-// after a start or a rollback. A piece stays whole until its last row expires. The rows that remain
-// meanwhile are outside every open span, like those that a restore brings back.
+// after a start or a rollback. A piece stays whole until its last row expires. Its expired rows
+// are outside every open span, so they match nothing.
 #include "service/operator/resident.h"
 
 #include <stdlib.h>
@@ -12,8 +12,8 @@
 #define LEVELS       10
 #define BUCKET_SHARE 8192 /* bytes of the cache for each bucket */
 #define BUCKETS_MAX  16384
-/* An input has a skip list of its pieces, and one of its rows. The probes of all inputs share
- * the lists of a hash table, in which a frequent key still needs only a logarithmic search. */
+/* Each input has two skip lists, for its pieces and its rows. All probes share a hash table. Its
+ * buckets are skip lists too, so that a search stays logarithmic for a frequent key. */
 enum list_index { LIST_PIECES, LIST_TIMES, LIST_PROBES };
 
 /* A list is ordered by the first three members. The time of a piece is that of its latest row. */
