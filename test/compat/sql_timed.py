@@ -220,7 +220,7 @@ class Round:
             form = draw.choice((forms.aggregate, forms.aggregate, forms.over, forms.over, forms.top,
                                 forms.join, forms.join, forms.join_windows, forms.union))
             select = form(source)
-            if form == forms.union and source.ours in self.views:  # no window names its time
+            if form == forms.union and source.ours in self.views:  # it may have several times
                 self.test.rows(f"CREATE SOURCE {source.ours} (WATERMARK FOR ts AS ts)")
             if left > 0 and draw.random() < 0.7:
                 source = fill("({s})", s=select)

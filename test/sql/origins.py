@@ -37,6 +37,17 @@ class OriginsTest(continuous.ContinuousCase):
 
         self.assertEqual(given(), [True] * (len(selects) - 1) + [False])
 
+    def test_a_watermark_passes_through_several_views(self):
+        self.declare("clicks")
+        for name, select in (("copy1", "SELECT * FROM clicks"), ("copy2", "SELECT * FROM copy1"),
+                             ("once", "SELECT ts AS at FROM (SELECT *, row_number() OVER "
+                              "(PARTITION BY k ORDER BY _offset) AS n FROM copy2) WHERE n = 1"),
+                             ("twice", "SELECT at FROM once UNION ALL SELECT at FROM once")):
+            self.rows(f"CREATE MATERIALIZED VIEW {name} AS {select}")
+        self.assertIn("that of its view", self.rows(
+            "EXPLAIN CREATE MATERIALIZED VIEW last AS SELECT count(*) AS n "
+            "FROM TUMBLE(twice, at, 10) GROUP BY window_start")[1]["plan"])
+
     def test_a_star_needs_known_fields(self):
         self.make_topic(name="empty")
         create = "CREATE MATERIALIZED VIEW more AS SELECT *, total * 2 AS twice FROM empty"

@@ -162,6 +162,19 @@ int64_t operator_plan_view_lag(const struct operator_plan *view, const char *nam
     return -1;
 }
 
+struct slice operator_plan_view_time(const struct operator_plan *view)
+{
+    if (!view || operator_plan_view_lag(view, "_timestamp") >= 0)
+        return SLICE_NULL;
+    for (size_t i = 0; i < view->column_count; i++)
+        if (view->columns[i].role == OPERATOR_MEMBER && view->columns[i].lag_ms >= 0)
+            return slice_text(view->columns[i].name);
+    for (size_t i = 0; view->is_copy && i < view->summary.input_count; i++)
+        if (!view->summary.inputs[i].is_table)
+            return view->sources[i].declared_time;
+    return SLICE_NULL;
+}
+
 static const char *time_name(const struct operator_source *source)
 {
     return source->declared_time.data ? (const char *)source->declared_time.data : "_timestamp";
@@ -190,6 +203,14 @@ static void source_complete(struct operator_planner *planner, size_t index)
     struct operator_plan *plan = planner->plan;
     struct operator_source *source = &plan->sources[index];
     struct operator_input *input = &plan->summary.inputs[index];
+    bool is_timeless =
+        plan->kind == OPERATOR_PASS || (plan->is_first_only && !plan->statement.options.ttl_ms &&
+                                        plan->statement.options.parallelism == 1);
+    /* Without a time of its own, such a query would not pass the view's watermark on. */
+    struct slice time = operator_plan_view_time(planner->views[index]);
+    if (time.data && !source->declared_time.data && !input->is_table && is_timeless &&
+        (!source->fields.is_declared || operator_plan_column(source, (const char *)time.data) >= 0))
+        source->declared_time = slice_text(operator_plan_format(planner, "%s", time.data));
     operator_plan_source_time(planner, index);
     source->used =
         operator_plan_allocate(planner, (size_t)source->column_count, sizeof(*source->used));
@@ -217,7 +238,7 @@ static void source_complete(struct operator_planner *planner, size_t index)
     }
     operator_scan_needs(source, input);
     text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
-                    plan->kind == OPERATOR_PASS ? "" : time_name(source));
+                    is_timeless ? "" : time_name(source));
     if (plan->statement.options.parallelism > 1 && !input->is_table &&
         (plan->kind == OPERATOR_SPANS
              ? source->route_column < 0

@@ -83,6 +83,8 @@ void operator_plan_field_add(struct operator_planner *planner, struct operator_s
 void operator_plan_source_time(struct operator_planner *planner, size_t index);
 /* Returns how far a column of a view may be below the view's watermark, or -1 without a bound. */
 int64_t operator_plan_view_lag(const struct operator_plan *view, const char *name);
+/* Returns the column for which a view, or NULL, gives its watermark. Null stands for _timestamp. */
+struct slice operator_plan_view_time(const struct operator_plan *view);
 /* Sets the plan's signature from the planner's. */
 void operator_plan_sign(struct operator_planner *planner);
 

@@ -51,10 +51,7 @@ static enum err time_choose(struct operator_binding *binding, const struct opera
                             struct slice name, struct slice *column, struct diag *diag)
 {
     const struct operator_plan *view = topic->view;
-    if (view && operator_plan_view_lag(view, "_timestamp") < 0)
-        for (size_t i = 0; i < view->column_count; i++)
-            if (view->columns[i].role == OPERATOR_MEMBER && view->columns[i].lag_ms >= 0)
-                operator_plan_note_time(binding, name, slice_text(view->columns[i].name));
+    operator_plan_note_time(binding, name, operator_plan_view_time(view));
     struct slice chosen = operator_plan_time_of(binding, name);
     bool is_tied = view && column->data &&
                    operator_plan_view_lag(view, (const char *)column->data) >= 0 && chosen.data &&
