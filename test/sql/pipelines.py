@@ -201,14 +201,14 @@ class KeysTest(PipelineCase):
     def test_a_number_and_its_text_have_different_keys(self):
         self.make_topic(name="mixed")
         self.view("groups", "SELECT count(*) AS n FROM mixed GROUP BY k")
-        self.append("mixed", 0, [{"k": k} for k in (1, "2", "3", 4, 0.5, "01")])
-        self.until("groups", records_in=6)
-        for total in (9, 12):
+        self.append("mixed", 0, [{"k": k} for k in (1, "2", "3", 4, 0.5, "01", "[null]", None)])
+        self.until("groups", records_in=8)
+        for total in (11, 14):
             self.append("mixed", 0, [{"k": k} for k in ("1", 2, "0.5")])
             self.until("groups", records_in=total)
         self.becomes("SELECT CAST(_raw_key AS TEXT) AS k, n FROM groups", [
             ("0.5", 1), ("01", 1), ("1", 1), ("2", 1), ("3", 1), ("4", 1),
-            ('["0.5"]', 2), ('["1"]', 2), ("[2]", 2)])
+            ('["0.5"]', 2), ('["1"]', 2), ('["[null]"]', 1), ("[2]", 2), ("[null]", 1)])
 
 
 if __name__ == "__main__":

@@ -217,6 +217,8 @@ static bool has_twin(struct operator_task *task, struct slice key)
         return false;
     operator_file_take(task, &key, &value, 1);
     bool is_text = value.type == SQLITE_TEXT;
+    if (is_text && slice_equal_text(value.bytes, "[null]"))
+        return true; /* the group of NULL has no other key */
     if (is_text && !text_parse_i64(value.bytes, &twin.integer)) {
         twin.type = SQLITE_FLOAT;
         if (!text_parse_double(value.bytes, &twin.real))
