@@ -339,15 +339,20 @@ static void gap_learn(const struct query_wanted *wanted, struct query_gap *gap, 
         gap->may_match |= wanted->fields[i]->name_size == member->name.size;
 }
 
+static uint64_t gap_compare(const struct query_gap *gap, const struct slice *text, size_t index)
+{
+    uint64_t word;
+    memcpy(&word, text->data + index * sizeof(word), sizeof(word));
+    return (word & gap->masks[index]) ^ gap->words[index];
+}
+
 /* Does what query_json_scan_next() would, if the text begins with the gap. */
 static bool gap_skip(const struct query_gap *gap, struct slice *rest, struct query_json_member *out)
 {
-    uint64_t words[COUNT_OF(gap->words)], difference = 0;
-    if (gap->size == 0 || rest->size < sizeof(words))
+    if (gap->size == 0 || rest->size < sizeof(gap->words))
         return false;
-    memcpy(words, rest->data, sizeof(words));
-    for (size_t i = 0; i < COUNT_OF(words); i++)
-        difference |= (words[i] & gap->masks[i]) ^ gap->words[i];
+    uint64_t difference =
+        gap_compare(gap, rest, 0) | gap_compare(gap, rest, 1) | gap_compare(gap, rest, 2);
     const uint8_t *value = rest->data + gap->size, *end = rest->data + rest->size;
     const uint8_t *at = difference ? NULL : query_json_scan_value_end(value, end);
     if (!at)
@@ -372,13 +377,12 @@ bool query_fields_extract(struct query_wanted *wanted, struct slice value)
     for (size_t i = 0; missing > 0; i++) {
         struct query_gap *gap = i < wanted->gap_count ? &wanted->gaps[i] : NULL;
         const uint8_t *from = rest.data;
-        if (gap && gap_skip(gap, &rest, &member)) {
-            missing -= gap->may_match && extract_member(wanted, &member, &has_similar);
+        bool is_known = gap && gap_skip(gap, &rest, &member);
+        if (is_known && !gap->may_match)
             continue;
-        }
-        if (!query_json_scan_next(&rest, &member))
+        if (!is_known && !query_json_scan_next(&rest, &member))
             break;
-        if (gap && (size_t)(rest.data - from) + rest.size >= sizeof(gap->words))
+        if (!is_known && gap && (size_t)(rest.data - from) + rest.size >= sizeof(gap->words))
             gap_learn(wanted, gap, from, &member);
         missing -= extract_member(wanted, &member, &has_similar);
     }
