@@ -320,6 +320,12 @@ void operator_chain_evaluate(struct operator_task *task)
     bool is_ending = chain->epoch.phase >= OPERATOR_FLUSHING, is_finished = finish(task);
     if (!is_finished || is_ending || !read_all(task))
         task->read_index = 0;
+    /* Changes that the step does not release are written to the state, read and deleted again. The
+     * end of an epoch therefore gets at least half a step, and its own time. */
+    if (is_finished && !is_ending && chain->epoch.phase >= OPERATOR_FLUSHING) {
+        task->produced_size = MIN(task->produced_size, task->options.step_size / 2);
+        query_meter_begin_slice(task->options.meter);
+    }
     task->progress.has_more = !finish(task);
     for (size_t i = 0; i < chain->node_count; i++)
         if (chain->nodes[i].ops->end_step)

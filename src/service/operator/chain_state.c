@@ -20,7 +20,7 @@ enum presence { UNKNOWN, ABSENT, PRESENT };
 
 /* The changelog key follows next. */
 struct operator_entry {
-    uint64_t start; /* the first bytes of the key, which decide most comparisons */
+    unsigned __int128 start; /* the first bytes of the key, which decide most comparisons */
     struct slice key;
     uint8_t *value; /* NULL: the key is absent */
     uint32_t value_size;
@@ -48,13 +48,11 @@ static bool has_prefix(struct slice key, struct slice prefix)
 
 /* --- the cache -------------------------------------------------------------------------------- */
 
-static uint64_t start_of(struct slice key)
+static unsigned __int128 start_of(struct slice key)
 {
-    uint8_t bytes[8] = {0};
-    if (key.size >= sizeof(bytes))
-        return be64_get(key.data);
-    memcpy(bytes, key.data, key.size);
-    return be64_get(bytes);
+    uint8_t bytes[16] = {0};
+    const uint8_t *data = key.size >= sizeof(bytes) ? key.data : memcpy(bytes, key.data, key.size);
+    return (unsigned __int128)be64_get(data) << 64 | be64_get(data + 8);
 }
 
 static void *allocate(struct operator_task *task, size_t size)
@@ -81,7 +79,7 @@ static struct operator_entry *search(const struct operator_node *node, struct sl
                                      struct path *path)
 {
     struct operator_entry *at = node->cache, *limit = NULL;
-    uint64_t start = start_of(key);
+    unsigned __int128 start = start_of(key);
     for (int level = LEVELS - 1; level >= 0; level--) {
         struct operator_entry *next = at->next[level];
         while (next != limit &&
