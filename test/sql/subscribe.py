@@ -150,6 +150,23 @@ class SubscribeTest(postgres.PostgresCase):
             self.producer.delete_topic("prices")
             self.assertRegex(next(rows)["@error"]["message"], "deleted|cannot be read")
 
+    def test_debezium(self):
+        def event(operation, note):
+            return {"op": operation, "after": {"note": note}}
+
+        self.make_topic(1, {"retention.ms": "-1"}, "events")
+        self.rows("CREATE SOURCE events (id INT PRIMARY KEY, note TEXT) "
+                  "WITH (envelope = 'debezium')")
+        unchanged = (2, event("u", "__debezium_unavailable_value"))
+        self.put("events", (1, event("c", "a")), (None, {"op": "t"}), (2, event("c", "b")),
+                 unchanged)
+        for change in (unchanged, (None, {"op": "t"})):
+            with self.over_http("SUBSCRIBE events WITH (progress)") as rows:
+                self.assertEqual([(row["id"], row["note"]) for row in self.until_progress(rows)[0]],
+                                 [(2, "b")])
+                self.put("events", change)
+                self.assertIn("materialized view", next(rows)["@error"]["message"])
+
     def test_an_empty_view_has_numbers_and_no_progress_row_splits_a_transaction(self):
         self.make_topic(4, {"retention.ms": "-1"}, "ticks")
         self.rows("CREATE SOURCE ticks (k INTEGER)")

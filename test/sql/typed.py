@@ -238,16 +238,17 @@ class EnvelopeTest(TypedCase):
         stream = self.source(None, *({"n": n} for n in (1, 2, 3)))
         records = self.view("looked_up", f"SELECT n, total FROM {stream} s "
                             f"LEFT JOIN LATEST({topic}) t ON t.id = s.n WHERE n <> 2 OR total > 0",
-                            records_in=3, records_out=2)
+                            records_in=8, records_out=2)
         self.assertEqual([record.value() for record in records],
                          [b'{"n":1,"total":123.45}', b'{"n":3,"total":2.56}'])
-        for count, change, note, total in (
-                (4, event("u", 1, total="__debezium_unavailable_value"), "unchanged", 123.45),
-                (5, {"op": "t"}, "truncated", None)):
+        for count, change, total in (
+                (4, event("u", 1, total="__debezium_unavailable_value"), 123.45),
+                (5, {"op": "t"}, None)):
             self.put(topic.strip('"'), change)
-            self.assertIn(note, self.sql(select, stats=True).end["note"])
+            self.assertEqual([float(row[1]) for row in self.table(select)],
+                             [total, 2.56] if total else [])
             self.put(stream.strip('"'), {"n": 1})
-            self.until("looked_up", records_in=count, records_out=count - 1)
+            self.until("looked_up", records_in=2 * count + 2, records_out=count - 1)
             self.assertEqual(json.loads(self.consume("looked_up")[-1].value())["total"], total)
 
         sampled = self.source("WITH (envelope = 'debezium')", *events)

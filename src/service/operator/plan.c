@@ -476,18 +476,29 @@ static bool scans_table(const struct operator_plan *plan)
     return false;
 }
 
-/* Only a chain indexes a table by an expression. The plan stays if no chain can do better. */
+static bool joins_debezium(const struct operator_plan *plan)
+{
+    for (size_t i = 0; i < plan->summary.input_count; i++)
+        if (plan->summary.inputs[i].is_table &&
+            plan->sources[i].fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM)
+            return true;
+    return false;
+}
+
+/* Only a chain indexes a table by an expression, and continues after every truncate event. The plan
+ * stays if no chain can do better. */
 static void plan_improve(struct operator_binding *binding, struct operator_plan **plan)
 {
     const struct operator_plan_request *request = binding->request;
     struct operator_plan *chain = NULL;
     struct syntax_error error;
     if (request->is_legacy || (request->earlier && request->earlier->kind != OPERATOR_CHAIN) ||
-        !scans_table(*plan) || operator_plan_bind_chain(binding, &error) ||
+        !(scans_table(*plan) || joins_debezium(*plan)) ||
+        operator_plan_bind_chain(binding, &error) ||
         plan_bound(binding, OPERATOR_PLAN_STAGED, &chain, &error))
         return;
-    bool is_better =
-        !scans_table(chain) && chain->summary.is_changing == (*plan)->summary.is_changing;
+    bool is_better = (!scans_table(chain) || (scans_table(*plan) && joins_debezium(*plan))) &&
+                     chain->summary.is_changing == (*plan)->summary.is_changing;
     operator_plan_free(is_better ? *plan : chain);
     *plan = is_better ? chain : *plan;
 }

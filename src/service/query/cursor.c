@@ -87,7 +87,7 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
     enum err err = ERR_OK;
     if (options.range.time_min_ms > 0 && options.range.low < options.range.high)
         err = find_time(cursor, options.partition, &options.range);
-    options.is_backward |= cursor->topic->is_recent &&
+    options.is_backward |= cursor->topic->is_recent && !cursor->is_plain &&
                            options.range.high - options.range.low <= QUERY_RECENT_BACKWARD_MAX;
     if (!err)
         err = query_reader_open(&part->reader, &options);
@@ -98,7 +98,7 @@ static enum err part_open(struct query_cursor *cursor, struct query_cursor_part 
 static bool part_matches(struct query_cursor *cursor, const struct query_cursor_part *part)
 {
     const struct query_topic *topic = cursor->topic;
-    if (topic->admits &&
+    if (topic->admits && !cursor->is_plain &&
         !topic->admits(topic->admits_arg, part->reader.options.partition, part->reader.offset))
         return false;
     if (!cursor->has_key)
@@ -267,7 +267,7 @@ static struct slice value_of(struct query_cursor *cursor)
     return cursor->value;
 }
 
-static struct query_row *row_of(struct query_cursor *cursor)
+struct query_row *query_cursor_fields(struct query_cursor *cursor)
 {
     if (!cursor->is_extracted) {
         struct slice value = value_of(cursor);
@@ -277,11 +277,20 @@ static struct query_row *row_of(struct query_cursor *cursor)
     return &cursor->row;
 }
 
+bool query_cursor_truncates(struct query_cursor *cursor)
+{
+    if (cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
+        return false;
+    struct slice value = value_of(cursor);
+    return value.data && memmem(value.data, value.size, "\"t\"", 3) &&
+           query_cursor_fields(cursor)->change == QUERY_ENVELOPE_TRUNCATE;
+}
+
 /* Returns false if SQLite would reject the record. SQLite rechecks the records that pass. */
 static bool field_matches(struct query_cursor *cursor)
 {
-    struct slice value =
-        query_row_json(row_of(cursor), (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
+    struct slice value = query_row_json(query_cursor_fields(cursor),
+                                        (size_t)cursor->plan.equal_column - QUERY_COLUMN_FIELDS);
     if (!value.data || query_json_kind(value) != QUERY_JSON_TEXT)
         return value.data != NULL || cursor->row.result;
     struct slice text = slice_make(value.data + 1, value.size - 2);
@@ -555,14 +564,22 @@ static void note(struct query_cursor *cursor, const char *words)
                  (int)name.size, (const char *)name.data, words);
 }
 
-/* Debezium's event for a delete counts as a tombstone. */
+static bool has_history(const struct query_cursor *cursor)
+{
+    return !cursor->is_plain && cursor->topic->history.use != QUERY_HISTORY_RECORDS;
+}
+
+/* Debezium's event for a delete counts as a tombstone, and so does a truncated record. */
 static bool is_deleted(struct query_cursor *cursor)
 {
     if (cursor->topic->fields.envelope != SYNTAX_ENVELOPE_DEBEZIUM)
         return false;
-    enum query_envelope_change change = row_of(cursor)->change;
+    enum query_envelope_change change = query_cursor_fields(cursor)->change;
+    if (change != QUERY_ENVELOPE_DELETE && has_history(cursor) &&
+        query_history_is_truncated(cursor))
+        return true;
     if (change == QUERY_ENVELOPE_TRUNCATE)
-        note(cursor, "The table was truncated, but the result still has its earlier rows.");
+        note(cursor, "The record is a truncate event of Debezium, so its fields are NULL.");
     else if (change == QUERY_ENVELOPE_INVALID)
         note(cursor, "The value is not a change event of Debezium, so its fields are NULL.");
     return change == QUERY_ENVELOPE_DELETE;
@@ -570,16 +587,18 @@ static bool is_deleted(struct query_cursor *cursor)
 
 static struct query_value field_of(struct query_cursor *cursor, size_t field)
 {
-    struct query_row *row = row_of(cursor);
+    struct query_row *row = query_cursor_fields(cursor);
     struct query_value value = query_row_field(row, field);
     if (row->is_bad && !cursor->topic->engine->note.text[0]) {
         struct diag words;
         diag_set(&words, "%s Such values are NULL.", row->problem.text);
         note(cursor, words.text);
-    } else if (cursor->topic->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM &&
-               query_row_is_unchanged(row, field)) {
-        note(cursor,
-             "Debezium has left out an unchanged value. Only a materialized view restores it.");
+    }
+    if (cursor->topic->fields.envelope == SYNTAX_ENVELOPE_DEBEZIUM &&
+        query_row_is_unchanged(row, field)) {
+        if (has_history(cursor))
+            return query_history_value(cursor, field);
+        note(cursor, "Debezium has left out an unchanged value. LATEST restores it.");
     }
     return value;
 }

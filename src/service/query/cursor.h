@@ -21,6 +21,7 @@ struct query_cursor {
     struct text equal; /* required value of the field plan.equal_column */
     bool has_equal;
     bool is_end;
+    bool is_plain;    /* it reads all records in order and as stored, whatever the query needs */
     bool ignores_end; /* it may read stable records that are newer than the query */
     int64_t time_ms;  /* timestamp of the current row when it represents many records */
     /* newest timestamp of a counted partition, for a second row; INT64_MIN if none is due */
@@ -54,6 +55,10 @@ NODISCARD enum err query_cursor_next(struct query_cursor *cursor);
 void query_cursor_column(struct query_cursor *cursor, sqlite3_context *context, int column);
 /* Returns a column of the current record. Its bytes are valid until the next call. */
 struct query_value query_cursor_value(struct query_cursor *cursor, int column);
+/* Returns the fields of the current record, as that record alone has them. */
+struct query_row *query_cursor_fields(struct query_cursor *cursor);
+/* Returns true if the current record is a truncate event of Debezium. */
+bool query_cursor_truncates(struct query_cursor *cursor);
 /* Returns a row id that is unique within the topic. SQLite uses it to skip duplicates. */
 int64_t query_cursor_row(const struct query_cursor *cursor);
 

@@ -124,7 +124,7 @@ void query_key_index_clear(struct query_key_index *index, uint32_t partition)
 {
     table_clear(index->cache, &index->partitions[partition].offsets);
     table_clear(index->cache, &index->partitions[partition].aliases);
-    index->partitions[partition].end = 0;
+    index->partitions[partition].end = index->partitions[partition].truncated_end = 0;
 }
 
 /* --- the cache -------------------------------------------------------------------------------- */

@@ -23,6 +23,7 @@ struct query_key_table {
 
 struct query_key_partition {
     int64_t end;                    /* the records before this offset are indexed */
+    int64_t truncated_end;          /* the offset after the last truncate event of Debezium, or 0 */
     int32_t leader_epoch;           /* an unclean election can replace committed records */
     struct query_key_table offsets; /* from the hash of a row's key to its newest record */
     /* From the hash of the indexed columns to the hash of a row's key, if the two differ. */

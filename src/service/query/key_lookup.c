@@ -234,6 +234,8 @@ static enum err partition_update(struct query_key_lookup *lookup, struct query_k
         if (row.hash && !query_key_index_put(index, number, row, columns))
             return ERR_AGAIN;
         partition->end = reader->offset + 1;
+        if (query_cursor_truncates(&lookup->cursor))
+            partition->truncated_end = partition->end;
         if (++*record_count >= PIECE_RECORDS)
             return ERR_AGAIN;
     }
@@ -244,7 +246,9 @@ static enum err partition_update(struct query_key_lookup *lookup, struct query_k
 
 static bool schemas_agree(struct query_key_lookup *lookup, struct query_key_index *index)
 {
-    bool has_values = lookup->columns[0] != QUERY_COLUMN_KEY || lookup->topic->fields.key_count > 0;
+    const struct query_fields *fields = &lookup->topic->fields;
+    bool has_values = lookup->columns[0] != QUERY_COLUMN_KEY || fields->key_count > 0 ||
+                      fields->envelope == SYNTAX_ENVELOPE_DEBEZIUM;
     if (query_decode_agree(&lookup->topic->decode, has_values, &index->schemas))
         return true;
     for (uint32_t i = 0; i < index->partition_count; i++)
@@ -284,6 +288,20 @@ static int hit_compare(const void *left, const void *right)
     if (a->row != b->row)
         return a->row < b->row ? -1 : 1;
     return (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+/* Saves the scan for truncate events, unless a later query has indexed a newer one. */
+static void events_take(struct query_topic *topic, const struct query_key_index *index)
+{
+    struct query_history history = topic->history;
+    for (uint32_t i = 0; i < topic->source.topic->partition_count && !history.has_events; i++) {
+        int64_t end = index->partitions[i].truncated_end;
+        if (end > topic->source.spans[i].high)
+            return;
+        query_history_add_event(&history, (int32_t)i, end > topic->source.spans[i].low ? end : 0);
+    }
+    history.has_events = true;
+    topic->history = history;
 }
 
 static enum err index_search(struct query_key_lookup *lookup, const struct query_key_index *index)
@@ -339,8 +357,10 @@ static enum err hits_find(struct query_key_lookup *lookup, const struct hit *sta
             query_key_index_clear(index, stale->partition);
         stale = NULL;
         err = index_update(lookup, index);
-        if (!err)
+        if (!err) {
+            events_take(lookup->topic, index);
             err = index_search(lookup, index);
+        }
         query_key_index_return(index, source);
     }
     engine->note = note;
@@ -358,6 +378,7 @@ enum err query_key_lookup_new(struct query_topic *topic, const struct query_plan
         return ERR_NO_MEMORY;
     lookup->topic = topic;
     query_cursor_init(&lookup->cursor, topic);
+    lookup->cursor.is_plain = true;
     for (; lookup->column_count < plan->key_count; lookup->column_count++)
         lookup->columns[lookup->column_count] = plan->keys[lookup->column_count].column;
     describe(lookup);

@@ -303,7 +303,7 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
     return value;
 }
 
-static int value_bind(sqlite3_stmt *statement, int place, const struct query_value *value)
+int query_row_bind(sqlite3_stmt *statement, int place, const struct query_value *value)
 {
     switch (value->type) {
     case SQLITE_INTEGER:
@@ -376,7 +376,7 @@ static void compute(struct query_row *row, size_t index)
         struct query_value argument =
             column < QUERY_COLUMN_FIELDS ? row->column(row->arg, column) : known_field(row, field);
         slot->is_unchanged |= column >= QUERY_COLUMN_FIELDS && query_row_is_unchanged(row, field);
-        result = value_bind(statement, column + 1, &argument);
+        result = query_row_bind(statement, column + 1, &argument);
     }
     if (!result)
         result = slot->is_unchanged ? SQLITE_DONE : sqlite3_step(statement);
@@ -427,7 +427,7 @@ bool query_row_check(struct query_row *row)
     return !row->is_bad && !row->result;
 }
 
-static void key_put(struct text *out, struct query_value value)
+void query_row_put(struct text *out, struct query_value value)
 {
     bool has_bytes = value.type == SQLITE_TEXT || value.type == SQLITE_BLOB;
     uint8_t head[9] = {value.type};
@@ -448,7 +448,7 @@ bool query_row_key(struct query_row *row, struct text *out)
         size_t start = out->size;
         struct query_value value = convert(row, i, SLICE_NULL);
         row->slots[i].generation = 0; /* its bytes were replaced */
-        key_put(out, value);
+        query_row_put(out, value);
         if (row->is_bad)
             return false;
         if (value.type == SQLITE_NULL && !key_json(row, &fields->list[i]).data) {
@@ -460,7 +460,7 @@ bool query_row_key(struct query_row *row, struct text *out)
         if (!query_row_json(row, i).data)
             continue;
         size_t size = out->size - start;
-        key_put(out, known_field(row, i));
+        query_row_put(out, known_field(row, i));
         if (row->is_bad || out->failed || out->size - start != 2 * size ||
             memcmp(out->data + start, out->data + start + size, size) != 0)
             different = fields->list[i].name;

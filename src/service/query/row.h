@@ -76,3 +76,8 @@ struct slice query_row_json(struct query_row *row, size_t field);
 /* Returns true if Debezium has left out the value of a wanted field because it has not changed, or
  * if the field is computed from such a value. */
 bool query_row_is_unchanged(struct query_row *row, size_t field);
+
+/* Binds a copy of the value, without its mark. Returns SQLite's code. */
+int query_row_bind(sqlite3_stmt *statement, int place, const struct query_value *value);
+/* Appends bytes that differ for different values of a key's column. */
+void query_row_put(struct text *out, struct query_value value);

@@ -150,6 +150,8 @@ static void round_begin(struct query_subscription *subscription, bool is_snapsho
         count += topic->source.spans[i].high > topic->source.spans[i].low;
     subscription->has_moved |= count > 0;
     subscription->is_snapshot = is_snapshot;
+    query_history_deinit(&topic->history);
+    topic->history.use = is_snapshot ? QUERY_HISTORY_TABLE : QUERY_HISTORY_CHANGES;
     /* The keys of a view stay in their partitions. */
     subscription->records = is_snapshot                    ? subscription->snapshot_records
                             : count > 1 && !is_view(topic) ? subscription->change_records

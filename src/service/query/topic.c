@@ -215,6 +215,7 @@ enum query_source_status query_topic_open(struct query_engine *engine, struct sl
 void query_topic_close(struct query_topic *topic)
 {
     query_lookup_drop(topic);
+    query_history_deinit(&topic->history);
     query_row_context_deinit(&topic->context);
     for (size_t i = 0; i < COUNT_OF(topic->cache); i++)
         query_reader_cache_deinit(&topic->cache[i]);
@@ -359,6 +360,9 @@ static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)
     for (size_t i = 0; i < fields->count && topic.key_count < COUNT_OF(topic.keys); i++)
         if (fields->key_count > 0 ? fields->list[i].key_place > 0 : fields->list[i].is_view_key)
             topic.keys[topic.key_count++] = (int)(QUERY_COLUMN_FIELDS + i);
+    for (int i = 0; i < info->nConstraint && !table->topic->engine->is_tail; i++)
+        if (info->aConstraint[i].iColumn == topic.looked_up_column)
+            table->topic->history.use = QUERY_HISTORY_TABLE;
     int result =
         query_plan_has_key(&topic, info) ? SQLITE_DONE : query_recent_choose(table->topic, info);
     return result == SQLITE_DONE ? query_plan_choose(&topic, info) : result;

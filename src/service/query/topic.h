@@ -5,6 +5,7 @@
 #include "service/query/decode.h"
 #include "service/query/engine.h"
 #include "service/query/fields.h"
+#include "service/query/history.h"
 #include "service/query/reader.h"
 #include "service/query/row.h"
 
@@ -31,6 +32,7 @@ struct query_topic {
     /* If set, a scan of the log skips the records for which this returns false. */
     bool (*admits)(void *arg, int32_t partition, int64_t offset);
     void *admits_arg;
+    struct query_history history;
     struct query_reader_cache cache[QUERY_TOPIC_CACHE];
 };
 
