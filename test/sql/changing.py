@@ -39,11 +39,7 @@ class ChangingCase(pipelines.PipelineCase):
                   f"WITH ({', '.join((continuous.QUICK, *options))}) AS {select}")
 
     def pause(self, name):
-        """In a cluster, the node that runs queries has seen the pause when it runs a later one."""
         self.rows(f"ALTER MATERIALIZED VIEW {name} PAUSE")
-        self.view(f"after_{name}", f"SELECT _key AS k FROM {name}", "on_error = 'skip'")
-        self.until(f"after_{name}", state="running")
-        self.rows(f"DROP MATERIALIZED VIEW after_{name}")
 
     def history(self, topic):
         return [(record.key().decode(), record.value() and json.loads(record.value()))
@@ -112,6 +108,68 @@ class InputTest(ChangingCase):
         self.becomes(select, [("new", "2.00")])
         self.until("notes", dead_letters=0)
 
+    def test_debezium_ad_hoc(self):
+        def check(wanted):
+            for rest in ("ORDER BY id", "WHERE id IN (1, 2, 3, 4) ORDER BY id",
+                         "WHERE note LIKE '%' ORDER BY _timestamp DESC, id LIMIT 9"):
+                rows = self.rows(f"SELECT id, note FROM toast {rest}")
+                self.assertCountEqual([(row["id"], row["note"]) for row in rows], wanted, rest)
+
+        self.debezium("toast")
+        self.append("toast", 0, [
+            ("1", event("c", id=1, note="a")), ("2", event("c", id=2, note="b")),
+            ("3", event("u", id=3, note=UNCHANGED)), ("3", event("d")),
+            ("1", event("u", id=1, note="c")), ('{"id":1}', event("u", id=1, note=UNCHANGED)),
+            ("2", event("u", id=2, note=UNCHANGED)), ("1", event("u", id=1, note=UNCHANGED))])
+        check([(1, "c"), (2, "b")])
+        self.append("toast", 0, [event("t")])
+        check([])
+        self.append("toast", 0, [("4", event("c", id=4, note="d")),
+                                 ("4", event("u", id=4, note=UNCHANGED))])
+        check([(4, "d")])
+        self.append("toast", 0, [("1", event("u", id=1, note=UNCHANGED))])
+        self.refused("SELECT note FROM toast ORDER BY id", 400, "REPLICA IDENTITY FULL")
+        self.assertEqual(self.rows("SELECT count(*) AS n FROM toast"), [{"n": 2}])
+
+    def test_a_lookup_continues_after_a_truncate_event_among_partitions(self):
+        self.debezium("prices", 2)
+        self.make_topic(name="asked")
+        self.append("prices", 1, [("1", event("c", id=1, note="a"))], 1000)
+        self.append("asked", 0, [{"n": 1}])
+        self.view("answered", "SELECT n, note FROM asked LEFT JOIN LATEST(prices) p ON p.id = n")
+        self.until("answered", records_out=1)
+        self.append("prices", 0, [event("t")], 2000)
+        self.assertIn("RESUME", self.until("answered", state="paused")["reason"])
+        self.rows("ALTER MATERIALIZED VIEW answered RESUME")
+        self.append("asked", 0, [{"n": 1}])
+        self.becomes("SELECT n, ifnull(note, '') FROM answered", [(1, ""), (1, "a")])
+
+    def test_a_statement_has_taken_effect_when_it_returns(self):
+        """With three tasks, some run on another node of a cluster."""
+        self.make_topic(3, name="ticks")
+        self.make_topic(name="ticked")
+
+        def tick(n):
+            for partition in range(3):
+                self.append("ticks", partition, [{"n": n}])
+
+        tick(0)
+        for n in range(3):
+            self.sink("ticked", f"SELECT n, {n} AS version FROM ticks", "parallelism = 3")
+            if n > 0:
+                tick(n)
+            self.until("ticked_sink", records_out=3 * n + 3)
+        self.rows("ALTER SINK ticked_sink PAUSE")
+        tick(3)
+        self.sink("ticked", "SELECT n, 3 AS version FROM ticks", "parallelism = 3")
+        self.rows("ALTER SINK ticked_sink RESUME")
+        self.until("ticked_sink", records_out=12)
+        self.rows("DROP SINK ticked_sink")
+        tick(4)
+        self.sink("ticked", "SELECT n, 4 AS version FROM ticks WHERE n = 4")
+        self.until("ticked_sink", records_out=3)
+        self.becomes("SELECT n, version FROM ticked", [(n, n) for n in range(5) for _ in range(3)])
+
     def test_a_truncate_event_among_partitions_needs_consent(self):
         self.debezium("parted", 2)
         self.view("remaining", "SELECT id FROM parted")
@@ -120,6 +178,7 @@ class InputTest(ChangingCase):
         self.append("parted", 0, [("2", event("c", id=2)), event("t")], 2000)
         self.append("parted", 1, [("3", event("c", id=3))], 3000)
         self.assertIn("truncated", self.until("remaining", state="paused")["reason"])
+        self.refused("SELECT id FROM parted", 400, "Query a materialized view")
         self.rows("ALTER MATERIALIZED VIEW remaining RESUME")
         self.becomes("SELECT id FROM remaining", [(3,)])
 
@@ -198,22 +257,25 @@ class OutputTest(ChangingCase):
         client = self.nats_client()
         client.must("STREAM.CREATE.KV_sums", {"name": "KV_sums", "subjects": ["$KV.sums.>"],
                                               "max_msgs_per_subject": 1})
-        for name in ("plain", "encoded"):
+        for name in ("plain", "encoded", "packed"):
             self.make_topic(name=name)
         self.make_topic(1, {**COMPACT, "nats.subjects": "parts.>"}, "parts")
         select = "SELECT k, sum(v) AS v FROM items GROUP BY k"
         self.refused(f"CREATE SINK s INTO plain AS {select}", 400, "envelope = 'debezium'")
         self.sink("plain", select, "envelope = 'debezium'")
         self.sink("encoded", select, "envelope = 'debezium'", "format = 'avro'")
+        self.sink("packed", select, "envelope = 'debezium'", "format = 'protobuf'")
         self.sink("sums", select)
         self.sink("parts", "SELECT 'i' || id AS _key, 'parts.' || k AS _subject, v AS _timestamp, "
                            "json_object('h', k) AS _headers, v FROM items")
-        self.rows("CREATE SOURCE encoded (k TEXT PRIMARY KEY, v INT) WITH (envelope = 'debezium')")
+        for name in ("encoded", "packed"):
+            self.rows(f"CREATE SOURCE {name} (k TEXT PRIMARY KEY, v INT) "
+                      "WITH (envelope = 'debezium')")
         self.view("decoded", "SELECT k, v FROM encoded")
         self.view("unpacked", "SELECT _key AS k, v FROM LATEST(KV_sums)")
         for rows, wanted in (((), [("a", 5), ("b", 6)]), ((1, (2, "b", 7)), [("b", 7)])):
             self.put("items", *rows)
-            for name in ("decoded", "unpacked"):
+            for name in ("decoded", "packed", "unpacked"):
                 self.becomes(f"SELECT k, v FROM {name}", wanted)
             self.until("plain_sink", records_out=4 if rows else 2)
         self.assertEqual([(key, value["op"], value["before"], value["after"])

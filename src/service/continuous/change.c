@@ -13,6 +13,8 @@
 #include "service/continuous/task.h"
 #include "service/query/computed.h"
 
+#define APPLY_NS_MAX UINT64_C(5000000000)
+
 static const char *const kinds[] = {
     [SYNTAX_SOURCE] = "source", [SYNTAX_VIEW] = "view", [SYNTAX_SINK] = "sink"};
 static const char *const nouns[] = {
@@ -64,6 +66,53 @@ void continuous_change_end(struct continuous_change *change)
     text_deinit(&change->value);
     arena_deinit(&change->arena);
     free(change);
+}
+
+static void answer(struct continuous_change *change)
+{
+    core_timer_cancel(change->continuous->core, &change->timer);
+    list_remove(&change->node);
+    continuous_change_end(change);
+}
+
+static void answer_unconfirmed(struct core *core, struct core_timer *timer)
+{
+    struct continuous_change *change = CONTAINER_OF(timer, struct continuous_change, timer);
+    const struct diag note = change->result.message;
+    diag_set(&change->result.message,
+             "A node that runs it has not confirmed this yet, and may still process records as "
+             "before.%s%s",
+             note.text[0] ? " " : "", note.text);
+    answer(change);
+}
+
+void continuous_change_end_when_applied(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    const char *action = change->result.err ? NULL : change->result.action;
+    change->offset = change->query->offset;
+    if (!action || (strcmp(action, "paused") != 0 && strcmp(action, "replaced") != 0) ||
+        continuous->is_stopping || continuous_status_is_applied(change->query, change->offset)) {
+        continuous_change_end(change);
+        return;
+    }
+    /* Statuses are applied only between changes. */
+    change->query = NULL;
+    list_push_back(&continuous->answers, &change->node);
+    core_timer_init(&change->timer, answer_unconfirmed);
+    core_timer_set(continuous->core, &change->timer, core_now_ns(continuous->core) + APPLY_NS_MAX);
+    continuous->change = NULL;
+    continuous_proceed(continuous);
+}
+
+void continuous_change_answer(struct continuous *continuous)
+{
+    list_for_each_safe (node, following, &continuous->answers) {
+        struct continuous_change *change = LIST_ENTRY(node, struct continuous_change, node);
+        const struct continuous_query *query = map_get(&continuous->by_key, change->key);
+        if (!query || continuous_status_is_applied(query, change->offset))
+            answer(change);
+    }
 }
 
 void continuous_change_repeat(struct continuous_change *change)
@@ -433,6 +482,9 @@ void continuous_change_refuse_all(struct continuous *continuous)
     struct list *node;
     if (continuous->change)
         atomic_store(&continuous->change->job.meter.is_cancelled, true);
+    while ((node = list_pop_front(&continuous->answers)))
+        answer_unconfirmed(continuous->core,
+                           &LIST_ENTRY(node, struct continuous_change, node)->timer);
     while ((node = list_pop_front(&continuous->statements))) {
         struct continuous_change *change = LIST_ENTRY(node, struct continuous_change, node);
         (void)continuous_change_fail(change, ERR_CLOSED, "The server is stopping.");

@@ -30,7 +30,9 @@ struct continuous_change {
     struct text value; /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
     struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
-    char mark[24]; /* the value of one of them */
+    char mark[24];           /* the value of one of them */
+    int64_t offset;          /* in __queries, of the definition for which the answer waits */
+    struct core_timer timer; /* ends that wait */
     union {
         struct broker_call enter;
         struct broker_append append;
@@ -54,6 +56,11 @@ enum err continuous_change_fail(struct continuous_change *change, enum err err, 
 void continuous_change_repeat(struct continuous_change *change);
 /* Answers the client and frees the change. */
 void continuous_change_end(struct continuous_change *change);
+/* Lets the next change begin. If the statement has paused or replaced a query, the answer follows
+ * when no task has the old definition, or after a time limit. */
+void continuous_change_end_when_applied(struct continuous_change *change);
+/* Sends those answers that need not wait any longer. */
+void continuous_change_answer(struct continuous *continuous);
 /* Returns the stored form of a name in the caller's account. Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err continuous_change_name(struct continuous_change *change, struct slice name,
                                           struct continuous_topic *out);

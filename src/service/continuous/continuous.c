@@ -296,6 +296,7 @@ enum err continuous_open(const struct continuous_options *options, struct contin
     map_init(&continuous->by_key, core_random(core));
     list_init(&continuous->queries);
     list_init(&continuous->statements);
+    list_init(&continuous->answers);
     list_init(&continuous->unsettled);
     list_init(&continuous->delayed);
     list_init(&continuous->waiters);

@@ -100,6 +100,7 @@ void continuous_propose_resume(struct continuous_shared *shared)
     } else if (!proposal->is_decided) {
         abort_and_retry(shared, ERR_BUSY);
     } else if (first == proposal->offset) {
+        shared->continuous->change->query->offset = first;
         continuous_shared_skip(shared);
         finish(shared, ERR_OK);
     } else if (has_arrived) {

@@ -430,6 +430,6 @@ void continuous_settle(struct continuous_change *change)
     } else if (continuous_task_start_all(query)) {
         postpone(change, ERR_NO_MEMORY, "The query cannot be started");
     } else {
-        continuous_change_end(change);
+        continuous_change_end_when_applied(change);
     }
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "broker/table.h"
+#include "service/continuous/change.h"
 #include "service/continuous/task.h"
 
 #define POLL_NS  UINT64_C(250000000)
@@ -119,7 +120,8 @@ static void step_done(struct broker_tracker *tracker, enum err err)
         shared->is_loaded |= !err;
         sync_end(shared, err);
     }
-    bool is_awaited = shared->sync_ended != shared->sync_wanted || shared->proposal.is_waiting;
+    bool is_awaited = shared->sync_ended != shared->sync_wanted || shared->proposal.is_waiting ||
+                      !list_empty(&shared->continuous->answers);
     read_in(shared, err ? POLL_NS : has_more ? 0 : is_awaited ? HURRY_NS : POLL_NS);
     continuous_propose_resume(shared);
     continuous_proceed(shared->continuous);
@@ -190,6 +192,7 @@ static enum err definition_apply(struct continuous_shared *shared,
     query = map_get(&continuous->by_key, record->key);
     if (err == ERR_NO_MEMORY || !query)
         return err;
+    query->offset = record->offset;
     continuous_task_free_all(query);
     operator_plan_free(query->plan);
     query->plan = NULL;
@@ -235,6 +238,7 @@ bool continuous_shared_apply(struct continuous_shared *shared)
         pending_free(record);
     }
     shared->known_ns = shared->reached_ns;
+    continuous_change_answer(continuous);
     if (shared->sync_ended != shared->sync_wanted)
         return false;
     if (!shared->needs_sweep || !shared->is_loaded || continuous->load_err ||

@@ -90,5 +90,8 @@ NODISCARD enum err continuous_status_apply(struct continuous_shared *shared, str
 /* Updates the status of those tasks of the query that do not run on this node. Returns a time; the
  * statuses are at least as new as all output that was committed before it. */
 uint64_t continuous_status_refresh(struct continuous_query *query);
+/* Returns true if each task runs on this node, or has reported that it has the definition at this
+ * offset of __queries or a later one. */
+bool continuous_status_is_applied(const struct continuous_query *query, int64_t offset);
 /* Returns the node on which a task of the query belongs, or -1 if there is none. */
 int32_t continuous_status_node(const struct continuous_query *query, uint32_t task_index);

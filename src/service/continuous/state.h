@@ -24,6 +24,7 @@ struct continuous_query {
     size_t task_count;
     struct diag problem; /* why its tasks cannot start, or why its phase does not end */
     uint64_t damage;     /* continuous_damage() when its definition was read or stored */
+    int64_t offset;      /* of its definition in the __queries of a cluster */
     int64_t requested;   /* continuous.serial when its tasks were last woken for a reader */
     uint64_t waking_ns;  /* until then, readers get no watermark from this view */
     bool was_idle;       /* when a reader last looked */
@@ -47,6 +48,7 @@ struct continuous {
     struct continuous_change *change; /* the one that is running, or NULL */
     struct list unsettled;            /* queries that must be started, completed or dropped */
     struct list delayed;              /* the same, after a failed attempt */
+    struct list answers; /* of continuous_change, done but waiting for the tasks of other nodes */
     struct list waiters;
     struct core_task next;   /* begins the next change */
     struct core_timer retry; /* for delayed, and for a failed load */

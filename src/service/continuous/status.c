@@ -5,7 +5,8 @@
 // query. The value is a JSON object, in which "id" is that of the state topic:
 //
 //   {"id":UUID, "node":N, "state":N, "reason":"...", "loss":true, "known":true, "pending":true,
-//    "behind":true, "input":N, "partition":N, "size":N, and the members of the table "numbers"}
+//    "behind":true, "input":N, "partition":N, "size":N, "definition":OFFSET,
+//    and the members of the table "numbers"}
 #include "broker/routed.h"
 #include "cluster/query_nodes.h"
 #include "lib/base/crc32c.h"
@@ -41,6 +42,7 @@ static void encode(const struct continuous_task *task, struct text *out)
     json_object(w, NULL);
     json_text(w, "id", id);
     json_int(w, "node", broker_node_id(broker_of(task->core)));
+    json_int(w, "definition", task->query->offset);
     json_int(w, "state", status->state);
     json_text(w, "reason", status->reason.text);
     json_flag(w, "loss", task->halt == CONTINUOUS_HALT_LOSS);
@@ -67,6 +69,9 @@ static enum err root_decode(const struct json_node *root, struct continuous_publ
         !uuid_from_text(json_get_string(root, "id"), &out->state_id))
         return ERR_CORRUPT;
     out->node = (int32_t)json_get_int(root, "node");
+    /* No statement can wait for an earlier release. */
+    out->definition_offset =
+        json_get(root, "definition") ? json_get_int(root, "definition") : INT64_MAX;
     out->has_loss = json_is(json_get(root, "loss"), JSON_TRUE);
     status->state = (enum continuous_state)state;
     diag_set(&status->reason, "%.*s", (int)reason.size, (const char *)reason.data);
@@ -264,6 +269,19 @@ int32_t continuous_status_node(const struct continuous_query *query, uint32_t ta
 {
     return broker_routed_leader(query->continuous->core, &query->definition->state.id,
                                 (int32_t)task_index);
+}
+
+bool continuous_status_is_applied(const struct continuous_query *query, int64_t offset)
+{
+    for (uint32_t i = 0; i < continuous_task_count(query->definition); i++) {
+        const struct continuous_task *task = query->tasks ? &query->tasks[i] : NULL;
+        if (task && task->stage != CONTINUOUS_STAGE_STOPPED)
+            continue;
+        if (!task || task->published.node != continuous_status_node(query, i) ||
+            task->published.definition_offset < offset)
+            return false;
+    }
+    return true;
 }
 
 static void task_refresh(struct continuous_task *task)

@@ -61,8 +61,9 @@ struct continuous_status {
 struct continuous_published {
     struct continuous_status status;
     struct uuid state_id;
-    int32_t node;  /* -1: no node has published one */
-    bool has_loss; /* the task is halted with CONTINUOUS_HALT_LOSS */
+    int64_t definition_offset; /* in __queries, of the definition that the task runs */
+    int32_t node;              /* -1: no node has published one */
+    bool has_loss;             /* the task is halted with CONTINUOUS_HALT_LOSS */
 };
 /* In status.c. Leaves status.seconds as it is. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err continuous_status_decode(struct slice value, struct continuous_published *out);
