@@ -29,6 +29,18 @@ class BinderTest(typed.TypedCase):
         self.assertEqual(self.table("SELECT sum(n) FROM (SELECT 0.5::decimal(2, 1) AS n "
                                     f"UNION ALL VALUES {rows})"), [[1999000.5]])
 
+    def test_idioms_of_standard_sql(self):
+        a = self.source("(id INT PRIMARY KEY, x INT)", (1, {"x": 10}), (2, {"x": 20}))
+        b = self.source("(id INT, y INT)", {"id": 2, "y": 7})
+        select = f"SELECT id, x, y, 2 * x::numeric / 16 AS ratio FROM {a} NATURAL JOIN {b}"
+        self.assertEqual(self.table(select), [[2, 20, 7, 2.5]])
+        self.assertEqual(self.results("natural_pairs", select, 1), [[2, 20, 7, 2.5]])
+        self.assertEqual(
+            self.table("SELECT max(value) FILTER (WHERE value <> 2) OVER (ORDER BY value "
+                       "ROWS 1 PRECEDING) FROM generate_series(1, 3)"), [[1], [1], [3]])
+        self.refused(f"CREATE MATERIALIZED VIEW sets AS SELECT * FROM {b} UNION SELECT * FROM {b}",
+                     400, "Name the columns")
+
     def test_escaped_names_of_members(self):
         t = self.source(None, b'{"gr\\u00f6\\u00dfe": 1, "a\\/b": {"\\u00e4": "\\u00f6"}}')
         select = ("SELECT _value ->> 'größe' AS a, json_extract(_value, '$.größe') AS b, "

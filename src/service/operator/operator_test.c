@@ -649,7 +649,7 @@ static void a_chain_takes_what_the_other_operators_cannot(void **state)
         {"SELECT k, count(*) FROM TUMBLE(t, ts, 5) GROUP BY k", true},
         {"SELECT count(*) FROM HOP(t, ts, 5, 10)", true},
         {"WITH w AS (SELECT v FROM TUMBLE(t, ts, 5)) SELECT sum(v) FROM w", true},
-        {"SELECT t.v FROM t RIGHT NATURAL JOIN LATEST(c)", true},
+        {"SELECT t.v FROM t NATURAL RIGHT JOIN LATEST(c)", true},
         {"WITH x AS (SELECT v FROM t) SELECT v FROM x WHERE v + 1 IN x", false},
         {"SELECT v FROM " RANKED("k AS n, ", "ORDER BY v"), true},
     };

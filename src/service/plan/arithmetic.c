@@ -222,6 +222,19 @@ static struct syntax_data_type number_result(const struct syntax_expr *expr, cha
     return is_integral(a) && is_integral(b) ? BINDER_TYPE(INTEGER) : BINDER_TYPE(ANY);
 }
 
+/* SQLite's cast to NUMERIC leaves an integer as it is. */
+static bool has_numeric_cast(const struct syntax_expr *expr)
+{
+    if (expr->kind == SYNTAX_EXPR_CAST)
+        return expr->target.kind == SYNTAX_ANY;
+    if (expr->kind != SYNTAX_EXPR_BINARY && expr->kind != SYNTAX_EXPR_UNARY)
+        return false;
+    const struct syntax_token sign = {.kind = SYNTAX_SIGN, .text = expr->text};
+    return syntax_token_is(&sign, "+ - *") &&
+           (has_numeric_cast(expr->operands) ||
+            (expr->operands->next && has_numeric_cast(expr->operands->next)));
+}
+
 void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
 {
     struct syntax_expr *a = expr->operands, *b = a->next;
@@ -242,6 +255,10 @@ void plan_arithmetic_bind(struct binder *binder, struct syntax_expr *expr)
         refuse_words(binder, expr);
     plan_cast_number(binder, a);
     plan_cast_number(binder, b);
+    if (sign == '/' && (has_numeric_cast(a) || has_numeric_cast(b))) {
+        plan_node_operate(binder, a, "*", "1.0");
+        a->type = BINDER_TYPE(REAL);
+    }
     if (b->type.kind == SYNTAX_INTEGER || b->type.kind == SYNTAX_REAL)
         (void)plan_type_infer(binder, a, b->type);
     if (a->type.kind == SYNTAX_INTEGER || a->type.kind == SYNTAX_REAL)

@@ -360,6 +360,20 @@ static _Noreturn void refuse_function(struct binder *binder, const struct syntax
                      (const char *)slice_or_empty(nearest.best).data, nearest.best.data ? "?" : "");
 }
 
+/* In a sliding frame, min() and max() of SQLite 3.40 ignore their FILTER. */
+static void fold_filter(struct binder *binder, struct syntax_expr *call)
+{
+    struct syntax_expr *value = call->filter;
+    plan_node_call(binder, value, "iif");
+    value->type = call->operands->type;
+    plan_node_append(value, call->operands);
+    plan_node_append(value, plan_node_literal(binder, SLICE_LITERAL("NULL")));
+    value->range = (struct syntax_range){0};
+    call->operands = value;
+    call->filter = NULL;
+    call->is_changed = true;
+}
+
 static void bind_known(struct binder *binder, struct syntax_expr *call,
                        const struct function *function)
 {
@@ -372,6 +386,8 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         plan_node_refuse(binder, call->range, "An aggregate is not allowed here.");
     if (call->is_aggregate)
         binder->scope->core->is_aggregate = true;
+    if (call->over && call->filter && function->flags & FUNCTION_AGGREGATE && is(call, "min max"))
+        fold_filter(binder, call);
     if (call->order && !(function->flags & FUNCTION_ORDERED)) {
         call->order = NULL;
         call->is_changed = true;

@@ -28,6 +28,29 @@ static void require_equalities(struct chain_builder *builder, const struct chain
                           "instead.");
 }
 
+/* Returns true for a column that every topic has, if only a * selects it. The output omits it. */
+static bool is_omitted(const struct syntax_core *core, size_t index)
+{
+    const struct syntax_result *result = &core->columns.list[index];
+    const struct syntax_expr *expr = result->expr;
+    struct syntax_token name = {.kind = SYNTAX_WORD, .text = result->name};
+    if (expr->kind != SYNTAX_EXPR_NAME || expr->range.end > 0 || !expr->from)
+        return false;
+    if (expr->from->query)
+        return is_omitted(expr->from->query->cores, expr->column);
+    return syntax_token_is(&name, PLAN_RECORD_COLUMNS);
+}
+
+/* Such columns make all rows distinct, and the output would not show why. */
+static void check_distinct(struct chain_builder *builder, const struct syntax_core *core)
+{
+    for (size_t i = 0; i < core->columns.count; i++)
+        if (is_omitted(core, i))
+            plan_chain_refuse(builder, NULL,
+                              "With DISTINCT, UNION, INTERSECT or EXCEPT, * would also compare the "
+                              "offsets of records. Name the columns.");
+}
+
 static struct result build_core(struct chain_builder *builder, struct chain_select *select,
                                 struct chain_link *link)
 {
@@ -74,6 +97,7 @@ static struct result build_core(struct chain_builder *builder, struct chain_sele
     result.keys = select->keys;
     result.rows = scope.rows;
     if (core->is_distinct) {
+        check_distinct(builder, core);
         struct chain_columns keys = result.columns;
         plan_chain_merge(builder, &keys, select->keys);
         (void)plan_chain_aggregate(builder, &result.rows, keys, PLAN_AGGREGATE, false);
@@ -216,6 +240,8 @@ static struct result build_query(struct chain_builder *builder, const struct syn
     for (const struct syntax_core *core = first->next; core && !builder->err; core = core->next) {
         struct result sides[] = {result,
                                  build_core(builder, &(struct chain_select){.core = core}, NULL)};
+        if (core->compound != SYNTAX_COMPOUND_UNION_ALL)
+            check_distinct(builder, core);
         result = combine(builder, sides, core->compound);
     }
     for (const struct syntax_order *order = query->order; first->next && order;
@@ -258,26 +284,12 @@ static void sort_output(struct chain_builder *builder, struct result *result)
     (void)plan_chain_sort(builder, &result->rows, &top);
 }
 
-/* Returns true for a column that every topic has, if only a * selects it. The output omits it. */
-static bool is_omitted(const struct syntax_query *query, size_t index)
-{
-    const struct syntax_result *result = &query->cores->columns.list[index];
-    const struct syntax_expr *expr = result->expr;
-    struct syntax_token name = {.kind = SYNTAX_WORD, .text = result->name};
-    if (expr->kind != SYNTAX_EXPR_NAME || expr->range.end > 0 || !expr->from)
-        return false;
-    if (expr->from->query)
-        return is_omitted(expr->from->query, expr->column);
-    return syntax_token_is(&name, "_topic _partition _offset _timestamp _key _value _headers "
-                                  "_subject _size");
-}
-
 static struct chain_columns choose_key(struct chain_builder *builder, struct result *result)
 {
     const struct syntax_query *query = builder->plan->tree.query;
     bool is_changing = plan_chain_is_changing(&result->rows);
     for (size_t i = 0; i < result->columns.count; i++) {
-        if (is_omitted(query, i) ||
+        if (is_omitted(query->cores, i) ||
             !syntax_token_alike(query->columns.list[i].name, SLICE_LITERAL("_key")))
             continue;
         struct chain_columns key = plan_chain_one(&result->columns.list[i]);
@@ -300,8 +312,8 @@ static void describe_output(struct chain_builder *builder, struct result *result
     struct chain_column *stamp = plan_chain_is_changing(rows) ? NULL : rows->stamp;
     for (size_t i = 0; i < result->columns.count; i++)
         plan_chain_add(builder, &layout,
-                       is_omitted(query, i) ? plan_chain_compute(builder, rows, "NULL")
-                                            : result->columns.list[i]);
+                       is_omitted(query->cores, i) ? plan_chain_compute(builder, rows, "NULL")
+                                                   : result->columns.list[i]);
     plan_chain_merge(builder, &layout, key);
     if (stamp)
         plan_chain_merge(builder, &layout, plan_chain_one(&stamp));

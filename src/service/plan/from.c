@@ -391,6 +391,39 @@ static void side_add_field(struct binder *binder, const struct syntax_expr *name
                          (const char *)name->names[0].data);
 }
 
+/* No two records are equal in the columns that every topic has, so those are not compared. */
+static void bind_natural(struct binder *binder, struct syntax_from *join, struct binder_item *first,
+                         struct binder_item *second)
+{
+    struct syntax_expr *names = NULL, **end = &names;
+    size_t count = 0;
+    bool are_records = side_find(binder, first, second, SLICE_LITERAL("_topic")).item &&
+                       side_find(binder, second, NULL, SLICE_LITERAL("_topic")).item;
+    for (struct binder_item *item = second; item; item = item->next)
+        for (size_t i = 0; i < plan_name_columns(item)->count; i++) {
+            const struct syntax_result *column = &plan_name_columns(item)->list[i];
+            struct side left = side_find(binder, first, second, column->name);
+            if (!left.item || column->is_hidden || item->merges[i].is_skipped ||
+                (are_records && plan_node_is(column->name, PLAN_RECORD_COLUMNS)))
+                continue;
+            if (count++ == BINDER_USING_MAX)
+                plan_node_refuse(binder, join->right->range,
+                                 "A NATURAL JOIN compares at most %d columns.", BINDER_USING_MAX);
+            merge(binder, join, left, (struct side){item, i});
+            *end = plan_node_name(binder, SLICE_NULL, column->name);
+            end = &(*end)->next;
+        }
+    if (!are_records || binder->needs_pass)
+        return;
+    if (!names)
+        plan_node_refuse(binder, join->right->range,
+                         "The tables of this NATURAL JOIN have no known field in common. Use USING "
+                         "or ON.");
+    join->using = names;
+    join->is_natural = false;
+    join->is_changed = true;
+}
+
 static void bind_using(struct binder *binder, struct syntax_from *join, struct binder_item *first,
                        struct binder_item *second)
 {
@@ -407,18 +440,8 @@ static void bind_using(struct binder *binder, struct syntax_from *join, struct b
         if (left.item && right.item)
             merge(binder, join, left, right);
     }
-    size_t count = 0;
-    for (struct binder_item *item = second; item && join->is_natural; item = item->next)
-        for (size_t i = 0; i < plan_name_columns(item)->count; i++) {
-            const struct syntax_result *column = &plan_name_columns(item)->list[i];
-            struct side left = side_find(binder, first, second, column->name);
-            if (!left.item || column->is_hidden || item->merges[i].is_skipped)
-                continue;
-            if (count++ == BINDER_USING_MAX)
-                plan_node_refuse(binder, join->right->range,
-                                 "A NATURAL JOIN compares at most %d columns.", BINDER_USING_MAX);
-            merge(binder, join, left, (struct side){item, i});
-        }
+    if (join->is_natural)
+        bind_natural(binder, join, first, second);
 }
 
 /* Returns the first item. */

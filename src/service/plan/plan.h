@@ -7,6 +7,10 @@
 /* The error for the first name of a.b. */
 #define PLAN_NO_TABLE "FROM has no table or alias %s, and no table has a column of that name."
 
+/* The columns that a * over any topic begins with. */
+#define PLAN_RECORD_COLUMNS                                                                        \
+    "_topic _partition _offset _timestamp _key _value _headers _subject _size"
+
 /* A topic or a system table, as the caller describes it. Its memory must outlive the plan. */
 struct plan_topic {
     struct slice name; /* exact */
