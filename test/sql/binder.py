@@ -38,6 +38,7 @@ class BinderTest(typed.TypedCase):
         self.assertEqual(
             self.table("SELECT max(value) FILTER (WHERE value <> 2) OVER (ORDER BY value "
                        "ROWS 1 PRECEDING) FROM generate_series(1, 3)"), [[1], [1], [3]])
+        self.refused(f"SELECT string_agg(id, y::text ORDER BY id) FROM {b}", 400, "a constant")
         self.refused(f"CREATE MATERIALIZED VIEW sets AS SELECT * FROM {b} UNION SELECT * FROM {b}",
                      400, "Name the columns")
 

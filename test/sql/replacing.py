@@ -29,6 +29,19 @@ class KeepTest(ReplacingCase):
         return [(record.key().decode(), record.value() and json.loads(record.value()))
                 for record in self.consume(view)]
 
+    def test_a_reader_depends_on_the_columns(self):
+        self.make_topic(name="money")
+        self.rows("CREATE SOURCE money (k TEXT, a DECIMAL(10, 2))")
+        select = "SELECT k, a::decimal(10, {}) AS {} FROM money"
+        self.define("rounded", select.format(0, "s"))
+        self.define("summed", "SELECT sum(s) AS t FROM rounded")
+        self.refused(self.statement("rounded", select.format(2, "s")), 400,
+                     "summed reads the column s with its present type")
+        self.refused(self.statement("summed", "SELECT sum(s) * 2 AS t FROM rounded"), 400,
+                     "Add the option rebuild")
+        self.assertIn("summed reads the column s, which is NULL",
+                      self.define("rounded", select.format(0, "other"))["message"])
+
     def test_a_fold_keeps_its_state_without_its_input(self):
         self.make_topic(name="sales")
         self.append("sales", 0, [{"shop": s, "n": n} for s, n in zip("abbccc", range(1, 7))])

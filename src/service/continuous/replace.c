@@ -73,8 +73,7 @@ static enum err rebuild(struct continuous_change *change)
         return continuous_change_fail(
             change, ERR_INVALID,
             "The queries differ in whether they wait for the watermark, so a rebuild would lose or "
-            "repeat "
-            "the rows that are waiting. Drop the query and create it again.");
+            "repeat the rows that are waiting. Drop the query and create it again.");
     draft->generations = arena_alloc_array(&change->arena, old->generation + 1, sizeof(int64_t));
     if (!draft->generations)
         return continuous_change_fail(change, ERR_NO_MEMORY,
@@ -102,6 +101,34 @@ static bool has_same_rows(const struct syntax_statement *a, const struct syntax_
            slice_equal(a->options.subject, b->options.subject);
 }
 
+/* A reader keeps the types that the columns had when it was created. Earlier releases let a view
+ * remove a column before its readers were replaced, so that is only a warning. */
+static enum err readers_check(struct continuous_change *change)
+{
+    const struct continuous_query *view = change->query;
+    list_for_each (node, &change->continuous->queries) {
+        const struct continuous_query *reader = LIST_ENTRY(node, struct continuous_query, node);
+        for (size_t i = 0; reader->plan && i < reader->definition->input_count; i++) {
+            const char *column =
+                slice_equal(reader->definition->inputs[i].stored, view->definition->target.stored)
+                    ? operator_plan_lost_column(reader->plan, i, change->plan, view->plan)
+                    : NULL;
+            const char *name = (const char *)reader->definition->statement.name.data;
+            if (column && query_fields_find(operator_plan_fields(change->plan), slice_text(column)))
+                return continuous_change_fail(
+                    change, ERR_INVALID,
+                    "The query %s reads the column %s with its present type. Keep the type with "
+                    "CAST, or drop that query first.",
+                    name, column);
+            if (column)
+                diag_set(&change->result.message,
+                         "The query %s reads the column %s, which is NULL from now on.", name,
+                         column);
+        }
+    }
+    return ERR_OK;
+}
+
 enum err continuous_replace_check(struct continuous_change *change)
 {
     const struct continuous_definition *old = change->query->definition;
@@ -111,8 +138,14 @@ enum err continuous_replace_check(struct continuous_change *change)
                                       change->query->plan
                                           ? "A replacement must have the same target."
                                           : "The stored plan of the query is not loaded.");
-    if (continuous_replace_rebuilds(change))
-        return rebuild(change);
+    enum err err = change->statement.object == SYNTAX_VIEW ? readers_check(change) : ERR_OK;
+    if (err || continuous_replace_rebuilds(change))
+        return err ? err : rebuild(change);
+    if (strcmp(after->kind, "chain") == 0 &&
+        !operator_plan_continues(change->plan, change->query->plan))
+        return continuous_change_fail(change, ERR_INVALID,
+                                      "This query runs as a chain of stages, whose state depends "
+                                      "on all of its SELECT. Add the option rebuild = true.");
     if (!operator_plan_continues(change->plan, change->query->plan))
         return continuous_change_fail(change, ERR_INVALID,
                                       "A replacement continues with the state of the query, so it "

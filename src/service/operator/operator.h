@@ -55,6 +55,11 @@ NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *me
 const struct query_fields *operator_plan_fields(const struct operator_plan *plan);
 /* Returns true if the plan can continue with the positions and the state of the earlier one. */
 bool operator_plan_continues(const struct operator_plan *plan, const struct operator_plan *earlier);
+/* Returns a column that the reader takes from the input, and that the view's new plan lacks or
+ * writes in a type that the reader would round. Returns NULL if there is none. */
+const char *operator_plan_lost_column(const struct operator_plan *reader, size_t input,
+                                      const struct operator_plan *plan,
+                                      const struct operator_plan *earlier);
 /* Replaces a new plan with an equivalent one that continues the earlier one, if there is such a
  * plan. Errors: ERR_NO_MEMORY and those of the meter. */
 NODISCARD enum err operator_plan_inherit(struct operator_plan **plan,

@@ -105,6 +105,33 @@ bool operator_plan_continues(const struct operator_plan *plan, const struct oper
     return is_kept;
 }
 
+static bool is_same_type(struct syntax_data_type a, struct syntax_data_type b)
+{
+    return a.kind == b.kind && a.precision == b.precision && a.scale == b.scale;
+}
+
+const char *operator_plan_lost_column(const struct operator_plan *reader, size_t input,
+                                      const struct operator_plan *plan,
+                                      const struct operator_plan *earlier)
+{
+    const struct operator_source *source = &reader->sources[input];
+    const char *missing = NULL;
+    for (size_t i = 0; i < source->used_count; i++) {
+        if (source->used[i] < QUERY_COLUMN_FIELDS)
+            continue;
+        const struct query_field *used =
+            &source->fields.list[source->used[i] - QUERY_COLUMN_FIELDS];
+        const struct query_field *old = query_fields_find(&earlier->fields, slice_text(used->name));
+        const struct query_field *new = query_fields_find(&plan->fields, slice_text(used->name));
+        if (old && !new && !plan->is_copy)
+            missing = used->name;
+        else if (old && new && used->is_inferred && used->type.kind != SYNTAX_ANY &&
+                 !used->type.is_numeric && !is_same_type(old->type, new->type))
+            return used->name;
+    }
+    return missing;
+}
+
 enum err operator_plan_inherit(struct operator_plan **plan, const struct operator_plan *earlier,
                                struct query_meter *meter)
 {

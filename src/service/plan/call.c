@@ -301,6 +301,15 @@ static struct syntax_data_type result_type(const struct syntax_expr *call,
     }
 }
 
+static bool has_names(const struct syntax_expr *expr)
+{
+    bool has = expr->kind == SYNTAX_EXPR_NAME && expr->from;
+    for (const struct syntax_expr *operand = expr->operands; operand && !has;
+         operand = operand->next)
+        has = has_names(operand);
+    return has;
+}
+
 /* SQLite 3.40 has no ORDER BY in aggregates. leat_ordered_array takes the value as JSON, a letter
  * for each key, and the keys; see function.def. */
 static void bind_ordered(struct binder *binder, struct syntax_expr *call)
@@ -311,6 +320,10 @@ static void bind_ordered(struct binder *binder, struct syntax_expr *call)
         plan_node_refuse(binder, call->range,
                          "Only array_agg and string_agg without OVER take an ORDER BY. Order the "
                          "rows in a subquery, or in OVER.");
+    if (separator && has_names(separator))
+        plan_node_refuse(binder, separator->range,
+                         "With ORDER BY, the separator must be a constant. Append a varying one to "
+                         "the value with ||.");
     value->next = NULL;
     if (is_text)
         plan_node_enclose(binder, value, SYNTAX_EXPR_CAST, "TEXT");
