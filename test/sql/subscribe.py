@@ -154,17 +154,17 @@ class SubscribeTest(postgres.PostgresCase):
         def event(operation, note):
             return {"op": operation, "after": {"note": note}}
 
-        self.make_topic(1, {"retention.ms": "-1"}, "events")
-        self.rows("CREATE SOURCE events (id INT PRIMARY KEY, note TEXT) "
+        self.make_topic(1, {"retention.ms": "-1"}, "captured")
+        self.rows("CREATE SOURCE captured (id INT PRIMARY KEY, note TEXT) "
                   "WITH (envelope = 'debezium')")
         unchanged = (2, event("u", "__debezium_unavailable_value"))
-        self.put("events", (1, event("c", "a")), (None, {"op": "t"}), (2, event("c", "b")),
+        self.put("captured", (1, event("c", "a")), (None, {"op": "t"}), (2, event("c", "b")),
                  unchanged)
         for change in (unchanged, (None, {"op": "t"})):
-            with self.over_http("SUBSCRIBE events WITH (progress)") as rows:
+            with self.over_http("SUBSCRIBE captured WITH (progress)") as rows:
                 self.assertEqual([(row["id"], row["note"]) for row in self.until_progress(rows)[0]],
                                  [(2, "b")])
-                self.put("events", change)
+                self.put("captured", change)
                 self.assertIn("materialized view", next(rows)["@error"]["message"])
 
     def test_an_empty_view_has_numbers_and_no_progress_row_splits_a_transaction(self):

@@ -15,8 +15,8 @@ enum query_history_use {
 /* Belongs to a topic of a query, and begins zeroed. */
 struct query_history {
     enum query_history_use use;
-    bool has_events;   /* the truncate events have been searched for */
-    int64_t event_end; /* the offset after the last one of event_partition; 0 if there is none */
+    bool has_events;         /* the truncate events have been searched for */
+    int64_t event_end;       /* the offset after the last event, or 0 */
     int32_t event_partition; /* -1 if several partitions have one */
     struct query_history_field *fields;
 };
