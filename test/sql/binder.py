@@ -38,6 +38,12 @@ class BinderTest(typed.TypedCase):
         self.assertEqual(
             self.table("SELECT max(value) FILTER (WHERE value <> 2) OVER (ORDER BY value "
                        "ROWS 1 PRECEDING) FROM generate_series(1, 3)"), [[1], [1], [3]])
+        self.assertEqual(
+            self.table("SELECT string_agg(g, ',') OVER (ORDER BY n ROWS 1 PRECEDING) "
+                       "FROM (VALUES (1, ''), (2, 'ab'), (3, 'cd'), (4, 'ef')) AS t(n, g)")[2:],
+            [["ab,cd"], ["cd,ef"]])
+        self.assertEqual(self.table(f"SELECT count(*) FROM {b} p JOIN {b} q ON p.y = q.y AND 1 = 0 "
+                                    f"RIGHT JOIN {b} r ON r.y = p.y"), [[1]])
         self.refused(f"SELECT string_agg(id, y::text ORDER BY id) FROM {b}", 400, "a constant")
         self.refused(f"CREATE MATERIALIZED VIEW sets AS SELECT * FROM {b} UNION SELECT * FROM {b}",
                      400, "Name the columns")

@@ -301,15 +301,6 @@ static struct syntax_data_type result_type(const struct syntax_expr *call,
     }
 }
 
-static bool has_names(const struct syntax_expr *expr)
-{
-    bool has = expr->kind == SYNTAX_EXPR_NAME && expr->from;
-    for (const struct syntax_expr *operand = expr->operands; operand && !has;
-         operand = operand->next)
-        has = has_names(operand);
-    return has;
-}
-
 /* SQLite 3.40 has no ORDER BY in aggregates. leat_ordered_array takes the value as JSON, a letter
  * for each key, and the keys; see function.def. */
 static void bind_ordered(struct binder *binder, struct syntax_expr *call)
@@ -320,7 +311,7 @@ static void bind_ordered(struct binder *binder, struct syntax_expr *call)
         plan_node_refuse(binder, call->range,
                          "Only array_agg and string_agg without OVER take an ORDER BY. Order the "
                          "rows in a subquery, or in OVER.");
-    if (separator && has_names(separator))
+    if (separator && plan_node_has_columns(separator))
         plan_node_refuse(binder, separator->range,
                          "With ORDER BY, the separator must be a constant. Append a varying one to "
                          "the value with ||.");
@@ -387,6 +378,19 @@ static void fold_filter(struct binder *binder, struct syntax_expr *call)
     call->is_changed = true;
 }
 
+/* SQLite 3.40 miscounts separators when an empty string leaves the frame of group_concat(). With
+ * EXCLUDE, it computes each frame from its rows. */
+static void forbid_removal(struct binder *binder, struct syntax_expr *call)
+{
+    if (call->over->exclude.data)
+        return;
+    struct syntax_window *window = plan_node_array(binder, 1, sizeof(*window));
+    *window = *call->over;
+    window->exclude = SLICE_LITERAL("NO OTHERS");
+    call->over = window;
+    call->is_changed = true;
+}
+
 static void bind_known(struct binder *binder, struct syntax_expr *call,
                        const struct function *function)
 {
@@ -401,6 +405,9 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         binder->scope->core->is_aggregate = true;
     if (call->over && call->filter && function->flags & FUNCTION_AGGREGATE && is(call, "min max"))
         fold_filter(binder, call);
+    if (call->over && is(call, "group_concat") &&
+        (call->over->start.direction >= 0 || call->over->start.amount))
+        forbid_removal(binder, call);
     if (call->order && !(function->flags & FUNCTION_ORDERED)) {
         call->order = NULL;
         call->is_changed = true;

@@ -473,6 +473,27 @@ void plan_from_bind(struct binder *binder, struct syntax_from *from)
         }
 }
 
+/* SQLite 3.40 tests a constant term of an inner join once, and then also skips the unmatched rows
+ * of a later RIGHT JOIN. It tests a term with random() for each row. */
+static void unfix_terms(struct binder *binder, struct syntax_expr *on)
+{
+    if (on->kind == SYNTAX_EXPR_BINARY && slice_equal_text(on->text, "AND")) {
+        unfix_terms(binder, on->operands);
+        unfix_terms(binder, on->operands->next);
+    } else if (!plan_node_has_columns(on)) {
+        plan_node_operate(binder, on, "OR", "random() IS NULL");
+    }
+}
+
+static void unfix_joins(struct binder *binder, struct syntax_from *from)
+{
+    for (; from->kind == SYNTAX_FROM_JOIN; from = from->left)
+        if (from->join >= SYNTAX_JOIN_RIGHT)
+            return; /* it has done this for the joins before it */
+        else if (from->join != SYNTAX_JOIN_LEFT && from->on)
+            unfix_terms(binder, from->on);
+}
+
 void plan_from_bind_conditions(struct binder *binder, struct syntax_from *from)
 {
     if (from->kind != SYNTAX_FROM_JOIN)
@@ -481,4 +502,6 @@ void plan_from_bind_conditions(struct binder *binder, struct syntax_from *from)
     plan_from_bind_conditions(binder, from->right);
     if (from->on && !from->using && !from->is_natural)
         plan_expr_bind_condition(binder, from->on);
+    if (from->join >= SYNTAX_JOIN_RIGHT && binder->request->is_ad_hoc)
+        unfix_joins(binder, from->left);
 }

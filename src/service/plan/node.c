@@ -106,6 +106,15 @@ void plan_node_unpack(struct binder *binder, const struct syntax_expr *list)
         }
 }
 
+bool plan_node_has_columns(const struct syntax_expr *expr)
+{
+    bool has = expr->kind == SYNTAX_EXPR_NAME || expr->query;
+    for (const struct syntax_expr *operand = expr->operands; operand && !has;
+         operand = operand->next)
+        has = plan_node_has_columns(operand);
+    return has;
+}
+
 bool plan_node_is_null(const struct syntax_expr *expr)
 {
     return expr->kind == SYNTAX_EXPR_LITERAL && plan_node_is(expr->text, "NULL");

@@ -116,6 +116,8 @@ size_t plan_node_count(const struct syntax_expr *list);
 /* If items of the list have no nodes, asks for a pass in which they have, so that they can change.
  */
 void plan_node_unpack(struct binder *binder, const struct syntax_expr *list);
+/* Returns true if the bound expression names a column or has a subquery. */
+bool plan_node_has_columns(const struct syntax_expr *expr);
 bool plan_node_is_null(const struct syntax_expr *expr);
 /* These return the text of a literal, with its sign or without its quotes, or null. */
 struct slice plan_node_number(struct binder *binder, const struct syntax_expr *expr);
