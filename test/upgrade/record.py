@@ -24,6 +24,7 @@ def main(commit, sources=None):
     replica.write(f"{commit}-replica")
     views.write(f"{commit}-queries", views.Server)
     views.write(f"{commit}-encrypted", views.EncryptedServer)
+    views.write(f"{commit}-staged", views.StagedServer)
     three_nodes.write(f"{commit}-founded")
     if sources:
         server = secured.Server()

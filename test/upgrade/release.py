@@ -50,7 +50,8 @@ class DataTest(ReleaseCase):
 
     def test_continuous_queries_and_masks_plain_and_encrypted(self):
         for kind, server_class in (("queries", views.Server),
-                                   ("encrypted", views.EncryptedServer)):
+                                   ("encrypted", views.EncryptedServer),
+                                   ("staged", views.StagedServer)):
             for name in make.samples(kind):
                 with self.subTest(name):
                     server = self.unpacked(server_class, name).start()

@@ -35,11 +35,31 @@ VIEWS = {
                 "SELECT shop, count(*) AS n FROM orders GROUP BY shop"),
     "cards": ("", "card, n", "SELECT card, count(*) AS n FROM orders GROUP BY card"),
 }
+RELEASED = tuple(VIEWS)
+# Plans of the versions 2 and 3, with state in each kind of stage.
+VIEWS |= {
+    "exact": ("", "shop, total",
+              "SELECT shop, sum(id::DECIMAL(9, 2) / 4) AS total FROM orders GROUP BY shop"),
+    "spread": ("", "kinds, shops, total, low",
+               "SELECT kinds, count(*) AS shops, sum(total) AS total, min(low) AS low "
+               "FROM totals GROUP BY kinds"),
+    "leaders": ("", "shop, total", "SELECT shop, total FROM totals ORDER BY total DESC LIMIT 2"),
+    "revised": ("", "id, n",
+                "SELECT o.id, t.n FROM orders o LEFT JOIN totals t ON t.shop = o.shop"),
+    "medians": ("", "shop, middle", "SELECT shop, median(id) AS middle FROM orders GROUP BY shop"),
+    "running": ("", "id, total, earlier",
+                "SELECT id, sum(id) OVER w AS total, lag(id) OVER w AS earlier FROM orders "
+                "WINDOW w AS (PARTITION BY shop ORDER BY ts)"),
+    "at_once": ("", "id, earlier", VIEWS["pairs"][2] + " EMIT IMMEDIATE"),
+    "visits": ("", "id, window_start",
+               "SELECT id, window_start FROM SESSION((SELECT id, ts FROM orders WHERE id % 7 < 5), "
+               "ts, INTERVAL '2' SECOND)"),
+}
 CREATORS = {"cards": "mia"}  # this view reads through a mask
 
 
 class Server(secured.Server):
-    views = tuple(VIEWS)
+    views = RELEASED
 
     def __init__(self):
         super().__init__()
@@ -73,9 +93,22 @@ class EncryptedServer(Server):
             os.truncate(path, size)
 
 
+class StagedServer(Server):
+    views = ("totals", *(name for name in VIEWS if name not in RELEASED))
+
+
 def order(number):
     return json.dumps({"id": number, "shop": "abc"[number % 3], "ts": START_MS + number * 1000,
                        "card": f"411111111111111{number % 2}", "email": f"{number}@example.org"})
+
+
+def has_followed(server, count):
+    """The views over totals commit after it."""
+    return server.sql(
+        "SELECT (SELECT count(*) FROM revised WHERE n = (SELECT min(n) FROM totals)), "
+        "(SELECT sum(total) FROM spread), "
+        "(SELECT max(total) FROM leaders) = (SELECT max(total) FROM totals)"
+    ) == [[count, sum(range(count)), 1]]
 
 
 def settle(server, count):
@@ -84,7 +117,8 @@ def settle(server, count):
         states = server.sql("SELECT state, lag FROM sys.queries WHERE kind = 'view'")
         return (states == [["running", 0]] * len(server.views)
                 and all(server.sql(f"SELECT sum(n) FROM {name}") == [[count]]
-                        for name in {"totals", "divided", "cards"} & {*server.views}))
+                        for name in {"totals", "divided", "cards"} & {*server.views})
+                and ("revised" not in server.views or has_followed(server, count)))
     case.eventually(is_settled, secured.TIMEOUT_S, 0.05,
                     lambda: server.sql("SELECT name, state, reason, lag FROM sys.queries"))
 
