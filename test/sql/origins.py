@@ -48,6 +48,13 @@ class OriginsTest(continuous.ContinuousCase):
             "EXPLAIN CREATE MATERIALIZED VIEW last AS SELECT count(*) AS n "
             "FROM TUMBLE(twice, at, 10) GROUP BY window_start")[1]["plan"])
 
+    def test_a_union_names_its_time_by_position(self):
+        self.declare("taps")
+        self.assertEqual(self.rows(
+            'EXPLAIN CREATE MATERIALIZED VIEW united AS SELECT count(*) AS n FROM TUMBLE((SELECT '
+            'ts AS w FROM taps UNION ALL SELECT ts FROM taps), w, 10) GROUP BY window_start'
+        )[-1]["plan"], "output: final records")
+
     def test_a_star_needs_known_fields(self):
         self.make_topic(name="empty")
         create = "CREATE MATERIALIZED VIEW more AS SELECT *, total * 2 AS twice FROM empty"

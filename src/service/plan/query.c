@@ -166,6 +166,26 @@ static void times_restrict(const struct binder_scope *scope)
 
 /* --- cores ------------------------------------------------------------------------------------ */
 
+static struct slice item_name(const struct syntax_expr *item)
+{
+    if (item->alias.data || item->kind != SYNTAX_EXPR_NAME)
+        return item->alias;
+    return item->names[item->name_count - 1];
+}
+
+/* The first SELECT of a compound names its columns, and the later ones match it by position. */
+static struct slice name_in_arm(const struct syntax_core *first, const struct syntax_core *arm,
+                                struct slice name)
+{
+    for (const struct syntax_expr *named = first->items, *own = arm->items;
+         name.data && arm != first && named && own && named->kind != SYNTAX_EXPR_STAR &&
+         own->kind != SYNTAX_EXPR_STAR;
+         named = named->next, own = own->next)
+        if (item_name(named).data && syntax_token_alike(item_name(named), name))
+            return item_name(own);
+    return name;
+}
+
 static void bind_results(struct binder *binder, struct binder_scope *scope,
                          struct slice time_column)
 {
@@ -392,7 +412,7 @@ void plan_query_bind(struct binder *binder, struct syntax_query *query)
     struct binder_scope *scopes = plan_node_array(binder, count, sizeof(*scopes)), *scope = scopes;
     for (struct syntax_core *core = query->cores; core; core = core->next, scope++) {
         *scope = (struct binder_scope){.outer = outer, .core = core};
-        bind_results(binder, scope, time_column);
+        bind_results(binder, scope, name_in_arm(query->cores, core, time_column));
     }
     bind_columns(binder, query, scopes, count);
     for (size_t i = 0; i < count; i++)
