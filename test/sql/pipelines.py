@@ -209,6 +209,8 @@ class KeysTest(PipelineCase):
         self.becomes("SELECT CAST(_raw_key AS TEXT) AS k, n FROM groups", [
             ("0.5", 1), ("01", 1), ("1", 1), ("2", 1), ("3", 1), ("4", 1),
             ('["0.5"]', 2), ('["1"]', 2), ('["[null]"]', 1), ("[2]", 2), ("[null]", 1)])
+        self.view("medians", "SELECT median(1) AS n FROM mixed GROUP BY k")
+        self.becomes("SELECT count(*) AS n FROM medians", [(11,)])
 
 
 if __name__ == "__main__":

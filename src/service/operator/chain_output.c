@@ -36,6 +36,11 @@ static struct query_value *keys_of(struct operator_task *task, const struct quer
     struct query_value *keys = task->values[OPERATOR_SCANNED];
     for (size_t i = 0; i < task->plan->chain.key_count; i++)
         keys[i] = values[task->plan->chain.key[i]];
+    /* NULL has this key. */
+    if (task->plan->chain.key_count == 1 && task->plan->summary.is_changing &&
+        key_column(task->plan) < 0 && keys->type == SQLITE_TEXT &&
+        slice_equal_text(keys->bytes, "[null]"))
+        keys->bytes = SLICE_LITERAL("[\"[null]\"]");
     return keys;
 }
 
