@@ -44,6 +44,9 @@ class BinderTest(typed.TypedCase):
             [["ab,cd"], ["cd,ef"]])
         self.assertEqual(self.table(f"SELECT count(*) FROM {b} p JOIN {b} q ON p.y = q.y AND 1 = 0 "
                                     f"RIGHT JOIN {b} r ON r.y = p.y"), [[1]])
+        self.assertEqual(self.table("SELECT " + ", ".join(
+            f"hour(TIMESTAMP '2024-06-10 12:00{offset}' AT TIME ZONE 'America/Los_Angeles')"
+            for offset in ("", "Z"))), [[19, 5]])
         self.refused(f"SELECT string_agg(id, y::text ORDER BY id) FROM {b}", 400, "a constant")
         self.refused(f"CREATE MATERIALIZED VIEW sets AS SELECT * FROM {b} UNION SELECT * FROM {b}",
                      400, "Name the columns")

@@ -437,10 +437,30 @@ static void bind_known(struct binder *binder, struct syntax_expr *call,
         bind_ordered(binder, call);
 }
 
+/* As in PostgreSQL, TIMESTAMP '2024-06-10 12:00' AT TIME ZONE z is that local time in z. */
+static void localize_literal(struct binder *binder, struct syntax_expr *call)
+{
+    const size_t date_size = strlen("2024-06-10");
+    struct syntax_expr *zone = call->operands, *time = zone->next;
+    if (time->kind != SYNTAX_EXPR_CAST || !plan_node_is(time->text, "TIMESTAMP"))
+        return;
+    struct slice text = plan_node_string(binder, time->operands);
+    if (text.size < date_size || strpbrk((const char *)text.data + date_size, "+-Zz"))
+        return;
+    call->operands = time;
+    time->next = zone;
+    zone->next = NULL;
+    rename_call(call, "convert_tz");
+    struct slice own = binder->request->time_zone;
+    plan_node_append(call, plan_node_quoted(binder, own.data ? own : SLICE_LITERAL("UTC")));
+}
+
 void plan_call_bind(struct binder *binder, struct syntax_expr *call)
 {
     if (bind_as_column(binder, call))
         return;
+    if (is(call, "timezone") && plan_node_count(call->operands) == 2)
+        localize_literal(binder, call);
     const struct function *function = function_find(call->text, plan_node_count(call->operands));
     if (function ? function->flags & FUNCTION_INTERNAL
                  : !binder->request->is_ad_hoc || function_find_name(call->text))
