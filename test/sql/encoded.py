@@ -80,7 +80,9 @@ class SchemaInputTest(EncodedCase):
         select = (f"SELECT window_start, count(*) AS n FROM TUMBLE({topic}, at, "
                   "INTERVAL '1' SECOND) GROUP BY 1")
         self.assertEqual(self.table(select)[0], [(typed.MS - 123) * 1000, 1])
-        self.refused(f"CREATE MATERIALIZED VIEW by_second AS {select}", 400, "TIMESTAMP(3)")
+        written, = self.view("in_micros", select, ", idle = 'off'", records_out=1)
+        self.assertEqual(json.loads(written.value()),
+                         {"window_start": (typed.MS - 123) * 1000, "n": 1})
         self.rows(f"CREATE SOURCE {topic} (at TIMESTAMP(3))")
         written, = self.view("by_second", select, ", idle = 'off'", records_out=1)
         self.assertEqual(json.loads(written.value()),
