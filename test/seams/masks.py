@@ -575,7 +575,7 @@ class ChangesTest(MaskCase):
             self.assertEqual(row["card"], "x")
         self.masks("revoke", name=self.name, user="ana")
         admin.request(f"{self.name}.3", value(3))
-        self.assertIn(b"may not read the topic", rows.readline())
+        self.assertIn(b"access denied", rows.readline())
         self.assertTrue(case.eventually(lambda: "creator may no longer" in admin.must(
             f"CONSUMER.WHY.{self.name}.push")["why"], TIMEOUT_S))
         self.assertEqual(ana.settle(), [])

@@ -291,7 +291,12 @@ enum query_source_status query_source_open(struct query_source *source, struct s
 enum err query_source_advance(struct query_source *source, struct diag *diag)
 {
     enum err err;
-    (void)request(source, query_source_name(source), ADVANCING, &err, diag);
+    if (request(source, query_source_name(source), ADVANCING, &err, diag) ==
+        QUERY_SOURCE_FORBIDDEN) {
+        /* Clients of earlier releases look for the text of the error. */
+        const struct diag why = *diag;
+        diag_set(diag, "The query has ended: %s. %s", err_text(err), why.text);
+    }
     return err;
 }
 
