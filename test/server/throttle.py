@@ -53,6 +53,14 @@ class ThrottleTest(unittest.TestCase):
             client.sendall(f"CONNECT {connect}\r\nPING\r\n".encode())
         return client
 
+    def answer(self, port, user, source):
+        """The guesses may fill the port's connections for a moment, which resets a new one."""
+        def attempt():
+            with contextlib.suppress(ConnectionResetError):
+                return [self.send(port, user, "right", source).recv(4096)]
+            return None
+        return case.eventually(attempt, TIMEOUT_S)[0]
+
     def check(self, port, accepted, deferred):
         """accepted() and deferred() recognize a response. Returns the responses to the guesses."""
         responses = []
@@ -69,9 +77,9 @@ class ThrottleTest(unittest.TestCase):
                         return True
             return False
         case.eventually(is_deferred, TIMEOUT_S)
-        self.assertTrue(accepted(self.send(port, "ann", "right", "127.0.0.2").recv(4096)))
+        self.assertTrue(accepted(self.answer(port, "ann", "127.0.0.2")))
         if port != "route":
-            self.assertTrue(accepted(self.send(port, "bob", "right").recv(4096)))
+            self.assertTrue(accepted(self.answer(port, "bob", "127.0.0.1")))
         self.assertEqual(self.server.stop(), 0)
         for client in waiting:
             with contextlib.suppress(BlockingIOError, ConnectionError):
