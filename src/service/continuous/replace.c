@@ -141,12 +141,12 @@ enum err continuous_replace_check(struct continuous_change *change)
     enum err err = change->statement.object == SYNTAX_VIEW ? readers_check(change) : ERR_OK;
     if (err || continuous_replace_rebuilds(change))
         return err ? err : rebuild(change);
-    if (strcmp(after->kind, "chain") == 0 &&
-        !operator_plan_continues(change->plan, change->query->plan))
+    bool continues = operator_plan_continues(change->plan, change->query->plan);
+    if (!continues && strcmp(after->kind, "chain") == 0)
         return continuous_change_fail(change, ERR_INVALID,
                                       "This query runs as a chain of stages, whose state depends "
                                       "on all of its SELECT. Add the option rebuild = true.");
-    if (!operator_plan_continues(change->plan, change->query->plan))
+    if (!continues)
         return continuous_change_fail(change, ERR_INVALID,
                                       "A replacement continues with the state of the query, so it "
                                       "must have the same sources, "
