@@ -30,7 +30,7 @@ struct continuous_change {
     struct text value; /* the encoded draft */
     char transactional_id[CONTINUOUS_PORT_NAME_SIZE];
     struct broker_setting_pair settings[CONTINUOUS_CHANGE_SETTINGS_MAX];
-    char mark[24];           /* the value of one of them */
+    char mark[24];           /* the value of a setting */
     int64_t offset;          /* in __queries, of the definition for which the answer waits */
     struct core_timer timer; /* ends that wait */
     union {

@@ -9,7 +9,7 @@
 #define KEPT_BYTES_MAX                                                                             \
     ((size_t)8 << 20) /* of a connection; further patterns are compiled for each row */
 
-/* An option beside those of the regular expression. Its escape character is in the higher bits. */
+/* This flag marks a pattern of SIMILAR TO. The bits above it hold the escape character. */
 #define SIMILAR (1U << 16)
 
 struct pattern {

@@ -137,7 +137,7 @@ struct lifting {
     struct chain_scope *scope;
 };
 
-/* Returns the guard for what is evaluated only if the condition is true, or only if it is not. */
+/* Restricts a guard to the rows for which the condition is true or, without holds, not true. */
 static const char *narrow(struct chain_builder *builder, const struct chain_scope *scope,
                           const char *guard, const struct syntax_expr *condition, bool holds)
 {
