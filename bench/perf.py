@@ -9,18 +9,20 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from collections.abc import Sequence
 from typing import Any
 
 import cluster
 import kafka
+import memory
 import warm
 
 TIMEOUT_S = 600
 READY_S = 120
 RECORD_BYTES = 100
 WARM_LIMITS = 4  # the warm-ups of a row together may take this many times --warm-limit
-METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3))
+METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3), *memory.METRICS)
 # The options of bin/kafka-producer-perf-test.sh and bin/kafka-consumer-perf-test.sh.
 JAVA = ["java", "-Xmx512m", *kafka.JAVA_OPTIONS]
 
@@ -28,8 +30,9 @@ JAVA = ["java", "-Xmx512m", *kafka.JAVA_OPTIONS]
 class Brokers:
     """The running brokers of one side, and the loads on them."""
 
-    def __init__(self, bench: Any, servers: Sequence[Any], ports: Sequence[int]) -> None:
-        self.bench, self.servers = bench, servers
+    def __init__(self, bench: Any, servers: Sequence[Any], ports: Sequence[int],
+                 controllers: Sequence[Any] = ()) -> None:
+        self.bench, self.servers, self.controllers = bench, servers, controllers
         self.address = ",".join(f"127.0.0.1:{port}" for port in ports)
         self.client = cluster.Cluster.client()
         self.contacts = {"bootstrap.servers": self.address, "log_level": 0}
@@ -110,6 +113,29 @@ class Brokers:
                 "cpu_s_m": cpu_s / received * 1e6}
 
 
+def start(bench: Any, side: str, is_cluster: bool) -> Brokers:
+    if is_cluster:
+        nodes = cluster.Cluster(bench, side)
+        return Brokers(bench, nodes.brokers(), [nodes.ports[node] for node in cluster.NODES],
+                       [nodes.servers["controller"]])
+    server, _ = dict(kafka.servers(bench))[side]()
+    return Brokers(bench, [server], [bench.port])
+
+
+def each_side(bench: Any, loads: Callable[[Any, str], dict[str, warm.Measurement]]
+              ) -> dict[str, warm.Measurement]:
+    """Runs the loads on Leat and on Kafka, and stops the servers that they started."""
+    out = {}
+    for side in filter(bench.has_side, cluster.SIDES):
+        try:
+            out.update(loads(bench, side))
+        except cluster.Cluster.client().KafkaException as error:
+            raise bench.failed(f"{side}: {error}") from error
+        for server in list(bench.servers):
+            server.stop(9)
+    return out
+
+
 class Perf:
     """Produces `count` records a round to 1 and to 48 partitions, then consumes twice as many from
     the start of the single partition."""
@@ -119,17 +145,10 @@ class Perf:
     def __init__(self, is_cluster: bool, count: int) -> None:
         self.is_cluster, self.count = is_cluster, count
 
-    def start(self, bench: Any, side: str) -> Brokers:
-        if self.is_cluster:
-            nodes = cluster.Cluster(bench, side)
-            return Brokers(bench, nodes.brokers(), [nodes.ports[node] for node in cluster.NODES])
-        server, _ = dict(kafka.servers(bench))[side]()
-        return Brokers(bench, [server], [bench.port])
-
     def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
         out = {}
         count = max(round(self.count * bench.arguments.scale), 1000)
-        brokers = self.start(bench, side)
+        brokers = start(bench, side, self.is_cluster)
         brokers.create("one", 1)
         brokers.create("many", 48)
         loads = {"produce, 1 partition": functools.partial(brokers.produce, "one", 1, count),
@@ -139,22 +158,19 @@ class Perf:
                                                               "max.request.size=16384"),
                   "consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
         until_s = time.monotonic() + WARM_LIMITS * bench.arguments.warm_limit
-        for part, load in loads.items():
+        parts = list(filter(bench.has_part, loads))
+        if "consume" in parts and "produce, 1 partition" not in parts:
+            brokers.produce("one", 1, 2 * count)
+        for index, part in enumerate(parts):
             print(f"bench: {side}: {part}", file=sys.stderr)
-            facts = warm.up(bench, side, brokers.servers, load, primes.get(part), until_s=until_s)
-            out[f"{side}/{part}"] = {**load(), **facts}
+            facts = warm.up(bench, side, brokers.servers, loads[part], primes.get(part),
+                            until_s=warm.share_of(until_s, len(parts) - index))
+            peak = memory.Peak(brokers.servers, brokers.controllers)
+            out[f"{side}/{part}"] = {**loads[part](), **peak.figures(), **facts}
         return out
 
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
-        out = {}
-        for side in cluster.SIDES if bench.has_leatd else ("kafka",):
-            try:
-                out.update(self.loads(bench, side))
-            except cluster.Cluster.client().KafkaException as error:
-                raise bench.failed(f"{side}: {error}") from error
-            for server in list(bench.servers):
-                server.stop(9)
-        return out
+        return each_side(bench, self.loads)
 
 
 ROWS = {

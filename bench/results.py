@@ -43,7 +43,8 @@ class Pair:
 
     def ratio(self, key: str) -> float | None:
         mine, other = self.medians(key)
-        return mine / other if mine is not None and other else None
+        is_comparable = all(one.get("is_comparable", True) for one in self.other)
+        return mine / other if mine is not None and other and is_comparable else None
 
     @property
     def is_stable(self) -> bool:
@@ -103,13 +104,13 @@ def conditions(bench: Any, versions: list[str]) -> Run:
         warnings.append("NO DISK: the data was in memory, where a sync costs nothing.")
     if not bench.has_leatd:
         warnings.append(f"NO SERVER: {bench.leatd_path} does not exist; leatd was not measured.")
-    if arguments.leatd:
+    if arguments.leatd and not arguments.commit:
         warnings.append("OTHER SERVER: --leatd was given, which may be from another commit.")
     if arguments.scale != 1:
         warnings.append(f"SCALED: the message counts were multiplied by {arguments.scale:g}.")
     return {
-        "commit": output("git", "-C", ROOT, "describe", "--always", "--dirty", "--abbrev=8",
-                         "--exclude=*") or "?",
+        "commit": arguments.commit or output("git", "-C", ROOT, "describe", "--always", "--dirty",
+                                             "--abbrev=8", "--exclude=*") or "?",
         "date": time.strftime("%Y-%m-%d"),
         "machine": f"{len(bench.all_cpus)} CPUs ({model}), {memory_gib:.0f} GiB of memory, "
                    f"Linux {os.uname().release}, {kind}",
