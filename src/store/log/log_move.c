@@ -78,6 +78,8 @@ static void quiet_begin(struct store_log *log, struct log_quiet quiet)
 void log_quiet(struct store_log *log, struct log_quiet quiet)
 {
     quiet_begin(log, quiet);
+    if (!list_empty(&log->commit.queue)) /* its commit may be delayed */
+        log_mark_dirty(log);
     compact_cancel(log);
     checkpoint_queue(log);
     log_mark_finished(log);
