@@ -1,6 +1,9 @@
 // Tests of a log's daily life: append, read, roll, restart, drain, duplicates, time, deletion.
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+
 #include "store/log/log.h"
+#include "store/log/tail_write.h"
 #include "store/log_fixture.h"
 
 static struct log_fixture_batch small(uint64_t seed)
@@ -235,6 +238,24 @@ static void start_moves(void **state)
     assert_int_equal(log_fixture_open(f), ERR_OK);
     assert_int_equal(store_log_start(f->logs[0]), 600);
     assert_int_equal(read_all(f, 0, 2000), 606);
+    log_fixture_free(f);
+}
+
+/* The write of the tail is running when the start becomes durable, and no entry follows. */
+static void files_go_on_a_full_disk(void **state)
+{
+    struct log_fixture *f = opened();
+    put_many(f, 0, 200);
+    tail_write_start(f->logs[0], false);
+    log_fixture_turns(f, 20);
+    os_fake_fault_add(f->fake, &(struct os_fake_fault){
+                                   .kind = OS_FAKE_WRITE, .path_part = "/logs", .error = ENOSPC});
+    put_many(f, 0, 100);
+    f->store->cores[0].unwritten_bytes_max = 0;
+    store_log_start_set(f->logs[0], 310, done, f);
+    wait_done(f, 1);
+    log_fixture_turns(f, 20);
+    assert_true(f->logs[0]->segments.items[0]->base > 0);
     log_fixture_free(f);
 }
 
@@ -674,6 +695,7 @@ int main(void)
         cmocka_unit_test(duplicates),
         cmocka_unit_test(find_by_time),
         cmocka_unit_test(start_moves),
+        cmocka_unit_test(files_go_on_a_full_disk),
         cmocka_unit_test(retention),
         cmocka_unit_test(retention_keeps_its_interval),
         cmocka_unit_test(segments_end_at_different_times),

@@ -262,6 +262,8 @@ void tail_write_finish(struct tail_write *write)
     write_free(write);
     if (was_checkpoint)
         checkpoint_written(log, err);
+    /* The start may have moved during the write. On a full disk, no later entry frees its files. */
+    log_retain_unlink(log);
     log_mark_dirty(log);
     log_settle_check(log);
 }
