@@ -385,9 +385,20 @@ static struct jetstream_dispatcher *dispatcher_to_use(struct jetstream_request *
     return dispatcher && may_use(request, dispatcher) ? dispatcher : NULL;
 }
 
-void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
+/* A push consumer checks its creator's rights when it runs, which it may not have done since they
+ * changed or since the stream was loaded. */
+static struct jetstream_dispatcher *dispatcher_to_describe(struct jetstream_request *request,
+                                                           struct slice rest)
 {
     struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    if (dispatcher && jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.data)
+        jetstream_dispatcher_authorize(dispatcher);
+    return dispatcher;
+}
+
+void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
+{
+    struct jetstream_dispatcher *dispatcher = dispatcher_to_describe(request, rest);
     if (dispatcher && jetstream_dispatcher_is_counted(dispatcher)) {
         jetstream_info_consumer(jetstream_api_begin(request), dispatcher, JETSTREAM_INFO_REQUESTED);
         jetstream_api_send(request);
@@ -399,7 +410,7 @@ void jetstream_api_consumer_info(struct jetstream_request *request, struct slice
 /* A Leat extension: explains what the consumer is waiting for. */
 void jetstream_api_consumer_why(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_to_describe(request, rest);
     struct jetstream_consumer_state state;
     struct text why;
     if (!dispatcher)

@@ -322,6 +322,13 @@ class AclTest(case.ServerCase):
         made = alice.must("CONSUMER.CREATE.news.push", {"stream_name": "news", "config": {
             "durable_name": "push", "deliver_subject": "for.alice", "ack_policy": "none"}})
         self.assertNotIn("mandate", json.dumps(made))
+
+        def is_bound(name="push"):
+            return admin.must(f"CONSUMER.INFO.news.{name}").get("push_bound", False)
+        for change, bound in ((self.admin.delete_acls, False), (self.admin.create_acls, True)):
+            change([right])  # no message makes the consumer run
+            self.assertTrue(case.eventually(lambda bound=bound: is_bound() == bound,
+                                            60 * case.SLOWER))
         alice.must("CONSUMER.CREATE.news.pull", {"stream_name": "news",
                                                  "config": {"durable_name": "pull"}})
         pulled = alice.ask("$JS.API.CONSUMER.MSG.NEXT.news.pull",
@@ -331,9 +338,6 @@ class AclTest(case.ServerCase):
         self.admin.delete_acls([right])
         admin.request("news.a", b"2")
         self.assertEqual(alice.next(pulled).status, "408 Request Timeout")
-
-        def is_bound(name="push"):
-            return admin.must(f"CONSUMER.INFO.news.{name}").get("push_bound", False)
         self.assertTrue(case.eventually(lambda: not is_bound(), 60 * case.SLOWER))
         self.assertEqual(alice.settle(), [])
         self.assertIn("may no longer read", admin.must("CONSUMER.WHY.news.push")["why"])
