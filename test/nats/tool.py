@@ -300,7 +300,9 @@ class Side:
                  "PATH": os.environ["PATH"]})
 
     def plain(self, text):
-        text = text.replace(str(self.folder), "FOLDER").replace(str(self.port), "PORT")
+        text = text.replace(str(self.folder), "FOLDER")
+        # JetStream's error codes lie in the range of the ports, and stand in parentheses.
+        text = re.sub(rf"(?<![\d(]){self.port}(?!\d)", "PORT", text)
         for pattern, name in VARIES:
             text = re.sub(pattern, name, text)
         return text
