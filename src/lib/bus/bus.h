@@ -12,6 +12,7 @@
 /* Each core has a bus. All calls, and all callbacks to services, run on the core of the bus. */
 struct bus;
 struct bus_peers;
+struct bus_sender;
 struct bus_service;
 
 /* The outcome of storing a traced message. */
@@ -48,11 +49,23 @@ struct bus_message {
     struct slice run_as;
     struct buf_range payload; /* headers and payload, followed in the buffer by "\r\n" */
     bool is_forwarded;        /* also delivered to a service in another account, which may reply */
+    /* It comes from another account. Core 0 tracks imported pull requests, so these must pass core
+     * 0 before they are answered. */
+    bool is_imported;
     bool is_full; /* out: the service is congested; the publisher should pause briefly */
     const struct bus_origin *origin; /* NULL unless it is set; only for handles_trace */
     /* NULL if the message is not traced. A service that takes over the trace sets this to NULL
      * immediately and calls done exactly once. */
     struct bus_trace *trace;
+    /* The client on this core that has published it, or NULL; see sender_hold. */
+    struct bus_sender *sender;
+};
+
+/* Why a service keeps a client on its core. */
+enum bus_hold {
+    BUS_HOLD_PASSING, /* a message is on its way to another core */
+    BUS_HOLD_WAITING, /* a message waits, possibly for seconds */
+    BUS_HOLD_COUNT,
 };
 
 /* The servers whose messages reach a service. Messages of Leat nodes keep their client, run-as
@@ -70,6 +83,10 @@ struct bus_service {
      * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct bus_service *service, struct bus_message *message);
     bool handles_trace; /* true: the service handles bus_message.trace itself */
+    /* The service subscribes to the same filter on every core. Each subscription gets only the
+     * messages that are published on its core, or that arrive there on a route. Other subscriptions
+     * get the messages of all cores. */
+    bool is_on_every_core;
     /* In a NATS cluster, a service gets only what is published on its own node, unless it sets one
      * of the following before it subscribes. */
     enum bus_reach reach;
@@ -120,7 +137,8 @@ struct bus_watch {
     bool is_watching;                         /* owned by the bus; initially false */
 };
 
-/* Sees every message that a peer sends to the subscribers of this node. */
+/* Sees every message for subscribers that arrives on a route of its core, and a peer's replies to
+ * the imported requests that its core tracks. */
 struct bus_observer {
     /* to is the subject used for routing, and header is empty if there is none. The callback must
      * not call into the bus. */
@@ -190,6 +208,10 @@ struct bus_ops {
     bool (*publish)(struct bus *bus, const struct bus_outbound_message *outbound);
     /* Sends messages and subscriptions to the other cores now, ahead of a later core_send(). */
     void (*flush)(struct bus *bus);
+    /* Keeps a client on this core, so that its later messages cannot overtake one that the service
+     * still carries. The sender stays valid until each hold is released, even if it disconnects. */
+    void (*sender_hold)(struct bus_sender *sender, enum bus_hold hold);
+    void (*sender_release)(struct bus_sender *sender, enum bus_hold hold);
     /* If exactly one client receives the subject, fills in a direct writer for that client. The
      * writer is not yet open, and is valid until the next publish or the end of the turn. Returns
      * false if the caller must use publish instead. */
@@ -236,5 +258,5 @@ struct bus {
     /* Optional callback, set by a service, for changes of accounts or their users. */
     void (*accounts_changed)(void *arg);
     void *arg;
-    struct bus_observer *observer; /* optional; set by a service, on core 0 */
+    struct bus_observer *observer; /* optional; set by a service */
 };

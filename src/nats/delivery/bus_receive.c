@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 #include "lib/wire/nats_headers.h"
+#include "nats/delivery/account_reply.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/trace.h"
 
@@ -37,6 +38,8 @@ bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
 {
     if (message->peer != 0 && !is_in_reach(sub->service, message))
         return false;
+    if (sub->service->is_on_every_core && (message->via & NATS_VIA_PARCEL))
+        return false;
     struct bus_message received = {
         .account = message->account,
         .subject = message->subject,
@@ -44,7 +47,9 @@ bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
         .header_size = message->header_size,
         .payload = message->payload,
         .is_forwarded = message->is_forwarded,
+        .is_imported = message->via & (NATS_VIA_IMPORT | NATS_VIA_SERVICE_IMPORT),
         .origin = message->origin.is_set ? &message->origin : NULL,
+        .sender = nats_bus_sender(message->publisher),
     };
     if (received.origin && !sub->service->handles_trace)
         return false; /* only streams check whether their creator may read the origin */
@@ -68,6 +73,15 @@ bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
     return is_taken;
 }
 
+void nats_bus_observe_imported(struct nats_core *home, const struct nats_message *message)
+{
+    struct bus_observer *observer = home->bus->bus.observer;
+    struct slice to = nats_conn_address(message);
+    if (observer && nats_account_reply_is_own(home, to))
+        observer->arrived(observer, message->account, to,
+                          slice_make(buf_range_slice(message->payload).data, message->header_size));
+}
+
 bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
                              const struct wire_nats_request *request, struct buf_range payload)
 {
@@ -80,9 +94,11 @@ bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn
     received.run_as = SLICE_NULL;
     received.payload = payload;
     received.is_forwarded = false;
+    received.is_imported = false;
     received.is_full = false;
     received.origin = NULL;
     received.trace = NULL;
+    received.sender = nats_bus_sender(conn);
     bool is_taken = service->receive(service, &received);
     if (received.is_full)
         nats_stall_begin(conn, NULL);

@@ -7,6 +7,7 @@
 
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/account_state.h"
+#include "nats/delivery/bus.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue.h"
@@ -66,6 +67,8 @@ static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
     const struct interest_match *match;
     if (home->loads && entry->message.peer != 0)
         nats_queue_observe(home, &entry->message);
+    if (entry->message.account != 0 && entry->message.peer != 0)
+        nats_bus_observe_imported(home, &entry->message);
     if (entry->message.account != 0 && nats_account_import_reply(home, &entry->message))
         return;
     const struct nats_account_state *acc = nats_account_state_get(home, entry->message.account);
@@ -291,6 +294,7 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
     entry->message.publisher = NULL;
     entry->message.source = NULL;
     entry->message.met_full = false;
+    entry->message.via |= NATS_VIA_PARCEL;
     entry->message.trace = nats_trace_fork(message->trace);
     entry->group = copy;
     buf_ref(message->payload.buf);
