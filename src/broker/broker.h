@@ -414,7 +414,12 @@ struct broker_watch {
     bool read_committed;
     bool is_replica;  /* all durable records are visible */
     uint64_t version; /* of a read; also fires when the partition has another. 0: any version */
-    bool armed;       /* on the origin core: done is pending */
+    /* For a client at the high watermark: the watch fires as soon as a read at offset with this
+     * epoch would find another high watermark, another log start, or a wrong epoch. */
+    bool is_exact;
+    int32_t epoch;
+    int64_t log_start;
+    bool armed; /* on the origin core: done is pending */
     /* private to the broker */
     bool cancelling; /* on the origin core: the cancel message is in flight */
     bool fired;      /* on the origin core: done is delayed until the cancel message returns */

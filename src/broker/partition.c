@@ -38,6 +38,7 @@ static void partition_on_start(void *arg, struct store_log *log)
     atomic_store_explicit(&partition->log_start, store_log_start(log), memory_order_relaxed);
     if (partition->replication)
         partition->replication->ops->trimmed(partition->replication);
+    broker_watch_wake(broker_partition_core(partition), partition);
     if (partition->hook)
         partition->hook->ops->trimmed(partition->hook, store_log_start(log));
 }

@@ -40,6 +40,10 @@ static int64_t watch_limit(const struct broker_partition *partition,
 static bool watch_is_outdated(const struct broker_partition *partition,
                               const struct broker_watch *watch)
 {
+    if (watch->is_exact)
+        return watch->offset != broker_partition_visible(partition) ||
+               watch->log_start != store_log_start(partition->log) ||
+               broker_partition_epoch_check(partition, watch->epoch) != ERR_OK;
     return watch->version != 0 && partition->replication &&
            partition->replication->version != watch->version;
 }

@@ -104,9 +104,9 @@ static bool part_is_included(const struct fetch *fetch, const struct fetch_part 
         .log_start = out->log_start_offset,
     };
     bool is_news = kafka_session_update(fetch->session, part->cached, &news);
-    if (!news.error && !news.has_records && !news.diverges && part->read.is_idle &&
-        part->read.offset == part->want.offset)
-        kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
+    /* A consumer's partitions rest only when it has shown that it uses its session. */
+    if (!news.error && kafka_fetch_is_idle(fetch, part) && (fetch->replica || fetch->incremental))
+        (void)kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
     return is_news || !fetch->incremental;
 }
 
@@ -310,6 +310,7 @@ static bool fetch_parts_alloc(struct fetch *fetch, size_t count)
     fetch->parts = kafka_request_alloc(fetch->request, count, sizeof(*fetch->parts));
     if (!fetch->parts)
         return false;
+    fetch->part_capacity = count;
     fetch->topics = kafka_request_alloc(fetch->request, count, sizeof(*fetch->topics));
     return fetch->topics != NULL;
 }
@@ -332,10 +333,21 @@ static size_t session_awake_count(const struct kafka_session *session)
     return session->count - session->resting_count;
 }
 
+/* After a change of the ACLs, a consumer is authorized again for its resting partitions too. */
+static void session_guard(const struct fetch *fetch)
+{
+    uint64_t generation = kafka_authorizer_generation(fetch->request);
+    if (!fetch->replica && fetch->session->guard_generation != generation)
+        kafka_session_wake_all(fetch->session);
+    fetch->session->guard_generation = generation;
+}
+
 static void parts_copy(struct fetch *fetch)
 {
     fetch->session->has_woken = false;
     list_for_each (node, &fetch->session->partitions) {
+        if (fetch->part_count == fetch->part_capacity)
+            break;
         struct kafka_session_partition *cached =
             LIST_ENTRY(node, struct kafka_session_partition, node);
         struct fetch_part *part = &fetch->parts[fetch->part_count++];
@@ -346,6 +358,7 @@ static void parts_copy(struct fetch *fetch)
 
 static bool parts_from_session(struct fetch *fetch)
 {
+    session_guard(fetch);
     if (!fetch_parts_alloc(fetch, session_awake_count(fetch->session)))
         return false;
     parts_copy(fetch);
@@ -394,22 +407,43 @@ static void fetch_resolve(struct fetch *fetch)
     }
 }
 
-void kafka_fetch_refill(struct fetch *fetch)
+/* The capacity at least doubles, so that any number of refills takes a bounded amount of memory.
+ * Returns false if there is no memory; the fetch then keeps its arrays. */
+static bool parts_grow(struct fetch *fetch, size_t count)
 {
     struct arena *arena = &fetch->request->arena;
-    size_t count = session_awake_count(fetch->session);
-    struct fetch_part *parts = arena_alloc_array(arena, count, sizeof(*parts));
+    count = MIN(MAX(count, 2 * fetch->part_capacity), fetch->session->count);
+    kafka_request_arena_bound(fetch->request);
+    struct fetch_part *parts = arena_alloc(arena, count * sizeof(*parts));
     const struct broker_topic **topics = arena_alloc_array(arena, count, sizeof(*fetch->topics));
-    if (!parts || !topics)
-        return;
-    for (size_t i = 0; i < fetch->topic_count; i++)
-        broker_topic_unref(fetch->topics[i]);
+    if (!kafka_request_arena_charge(fetch->request) || !parts || !topics)
+        return false;
     fetch->parts = parts;
     fetch->topics = topics;
     fetch->watches = NULL;
+    fetch->part_capacity = count;
+    return true;
+}
+
+void kafka_fetch_refill(struct fetch *fetch)
+{
+    session_guard(fetch);
+    if (!fetch->session->has_woken && !fetch->has_resting)
+        return;
+    for (size_t i = 0; i < fetch->topic_count; i++)
+        broker_topic_unref(fetch->topics[i]);
     fetch->part_count = fetch->topic_count = 0;
+    fetch->has_resting = false;
+    size_t count = session_awake_count(fetch->session);
+    if (count > fetch->part_capacity && !parts_grow(fetch, count))
+        fetch->cut_short = true;
+    memset(fetch->parts, 0, MIN(count, fetch->part_capacity) * sizeof(*fetch->parts));
     parts_copy(fetch);
     fetch_resolve(fetch);
+    /* A replica is told every change at once. A consumer's topic or leader may be gone. */
+    fetch->cut_short |= fetch->replica != NULL;
+    for (size_t i = 0; i < fetch->part_count; i++)
+        fetch->cut_short |= fetch->parts[i].error != KAFKA_NONE;
 }
 
 /* --- sessions --------------------------------------------------------------------------------- */
