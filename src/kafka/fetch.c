@@ -105,7 +105,10 @@ static bool part_is_included(const struct fetch *fetch, const struct fetch_part 
     };
     bool is_news = kafka_session_update(fetch->session, part->cached, &news);
     /* A consumer's partitions rest only when it has shown that it uses its session. */
-    if (!news.error && kafka_fetch_is_idle(fetch, part) && (fetch->replica || fetch->incremental))
+    bool is_at_end = kafka_fetch_is_idle(fetch, part) ||
+                     (!fetch->replica && news.has_records &&
+                      part->read.store.offset_next == part->read.high_watermark);
+    if (!news.error && is_at_end && (fetch->replica || fetch->incremental))
         (void)kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
     return is_news || !fetch->incremental;
 }
@@ -305,14 +308,37 @@ static size_t asked_count(const struct kafka_fetch_request *asked)
     return count;
 }
 
+/* Gives the fetch empty arrays. Returns false if there is no memory; it then keeps the old ones. */
+static bool parts_reserve(struct fetch *fetch, size_t count)
+{
+    struct arena *arena = &fetch->request->arena;
+    CHECK(count <= SIZE_MAX / sizeof(struct fetch_part)); /* each is in memory already */
+    kafka_request_arena_bound(fetch->request);
+    struct fetch_part *parts = arena_alloc(arena, count * sizeof(*parts));
+    const struct broker_topic **topics = arena_alloc_array(arena, count, sizeof(*fetch->topics));
+    if (!kafka_request_arena_charge(fetch->request) || !parts || !topics)
+        return false;
+    fetch->parts = parts;
+    fetch->topics = topics;
+    fetch->watches = NULL;
+    fetch->part_capacity = count;
+    return true;
+}
+
 static bool fetch_parts_alloc(struct fetch *fetch, size_t count)
 {
-    fetch->parts = kafka_request_alloc(fetch->request, count, sizeof(*fetch->parts));
-    if (!fetch->parts)
-        return false;
-    fetch->part_capacity = count;
-    fetch->topics = kafka_request_alloc(fetch->request, count, sizeof(*fetch->topics));
-    return fetch->topics != NULL;
+    if (parts_reserve(fetch, count))
+        return true;
+    kafka_request_reject_memory(fetch->request);
+    return false;
+}
+
+static struct fetch_part *part_add(struct fetch *fetch)
+{
+    struct fetch_part *part = &fetch->parts[fetch->part_count++];
+    memset(part, 0, offsetof(struct fetch_part, read));
+    kafka_fetch_read_clear(&part->read);
+    return part;
 }
 
 /* False: the request has been rejected. */
@@ -323,7 +349,7 @@ static bool parts_from_request(struct fetch *fetch)
         return false;
     for (size_t i = 0; i < asked->topics_count; i++)
         for (size_t j = 0; j < asked->topics[i].partitions_count; j++)
-            fetch->parts[fetch->part_count++].want =
+            part_add(fetch)->want =
                 want_of(fetch->request, &asked->topics[i], &asked->topics[i].partitions[j]);
     return true;
 }
@@ -350,7 +376,7 @@ static void parts_copy(struct fetch *fetch)
             break;
         struct kafka_session_partition *cached =
             LIST_ENTRY(node, struct kafka_session_partition, node);
-        struct fetch_part *part = &fetch->parts[fetch->part_count++];
+        struct fetch_part *part = part_add(fetch);
         part->want = cached->want;
         part->cached = cached;
     }
@@ -358,6 +384,7 @@ static void parts_copy(struct fetch *fetch)
 
 static bool parts_from_session(struct fetch *fetch)
 {
+    kafka_session_wake_served(fetch->session);
     session_guard(fetch);
     if (!fetch_parts_alloc(fetch, session_awake_count(fetch->session)))
         return false;
@@ -407,24 +434,6 @@ static void fetch_resolve(struct fetch *fetch)
     }
 }
 
-/* The capacity at least doubles, so that any number of refills takes a bounded amount of memory.
- * Returns false if there is no memory; the fetch then keeps its arrays. */
-static bool parts_grow(struct fetch *fetch, size_t count)
-{
-    struct arena *arena = &fetch->request->arena;
-    count = MIN(MAX(count, 2 * fetch->part_capacity), fetch->session->count);
-    kafka_request_arena_bound(fetch->request);
-    struct fetch_part *parts = arena_alloc(arena, count * sizeof(*parts));
-    const struct broker_topic **topics = arena_alloc_array(arena, count, sizeof(*fetch->topics));
-    if (!kafka_request_arena_charge(fetch->request) || !parts || !topics)
-        return false;
-    fetch->parts = parts;
-    fetch->topics = topics;
-    fetch->watches = NULL;
-    fetch->part_capacity = count;
-    return true;
-}
-
 void kafka_fetch_refill(struct fetch *fetch)
 {
     session_guard(fetch);
@@ -435,9 +444,10 @@ void kafka_fetch_refill(struct fetch *fetch)
     fetch->part_count = fetch->topic_count = 0;
     fetch->has_resting = false;
     size_t count = session_awake_count(fetch->session);
-    if (count > fetch->part_capacity && !parts_grow(fetch, count))
+    /* The capacity doubles, so that any number of refills takes a bounded amount of memory. */
+    size_t capacity = MIN(MAX(count, 2 * fetch->part_capacity), fetch->session->count);
+    if (count > fetch->part_capacity && !parts_reserve(fetch, capacity))
         fetch->cut_short = true;
-    memset(fetch->parts, 0, MIN(count, fetch->part_capacity) * sizeof(*fetch->parts));
     parts_copy(fetch);
     fetch_resolve(fetch);
     /* A replica is told every change at once. A consumer's topic or leader may be gone. */

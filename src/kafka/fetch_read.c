@@ -138,18 +138,18 @@ static uint64_t part_mask(const struct fetch *fetch, const struct fetch_part *pa
 static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t offset,
                          size_t size_max, bool want_one)
 {
-    part->read = (struct broker_read){
-        .call.done = part_done,
-        .offset = offset,
-        .epoch = part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch,
-        .size_max = size_max,
-        .want_one = want_one,
-        .read_committed = fetch->asked.isolation_level == 1,
-        .replica = part->diverging.epoch < 0 ? fetch->replica : NULL,
-        .replica_start = part->want.log_start,
-        .replica_round = part->want.round,
-        .mask = part_mask(fetch, part),
-    };
+    struct broker_read *read = &part->read;
+    kafka_fetch_read_clear(read);
+    read->call.done = part_done;
+    read->offset = offset;
+    read->epoch = part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch;
+    read->size_max = size_max;
+    read->want_one = want_one;
+    read->read_committed = fetch->asked.isolation_level == 1;
+    read->replica = part->diverging.epoch < 0 ? fetch->replica : NULL;
+    read->replica_start = part->want.log_start;
+    read->replica_round = part->want.round;
+    read->mask = part_mask(fetch, part);
     fetch->reading++;
     if (fetch->replica) /* also a diverging one, whose read is otherwise like a client's */
         broker_read_own(fetch->request->core, part->partition, &part->read);

@@ -152,7 +152,7 @@ static uint64_t reads_of(struct peer *p, const char *name)
     return count;
 }
 
-static void a_record_costs_two_reads_and_none_of_idle_partitions(void **state)
+static void a_record_costs_one_read_and_none_of_idle_partitions(void **state)
 {
     struct consumer c;
     consumer_open_resting(&c);
@@ -168,7 +168,7 @@ static void a_record_costs_two_reads_and_none_of_idle_partitions(void **state)
         seek(&c, i % BUSY_COUNT, first_of(&c)->high_watermark);
     }
     assert_int_equal(reads_of(c.p, "idle"), idle);
-    assert_in_range(reads_of(c.p, "busy") - busy, 2 * BUSY_COUNT, 2 * 2 * BUSY_COUNT);
+    assert_int_equal(reads_of(c.p, "busy") - busy, 2 * BUSY_COUNT);
     consumer_close(&c);
 }
 
@@ -301,7 +301,7 @@ static void with_little_memory_the_fetch_watches_for_itself(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_record_costs_two_reads_and_none_of_idle_partitions),
+        cmocka_unit_test(a_record_costs_one_read_and_none_of_idle_partitions),
         cmocka_unit_test(without_a_session_an_idle_partition_is_read_once),
         cmocka_unit_test(the_minimum_is_collected_from_resting_partitions),
         cmocka_unit_test(a_seek_and_a_new_log_start_end_a_rest),

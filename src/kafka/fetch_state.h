@@ -21,10 +21,19 @@ struct fetch_part {
     bool watched;
     bool is_current; /* its watch has seen no change, so a read would find the same again */
     struct kafka_fetch_response_epoch_end_offset diverging; /* epoch -1: none */
-    struct broker_read read;
-    struct broker_epoch_end epoch;
     struct kafka_chunks chunks;
+    struct broker_read read;
+    struct broker_epoch_end epoch; /* undefined until it is used */
 };
+
+/* Zeroes a read, except the room for its error message, which is most of its memory. */
+static inline void kafka_fetch_read_clear(struct broker_read *read)
+{
+    const size_t rest = offsetof(struct broker_read, call.diag) + sizeof(read->call.diag);
+    memset(read, 0, offsetof(struct broker_read, call.diag));
+    read->call.diag.text[0] = 0;
+    memset((uint8_t *)read + rest, 0, sizeof(*read) - rest);
+}
 
 /* Whether the leader has a read round that the replica has not confirmed. */
 static inline bool kafka_fetch_has_round(const struct fetch_part *part)

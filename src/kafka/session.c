@@ -6,7 +6,8 @@
 
 #include "lib/base/endian.h"
 
-#define HURRY_NS UINT64_C(500000000) /* followers learn of a new leader within this time */
+#define HURRY_NS        UINT64_C(500000000) /* followers learn of a new leader within this time */
+#define SPARE_RESTS_MAX 128
 
 /* --- resting partitions ----------------------------------------------------------------------- */
 
@@ -14,16 +15,31 @@
 struct kafka_session_rest {
     struct broker_watch watch;
     struct list node; /* in kafka_sessions.rests */
-    struct budget *budget;
+    struct kafka_sessions *sessions;
     struct kafka_session *session;
     struct kafka_session_partition *partition; /* NULL: it does not rest any more */
 };
 
+static struct kafka_session_rest *rest_new(struct kafka_sessions *sessions)
+{
+    struct list *node = list_pop_front(&sessions->spare_rests);
+    if (!node)
+        return calloc(1, sizeof(struct kafka_session_rest));
+    sessions->spare_count--;
+    return LIST_ENTRY(node, struct kafka_session_rest, node);
+}
+
 static void rest_free(struct kafka_session_rest *rest)
 {
+    struct kafka_sessions *sessions = rest->sessions;
     list_remove(&rest->node);
-    budget_release(rest->budget, sizeof(*rest));
-    free(rest);
+    budget_release(sessions->budget, sizeof(*rest));
+    if (sessions->spare_count == SPARE_RESTS_MAX) {
+        free(rest);
+        return;
+    }
+    list_push_front(&sessions->spare_rests, &rest->node);
+    sessions->spare_count++;
 }
 
 static void rest_detach(struct kafka_session_rest *rest)
@@ -57,8 +73,24 @@ static void rest_watched(struct broker_call *call)
     rest_free(rest);
 }
 
+void kafka_session_wake_served(struct kafka_session *session)
+{
+    list_for_each_safe (node, following, &session->served)
+        rest_end(LIST_ENTRY(node, struct kafka_session_partition, node));
+}
+
+/* Whether a fetch for want would find nothing until the partition's watch fires. */
+static bool rest_holds(const struct kafka_session_partition *partition,
+                       const struct kafka_session_want *want)
+{
+    return partition->rest && partition->rest->watch.is_exact &&
+           partition->rest->watch.offset == want->offset &&
+           partition->want.leader_epoch == want->leader_epoch && want->last_epoch < 0;
+}
+
 void kafka_session_wake_all(struct kafka_session *session)
 {
+    kafka_session_wake_served(session);
     list_for_each_safe (node, following, &session->resting)
         rest_end(LIST_ENTRY(node, struct kafka_session_partition, node));
 }
@@ -90,7 +122,7 @@ static bool rest_charge(const struct kafka_session *session)
 
 void kafka_session_watch_init(struct broker_watch *watch, const struct broker_read *read)
 {
-    watch->offset = read->offset;
+    watch->offset = read->replica ? read->offset : read->high_watermark;
     watch->read_committed = false;
     watch->is_replica = read->replica != NULL;
     watch->version = read->version;
@@ -107,20 +139,21 @@ bool kafka_session_rest(struct kafka_session *session, struct kafka_session_part
     CHECK(!partition->rest);
     if (session->dropped || !rest_charge(session))
         return false;
-    struct kafka_session_rest *rest = calloc(1, sizeof(*rest));
+    struct kafka_session_rest *rest = rest_new(sessions);
     if (!rest) {
         budget_release(budget, sizeof(*rest));
         return false;
     }
     rest->watch.call.done = rest_watched;
     kafka_session_watch_init(&rest->watch, read);
-    rest->budget = budget;
+    rest->sessions = sessions;
     rest->session = session;
     rest->partition = partition;
     list_push_back(&sessions->rests, &rest->node);
     partition->rest = rest;
     list_remove(&partition->node);
-    list_push_back(&session->resting, &partition->node);
+    bool is_served = rest->watch.offset != partition->want.offset;
+    list_push_back(is_served ? &session->served : &session->resting, &partition->node);
     session->resting_count++;
     broker_watch_arm(read->call.origin, watched, &rest->watch);
     if (session->replica.id < 0 && !core_timer_is_set(&sessions->timer)) {
@@ -140,6 +173,7 @@ void kafka_session_cache_init(struct kafka_sessions *sessions, struct budget *bu
     map_init(&sessions->map, seed);
     list_init(&sessions->list);
     list_init(&sessions->rests);
+    list_init(&sessions->spare_rests);
     core_timer_init(&sessions->timer, rests_expire);
 }
 
@@ -155,6 +189,8 @@ void kafka_session_cache_deinit(struct kafka_sessions *sessions)
         broker_watch_forget(&rest->watch);
         rest_free(rest);
     }
+    while ((node = list_pop_front(&sessions->spare_rests)) != NULL)
+        free(LIST_ENTRY(node, struct kafka_session_rest, node));
     while ((node = list_first(&sessions->list)) != NULL)
         kafka_session_drop(LIST_ENTRY(node, struct kafka_session, node));
     map_deinit(&sessions->map);
@@ -228,6 +264,7 @@ struct kafka_session *kafka_session_cache_new(struct kafka_sessions *sessions, s
     map_init(&session->map, random);
     list_init(&session->partitions);
     list_init(&session->resting);
+    list_init(&session->served);
     list_push_back(&sessions->list, &session->node);
     sessions->count++;
     return session;
@@ -340,9 +377,14 @@ bool kafka_session_put(struct kafka_session *session, const struct kafka_session
     struct kafka_session_partition *partition = partition_find(session, want);
     if (partition) {
         struct slice topic = partition->want.topic;
+        if (rest_holds(partition, want)) {
+            list_remove(&partition->node);
+            list_push_back(&session->resting, &partition->node);
+        } else {
+            rest_end(partition);
+        }
         partition->want = *want;
         partition->want.topic = topic;
-        rest_end(partition);
         return true;
     }
     size_t size = key_size(want), cost = partition_cost(size);

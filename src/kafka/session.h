@@ -52,8 +52,9 @@ struct kafka_session {
     struct map map;         /* partitions by key */
     struct list partitions; /* that do not rest */
     struct list resting;
-    size_t count; /* of both */
-    size_t resting_count;
+    struct list served; /* rest after their last record, if the next request confirms that offset */
+    size_t count;       /* of all three */
+    size_t resting_count;          /* of the last two */
     struct broker_replica replica; /* that fetches; id -1: a consumer */
     void (*on_wake)(void *arg);    /* a partition has stopped resting; NULL: no fetch waits */
     void *wake_arg;
@@ -75,6 +76,8 @@ struct kafka_sessions {
     struct map map; /* by id */
     struct list list;
     struct list rests;       /* whose watches are not done, also those of sessions that are gone */
+    struct list spare_rests; /* for reuse, since most records end one rest and begin another */
+    size_t spare_count;
     struct core *core;       /* set with the timer */
     struct core_timer timer; /* ends the rests of consumers that have stopped fetching */
     struct budget *budget;
@@ -111,12 +114,15 @@ void kafka_session_use(struct kafka_session *session, uint64_t now_ns);
 NODISCARD bool kafka_session_put(struct kafka_session *session,
                                  const struct kafka_session_want *want);
 void kafka_session_forget(struct kafka_session *session, const struct kafka_session_want *want);
-/* Sets up a watch that fires when a read like this one, which found nothing, would have news. */
+/* Sets up a watch that fires when a read that continues this one would have news. */
 void kafka_session_watch_init(struct broker_watch *watch, const struct broker_read *read);
-/* The partition rests until such a watch fires. Returns false if memory is short; the partition
- * then stays as it is. */
+/* The partition rests until such a watch fires; the read has reached its end. Returns false if
+ * memory is short, and the partition then stays as it is. */
 bool kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
                         struct broker_partition *watched, const struct broker_read *read);
+/* Call after the changes of a request. Ends the rests of the served partitions that it has not
+ * named, whose records the client wants again. */
+void kafka_session_wake_served(struct kafka_session *session);
 /* Ends all rests, without calling on_wake. */
 void kafka_session_wake_all(struct kafka_session *session);
 
