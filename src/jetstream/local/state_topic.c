@@ -162,7 +162,7 @@ static void write_start(struct jetstream_dispatcher *dispatcher)
     write->dispatcher = dispatcher;
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the record */
     write->version = jetstream_consumer_version(dispatcher->consumer);
-    jetstream_dispatcher_record_encode(dispatcher, &write->value);
+    jetstream_dispatcher_record_encode(dispatcher, false, &write->value);
     list_splice_back(&write->waits, &dispatcher->acked);
     dispatcher->write = write;
     write_send(write);
