@@ -299,7 +299,7 @@ static enum err front_open(struct jetstream *js)
         return err;
     jetstream_restore_cluster_open(js);
     jetstream_survey_open(js);
-    return jetstream_address_open(js);
+    return ERR_OK;
 }
 
 enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
@@ -324,6 +324,8 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->stream_config)
             jetstream_local_store_start(js, topic);
+    if (!err && js->front)
+        err = jetstream_address_open(js);
     if (err) {
         jetstream_close(js);
         return err;
@@ -418,6 +420,11 @@ static void streams_drain(struct jetstream *js)
     jetstream_drain_release(js);
 }
 
+static void homes_drain(struct jetstream *js)
+{
+    jetstream_node_drain(js, jetstream_drain, streams_drain);
+}
+
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
     struct jetstream_instance *instance = jetstream_state_instance(js);
@@ -428,9 +435,8 @@ void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
         streams_drain(js);
         return;
     }
-    jetstream_address_drain(js);
+    jetstream_address_drain(js, homes_drain);
     jetstream_meta_stop(js->front->meta);
-    jetstream_node_drain(js, jetstream_drain, streams_drain);
 }
 
 /* The node stays open, because the local streams use it until they are closed. */

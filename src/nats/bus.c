@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "nats/client/client.h"
 #include "nats/client/creator.h"
 #include "nats/delivery/account_interest.h"
 #include "nats/delivery/account_state.h"
@@ -121,9 +122,12 @@ static void sender_release(struct bus_sender *sender, enum bus_hold hold)
     struct nats_conn *conn = (struct nats_conn *)sender;
     CHECK(conn->holds[hold] > 0);
     conn->holds[hold]--;
-    if (!conn->conn)
+    if (!conn->conn) {
         nats_conn_unref(conn);
-    else if (!nats_conn_is_held(conn))
+        return;
+    }
+    nats_fence_released(conn);
+    if (!nats_conn_is_held(conn))
         nats_move_try(conn);
 }
 

@@ -63,7 +63,7 @@ static enum err apply_account(struct jetstream *js, const struct bus_account *no
     enum err err = ERR_OK;
     if (js->role == JETSTREAM_ROLE_SINGLE && !account->api.sub)
         err = subscribe_api(account);
-    else if (js->role == JETSTREAM_ROLE_FRONT && is_new)
+    else if (js->role != JETSTREAM_ROLE_SINGLE && is_new)
         err = js->upcalls->account_enable(account);
     struct jetstream_stream *stream = is_new ? jetstream_stream_after(account, SLICE_NULL) : NULL;
     for (; stream && !err; stream = jetstream_stream_after(account, stream->name))

@@ -63,7 +63,7 @@ struct bus_message {
 
 /* Why a service keeps a client on its core. */
 enum bus_hold {
-    BUS_HOLD_PASSING, /* a message is on its way to another core */
+    BUS_HOLD_PASSING, /* a message is on its way to another core; a PONG waits for it */
     BUS_HOLD_WAITING, /* a message waits, possibly for seconds */
     BUS_HOLD_COUNT,
 };

@@ -28,6 +28,7 @@ enum nats_wait {
     NATS_WAIT_VIEW = 128,   /* what it subscribed to is not watched yet */
     NATS_WAIT_TOPIC = 64,   /* the topic that it published to is being made */
     NATS_WAIT_DELAY = 256,  /* its login has failed, and the response is delayed */
+    NATS_WAIT_HOLDS = 512,  /* a PONG waits for messages that a service takes to another core */
     NATS_WAIT_INTEREST = 16 /* this core has not heard of the others' subscriptions yet */
 };
 
