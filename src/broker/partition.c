@@ -303,6 +303,12 @@ int64_t broker_partition_limit(const struct broker_partition *partition, bool re
     return read_committed ? MIN(store_log_stable(partition->log), visible) : visible;
 }
 
+int64_t broker_partition_replica_limit(const struct broker_partition *partition)
+{
+    return partition->leader ? broker_leader_offered(partition->leader)
+                             : store_log_durable(partition->log);
+}
+
 enum err broker_partition_epoch_check(const struct broker_partition *partition, int32_t epoch)
 {
     int32_t current = broker_partition_epoch(partition);
