@@ -4,6 +4,7 @@ import argparse
 import pathlib
 from collections.abc import Collection
 
+import corezero
 import engines
 import kafka
 import nats
@@ -12,7 +13,7 @@ import natscluster
 import results
 import steady
 
-NATS_TOOL = {*natsbench.ROWS, *natscluster.ROWS}
+NATS_TOOL = {*natsbench.ROWS, *natscluster.ROWS, *corezero.ROWS}
 
 
 def fetch(arguments: argparse.Namespace, names: list[str], kafka_rows: Collection[str]) -> bool:

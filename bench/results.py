@@ -18,9 +18,9 @@ Run = dict[str, Any]
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 HEAD = ["row", "part", "unit", "beside", "its value", "leatd", "leatd / it", "leatd's range"]
 QUIET_CPUS_MAX = 0.25
-# The prefixes of the rows of `nats-cluster`, which have their own tables and commit in the report.
+# The prefixes of the rows of `nats-cluster`, which have their own tables in the report.
 CLUSTER_ROWS = ("natsbench-route", "natsbench-slow-worker", "natsbench-baseline", "replicated-",
-                "cluster-repair")
+                "cluster-repair", "core-zero")
 STREAMING_ROWS = ("streaming-", "kstreams-")  # likewise
 
 
@@ -34,6 +34,7 @@ class Pair:
     side: str  # empty if leatd was measured alone
     mine: list[dict[str, Any]]
     other: list[dict[str, Any]]
+    commit: str = ""
 
     def medians(self, key: str) -> tuple[float | None, float | None]:
         """Returns leatd's median and that of the other side."""
@@ -51,7 +52,7 @@ class Pair:
         return all(one.get("is_stable", True) for one in self.other)
 
 
-def pairs(rows: dict[str, Any]) -> Iterator[Pair]:
+def pairs(rows: dict[str, Any], commit: str = "") -> Iterator[Pair]:
     for name, row in rows.items():
         parts: dict[str, dict[str, list[dict[str, Any]]]] = {}
         for repetition in row["repetitions"]:
@@ -61,7 +62,7 @@ def pairs(rows: dict[str, Any]) -> Iterator[Pair]:
         for part, sides in parts.items():
             mine = sides.pop("leatd", [])
             for side, other in (sides or {"": []}).items():
-                yield Pair(name, row, part, side, mine, other)
+                yield Pair(name, row, part, side, mine, other, commit)
 
 
 def output(*command: object) -> str:

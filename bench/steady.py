@@ -14,8 +14,8 @@ import time
 from typing import Any
 
 import cluster
-import memory
 import perf
+import usage
 import warm
 
 SOURCE = pathlib.Path(__file__).resolve().with_suffix("")
@@ -23,8 +23,9 @@ TIMEOUT_S = 600
 ROUND_LENGTHS, MEASURED_LENGTHS = 2, 5  # multiples of --seconds
 BACKLOG_RECORDS, BACKLOG_PARTITIONS = 4 << 20, 16
 BEHIND_MS = 1000  # a server with a higher p99 has not kept up with the rate
-METRICS = (("cpu_s_m", "CPU us/record", 1), ("p50_ms", "p50 ms", 1), ("p99_ms", "p99 ms", 1),
-           ("p999_ms", "p99.9 ms", 1), ("backlog_mb_s", "MB/s of backlog", 0), *memory.METRICS)
+METRICS = (("cpu_s_m", "CPU us/record", 1), usage.OWN_CPU, ("p50_ms", "p50 ms", 1),
+           ("p99_ms", "p99 ms", 1), ("p999_ms", "p99.9 ms", 1),
+           ("backlog_mb_s", "MB/s of backlog", 0), *usage.MEMORY)
 
 
 def client_path(build: pathlib.Path) -> pathlib.Path:
@@ -91,17 +92,16 @@ class Load:
         return {}
 
     def run(self, brokers: perf.Brokers, lengths: int) -> warm.Measurement:
-        arguments, servers = brokers.bench.arguments, brokers.servers
+        arguments = brokers.bench.arguments
         with Client(brokers, topic=f"steady-{self.partitions}", partitions=self.partitions,
                     rate=max(round(self.rate * arguments.scale), 100)) as client:
             if not client.process.stdout.readline():
                 client.outcome()  # raises the client's error
-            peak = memory.Peak(servers, brokers.controllers)
-            before_s, compilers = warm.cpu_s(servers), warm.compiler_s(servers)
+            meter = brokers.meter()
             more = self.meanwhile(brokers, lengths * arguments.seconds)
-            used_s = warm.cpu_s(servers) - before_s - warm.compiled_s(servers, compilers)
-            found = {**client.outcome(), **more, **peak.figures()}
-        return {**found, "cpu_s_m": used_s / found["records"] * 1e6}
+            meter.stop()
+            found = {**client.outcome(), **more}
+        return {**found, **meter.figures(found["records"] + more.get("backlog_records", 0))}
 
 
 class CatchUp(Load):
@@ -128,9 +128,7 @@ class CatchUp(Load):
 
     def run(self, brokers: perf.Brokers, lengths: int) -> warm.Measurement:
         cluster.CatchUp.forget(brokers.bench.folder / "data")
-        found = super().run(brokers, lengths)
-        share = found["records"] / (found["records"] + found["backlog_records"])
-        return {**found, "cpu_s_m": found["cpu_s_m"] * share}
+        return super().run(brokers, lengths)
 
 
 class Steady:
