@@ -169,7 +169,8 @@ class MovingTest(Case):
         for _ in range(8):
             held.append(client.ask("s.held"))
             client.settle()
-            trio.until(lambda before=self.moves(node): self.moves(node) > before + 1)
+            enough = self.moves(node) + 2
+            trio.until(lambda enough=enough: self.moves(node) >= enough)
         self.cluster.controller.fence(1)
         # A slow machine may not elect within the 4 s, which only the oldest messages then exceed.
         answers = [client.next(sid) for sid in held]

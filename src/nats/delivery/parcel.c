@@ -62,14 +62,25 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
     return nats_parcel_add(home, to, message, entry->group);
 }
 
+/* The requester's copy of a reply is sent by this core, and not by the parcel's. A connection that
+ * moves would otherwise lose it or get it twice. */
+static bool pass_imported_reply(struct nats_core *home, struct nats_message *message)
+{
+    struct nats_parcel *parcel = home->parcel_now;
+    if (message->peer != 0)
+        nats_bus_observe_imported(home, message);
+    home->parcel_now = NULL;
+    bool is_reply = nats_account_import_reply(home, message);
+    home->parcel_now = parcel;
+    return is_reply;
+}
+
 static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
 {
     const struct interest_match *match;
     if (home->loads && entry->message.peer != 0)
         nats_queue_observe(home, &entry->message);
-    if (entry->message.account != 0 && entry->message.peer != 0)
-        nats_bus_observe_imported(home, &entry->message);
-    if (entry->message.account != 0 && nats_account_import_reply(home, &entry->message))
+    if (entry->message.account != 0 && pass_imported_reply(home, &entry->message))
         return;
     const struct nats_account_state *acc = nats_account_state_get(home, entry->message.account);
     struct slice to = nats_conn_address(&entry->message);
