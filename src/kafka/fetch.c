@@ -450,7 +450,7 @@ void kafka_fetch_refill(struct fetch *fetch)
         fetch->cut_short = true;
     parts_copy(fetch);
     fetch_resolve(fetch);
-    /* A replica is told every change at once. A consumer's topic or leader may be gone. */
+    /* A replica receives every change at once. A consumer's topic or leader may be gone. */
     fetch->cut_short |= fetch->replica != NULL;
     for (size_t i = 0; i < fetch->part_count; i++)
         fetch->cut_short |= fetch->parts[i].error != KAFKA_NONE;

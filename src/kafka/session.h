@@ -17,7 +17,7 @@
 #define KAFKA_SESSION_EPOCH_FINAL   (-1)
 /* A session that was not used for so long makes room for others. */
 #define KAFKA_SESSION_IDLE_NS ((uint64_t)120 * 1000000000)
-/* The partitions of a consumer's session stop resting if it was not used for so long. */
+/* The partitions of a consumer's session stop resting after this time without a fetch. */
 #define KAFKA_SESSION_REST_NS ((uint64_t)10 * 1000000000)
 
 /* What is fetched of one partition. */

@@ -68,7 +68,7 @@ struct share_call {
     size_t named_count;
     struct arena arena; /* for the results; owned by the caller */
     /* out */
-    struct share_call_part **parts; /* the named ones first, then those that do not rest */
+    struct share_call_part **parts; /* the named ones first, then the others unless they rest */
     size_t part_count;
     int32_t lock_ms;
     /* private to the broker */

@@ -179,7 +179,7 @@ void share_cursor_wake(struct share_cursor *cursor)
         if (part->session->call)
             share_fetch_retry(part->session->call);
     }
-    if (had_rests) /* a watch that nobody needs would keep the cursor from being freed */
+    if (had_rests) /* an unused watch would keep the cursor from being freed */
         share_cursor_watch(cursor);
 }
 

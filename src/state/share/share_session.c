@@ -220,7 +220,7 @@ bool share_session_take_woken(struct share_call *call)
     return true;
 }
 
-/* Those that were named, then the others of the session that do not rest. */
+/* Adds the named partitions, and then the session's other partitions unless they rest. */
 static enum err parts_fill(struct share_call *call, struct share_session *session)
 {
     for (size_t i = 0; i < call->named_count; i++)
