@@ -28,12 +28,19 @@ static struct interest *interest_of(const struct nats_bus *bus, uint32_t account
     return acc ? nats_view_interest(acc, subject) : NULL;
 }
 
+static struct bus *of_core_lazily(struct bus *any, unsigned core)
+{
+    struct nats_bus *bus = bus_of(any)->home->nats->cores[core].bus;
+    bus->is_used = true;
+    return &bus->bus;
+}
+
 static struct bus *of_core(struct bus *any, unsigned core)
 {
-    struct nats_core *home = &bus_of(any)->home->nats->cores[core];
-    home->bus->is_used = true;
-    (void)nats_announce_is_complete(home); /* asks the other cores for their interest */
-    return &home->bus->bus;
+    struct bus *bus = of_core_lazily(any, core);
+    (void)nats_announce_is_complete(
+        bus_of(bus)->home); /* asks the other cores for their interest */
+    return bus;
 }
 
 static void claim(struct bus *on, const struct bus_claim *claimed)
@@ -246,6 +253,7 @@ static bool account_next(struct bus *on, size_t *position, struct bus_account *o
 
 static const struct bus_ops ops = {
     .of_core = of_core,
+    .of_core_lazily = of_core_lazily,
     .claim = claim,
     .set_claims_missing = set_claims_missing,
     .subscribe = subscribe,

@@ -59,6 +59,11 @@ struct bus_message {
     struct bus_trace *trace;
     /* The client on this core that has published it, or NULL; see sender_hold. */
     struct bus_sender *sender;
+    /* out: a service that takes the message with a tag other than 0 passes it to the receiver of
+     * another core, behind the sender's earlier messages and with its trace. The receiver gets the
+     * tag, and the core from which the message comes. */
+    uint64_t pass_tag;
+    unsigned pass_core;
 };
 
 /* Why a service keeps a client on its core. */
@@ -196,6 +201,9 @@ struct bus_ops {
     /* Returns the bus of a core, which from now on knows the subscribers of all cores. Call it
      * before the reactor runs. */
     struct bus *(*of_core)(struct bus *bus, unsigned core);
+    /* The same for a service that needs the subscribers only after the core has had a client. Until
+     * then, changes of subscriptions do not wake the core. */
+    struct bus *(*of_core_lazily)(struct bus *bus, unsigned core);
     /* Copies a claim, which replaces the topic's previous one. */
     void (*claim)(struct bus *bus, const struct bus_claim *claim);
     /* While claims are missing, ACLs deny every subject that a stream could capture. */
@@ -259,4 +267,6 @@ struct bus {
     void (*accounts_changed)(void *arg);
     void *arg;
     struct bus_observer *observer; /* optional; set by a service */
+    /* Optional; receives the messages that are passed to this core, and may publish. */
+    struct bus_service *receiver;
 };

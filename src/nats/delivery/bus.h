@@ -28,7 +28,11 @@ static inline struct bus_sender *nats_bus_sender(struct nats_conn *conn)
 }
 
 /* Delivers a message to the service that owns the subscription. */
-bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message);
+bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
+                      struct nats_message *message);
+/* Delivers a message that a service on the core `from` has passed to this one. */
+void nats_bus_receive_passed(struct nats_core *home, struct nats_message *message, uint64_t tag,
+                             unsigned from);
 /* Fast path for a client's message with no trace, run-as identity or other subscriber. */
 bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
                              const struct wire_nats_request *request, struct buf_range payload);

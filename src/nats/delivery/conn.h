@@ -316,6 +316,9 @@ void nats_announce_deinit(struct nats_core *home);
 /* group null: for plain subscriptions. False: out of memory. */
 bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
                      struct slice group);
+/* The same for the receiver of that core's bus: see bus_message.pass_tag. */
+bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
+                            uint64_t tag);
 /* Passes the parts of a frame to core 0. message is its cause, or NULL. False: out of memory. */
 bool nats_parcel_add_frames(struct nats_core *home, const struct nats_message *message,
                             const struct nats_frames *parts, size_t count);

@@ -21,6 +21,7 @@ struct parcel_entry {
         struct {
             struct nats_message message; /* holds a reference of its buffer */
             struct slice group;          /* null: for plain subscriptions; its own memory */
+            uint64_t pass_tag; /* unless 0, the message is only for the receiver of the bus */
         };
         struct nats_frames frames; /* holds a reference of its buffer */
         struct {
@@ -142,6 +143,15 @@ static void parcel_send_back(struct nats_core *home, struct nats_parcel *parcel)
     core_send(home->core, parcel->home, &parcel->message);
 }
 
+/* The receiver's own messages come from this core, and not from the parcel's. */
+static void deliver_passed(struct nats_core *home, struct nats_parcel *parcel,
+                           struct parcel_entry *entry)
+{
+    home->parcel_now = NULL;
+    nats_bus_receive_passed(home, &entry->message, entry->pass_tag, parcel->home);
+    home->parcel_now = parcel;
+}
+
 static void parcel_arrives(struct core *core, struct core_message *message)
 {
     struct nats_parcel *parcel = CONTAINER_OF(message, struct nats_parcel, message);
@@ -160,7 +170,10 @@ static void parcel_arrives(struct core *core, struct core_message *message)
         }
         if (entry->message.trace)
             nats_trace_arrive(home, entry->message.trace);
-        deliver_entry(home, entry);
+        if (entry->pass_tag != 0)
+            deliver_passed(home, parcel, entry);
+        else
+            deliver_entry(home, entry);
         nats_trace_end(home, entry->message.trace);
         parcel->met_full |= entry->message.met_full;
         buf_unref(entry->message.payload.buf);
@@ -289,8 +302,9 @@ static struct slice copy_group(struct slice group)
     return slice_make(copy, group.size);
 }
 
-bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
-                     struct slice group)
+static inline bool add_message(struct nats_core *home, uint32_t to,
+                               const struct nats_message *message, struct slice group,
+                               uint64_t pass_tag)
 {
     struct slice copy = copy_group(group);
     struct nats_parcel *parcel = parcel_open(home, to, message, 1);
@@ -308,12 +322,25 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
     entry->message.via |= NATS_VIA_PARCEL;
     entry->message.trace = nats_trace_fork(message->trace);
     entry->group = copy;
+    entry->pass_tag = pass_tag;
     buf_ref(message->payload.buf);
     if (parcel->count == NATS_PARCEL_ENTRIES) {
         nats_announce_flush(home);
         parcel_send(home, to);
     }
     return true;
+}
+
+bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
+                     struct slice group)
+{
+    return add_message(home, to, message, group, 0);
+}
+
+bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
+                            uint64_t tag)
+{
+    return add_message(home, to, message, SLICE_NULL, tag);
 }
 
 /* Extends the entry if the frames follow its own in the same buffer. */
