@@ -4,7 +4,6 @@
 
 #include "jetstream/api_call.h"
 #include "jetstream/delivery/dispatcher.h"
-#include "jetstream/guests.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
@@ -84,7 +83,7 @@ static void send_usage(struct jetstream_request *request, const struct usage *to
     jetstream_api_send(request);
 }
 
-static void send_local_usage(struct jetstream_request *request, const struct map *guests)
+void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
 {
     const struct jetstream_account *account = request->account;
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -92,22 +91,12 @@ static void send_local_usage(struct jetstream_request *request, const struct map
     for (; stream; stream = jetstream_stream_after(account, stream->name)) {
         if (!jetstream_creator_may_describe(request, stream))
             continue;
-        const struct jetstream_guest *guest = jetstream_guests_find(guests, stream);
-        if (guest) {
-            add_usage(&usage, stream->config, guest->size, guest->consumer_count);
-            continue;
-        }
         if (!jetstream_lifecycle_enter(stream, request))
             return;
         jetstream_account_count(stream);
         add_usage(&usage, stream->config, stream->size, jetstream_dispatcher_count(stream));
     }
     send_usage(request, &usage, &usage, 1);
-}
-
-void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
-{
-    jetstream_guests_collect(request, false, send_local_usage);
 }
 
 static void usage_collected(struct jetstream_call *call)
