@@ -301,7 +301,7 @@ class Side:
 
     def plain(self, text):
         text = text.replace(str(self.folder), "FOLDER")
-        # JetStream's error codes lie in the range of the ports, and stand in parentheses.
+        # A number in parentheses is a JetStream error code, which may equal the port.
         text = re.sub(rf"(?<![\d(]){self.port}(?!\d)", "PORT", text)
         for pattern, name in VARIES:
             text = re.sub(pattern, name, text)
