@@ -19,6 +19,7 @@ from typing import Any
 
 import jetstream
 import nats
+import usage
 
 VERSION = "0.5.1"
 TIMEOUT_S = 600
@@ -26,7 +27,8 @@ READY_S = 30
 WARM_PART = 5
 STREAM, BUCKET, CONSUMER = "benchstream", "KV_benchbucket", "nats-bench"  # the tool's defaults
 SUBJECTS = 100_000
-METRICS = (("records_s", "messages/s", 0), ("cpu_s_m", "CPU us/message", 2))
+METRICS = (("records_s", "messages/s", 0), ("cpu_s_m", "CPU us/message", 2), usage.OWN_CPU,
+           *usage.MEMORY)
 ASYNC = "js pub async bench --create --storage file --batch 500"
 SYNC = "js pub sync bench --create --storage file"
 PUT = "kv put --storage file --clients 16"
@@ -53,11 +55,11 @@ def fetch_tools(build: pathlib.Path) -> bool:
 class Tool:
     """The nats tool, directed at the server under test whatever the user's context says."""
 
-    def __init__(self, bench: Any, port: int = 0) -> None:
+    def __init__(self, bench: Any, port: int = 0, *options: str) -> None:
         self.bench, self.port = bench, port or bench.nats_port
         unset = [f"--unset={name}" for name in os.environ if name.startswith("NATS_")]
         self.command = ["env", *unset, str(tool_path(bench.arguments.build)), "--no-context",
-                        "--server", f"127.0.0.1:{self.port}"]
+                        "--server", f"127.0.0.1:{self.port}", *options]
 
     def run(self, *arguments: str) -> str:
         try:
@@ -110,6 +112,9 @@ class Load:
     def verify(self, tool: Tool, count: int) -> None:
         """Compares the server's state after the measurement with the load."""
 
+    def for_side(self, side: str) -> "Load":
+        return self
+
     def commands(self, bench: Any) -> dict[str, list[Any]]:
         return {side: command for side, (command, _) in
                 jetstream.servers(bench, self.has_sync, len(bench.all_cpus)).items()}
@@ -122,12 +127,12 @@ class Load:
             server = bench.launch(command, pinned=False)
             nats.await_info(bench, server)
             tool = Tool(bench)
-            self.prepare(tool, count)
-            before_s = server.cpu_s()
-            rate = tool.load(self.arguments, count)
-            out[side] = {"records": count, "records_s": rate,
-                         "cpu_s_m": (server.cpu_s() - before_s) / count * 1e6}
-            self.verify(tool, count)
+            load = self.for_side(side)
+            load.prepare(tool, count)
+            meter = usage.Meter(side, [server])
+            rate = tool.load(load.arguments, count)
+            out[side] = {"records_s": rate, **meter.stop().figures(count)}
+            load.verify(tool, count)
             for each in reversed(list(bench.servers)):
                 each.stop()
         return out
@@ -142,20 +147,27 @@ class Publish(Load):
         self.subjects, self.has_sync = subjects, has_sync
 
     def verify(self, tool: Tool, count: int) -> None:
-        state = tool.api(f"STREAM.INFO.{STREAM}")["state"]
+        info = tool.api(f"STREAM.INFO.{STREAM}")
+        state = info["state"]
+        tool.expect("persist_mode is async", info["config"].get("persist_mode") == "async",
+                    "--persistasync" in self.arguments)
         tool.expect("messages in the stream", state["messages"], count + count // WARM_PART)
         tool.expect("subjects in the stream", state["num_subjects"], min(count, self.subjects))
 
 
+def baseline_side(bench: Any) -> str:
+    """Returns the name of the side for the leatd that --baseline names, which is its file name."""
+    if not (baseline := bench.arguments.baseline):
+        raise bench.failed("this row needs --baseline")
+    return "baseline" if baseline.name == "leatd" else baseline.name
+
+
 class Baseline(Publish):
-    """Runs beside the leatd that --baseline names, whose file name becomes that of its side."""
+    """Runs beside an earlier leatd."""
 
     def commands(self, bench: Any) -> dict[str, list[Any]]:
-        command, baseline = super().commands(bench)["leatd"], bench.arguments.baseline
-        if not baseline:
-            raise bench.failed("this row needs --baseline")
-        side = "baseline" if baseline.name == "leatd" else baseline.name
-        return {side: [baseline, *command[1:]], "leatd": command}
+        command = super().commands(bench)["leatd"]
+        return {baseline_side(bench): [bench.arguments.baseline, *command[1:]], "leatd": command}
 
     def measure(self, bench: Any) -> dict[str, dict[str, float]]:
         """Returns each side's median of five turns, because small differences matter here."""
@@ -167,10 +179,44 @@ class Baseline(Publish):
 class Put(Load):
     """Each put has its own key; a fifth of them replace a value from the warm-up."""
 
+    stream = BUCKET
+
     def verify(self, tool: Tool, count: int) -> None:
-        state = tool.api(f"STREAM.INFO.{BUCKET}")["state"]
+        state = tool.api(f"STREAM.INFO.{self.stream}")["state"]
         tool.expect("revisions of the bucket", state["last_seq"], count + count // WARM_PART)
         tool.expect("keys in the bucket", state["messages"], count)
+
+
+class UnsyncedPut(Put):
+    """The tool has no option for a bucket's persist mode. Its own bucket is therefore copied under
+    another name, which the tool uses without creating it."""
+
+    stream = "KV_unsynced"
+
+    def prepare(self, tool: Tool, count: int) -> None:
+        tool.load(PUT, 16)
+        config = tool.api(f"STREAM.INFO.{BUCKET}")["config"]
+        tool.api(f"STREAM.DELETE.{BUCKET}")
+        config.update(name=self.stream, subjects=["$KV.unsynced.>"], persist_mode="async")
+        created = tool.api(f"STREAM.CREATE.{self.stream}", json.dumps(config))
+        tool.expect("persist_mode is async", created["config"].get("persist_mode") == "async", True)
+        super().prepare(tool, count)
+
+
+class Unsynced(Load):
+    """Leat gets a stream with `persist_mode: async`, and nats-server its default. Both then
+    acknowledge before they sync."""
+
+    def __init__(self, default: Load, unsynced: Load) -> None:
+        super().__init__(default.arguments, default.count)
+        self.default, self.unsynced = default, unsynced
+
+    def for_side(self, side: str) -> Load:
+        return self.unsynced if side == "leatd" else self.default
+
+
+def unsynced_publish(arguments: str, count: int) -> Unsynced:
+    return Unsynced(Publish(arguments, count), Publish(f"{arguments} --persistasync", count))
 
 
 class Consume(Load):
@@ -241,10 +287,9 @@ class Routed:
             first, last = Tool(bench), Tool(bench, ports[self.nodes - 1])
             self.prepare(first, last)
             self.run(first, last, count // WARM_PART)
-            before_s = sum(server.cpu_s() for server in servers)
+            meter = usage.Meter(side, servers)
             rate = self.run(first, last, count)
-            used_s = sum(server.cpu_s() for server in servers) - before_s
-            out[side] = {"records": count, "records_s": rate, "cpu_s_m": used_s / count * 1e6}
+            out[side] = {"records_s": rate, **meter.stop().figures(count)}
             for each in reversed(list(bench.servers)):
                 each.stop()
         return out
@@ -334,10 +379,16 @@ ROWS = {
     "natsbench-async-dedup": ("js pub async --dedup", Publish(f"{ASYNC} --dedup", 500_000)),
     "natsbench-sync-1": ("js pub sync, 1 client", Publish(SYNC, 10_000, has_sync=True)),
     "natsbench-sync-32": ("js pub sync, 32 clients", Publish(f"{SYNC} --clients 32", 100_000)),
+    "natsbench-sync-1-unsynced": ("js pub sync, 1 client, persist_mode async",
+                                  unsynced_publish(SYNC, 20_000)),
+    "natsbench-sync-32-unsynced": ("js pub sync, 32 clients, persist_mode async",
+                                   unsynced_publish(f"{SYNC} --clients 32", 100_000)),
     "natsbench-consume": ("js consume --acks explicit",
                           Consume("js consume --acks explicit --batch 500", 500_000, ASYNC)),
     "natsbench-ordered": ("js ordered", Load("js ordered --batch 500", 500_000, ASYNC)),
     "natsbench-kv-put": ("kv put, 16 clients", Put(PUT, 80_000)),
+    "natsbench-kv-put-unsynced": ("kv put, 16 clients, persist_mode async", Unsynced(
+        Put(PUT, 80_000), UnsyncedPut(f"{PUT} --bucket unsynced", 80_000))),
     "natsbench-kv-get": ("kv get, 16 clients", Load("kv get --clients 16", 80_000, PUT)),
     "natsbench-request-1": ("service request, 1 client", Request("service request bench", 15_000)),
     "natsbench-request-16": ("service request, 16 clients",

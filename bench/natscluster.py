@@ -6,14 +6,15 @@
 import contextlib
 import itertools
 import json
-import pathlib
 import signal
 import socket
 import statistics
+import subprocess
 import threading
 import time
 import urllib.request
 from collections.abc import Callable
+from collections.abc import Iterable
 from typing import Any
 from typing import TypeVar
 
@@ -21,7 +22,7 @@ import cluster
 import kafka
 import nats
 import natsbench
-import warm
+import usage
 from cluster import NODES
 from natsbench import ASYNC
 from natsbench import BUCKET
@@ -47,10 +48,13 @@ KAFKA_BLOCK = "kafka {{ listen: 127.0.0.1:{port}, node.id: {node} }}\n"
 
 
 class Trio(cluster.Cluster):
-    """Three nodes of one kind. The methods for Kafka topics work on Leat only."""
+    """Three nodes of one kind. The methods for Kafka topics work on Leat only. A side that is
+    not in SIDES is the leatd of --baseline."""
 
-    def __init__(self, bench: Any, side: str) -> None:
+    def __init__(self, bench: Any, side: str, cores: int = 0, settings: str = "", *,
+                 awaits_health: bool = True) -> None:
         self.bench, self.side, self.folder = bench, side, bench.fresh_data()
+        self.is_leat, self.cores = side != "nats-server", cores or len(bench.all_cpus)
         # The controller and replication use the two ports after that of the routes.
         ports = list(itertools.accumulate(range(6 * len(NODES)), initial=bench.link_port,
                                           func=lambda last, _: bench.free_port(last)))[1:]
@@ -64,24 +68,27 @@ class Trio(cluster.Cluster):
                 node=node, client=self.clients[node], http=self.http[node], route=routes[node],
                 data=self.folder / str(node),
                 routes=", ".join(f'"nats://127.0.0.1:{port}"' for port in routes.values()))
-                + (KAFKA_BLOCK.format(port=self.ports[node], node=node) if side == "leatd" else ""))
+                + (KAFKA_BLOCK.format(port=self.ports[node], node=node) if self.is_leat else "")
+                + settings)
             self.launch(node)
-        self.await_health()
-        if side == "leatd":
+        if awaits_health:
+            self.await_health()
+        if self.is_leat:
             self.admin = self.client("admin").AdminClient(self.contacts())
 
     def launch(self, node: int) -> None:
         bench, file = self.bench, self.folder / f"{node}.conf"
-        if self.side != "leatd":
+        if not self.is_leat:
             self.servers[node] = bench.launch([nats.peer_path(bench.arguments.build), "-c", file],
                                               False)
             return
         variables = {"LEAT_KAFKA_JARS": str(kafka.jars_path(bench.arguments.build)),
                      "LEAT_CONTROLLER": "external"}
-        self.servers[node] = bench.launch([bench.leatd_path, "nats-server", "-c", file, "--cores",
-                                           str(len(bench.all_cpus))], False, variables)
+        leatd = bench.leatd_path if self.side == "leatd" else bench.arguments.baseline
+        self.servers[node] = bench.launch(
+            [leatd, "nats-server", "-c", file, "--cores", str(self.cores)], False, variables)
         self.controllers[node] = bench.launch(
-            [bench.leatd_path, "controller", "--data", self.folder / str(node)], False, variables)
+            [leatd, "controller", "--data", self.folder / str(node)], False, variables)
 
     def kill(self, node: int) -> None:
         """Ends all processes of the node, as the loss of its machine would."""
@@ -109,16 +116,17 @@ class Trio(cluster.Cluster):
 
     def await_health(self) -> None:
         self.until("/healthz", lambda: all(self.page(node, "healthz") for node in NODES))
-        if self.side == "leatd":
+        if self.is_leat:
             self.until("the controllers", lambda: sum(
                 voter["current"] for voter in self.page(NODES[0], "clusterz")["voters"]) == 3)
 
     def tool(self, node: int = NODES[0]) -> Tool:
         return Tool(self.bench, self.clients[node])
 
-    def create(self, stream: str) -> None:
+    def create(self, stream: str, tool: Tool | None = None) -> None:
         config = json.dumps({"name": stream, "subjects": [stream], "num_replicas": len(NODES)})
-        self.until("a new stream", lambda: self.tool().api(f"STREAM.CREATE.{stream}", config))
+        tool = tool or self.tool()
+        self.until("a new stream", lambda: tool.api(f"STREAM.CREATE.{stream}", config))
 
     def make_partitions(self, name: str, count: int) -> None:
         """Creates a topic, and waits until all followers have fetched from their leaders."""
@@ -153,7 +161,7 @@ class Trio(cluster.Cluster):
         """Returns the node of the active controller or nats-server's meta leader, then the rest."""
         def check() -> int | None:
             node = (self.page(NODES[0], "clusterz")["controller"] - CONTROLLER_ID_BASE
-                    if self.side == "leatd" else
+                    if self.is_leat else
                     int(self.page(NODES[0], "jsz")["meta_cluster"]["leader"][1:]))
             return node if node in NODES else None
         first = self.until("a controller", check)
@@ -168,7 +176,7 @@ class Loads:
     """The loads of the single node's rows with three replicas. The client uses the stream's leader
     unless the part says otherwise. The controllers' CPU time is included in cpu_s_m."""
 
-    metrics = (*natsbench.METRICS, ("own_cpu_s_m", "CPU us/message without controllers", 2))
+    metrics = natsbench.METRICS
     PARTS = {
         "js pub async": natsbench.Publish(f"{ASYNC} --replicas 3", 500_000),
         "js pub async through a follower": natsbench.Publish(f"{ASYNC} --replicas 3", 500_000),
@@ -187,24 +195,66 @@ class Loads:
         load.prepare(trio.tool(), count)
         leader = trio.leader(stream)
         tool = trio.tool(leader % len(NODES) + 1 if "follower" in name else leader)
-        controllers = list(trio.controllers.values())
-        own_s, others_s = trio.cpu_s(), warm.cpu_s(controllers)
+        meter = usage.Meter(trio.side, trio.brokers(), list(trio.controllers.values()), True)
         rate = tool.load(load.arguments, count)
-        own_s, others_s = trio.cpu_s() - own_s, warm.cpu_s(controllers) - others_s
+        meter.stop()
         load.verify(tool, count)
         tool.api(f"STREAM.DELETE.{stream}")
-        return {"records": count, "records_s": rate, "own_cpu_s_m": own_s / count * 1e6,
-                "cpu_s_m": (own_s + others_s) / count * 1e6}
+        return {"records_s": rate, **meter.figures(count)}
+
+    def sides(self, bench: Any) -> Iterable[str]:
+        return filter(bench.has_side, SIDES)
 
     def measure(self, bench: Any) -> Sides:
         out = {}
-        for side in SIDES:
+        for side in self.sides(bench):
             trio = Trio(bench, side)
             trio.create("ready")
-            for name, load in self.PARTS.items():
-                out[f"{side}/{name}"] = self.part(trio, name, load)
+            for name in filter(bench.has_part, self.PARTS):
+                out[f"{side}/{name}"] = self.part(trio, name, self.PARTS[name])
             trio.stop()
         return out
+
+
+class Baseline(Loads):
+    """Runs beside an earlier leatd."""
+
+    PARTS = {"js pub sync, 1 client": natsbench.Publish(f"{SYNC} --replicas 3", 10_000)}
+
+    def sides(self, bench: Any) -> Iterable[str]:
+        return natsbench.baseline_side(bench), "leatd"
+
+
+class Founding:
+    """The time runs from the start of three empty nodes until a replicated stream acknowledges a
+    message. The memory is that of the largest process, up to a few idle seconds later."""
+
+    metrics = (("ready_s", "s to the first PubAck", 1), ("node_mb", "peak RSS MB of a node", 0),
+               ("controller_mb", "of a controller", 0))
+    IDLE_S = 5
+
+    def measure(self, bench: Any) -> Sides:
+        out = {}
+        for side in filter(bench.has_side, SIDES):
+            trio = Trio(bench, side, awaits_health=False)
+            # With its usual timeout, the tool would wait 5 s for a request that came too early.
+            tool = Tool(bench, trio.clients[NODES[0]], "--timeout", "500ms")
+            trio.create("s", tool)
+            trio.until("a PubAck", lambda tool=tool: "seq" in json.loads(
+                tool.run("request", "--raw", "s", "x")))
+            ready_s = time.monotonic() - trio.servers[NODES[0]].started_ns / 1e9
+            trio.await_health()
+            time.sleep(self.IDLE_S)
+            out[side] = {"ready_s": ready_s, **{
+                key: max(map(usage.peak_mb, group.values())) for key, group in
+                (("node_mb", trio.servers), ("controller_mb", trio.controllers)) if group}}
+            trio.stop()
+        return out
+
+
+def longest_gap_ms(begun_s: float, times: Iterable[float]) -> float:
+    later = [begun_s, *(each for each in times if each > begun_s)]
+    return max(after - before for before, after in itertools.pairwise(later)) * 1e3
 
 
 class Probe:
@@ -248,8 +298,7 @@ class Probe:
         for thread in self.threads:
             thread.join()
         self.link.close()
-        times = [begun_s, *(acked_s for _, acked_s in self.acks if acked_s > begun_s)]
-        return max(after - before for before, after in itertools.pairwise(times)) * 1e3
+        return longest_gap_ms(begun_s, (acked_s for _, acked_s in self.acks))
 
 
 class Failover:
@@ -272,13 +321,62 @@ class Failover:
 
     def measure(self, bench: Any) -> Sides:
         out = {}
-        for side in SIDES:
+        for side in filter(bench.has_side, SIDES):
             trio = Trio(bench, side)
             trio.create("s")
             for role in ("leader", "follower"):
                 found = [self.trial(trio, role == "leader") for _ in range(3)]
                 out[f"{side}/{role} killed"] = {"median_ms": statistics.median(found),
                                                 "worst_ms": max(found)}
+            trio.stop()
+        return out
+
+
+class Watcher:
+    """As in Failover, but the leader of a bucket is killed while a key changes every few
+    milliseconds. The figure is the longest time in which `nats kv watch` prints no update."""
+
+    metrics = (("median_ms", "ms without updates", 0), ("worst_ms", "worst of 3", 0))
+
+    @staticmethod
+    def trial(trio: Trio, is_last: bool) -> float:
+        client, victim, _ = trio.roles()
+        trio.move("KV_w", victim)
+        probe = Probe(trio, client, "$KV.w.key")
+        times: list[float] = []
+
+        def read(lines: Iterable[bytes]) -> None:
+            for line in lines:
+                if b" PUT " in line:
+                    times.append(time.monotonic())
+
+        with subprocess.Popen([*trio.tool(client).command, "kv", "watch", "w", "--updates"],
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as watcher:
+            reader = threading.Thread(target=read, args=[watcher.stdout])
+            reader.start()
+            try:
+                trio.until("the first updates", lambda: len(times) > 100)
+                begun_s = time.monotonic()
+                trio.kill(victim)
+                resumed_s = probe.resumed_s(time.monotonic())
+                trio.until("an update", lambda: times[-1] > resumed_s + 1)
+            finally:
+                watcher.kill()
+                reader.join()
+        probe.outage_ms(begun_s)
+        if not is_last:
+            trio.launch(victim)
+            trio.await_health()
+        return longest_gap_ms(begun_s, times)
+
+    def measure(self, bench: Any) -> Sides:
+        out = {}
+        for side in filter(bench.has_side, SIDES):
+            trio = Trio(bench, side)
+            trio.create("ready")
+            trio.tool().run("kv", "add", "w", "--replicas", str(len(NODES)))
+            found = [self.trial(trio, turn == 2) for turn in range(3)]
+            out[side] = {"median_ms": statistics.median(found), "worst_ms": max(found)}
             trio.stop()
         return out
 
@@ -329,50 +427,6 @@ class Election:
                           "serves_ms": (served_s - elected_s) * 1e3}}
 
 
-class Cores:
-    """Each of 16 streams has a `nats bench js pub async`, and librdkafka writes to 16 partitions
-    meanwhile. The clients are spread over the nodes. The figure is that of the worst node."""
-
-    metrics = (("percent", "% of the reactors' CPU in the busiest", 0),)
-    WIDTH, COUNT = 16, 60_000
-
-    @staticmethod
-    def reactors_s(pid: int) -> list[float]:
-        return [int((task / "schedstat").read_text().split()[0]) / 1e9
-                for task in sorted(pathlib.Path(f"/proc/{pid}/task").iterdir())
-                if task.name == str(pid) or (task / "comm").read_text().startswith("core-")]
-
-    def load(self, trio: Trio) -> None:
-        count = max(round(self.COUNT * trio.bench.arguments.scale), 1000)
-        producer = trio.client().Producer({**trio.contacts(), "enable.idempotence": True})
-        errors: list[Any] = []
-        clients = [trio.bench.launch(
-            [*trio.tool(NODES[at % len(NODES)]).command, "bench", "js", "pub", "async", f"s{at}",
-             "--stream", f"s{at}", "--msgs", str(count), "--no-progress"], False)
-            for at in range(self.WIDTH)]
-        while any(client.process.poll() is None for client in clients):
-            for at in range(100 * self.WIDTH):
-                producer.produce("wide", b"x" * 128, partition=at % self.WIDTH,
-                                 on_delivery=lambda error, _: error and errors.append(error))
-            errors.extend(["timed out"] * producer.flush(WAIT_S))
-        tool = trio.tool()
-        tool.expect("failed records", len(errors), 0)
-        for at in range(self.WIDTH):
-            tool.expect("messages", tool.api(f"STREAM.INFO.s{at}")["state"]["messages"], count)
-
-    def measure(self, bench: Any) -> Sides:
-        trio = Trio(bench, "leatd")
-        for at in range(self.WIDTH):
-            trio.create(f"s{at}")
-        trio.make_partitions("wide", self.WIDTH)
-        before = [self.reactors_s(server.pid) for server in trio.brokers()]
-        self.load(trio)
-        used = [[now_s - then_s for now_s, then_s in zip(self.reactors_s(server.pid), then)]
-                for server, then in zip(trio.brokers(), before)]
-        trio.stop()
-        return {"leatd": {"percent": max(100 * max(each) / sum(each) for each in used)}}
-
-
 class Idle:
     """Each node leads one busy partition, which gets one record at a time. The figure is the median
     of three rounds, without the controllers."""
@@ -397,8 +451,10 @@ class Idle:
 
 ROWS = {
     "replicated-loads": ("nats bench, 3 replicas", Loads()),
+    "replicated-baseline": ("nats bench, 3 replicas", Baseline()),
     "replicated-failover": ("a node is killed while the active controller survives", Failover()),
     "replicated-election": ("a large stream gets a new leader", Election()),
-    "replicated-cores": ("16 streams and 16 partitions under load", Cores()),
+    "replicated-watcher": ("the leader of a watched bucket is killed", Watcher()),
+    "replicated-founding": ("three new nodes found a cluster", Founding()),
     "replicated-idle": ("an acks=all record beside 1,000 idle partitions", Idle()),
 }

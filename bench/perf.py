@@ -9,18 +9,21 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from collections.abc import Sequence
 from typing import Any
 
 import cluster
 import kafka
+import usage
 import warm
 
 TIMEOUT_S = 600
 READY_S = 120
 RECORD_BYTES = 100
 WARM_LIMITS = 4  # the warm-ups of a row together may take this many times --warm-limit
-METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3))
+METRICS = (("records_s", "records/s", 0), ("cpu_s_m", "CPU us/record", 3), usage.OWN_CPU,
+           *usage.MEMORY)
 # The options of bin/kafka-producer-perf-test.sh and bin/kafka-consumer-perf-test.sh.
 JAVA = ["java", "-Xmx512m", *kafka.JAVA_OPTIONS]
 
@@ -28,8 +31,9 @@ JAVA = ["java", "-Xmx512m", *kafka.JAVA_OPTIONS]
 class Brokers:
     """The running brokers of one side, and the loads on them."""
 
-    def __init__(self, bench: Any, servers: Sequence[Any], ports: Sequence[int]) -> None:
-        self.bench, self.servers = bench, servers
+    def __init__(self, bench: Any, side: str, servers: Sequence[Any], ports: Sequence[int],
+                 controllers: Sequence[Any] = ()) -> None:
+        self.bench, self.side, self.servers, self.controllers = bench, side, servers, controllers
         self.address = ",".join(f"127.0.0.1:{port}" for port in ports)
         self.client = cluster.Cluster.client()
         self.contacts = {"bootstrap.servers": self.address, "log_level": 0}
@@ -66,12 +70,15 @@ class Brokers:
         finally:
             consumer.close()
 
-    def run(self, tool: str, arguments: str) -> tuple[str, float]:
-        """Returns the tool's output, and the CPU time that the brokers used meanwhile."""
+    def meter(self) -> usage.Meter:
+        return usage.Meter(self.side, self.servers, self.controllers)
+
+    def run(self, tool: str, arguments: str) -> tuple[str, usage.Meter]:
+        """Returns the tool's output, and what the brokers used meanwhile."""
         command = [*JAVA, "-cp", f"{kafka.jars_path(self.bench.arguments.build)}/*",
                    f"org.apache.kafka.tools.{tool}", "--bootstrap-server", self.address,
                    *arguments.split()]
-        before_s, compilers = warm.cpu_s(self.servers), warm.compiler_s(self.servers)
+        meter = self.meter()
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S,
                                   check=False)
@@ -79,26 +86,25 @@ class Brokers:
             raise self.bench.failed(f"{tool} timed out") from error
         if done.returncode != 0:
             raise self.bench.failed(f"{tool}: {(done.stdout + done.stderr).strip()[-300:]}")
-        compiled_s = warm.compiled_s(self.servers, compilers)
-        return done.stdout, warm.cpu_s(self.servers) - before_s - compiled_s
+        return done.stdout, meter.stop()
 
     def produce(self, topic: str, partitions: int, count: int,
                 properties: str = "") -> warm.Measurement:
         """The high watermarks must advance by exactly `count`."""
         before = self.stored(topic, partitions)
-        out, cpu_s = self.run("ProducerPerformance", f"--topic {topic} --num-records {count} "
+        out, meter = self.run("ProducerPerformance", f"--topic {topic} --num-records {count} "
                               f"--record-size {RECORD_BYTES} --throughput -1 "
                               f"--command-property acks=all {properties}")
         total = re.search(rf"^{count} records sent, ([\d.]+) records/sec.*99\.9th", out, re.M)
         stored = self.stored(topic, partitions) - before
         if not total or stored != count:
             raise self.bench.failed(f"{stored} of {count} records were stored: {out[-300:]}")
-        return {"records": count, "records_s": float(total[1]), "cpu_s_m": cpu_s / count * 1e6}
+        return {"records_s": float(total[1]), **meter.figures(count)}
 
     def consume(self, topic: str, count: int, options: str = "") -> warm.Measurement:
         """A new group must receive `count` records. The rate excludes the time to join it."""
         self.group_count += 1
-        out, cpu_s = self.run("ConsumerPerformance", f"--topic {topic} --num-records {count} "
+        out, meter = self.run("ConsumerPerformance", f"--topic {topic} --num-records {count} "
                               f"--group bench-{self.group_count} --timeout 60000 {options}")
         lines = [line.split(", ") for line in out.splitlines() if line.count(", ") > 5]
         found = dict(zip(*lines)) if len(lines) == 2 else {}
@@ -106,8 +112,30 @@ class Brokers:
         size = float(found.get("data.consumed.in.MB", 0)) * kafka.MIB
         if received < count or abs(size - received * RECORD_BYTES) > kafka.KIB:
             raise self.bench.failed(f"{received} of {count} records were received: {out[-300:]}")
-        return {"records": received, "records_s": float(found["fetch.nMsg.sec"]),
-                "cpu_s_m": cpu_s / received * 1e6}
+        return {"records_s": float(found["fetch.nMsg.sec"]), **meter.figures(received)}
+
+
+def start(bench: Any, side: str, is_cluster: bool) -> Brokers:
+    if is_cluster:
+        nodes = cluster.Cluster(bench, side)
+        return Brokers(bench, side, nodes.brokers(), [nodes.ports[node] for node in cluster.NODES],
+                       [nodes.servers["controller"]])
+    server, _ = dict(kafka.servers(bench))[side]()
+    return Brokers(bench, side, [server], [bench.port])
+
+
+def each_side(bench: Any, loads: Callable[[Any, str], dict[str, warm.Measurement]]
+              ) -> dict[str, warm.Measurement]:
+    """Runs the loads on Leat and on Kafka, and stops the servers that they started."""
+    out = {}
+    for side in filter(bench.has_side, cluster.SIDES):
+        try:
+            out.update(loads(bench, side))
+        except cluster.Cluster.client().KafkaException as error:
+            raise bench.failed(f"{side}: {error}") from error
+        for server in list(bench.servers):
+            server.stop(9)
+    return out
 
 
 class Perf:
@@ -119,17 +147,10 @@ class Perf:
     def __init__(self, is_cluster: bool, count: int) -> None:
         self.is_cluster, self.count = is_cluster, count
 
-    def start(self, bench: Any, side: str) -> Brokers:
-        if self.is_cluster:
-            nodes = cluster.Cluster(bench, side)
-            return Brokers(bench, nodes.brokers(), [nodes.ports[node] for node in cluster.NODES])
-        server, _ = dict(kafka.servers(bench))[side]()
-        return Brokers(bench, [server], [bench.port])
-
     def loads(self, bench: Any, side: str) -> dict[str, warm.Measurement]:
         out = {}
         count = max(round(self.count * bench.arguments.scale), 1000)
-        brokers = self.start(bench, side)
+        brokers = start(bench, side, self.is_cluster)
         brokers.create("one", 1)
         brokers.create("many", 48)
         loads = {"produce, 1 partition": functools.partial(brokers.produce, "one", 1, count),
@@ -139,22 +160,18 @@ class Perf:
                                                               "max.request.size=16384"),
                   "consume": functools.partial(brokers.consume, "one", count, "--fetch-size 16384")}
         until_s = time.monotonic() + WARM_LIMITS * bench.arguments.warm_limit
-        for part, load in loads.items():
+        parts = list(filter(bench.has_part, loads))
+        if "consume" in parts and "produce, 1 partition" not in parts:
+            brokers.produce("one", 1, 2 * count)
+        for index, part in enumerate(parts):
             print(f"bench: {side}: {part}", file=sys.stderr)
-            facts = warm.up(bench, side, brokers.servers, load, primes.get(part), until_s=until_s)
-            out[f"{side}/{part}"] = {**load(), **facts}
+            facts = warm.up(bench, side, brokers.servers, loads[part], primes.get(part),
+                            until_s=warm.share_of(until_s, len(parts) - index))
+            out[f"{side}/{part}"] = {**loads[part](), **facts}
         return out
 
     def measure(self, bench: Any) -> dict[str, warm.Measurement]:
-        out = {}
-        for side in cluster.SIDES if bench.has_leatd else ("kafka",):
-            try:
-                out.update(self.loads(bench, side))
-            except cluster.Cluster.client().KafkaException as error:
-                raise bench.failed(f"{side}: {error}") from error
-            for server in list(bench.servers):
-                server.stop(9)
-        return out
+        return each_side(bench, self.loads)
 
 
 ROWS = {

@@ -18,15 +18,18 @@ from results import Pair
 from results import Run
 
 RATE, CPU = "records_s", "cpu_s_m"  # CPU seconds per million messages are microseconds per message
-OWN_CPU = "own_cpu_s_m"  # without the controllers
-HEADLINE = ("natsbench-", "perf-")
-# The prefixes of the rows in each block of tables. Each block may be from another commit.
+OWN_CPU = "own_cpu_s_m"  # without the controllers and the kernel's threads
+P99 = "p99_ms"
+HEADLINE = ("perf-", "natsbench-", "steady-")
+# The prefixes of the rows in each block of tables.
 GROUPS = {"cluster": results.CLUSTER_ROWS, "streaming": results.STREAMING_ROWS, "figures": ("",)}
 PEERS = ("kafka", "nats-server")  # with their defaults
 # The row and part of each ratio in the project's README.
 SUMMARY = (("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
+           ("steady-1-node", "20,000/s, 100 partitions"),
+           ("steady-1-node", "20,000/s, 1,000 partitions"),
            ("natsbench-async", ""), ("natsbench-consume", ""), ("natsbench-kv-get", ""))
-LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 300, 290, 22, 58
+LABEL_PX, PANEL_PX, LINE_PX, TOP_PX = 370, 290, 22, 58
 BAR_PX = PANEL_PX - 60  # leaves room for the value
 WIN_COLOR, LOSS_COLOR = "#0072b2", "#d55e00"
 
@@ -45,20 +48,39 @@ def group_of(runs: Sequence[Run], group: str) -> list[Run]:
             for run in runs if chosen(run["rows"])]
 
 
+def without(run: Run, later: Sequence[Run]) -> Run:
+    """Returns the run without the loads that a later run has measured. A load is a row's part."""
+    rows = {}
+    for name, row in run["rows"].items():
+        newer = [each["rows"][name] for each in later if name in each["rows"]]
+        replaced = {key.partition("/")[2] for each in newer
+                    for repetition in each["repetitions"] for key in repetition}
+        repetitions = [{key: found for key, found in repetition.items()
+                        if key.partition("/")[2] not in replaced}
+                       for repetition in row["repetitions"]]
+        if name in run["failures"]:
+            if not newer:
+                raise Refused(f"the row {name} failed: {run['failures'][name]}")
+        elif any(repetitions):
+            rows[name] = {**row, "repetitions": repetitions}
+    return {**run, "failures": {}, "rows": rows}
+
+
+def merge(runs: Sequence[Run]) -> list[Run]:
+    """Keeps the last measurement of each load in its own run, and thus with its own commit."""
+    reduced = (without(run, runs[index + 1:]) for index, run in enumerate(runs))
+    return [run for run in reduced if run["rows"]]
+
+
 def rows_of(runs: Sequence[Run]) -> list[Pair]:
-    """Returns the pairs of all runs, headline rows first. A row replaces one of an earlier run."""
-    for key in ("commit", "machine"):
-        if len(found := {run[key] for run in runs}) > 1:
-            raise Refused(f"the runs differ in their {key}: {'; '.join(sorted(found))}")
-    rows = {name: row for run in runs for name, row in run["rows"].items()}
-    failed = {name for run in runs for name in run["failures"] if rows[name] is run["rows"][name]}
-    if failed:
-        raise Refused(f"these rows failed: {', '.join(sorted(failed))}")
-    return sorted(results.pairs(rows), key=lambda pair: not pair.name.startswith(HEADLINE))
+    """Returns the pairs of all runs in the order of their names, headline rows first."""
+    return sorted((pair for run in runs for pair in results.pairs(run["rows"], run["commit"])),
+                  key=lambda pair: ([not pair.name.startswith(each) for each in HEADLINE],
+                                    pair.name))
 
 
 def label(pair: Pair) -> str:
-    has_text = pair.name.startswith((*HEADLINE, "replicated-"))
+    has_text = pair.name.startswith((*HEADLINE, "replicated-", "core-"))
     name = pair.row["text"] if has_text else f"`{pair.name}`"
     if pair.name.startswith("natsbench-"):
         name = f"nats bench {name}"
@@ -69,8 +91,10 @@ def peer(pair: Pair) -> str:
     return pair.side + ("" if pair.is_stable else " (not stable)")
 
 
-def figure(value: float) -> str:
+def figure(value: float | None) -> str:
     """Rounds to three significant digits, which is more than a repetition reproduces."""
+    if value is None:
+        return "-"
     if value == 0:
         return "0"
     digits = 2 - math.floor(math.log10(abs(value)))
@@ -78,22 +102,41 @@ def figure(value: float) -> str:
 
 
 def is_loss(pair: Pair, key: str) -> bool:
-    ratio = round(pair.ratio(key), 2)
+    ratio = round(pair.ratio(key) or 1, 2)
     return pair.side.startswith(PEERS) and (ratio < 1 if key == RATE else ratio > 1)
 
 
 def ratio_cell(pair: Pair, key: str) -> str:
+    if pair.ratio(key) is None:
+        return "-"
     return f"**{pair.ratio(key):.2f}**" if is_loss(pair, key) else f"{pair.ratio(key):.2f}"
 
 
 def cells(pair: Pair, key: str) -> list[str]:
-    """Returns both figures and their ratio. Leat's CPU without controllers is in parentheses."""
-    mine, other = pair.medians(key)
-    found = [figure(mine), figure(other), ratio_cell(pair, key)]
-    if key == CPU and pair.ratio(OWN_CPU):
-        found[0] += f" ({figure(pair.medians(OWN_CPU)[0])})"
-        found[2] += f" ({pair.ratio(OWN_CPU):.2f})"
+    """Returns both figures and their ratio. The CPU of Leat's process alone is in parentheses."""
+    found = [*map(figure, pair.medians(key)), ratio_cell(pair, key)]
+    own = pair.medians(OWN_CPU)[0]
+    if key == CPU and own and figure(own) != found[0]:
+        found[0] += f" ({figure(own)})"
+        found[2] += f" ({pair.ratio(OWN_CPU):.2f})" if pair.ratio(OWN_CPU) else ""
     return found
+
+
+def both(pair: Pair, key: str) -> str:
+    return " / ".join(map(figure, pair.medians(key)))
+
+
+def memory(pair: Pair) -> str:
+    """Returns the peak RSS of both sides, each with that of its controllers."""
+    if pair.medians("peak_mb")[0] is None:
+        return "-"
+    return " / ".join(figure(servers) + (f" + {figure(controllers)}" if controllers else "")
+                      for servers, controllers in
+                      zip(pair.medians("peak_mb"), pair.medians("controllers_mb")))
+
+
+def is_steady(pair: Pair) -> bool:
+    return pair.name.startswith("steady-")
 
 
 def is_per_message(pair: Pair) -> bool:
@@ -101,13 +144,18 @@ def is_per_message(pair: Pair) -> bool:
     return RATE in keys and bool(pair.ratio(RATE) and pair.ratio(CPU))
 
 
-def conditions(runs: Sequence[Run]) -> str:
-    versions = dict.fromkeys(version for run in runs for version in run["versions"])
-    repeats = " or ".join(str(count) for count in sorted({run["repeat"] for run in runs}))
-    warnings = dict.fromkeys(warning for run in runs for warning in run["warnings"])
-    return " ".join([
-        f"Commit `{runs[0]['commit']}`, measured on {runs[-1]['date']}: {runs[0]['machine']}.",
-        f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.", *warnings])
+def conditions(runs: Sequence[Run]) -> list[str]:
+    """Returns a line for each commit and machine, the latest first."""
+    lines = []
+    for commit, machine in dict.fromkeys((run["commit"], run["machine"]) for run in reversed(runs)):
+        own = [run for run in runs if (run["commit"], run["machine"]) == (commit, machine)]
+        versions = dict.fromkeys(version for run in own for version in run["versions"])
+        repeats = " or ".join(str(count) for count in sorted({run["repeat"] for run in own}))
+        warnings = dict.fromkeys(warning for run in own for warning in run["warnings"])
+        lines.append(" ".join([
+            f"Commit `{commit}`, measured on {own[-1]['date']}: {machine}.",
+            f"Repetitions: {repeats}. Versions: {', '.join(versions) or 'no peers'}.", *warnings]))
+    return lines
 
 
 def figures(pair: Pair) -> list[tuple[str, ...]]:
@@ -119,27 +167,55 @@ def figures(pair: Pair) -> list[tuple[str, ...]]:
             or pair.name.startswith(results.STREAMING_ROWS)]
 
 
-def table(pairs: Sequence[Pair]) -> list[str]:
-    """Returns the rows with a rate and a cost per message, then every figure of the other rows."""
-    lines = [] if not any(map(is_per_message, pairs)) else results.markdown(
-        ["load", "beside", "Leat, msg/s", "other, msg/s", "rate ratio", "Leat, µs CPU",
-         "other, µs CPU", "CPU ratio"], 2,
-        [[label(pair), peer(pair), *cells(pair, RATE), *cells(pair, CPU)]
-         for pair in pairs if is_per_message(pair)])
-    rest = [[label(pair), peer(pair) or "-", *map("<br>".join, zip(*figures(pair)))]
-            for pair in pairs if not is_per_message(pair) and figures(pair)]
-    if rest:
-        lines += [""] if lines else []
-        lines += results.markdown(["load", "beside", "figure", "Leat", "other", "ratio"], 3, rest)
-    return lines
+def markdown(head: list[str], text_columns: int, lines: list[list[str]]) -> list[str]:
+    """Returns a table without the columns of figures that are empty."""
+    kept = [at for at in range(len(head))
+            if at < text_columns or any(line[at] != "-" for line in lines)]
+    head, *lines = ([line[at] for at in kept] for line in [head, *lines])
+    return results.markdown(head, text_columns, lines)
+
+
+def message_cells(pair: Pair) -> list[str]:
+    return [*cells(pair, RATE), *cells(pair, CPU), memory(pair)]
+
+
+def steady_cells(pair: Pair) -> list[str]:
+    backlog = both(pair, "backlog_mb_s") if pair.medians("backlog_mb_s")[0] else "-"
+    return [*cells(pair, CPU), *(both(pair, key) for key in ("p50_ms", P99, "p999_ms")),
+            ratio_cell(pair, P99), backlog, memory(pair)]
+
+
+def other_cells(pair: Pair) -> list[str]:
+    return list(map("<br>".join, zip(*figures(pair))))
+
+
+def tables(pairs: Sequence[Pair]) -> list[str]:
+    """Returns the rows with a rate and a cost per message, the steady loads, and every figure of
+    the other rows, with a blank line before each table."""
+    cpu = ["Leat, µs CPU", "other, µs CPU", "CPU ratio"]
+    kinds = (
+        (is_per_message, ["Leat, msg/s", "other, msg/s", "rate ratio", *cpu, "peak RSS, MB"], 2,
+         message_cells),
+        (is_steady, [*cpu, "p50, ms", "p99, ms", "p99.9, ms", "p99 ratio", "backlog, MB/s",
+                     "peak RSS, MB"], 2, steady_cells),
+        (lambda pair: not is_per_message(pair) and not is_steady(pair) and figures(pair),
+         ["figure", "Leat", "other", "ratio"], 3, other_cells))
+    is_mixed = len({pair.commit for pair in pairs}) > 1
+    out = []
+    for is_chosen, head, text_columns, cells_of in kinds:
+        lines = [[label(pair), peer(pair) or "-", *cells_of(pair),
+                  f"`{pair.commit}`" if is_mixed else "-"] for pair in filter(is_chosen, pairs)]
+        if lines:
+            out += ["", *markdown(["load", "beside", *head, "commit"], text_columns, lines)]
+    return out
 
 
 def losses(pairs: Sequence[Pair]) -> list[str]:
     """Returns one item for each row with a loss."""
     rows: dict[str, list[str]] = {}
-    for pair in filter(is_per_message, pairs):
-        found = [f"{pair.ratio(key):.2f} times the {name}"
-                 for key, name in ((RATE, "rate"), (CPU, "CPU")) if is_loss(pair, key)]
+    for pair in (pair for pair in pairs if is_per_message(pair) or is_steady(pair)):
+        found = [f"{pair.ratio(key):.2f} times the {name}" for key, name in
+                 ((RATE, "rate"), (CPU, "CPU"), (P99, "p99 latency")) if is_loss(pair, key)]
         if found:
             row = rows.setdefault(pair.name, [])
             name = pair.part if row and pair.part else label(pair)
@@ -149,11 +225,18 @@ def losses(pairs: Sequence[Pair]) -> list[str]:
 
 
 def summary(pairs: Sequence[Pair]) -> list[str]:
-    return results.markdown(
-        ["load", "beside", "Leat's rate", "Leat's CPU per message"], 2,
-        [[label(pair), peer(pair), f"{pair.ratio(RATE):.2f} times", f"{pair.ratio(CPU):.2f} times"]
+    def times(ratio: float | None) -> str:
+        return "-" if ratio is None else f"{ratio:.2f} times"
+
+    def latency(pair: Pair) -> str:
+        return (f"{times(pair.ratio(P99))} ({figure(pair.medians(P99)[0])} ms)"
+                if pair.ratio(P99) else "-")
+
+    return markdown(
+        ["load", "beside", "Leat's rate", "Leat's CPU per message", "Leat's p99 latency"], 2,
+        [[label(pair), peer(pair), times(pair.ratio(RATE)), times(pair.ratio(CPU)), latency(pair)]
          for wanted in SUMMARY for pair in pairs
-         if (pair.name, pair.part) == wanted and pair.side in PEERS and is_per_message(pair)])
+         if (pair.name, pair.part) == wanted and pair.side in PEERS])
 
 
 def text(x: float, y: float, content: str, attributes: str = "") -> str:
@@ -188,7 +271,8 @@ def chart(pairs: Sequence[Pair]) -> str:
           for index, pair in enumerate(shown)),
         *panel(shown, CPU, LABEL_PX, "CPU per message (less is better)"),
         *panel(shown, RATE, LABEL_PX + PANEL_PX, "Rate (more is better)"),
-        text(8, height - 10, "Leat syncs before each acknowledgement; nats-server and Kafka do not."
+        text(8, height - 10, "Leat syncs before each acknowledgement, except with persist_mode "
+             "async; nats-server and Kafka do not."
              + ("" if all(pair.is_stable for pair in shown) else " * The JVM was not stable.")),
         "</svg>", ""])
 
@@ -207,13 +291,14 @@ def fill(path: pathlib.Path, blocks: dict[str, list[str]]) -> str:
 
 
 def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict[pathlib.Path, str]:
-    """Returns the content that each file must have. A group without new rows keeps its old ones."""
-    single, cluster, streaming = (group_of(new, each) or group_of(old, each)
+    """Returns the content that each file must have. A load that no new run has keeps its old
+    figures."""
+    merged = merge([*old, *new])
+    single, cluster, streaming = (group_of(merged, each)
                                   for each in ("figures", "cluster", "streaming"))
     pairs, cluster_pairs = rows_of(single), rows_of(cluster)
-    blocks = {name: [conditions(runs), "", *table(found)] for name, runs, found in
-              (("figures", single, pairs), ("cluster", cluster, cluster_pairs),
-               ("streaming", streaming, rows_of(streaming))) if runs}
+    blocks = {name: [*conditions(runs), *tables(rows_of(runs))] for name, runs in
+              (("figures", single), ("cluster", cluster), ("streaming", streaming)) if runs}
     report, front = root / "bench/README.md", root / "README.md"
     saved = json.dumps([*single, *cluster, *streaming], indent=1)
     return {root / "bench/results.json": saved + "\n",
@@ -225,8 +310,8 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("runs", nargs="*", type=pathlib.Path,
-                        help="files from `bench/run --json`, which replace the rows of "
-                        "nats-cluster, of streaming, or the others in bench/results.json")
+                        help="files from `bench/run --json`, whose loads replace the same "
+                        "loads in bench/results.json")
     parser.add_argument("--check", action="store_true",
                         help="write nothing, and fail if a file is out of date")
     parser.add_argument("--root", type=pathlib.Path, default=results.ROOT, help="the repository")

@@ -34,6 +34,13 @@ def sides(rate: float, cpu: float, **more: Any) -> dict[str, Any]:
             "nats-server": {"records_s": 1000, "cpu_s_m": 10, **more}}
 
 
+def steady_run(name: str, **more: Any) -> results.Run:
+    keys = ("cpu_s_m", "p50_ms", "p99_ms", "p999_ms", "peak_mb", "controllers_mb")
+    part = "20,000/s, 100 partitions"
+    return run_of(name, {f"leatd/{part}": dict(zip(keys, (10, 1, 8, 9, 40, 100))),
+                         f"kafka/{part}": {**dict(zip(keys, (50, 2, 4, 30, 900))), **more}})
+
+
 def tool(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, report.__file__, *map(str, arguments)],
                           capture_output=True, text=True, check=False)
@@ -86,8 +93,7 @@ class ReportTest(unittest.TestCase):
     def test_refusals_write_nothing(self) -> None:
         good = run_of("a", sides(1, 1))
         failed = run_of("a", failures={"a": "timed out"})
-        self.assertIn("commit", self.publish(good, {**good, "commit": "def"}).stderr)
-        self.assertIn("rows failed: a", self.publish(good, failed).stderr)
+        self.assertIn("row a failed: timed out", self.publish(good, failed).stderr)
         self.readme.write_text(markers("figures"))
         self.assertIn("lacks the lines", self.publish(good).stderr)
         self.assertFalse((self.root / "bench/results.json").exists())
@@ -103,6 +109,37 @@ class ReportTest(unittest.TestCase):
         self.assertEqual(re.findall(r"Commit `(\w+)`", content), ["ghi", "def"])
         self.assertIn("| **0.50** | 3.00 (2.00) | 10.0 | 0.30 (0.20) |", content)
         self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
+
+    def test_a_load_keeps_its_commit_until_it_is_measured_again(self) -> None:
+        def parts(**rates: int) -> dict[str, Any]:
+            return {f"{side}/{part}": found
+                    for part, rate in rates.items() for side, found in sides(rate, 1).items()}
+
+        self.publish(run_of("a", parts(x=100, y=200)), run_of("b", parts(x=300), warnings=["BUSY"]))
+        self.publish(run_of("a", parts(y=400), commit="def"), run_of("c", parts(x=500),
+                                                                     commit="def"))
+        content = self.readme.read_text()
+        self.assertEqual(re.findall(r"\| `(\w)`: (\w) \| \S+ \| (\d+) .* `(\w+)` \|", content),
+                         [("a", "x", "100", "abc"), ("a", "y", "400", "def"),
+                          ("b", "x", "300", "abc"), ("c", "x", "500", "def")])
+        self.assertEqual(re.findall(r"Commit `(\w+)`.*?(BUSY)?$", content, re.M),
+                         [("def", ""), ("abc", "BUSY")])
+        self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
+
+    def test_latency_and_memory(self) -> None:
+        self.publish(steady_run("steady-1-node"))
+        content = self.readme.read_text()
+        self.assertIn("| kafka | 10.0 | 50.0 | 0.20 | 1.00 / 2.00 | 8.00 / 4.00 | 9.00 / 30.0 | "
+                      "**2.00** | 40.0 + 100 / 900 |", content)
+        self.assertIn("2.00 times the p99 latency of kafka.", content)
+        self.assertIn("| kafka | 0.20 times | 2.00 times (8.00 ms) |",
+                      (self.root / "README.md").read_text())
+
+    def test_no_ratio_without_a_steady_state(self) -> None:
+        self.publish(steady_run("steady-3-nodes", is_stable=False, is_comparable=False))
+        content = self.readme.read_text()
+        self.assertIn("| kafka (not stable) | 10.0 | 50.0 | 1.00 / 2.00 |", content)
+        self.assertNotRegex(content, "ratio|times")
 
     def test_a_later_run_replaces_a_failed_row(self) -> None:
         failed = run_of("a", failures={"a": "timed out"})

@@ -18,9 +18,9 @@ Run = dict[str, Any]
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 HEAD = ["row", "part", "unit", "beside", "its value", "leatd", "leatd / it", "leatd's range"]
 QUIET_CPUS_MAX = 0.25
-# The prefixes of the rows of `nats-cluster`, which have their own tables and commit in the report.
+# The prefixes of the rows of `nats-cluster`, which have their own tables in the report.
 CLUSTER_ROWS = ("natsbench-route", "natsbench-slow-worker", "natsbench-baseline", "replicated-",
-                "cluster-repair")
+                "cluster-repair", "core-zero")
 STREAMING_ROWS = ("streaming-", "kstreams-")  # likewise
 
 
@@ -34,6 +34,7 @@ class Pair:
     side: str  # empty if leatd was measured alone
     mine: list[dict[str, Any]]
     other: list[dict[str, Any]]
+    commit: str = ""
 
     def medians(self, key: str) -> tuple[float | None, float | None]:
         """Returns leatd's median and that of the other side."""
@@ -43,14 +44,15 @@ class Pair:
 
     def ratio(self, key: str) -> float | None:
         mine, other = self.medians(key)
-        return mine / other if mine is not None and other else None
+        is_comparable = all(one.get("is_comparable", True) for one in self.other)
+        return mine / other if mine is not None and other and is_comparable else None
 
     @property
     def is_stable(self) -> bool:
         return all(one.get("is_stable", True) for one in self.other)
 
 
-def pairs(rows: dict[str, Any]) -> Iterator[Pair]:
+def pairs(rows: dict[str, Any], commit: str = "") -> Iterator[Pair]:
     for name, row in rows.items():
         parts: dict[str, dict[str, list[dict[str, Any]]]] = {}
         for repetition in row["repetitions"]:
@@ -60,7 +62,7 @@ def pairs(rows: dict[str, Any]) -> Iterator[Pair]:
         for part, sides in parts.items():
             mine = sides.pop("leatd", [])
             for side, other in (sides or {"": []}).items():
-                yield Pair(name, row, part, side, mine, other)
+                yield Pair(name, row, part, side, mine, other, commit)
 
 
 def output(*command: object) -> str:
@@ -103,13 +105,13 @@ def conditions(bench: Any, versions: list[str]) -> Run:
         warnings.append("NO DISK: the data was in memory, where a sync costs nothing.")
     if not bench.has_leatd:
         warnings.append(f"NO SERVER: {bench.leatd_path} does not exist; leatd was not measured.")
-    if arguments.leatd:
+    if arguments.leatd and not arguments.commit:
         warnings.append("OTHER SERVER: --leatd was given, which may be from another commit.")
     if arguments.scale != 1:
         warnings.append(f"SCALED: the message counts were multiplied by {arguments.scale:g}.")
     return {
-        "commit": output("git", "-C", ROOT, "describe", "--always", "--dirty", "--abbrev=8",
-                         "--exclude=*") or "?",
+        "commit": arguments.commit or output("git", "-C", ROOT, "describe", "--always", "--dirty",
+                                             "--abbrev=8", "--exclude=*") or "?",
         "date": time.strftime("%Y-%m-%d"),
         "machine": f"{len(bench.all_cpus)} CPUs ({model}), {memory_gib:.0f} GiB of memory, "
                    f"Linux {os.uname().release}, {kind}",

@@ -57,6 +57,13 @@ def is_stable(rounds: Sequence[Measurement]) -> bool:
         for at in range(len(rounds) - CALM_ROUNDS, len(rounds)))
 
 
+def share_of(until_s: float, count: int) -> float:
+    """Returns the time limit of the next of `count` warm-ups that must end by `until_s`. It gets
+    two shares, because the later ones start with the code that it has compiled."""
+    now_s = time.monotonic()
+    return now_s + (until_s - now_s) * 2 / (count + 1)
+
+
 def jvm(bench: Any, servers: Sequence[Any], load: Callable[[], Measurement],
         until_s: float | None = None) -> Measurement:
     """Repeats the load until the JVMs are stable, or a limit of time or disk space is reached."""

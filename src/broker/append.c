@@ -232,6 +232,8 @@ static void append_done(struct store_append *store)
     struct broker_replication *replication = partition->replication;
     if (!err && append->acks_all && partition->leader && broker_partition_is_gone(partition))
         err = broker_partition_absence(partition); /* another node leads: it may not have this */
+    if (err && partition->leader && broker_leader_has_lost_records(partition->leader))
+        err = ERR_MOVED; /* not a refusal, because the next leader may have the batch */
     bool is_held =
         !err && append->acks_all && replication && replication->ops->hold(replication, append);
     if (!is_held)
@@ -264,6 +266,8 @@ static enum err append_try(struct core *core, struct broker_partition *partition
                                               : store_log_append(partition->log, &append->store);
     if (err == ERR_SEQUENCE && partition->leader && !broker_leader_has_lease(partition->leader))
         err = ERR_MOVED; /* another leader may have what seems to be missing */
+    if (!err && replication)
+        replication->ops->appended(replication);
     if (!err && hook)
         hook->ops->appended(hook, append);
     if (err == ERR_UNVERIFIED)

@@ -412,9 +412,14 @@ struct broker_watch {
     struct broker_call call; /* done: fired, or disarmed with ERR_CANCELLED */
     int64_t offset;
     bool read_committed;
-    bool is_replica;  /* all durable records are visible */
+    bool is_replica;  /* all records that a follower may fetch are visible */
     uint64_t version; /* of a read; also fires when the partition has another. 0: any version */
-    bool armed;       /* on the origin core: done is pending */
+    /* For a client at the high watermark: the watch fires as soon as a read at offset with this
+     * epoch would find another high watermark, another log start, or a wrong epoch. */
+    bool is_exact;
+    int32_t epoch;
+    int64_t log_start;
+    bool armed; /* on the origin core: done is pending */
     /* private to the broker */
     bool cancelling; /* on the origin core: the cancel message is in flight */
     bool fired;      /* on the origin core: done is delayed until the cancel message returns */
@@ -443,7 +448,7 @@ struct broker_offset_find {
     int64_t timestamp_ms;
     int32_t epoch;
     bool read_committed;
-    bool is_replica;            /* LATEST is the durable end */
+    bool is_replica;            /* LATEST is the end for followers */
     int64_t offset_min;         /* by time: records before it do not count */
     bool is_rough;              /* by time: a record before it in its batch will do */
     int64_t offset;             /* out; -1: none */

@@ -11,8 +11,8 @@ static void epoch_serve(struct core *core, struct broker_call *call)
         return;
     }
     enum err err = broker_partition_epoch_check(partition, ask->current_epoch);
-    int64_t end =
-        store_log_durable(partition->log); /* a reader may know more than is visible now */
+    /* A reader may know more than is visible now, and a follower more than is durable. */
+    int64_t end = broker_partition_replica_limit(partition);
     if (!err && ask->epoch == broker_partition_epoch(partition)) {
         ask->out_epoch = ask->epoch;
         ask->out_end = end;

@@ -1,4 +1,4 @@
-// Attaches a hook to a partition and moves the partition to core 0.
+// Attaches a hook to a partition and moves the partition to the hook's core.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/hook.h"
 
@@ -16,7 +16,8 @@ static void hook_follow(struct core *core, struct core_message *message)
 
 static void hook_fetch(struct core *core, struct broker_call *call)
 {
-    if (!call->partition->move && !broker_move_start(core, call->partition, 0)) {
+    if (!call->partition->move &&
+        !broker_move_start(core, call->partition, core_id(call->origin))) {
         broker_call_finish(core, call, ERR_BUSY);
         return;
     }
@@ -59,7 +60,7 @@ static void hook_serve(struct core *core, struct broker_call *call)
         broker_call_finish(core, call, ERR_NOT_FOUND);
         return;
     }
-    if (core_id(core) != 0 && !partition->leader) {
+    if (core != call->origin && !partition->leader) {
         hook_fetch(core, call);
         return;
     }

@@ -11,9 +11,8 @@
 /* A time that is further ahead of this node's clock comes from a clock that was wrong. */
 #define BROKER_HOOK_SKEW_MS 30000
 
-/* A partition with a hook stays on one core, where all callbacks and the functions below run: core
- * 0, or the home of a cluster's replica. They must not call the broker for this partition, except
- * to append. */
+/* A partition with a hook moves only with broker_move_hook_start(). All callbacks and the functions
+ * below run on its core. They must not call the broker for this partition, except to append. */
 struct broker_hook {
     const struct broker_hook_ops *ops;
     int64_t time_min_ms; /* the least LogAppendTime, unless it is beyond BROKER_HOOK_SKEW_MS */
@@ -39,7 +38,7 @@ struct broker_hook_ops {
     void (*closed)(struct broker_hook *hook);
 };
 
-/* Attaches a hook to the partition, after moving it to core 0 if necessary. A cluster's partition
+/* Attaches a hook to the partition, after moving it to the caller's core. A cluster's partition
  * does not move. Errors: ERR_EXISTS (it already has one), ERR_BUSY (it cannot move now; retry). */
 struct broker_hook_set {
     struct broker_call call;
@@ -52,6 +51,23 @@ void broker_hook_set(struct core *core, struct broker_partition *partition,
                      struct broker_hook_set *call);
 /* Detaches the hook; a partition without replication may move between cores again. */
 void broker_hook_unset(struct core *core, struct broker_partition *partition);
+
+/* Takes a local partition to another core together with its hook. Calls for the partition are
+ * parked from the start until `attached` has returned, including the owner's calls. */
+struct broker_hook_move {
+    /* Called on the old core. Without an error, all batches are durable, the hook gets no callback
+     * until `attached`, and the owner must call broker_move_hook_finish(). After an error, the
+     * partition stays and the move is over. */
+    void (*detached)(struct broker_hook_move *move, enum err err);
+    void (*attached)(struct broker_hook_move *move); /* on the core that finish has named */
+    struct broker_move *own;                         /* private to the broker */
+};
+/* Returns false if the partition cannot move now. */
+NODISCARD bool broker_move_hook_start(struct core *core, struct broker_partition *partition,
+                                      struct broker_hook_move *move);
+/* Sends the detached partition to a core, which may be the old one. */
+void broker_move_hook_finish(struct broker_hook_move *move, unsigned to);
+
 /* Whether a batch would be appended immediately because none is queued. */
 bool broker_hook_is_ready(const struct broker_partition *partition);
 /* Retries the queued batches later in this turn, because admit may now accept them. */

@@ -40,6 +40,11 @@ static enum err replication_admit(struct broker_replication *replication,
     return of_replication(replication, "ADMIT")->replication_err;
 }
 
+static void replication_appended(struct broker_replication *replication)
+{
+    of_replication(replication, "APPENDED");
+}
+
 static bool replication_hold(struct broker_replication *replication, struct broker_append *append)
 {
     of_replication(replication, "HOLD");
@@ -88,6 +93,7 @@ static void hook_closed(struct broker_hook *hook)
 
 static const struct broker_replication_ops replication_ops = {
     .admit = replication_admit,
+    .appended = replication_appended,
     .hold = replication_hold,
     .durable = replication_durable,
     .trimmed = replication_trimmed,
@@ -217,11 +223,11 @@ static void records_are_visible_only_below_the_high_watermark(void **state)
 {
     struct both *both = *state;
     assert_int_equal(append(both, false), ERR_OK);
-    expect(both, "ADMIT admit appended HOLD DURABLE visible 0 ");
+    expect(both, "ADMIT admit APPENDED appended HOLD DURABLE visible 0 ");
     high_watermark_set(both, 3);
     expect(both, "visible 3 ");
     assert_int_equal(append(both, false), ERR_OK);
-    expect(both, "ADMIT admit appended HOLD DURABLE visible 3 ");
+    expect(both, "ADMIT admit APPENDED appended HOLD DURABLE visible 3 ");
     high_watermark_set(both, 6);
     expect(both, "visible 6 ");
 }
@@ -243,7 +249,7 @@ static void a_batch_from_the_hook_skips_only_the_hooks_admit(void **state)
     struct both *both = *state;
     both->hook_err = ERR_INVALID;
     assert_int_equal(append(both, true), ERR_OK);
-    expect(both, "ADMIT appended HOLD DURABLE visible 0 ");
+    expect(both, "ADMIT APPENDED appended HOLD DURABLE visible 0 ");
     both->replication_err = ERR_LIMIT;
     assert_int_equal(append(both, true), ERR_LIMIT);
     expect(both, "ADMIT ");
@@ -255,12 +261,12 @@ static void replication_remains_when_the_hook_is_detached(void **state)
     fixture_on(both->f, 0, hook_unset_fn, both);
     assert_int_equal(append(both, false), ERR_OK);
     high_watermark_set(both, 3);
-    expect(both, "ADMIT HOLD DURABLE ");
+    expect(both, "ADMIT APPENDED HOLD DURABLE ");
     expect_pinned(both);
     assert_int_equal(fixture_call(both->f, 0, &both->set.call, hook_set_fn, both), ERR_OK);
     assert_int_equal(both->set.next, 3);
     assert_int_equal(append(both, false), ERR_OK);
-    expect(both, "ADMIT admit appended HOLD DURABLE visible 3 ");
+    expect(both, "ADMIT admit APPENDED appended HOLD DURABLE visible 3 ");
 }
 
 static void the_hook_remains_when_replication_is_detached(void **state)
@@ -277,7 +283,7 @@ static void trim_and_close_reach_both(void **state)
     struct both *both = *state;
     struct broker_topic_delete delete = {.id = both->topic->id};
     assert_int_equal(append(both, false), ERR_OK);
-    expect(both, "ADMIT admit appended HOLD DURABLE visible 0 ");
+    expect(both, "ADMIT admit APPENDED appended HOLD DURABLE visible 0 ");
     fixture_on(both->f, 0, trim_fn, both);
     expect(both, "TRIMMED trimmed 2 ");
     assert_int_equal(fixture_call(both->f, 0, &delete.call, delete_fn, &delete), ERR_OK);

@@ -6,6 +6,7 @@
 
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
+#include "cluster/replication/offer.h"
 
 /* Interval for rechecking a trim: it also completes if a lagging follower is fenced. */
 #define TRIM_POLL_NS UINT64_C(250000000)
@@ -137,6 +138,8 @@ static enum err replication_admit(struct broker_replication *replication,
     /* Invariants 9 and 16 of replication: the log is served, and no client writes to a side log. */
     CHECK(!replica->is_read && !replica->truncation.done);
     CHECK(!cluster_replicas_is_side(replica) || append->origin == BROKER_ORIGIN_COPY);
+    if (cluster_offer_is_broken(replica))
+        return ERR_MOVED;
     if (replica->partner && !partition->hook && !rules->skips_hook)
         return ERR_BUSY; /* a stream's rules apply to every batch */
     if (rules->keeps_offsets)
@@ -149,6 +152,13 @@ static enum err replication_admit(struct broker_replication *replication,
     append->lacks_replicas = true;
     diag_set(&append->call.diag, "fewer replicas are in sync than min.insync.replicas");
     return ERR_LIMIT;
+}
+
+static void replication_appended(struct broker_replication *replication)
+{
+    struct broker_leader *leader = leader_of(replication);
+    if (cluster_offer_extend(leader->replica))
+        broker_watch_wake(leader->core, leader->partition);
 }
 
 static void replication_durable(struct broker_replication *replication)
@@ -216,7 +226,7 @@ static enum err replication_fetched(struct broker_replication *replication,
     leader->is_round_announced = true;
     follower->is_idle = cluster_isr_has(state, follower->id) && follower->round == state->round &&
                         read->offset == state->high_watermark &&
-                        read->offset == store_log_durable(leader->partition->log);
+                        read->offset == cluster_offer_limit(leader->replica);
     read->is_idle = follower->is_idle;
     read->version = replication->version;
     read->round = state->round;
@@ -249,6 +259,7 @@ static enum err replication_damaged(struct broker_replication *replication,
 
 static const struct broker_replication_ops replication_ops = {
     .admit = replication_admit,
+    .appended = replication_appended,
     .durable = replication_durable,
     .trimmed = replication_trimmed,
     .closed = replication_closed,
@@ -326,6 +337,16 @@ static void leader_changed(void *holder)
 bool broker_leader_has_lease(const struct broker_leader *leader)
 {
     return cluster_leaders_has_lease(leader->replica);
+}
+
+int64_t broker_leader_offered(const struct broker_leader *leader)
+{
+    return cluster_offer_limit(leader->replica);
+}
+
+bool broker_leader_has_lost_records(const struct broker_leader *leader)
+{
+    return cluster_offer_is_broken(leader->replica);
 }
 
 bool broker_leader_is_behind(const struct broker_leader *leader)

@@ -40,6 +40,11 @@ struct broker_leader {
 
 /* Whether the lease is valid. If not, the controllers may have elected another leader. */
 bool broker_leader_has_lease(const struct broker_leader *leader);
+/* Returns the offset below which followers may fetch. */
+int64_t broker_leader_offered(const struct broker_leader *leader);
+/* Whether a failed write has removed records that followers may have. The next leader may still
+ * commit them. */
+bool broker_leader_has_lost_records(const struct broker_leader *leader);
 /* True until the high watermark reaches the start of this leader epoch. Until then it may be below
  * offsets that the previous leader has served. */
 bool broker_leader_is_behind(const struct broker_leader *leader);

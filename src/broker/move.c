@@ -11,6 +11,7 @@
 // What was parked is bounded in bytes and in time: beyond that calls fail with ERR_BUSY.
 #include <stdlib.h>
 
+#include "broker/hook.h"
 #include "broker/state.h"
 
 #define MOVE_PARKED_SIZE_MAX ((size_t)16 << 20) /* of one partition on one core */
@@ -31,7 +32,8 @@ struct broker_move {
     unsigned from;
     unsigned to;
     enum move_state state;
-    unsigned left; /* tokens, then acknowledgements of the release */
+    unsigned left;                    /* tokens, then acknowledgements of the release */
+    struct broker_hook_move *of_hook; /* NULL unless the partition moves with its hook */
     struct core_message hand;
     struct core_message over;
     struct move_part parts[]; /* one a core */
@@ -118,13 +120,12 @@ static void move_release(struct core *core, struct core_message *message)
 
 /* --- the owner -------------------------------------------------------------------------------- */
 
-bool broker_move_start(struct core *core, struct broker_partition *partition, unsigned to)
+static bool move_begin(struct core *core, struct broker_partition *partition, unsigned to)
 {
     struct broker *broker = partition->broker;
     struct broker_core *here = broker_core(core);
     if (partition->move || broker_partition_is_gone(partition) || partition->internal ||
-        broker_partition_is_pinned(partition) || to == core_id(core) || to >= broker->core_count ||
-        here->moving >= MOVE_COUNT_MAX || here->draining ||
+        to >= broker->core_count || here->moving >= MOVE_COUNT_MAX || here->draining ||
         store_log_state(partition->log) != ERR_OK)
         return false;
     struct broker_move *move =
@@ -150,15 +151,38 @@ bool broker_move_start(struct core *core, struct broker_partition *partition, un
     return true;
 }
 
+bool broker_move_start(struct core *core, struct broker_partition *partition, unsigned to)
+{
+    return !broker_partition_is_pinned(partition) && to != core_id(core) &&
+           move_begin(core, partition, to);
+}
+
+bool broker_move_hook_start(struct core *core, struct broker_partition *partition,
+                            struct broker_hook_move *move)
+{
+    if (partition->replication || !move_begin(core, partition, core_id(core)))
+        return false;
+    move->own = partition->move;
+    move->own->of_hook = move;
+    return true;
+}
+
 static void move_detached(void *arg, enum err err);
 static void move_continue(struct core *core, struct broker_move *move);
+
+static void move_fail(struct core *core, struct broker_move *move, enum err err)
+{
+    move_continue(core, move);
+    if (move->of_hook)
+        move->of_hook->detached(move->of_hook, err);
+}
 
 static void move_detach_if_quiet(struct core *core, struct broker_move *move)
 {
     if (move->state != MOVE_QUIESCING || move->partition->pending > 0)
         return;
     if (broker_partition_is_gone(move->partition)) { /* its topic was deleted meanwhile */
-        move_continue(core, move);
+        move_fail(core, move, ERR_NOT_FOUND);
         return;
     }
     move->state = MOVE_DETACHING;
@@ -206,7 +230,24 @@ static void move_arrive(struct core *core, struct core_message *message)
     struct broker_move *move = CONTAINER_OF(message, struct broker_move, hand);
     store_log_attach(move->partition->log, core);
     atomic_store_explicit(&move->partition->home, core_id(core), memory_order_relaxed);
+    if (move->of_hook)
+        move->of_hook->attached(move->of_hook);
     move_continue(core, move);
+}
+
+static void move_travel(struct broker_move *move)
+{
+    move->state = MOVE_TRAVELLING;
+    atomic_store_explicit(&move->partition->home, BROKER_HOME_NONE, memory_order_relaxed);
+    move->hand.run = move_arrive;
+    core_send(move_core(move, move->from), move->to, &move->hand);
+}
+
+void broker_move_hook_finish(struct broker_hook_move *move, unsigned to)
+{
+    CHECK(move->own->state == MOVE_DETACHING);
+    move->own->to = to;
+    move_travel(move->own);
 }
 
 static void move_detached(void *arg, enum err err)
@@ -219,13 +260,12 @@ static void move_detached(void *arg, enum err err)
                  "cannot move a partition to another core error=%s", err_name(err));
         if (store_log_state(partition->log) != ERR_OK)
             atomic_store_explicit(&partition->offline, true, memory_order_relaxed);
-        move_continue(core, move);
-        return;
+        move_fail(core, move, err);
+    } else if (move->of_hook) {
+        move->of_hook->detached(move->of_hook, ERR_OK);
+    } else {
+        move_travel(move);
     }
-    move->state = MOVE_TRAVELLING;
-    atomic_store_explicit(&partition->home, BROKER_HOME_NONE, memory_order_relaxed);
-    move->hand.run = move_arrive;
-    core_send(core, move->to, &move->hand);
 }
 
 /* Back where it began, for the count; the last step. */

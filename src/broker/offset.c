@@ -68,7 +68,7 @@ static void offset_serve(struct core *core, struct broker_call *call)
     }
     find->leader_epoch = broker_partition_epoch(partition);
     if (find->kind == BROKER_OFFSET_LATEST) {
-        find->offset = find->is_replica ? store_log_durable(partition->log)
+        find->offset = find->is_replica ? broker_partition_replica_limit(partition)
                                         : broker_partition_limit(partition, find->read_committed);
     } else {
         find->offset = store_log_start(partition->log);

@@ -38,6 +38,7 @@ static void partition_on_start(void *arg, struct store_log *log)
     atomic_store_explicit(&partition->log_start, store_log_start(log), memory_order_relaxed);
     if (partition->replication)
         partition->replication->ops->trimmed(partition->replication);
+    broker_watch_wake(broker_partition_core(partition), partition);
     if (partition->hook)
         partition->hook->ops->trimmed(partition->hook, store_log_start(log));
 }
@@ -300,6 +301,12 @@ int64_t broker_partition_limit(const struct broker_partition *partition, bool re
 {
     int64_t visible = broker_partition_visible(partition);
     return read_committed ? MIN(store_log_stable(partition->log), visible) : visible;
+}
+
+int64_t broker_partition_replica_limit(const struct broker_partition *partition)
+{
+    return partition->leader ? broker_leader_offered(partition->leader)
+                             : store_log_durable(partition->log);
 }
 
 enum err broker_partition_epoch_check(const struct broker_partition *partition, int32_t epoch)

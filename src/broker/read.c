@@ -78,8 +78,10 @@ static enum err read_offsets(const struct broker_partition *partition, struct br
     read->high_watermark = broker_partition_visible(partition);
     read->last_stable = broker_partition_limit(partition, true);
     read->limit = read->read_committed ? read->last_stable : read->high_watermark;
-    if (read->replica)
+    if (read->replica == &broker_cluster_self)
         read->limit = store_log_durable(partition->log);
+    else if (read->replica)
+        read->limit = broker_partition_replica_limit(partition);
     return err;
 }
 

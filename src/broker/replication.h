@@ -5,7 +5,8 @@
 // stays on its replica's home core, where all callbacks run. For each event, replication is called
 // first:
 //
-//   append           replication admit, hook admit, the log accepts the batch, hook appended
+//   append           replication admit, hook admit, the log accepts the batch, replication
+//                    appended, hook appended
 //   durable          replication hold (acks_all only), replication durable, hook visible
 //   high watermark   hook visible, then the held appends below it complete
 //   trim             replication trimmed, hook trimmed
@@ -24,6 +25,8 @@ struct broker_replication_ops {
     /* Decides whether the batch may be appended. Called for every batch, including the hook's own,
      * and again when a queued batch is retried. An error rejects the batch. */
     enum err (*admit)(struct broker_replication *replication, struct broker_append *append);
+    /* The log has accepted a batch, which is not durable yet. */
+    void (*appended)(struct broker_replication *replication);
     /* The append is durable on this node. Returns true if replication completes the call later. */
     bool (*hold)(struct broker_replication *replication, struct broker_append *append);
     /* The durable end of the local log has advanced, or a write has failed. */

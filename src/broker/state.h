@@ -174,6 +174,8 @@ void broker_partition_high_watermark_set(struct broker_partition *partition, int
 int64_t broker_partition_visible(const struct broker_partition *partition);
 /* End for readers: the high watermark, or with read_committed the last stable offset. */
 int64_t broker_partition_limit(const struct broker_partition *partition, bool read_committed);
+/* End for followers: at least the durable end. */
+int64_t broker_partition_replica_limit(const struct broker_partition *partition);
 /* ERR_OK, ERR_FENCED or ERR_EPOCH_UNKNOWN. */
 enum err broker_partition_epoch_check(const struct broker_partition *partition, int32_t epoch);
 struct core *broker_partition_core(const struct broker_partition *partition);

@@ -623,6 +623,8 @@ int32_t store_log_epoch_at(const struct store_log *log, int64_t offset)
 void store_log_start_set(struct store_log *log, int64_t offset, store_done_fn done, void *arg)
 {
     log->start = offset;
+    if (log->events && log->events->on_start)
+        log->events->on_start(log->arg, log);
     fixture_answer_later(log, done, arg);
 }
 

@@ -33,13 +33,17 @@ static void watch_fire(struct core *core, struct broker_watch *watch, enum err e
 static int64_t watch_limit(const struct broker_partition *partition,
                            const struct broker_watch *watch)
 {
-    return watch->is_replica ? store_log_durable(partition->log)
+    return watch->is_replica ? broker_partition_replica_limit(partition)
                              : broker_partition_limit(partition, watch->read_committed);
 }
 
 static bool watch_is_outdated(const struct broker_partition *partition,
                               const struct broker_watch *watch)
 {
+    if (watch->is_exact)
+        return watch->offset != broker_partition_visible(partition) ||
+               watch->log_start != store_log_start(partition->log) ||
+               broker_partition_epoch_check(partition, watch->epoch) != ERR_OK;
     return watch->version != 0 && partition->replication &&
            partition->replication->version != watch->version;
 }
@@ -83,13 +87,13 @@ void broker_watch_wake(struct core *core, struct broker_partition *partition)
 {
     if (list_empty(&partition->waiters))
         return;
-    int64_t durable = store_log_durable(partition->log);
+    int64_t offered = broker_partition_replica_limit(partition);
     int64_t visible = broker_partition_visible(partition);
     int64_t stable = broker_partition_limit(partition, true);
     bool all = store_log_state(partition->log) != ERR_OK;
     list_for_each_safe (node, following, &partition->waiters) {
         struct broker_watch *watch = LIST_ENTRY(node, struct broker_watch, waiting);
-        int64_t limit = watch->is_replica ? durable : watch->read_committed ? stable : visible;
+        int64_t limit = watch->is_replica ? offered : watch->read_committed ? stable : visible;
         if (!all && watch->offset >= limit && !watch_is_outdated(partition, watch))
             continue;
         list_remove(node);

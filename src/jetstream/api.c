@@ -65,6 +65,7 @@ static struct jetstream_request *enqueue(struct jetstream_account *account,
     text_init(&request->out);
     arena_init(&request->arena, ARENA_SIZE_MAX);
     instance->waiting_count++;
+    list_push_back(&js->unanswered, &request->unanswered);
     list_push_back(&js->requests, &request->node);
     core_task_post(js->core, &js->request_task);
     return request;
@@ -117,6 +118,7 @@ void jetstream_api_drop(struct jetstream_request *request)
     if (request->restore)
         jetstream_restore_refused(request->restore);
     list_remove(&request->node);
+    list_remove(&request->unanswered);
     if (request->stream)
         jetstream_stream_unref(request->stream);
     jetstream_listing_free(request->listing);
@@ -209,7 +211,7 @@ void jetstream_api_refuse(struct jetstream_request *request,
     }
     bool is_paged = strstr(request->type, "_names_") || strstr(request->type, "_list_") ||
                     strcmp(request->type, "stream_info_response") == 0;
-    request->account->error_count++;
+    request->account->counted->error_count++;
     request->origin.is_set = false;
     struct json_writer *w = jetstream_api_begin(request);
     jetstream_api_error_write(w, "error", api_error);
@@ -275,7 +277,7 @@ void jetstream_api_rescue(struct jetstream_request *request, struct slice rest)
     struct jetstream_api_error api_error;
     jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CLUSTER_RESCUE,
                                "the quorum belongs to the controllers; see leatd --recover");
-    if (request->js->role != JETSTREAM_ROLE_SINGLE)
+    if (!jetstream_state_is_single(request->js))
         jetstream_api_refuse(request, &api_error);
     else
         jetstream_api_drop(request);
@@ -373,7 +375,8 @@ static void serve(struct jetstream_request *request)
     }
     size = api->name_size;
     request->type = api->type;
-    request->account->request_count += !request->is_counted && is_counted(api);
+    if (!request->is_counted && is_counted(api))
+        request->account->counted->request_count++;
     request->is_counted = true;
     if (request->is_unavailable) {
         refuse_unavailable(request, api);

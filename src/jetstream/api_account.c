@@ -4,6 +4,7 @@
 
 #include "jetstream/api_call.h"
 #include "jetstream/delivery/dispatcher.h"
+#include "jetstream/guests.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
@@ -83,7 +84,7 @@ static void send_usage(struct jetstream_request *request, const struct usage *to
     jetstream_api_send(request);
 }
 
-void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
+static void send_local_usage(struct jetstream_request *request, const struct map *guests)
 {
     const struct jetstream_account *account = request->account;
     struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -91,12 +92,22 @@ void jetstream_api_account_info(struct jetstream_request *request, struct slice 
     for (; stream; stream = jetstream_stream_after(account, stream->name)) {
         if (!jetstream_creator_may_describe(request, stream))
             continue;
+        const struct jetstream_guest *guest = jetstream_guests_find(guests, stream);
+        if (guest) {
+            add_usage(&usage, stream->config, guest->size, guest->consumer_count);
+            continue;
+        }
         if (!jetstream_lifecycle_enter(stream, request))
             return;
         jetstream_account_count(stream);
         add_usage(&usage, stream->config, stream->size, jetstream_dispatcher_count(stream));
     }
     send_usage(request, &usage, &usage, 1);
+}
+
+void jetstream_api_account_info(struct jetstream_request *request, struct slice rest)
+{
+    jetstream_guests_collect(request, false, send_local_usage);
 }
 
 static void usage_collected(struct jetstream_call *call)

@@ -266,6 +266,11 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         return;
     }
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_find(stream, config->name);
+    if (dispatcher && jetstream_consumer_is_lost(dispatcher->consumer) &&
+        jetstream_mask_may_use(stream, dispatcher->consumer, request->run_as)) {
+        jetstream_lifecycle_delete_consumer(dispatcher);
+        dispatcher = NULL;
+    }
     if (dispatcher && !may_use(request, dispatcher)) {
         jetstream_consumer_config_free(config);
     } else if (dispatcher) {
@@ -457,6 +462,12 @@ void jetstream_api_consumer_next(struct jetstream_request *request, struct slice
         return;
     if (request->needs_newer_api) {
         refuse_pull(request, SLICE_LITERAL("NATS/1.0 412 Required Api Level\r\n\r\n"));
+        return;
+    }
+    /* Some clients create an ordered consumer again after this status, but not after a 503. */
+    if (jetstream_consumer_is_lost(dispatcher->consumer)) {
+        jetstream_lifecycle_delete_consumer(dispatcher);
+        refuse_pull(request, SLICE_LITERAL("NATS/1.0 409 Consumer Deleted\r\n\r\n"));
         return;
     }
     jetstream_dispatcher_authorize(dispatcher);

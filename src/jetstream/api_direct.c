@@ -328,7 +328,8 @@ static bool output_add(struct jetstream_request *request, struct slice payload)
         (int64_t)(LINE_SIZE + request->reply.size + request->out.size + payload.size);
     if (direct->sent == 0)
         direct->first_ns = now_ns;
-    int64_t written = now_ns > direct->first_ns && !request->stream ? size_max / 1024 : 0;
+    bool may_come_at_once = request->stream || request->js->role == JETSTREAM_ROLE_GUESTS;
+    int64_t written = now_ns > direct->first_ns && !may_come_at_once ? size_max / 1024 : 0;
     return direct->params.max_bytes > 0 || size_max == 0 || direct->sent == 0 ||
            direct->output_size <= size_max + MIN(written, SOCKET_SIZE);
 }

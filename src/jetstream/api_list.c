@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api_call.h"
 #include "jetstream/config/request.h"
+#include "jetstream/guests.h"
 #include "jetstream/lifecycle/info.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/meta/home.h"
@@ -117,7 +118,7 @@ void jetstream_api_list_cluster_names(struct jetstream_request *request, struct 
 /* --- STREAM.LIST ------------------------------------------------------------------------------ */
 
 /* Every listed stream must be open to report its state. */
-void jetstream_api_list_streams(struct jetstream_request *request, struct slice rest)
+static void send_local_list(struct jetstream_request *request, const struct map *guests)
 {
     struct jetstream_api_error api_error;
     struct cursor at;
@@ -126,19 +127,30 @@ void jetstream_api_list_streams(struct jetstream_request *request, struct slice 
         return;
     }
     while (cursor_next(&at))
-        if (!jetstream_lifecycle_enter(at.local, request))
+        if (!jetstream_guests_find(guests, at.local) &&
+            !jetstream_lifecycle_enter(at.local, request))
             return;
     cursor_seek(&at, JETSTREAM_API_LIST_MAX);
     struct json_writer *w = jetstream_api_begin(request);
     jetstream_api_page(w, at.total, at.offset, JETSTREAM_API_LIST_MAX);
     json_array(w, "streams");
     for (size_t i = 0; i < at.count && cursor_next(&at); i++) {
+        const struct jetstream_guest *guest = jetstream_guests_find(guests, at.local);
+        if (guest) {
+            json_raw(w, NULL, guest->info);
+            continue;
+        }
         json_object(w, NULL);
         jetstream_info_stream(w, at.local, JETSTREAM_INFO_LISTED, NULL);
         json_end(w);
     }
     json_end(w);
     jetstream_api_send(request);
+}
+
+void jetstream_api_list_streams(struct jetstream_request *request, struct slice rest)
+{
+    jetstream_guests_collect(request, true, send_local_list);
 }
 
 /* One page of a cluster's streams, while their leaders are asked for the infos. */

@@ -290,6 +290,28 @@ static bool waits_for_creation(struct jetstream_request *request, struct slice n
     return false;
 }
 
+/* Whether the request has to wait until an origin is back on core 0, or has been rejected. An
+ * origin with interest retention must know its new reader before the response. */
+static bool waits_for_origin(struct jetstream_request *request,
+                             const struct jetstream_stream_config *config)
+{
+    const struct jetstream *js = request->js;
+    const struct jetstream_source_config *origins =
+        config->mirror_count > 0 ? config->mirror : config->sources;
+    for (size_t i = 0; js->spread && i < config->mirror_count + config->source_count; i++) {
+        bool is_external = origins[i].external_api.size > 0;
+        struct jetstream_account *account =
+            is_external ? jetstream_account_after(js, NULL) : request->account;
+        request->needs_origins = true;
+        for (; account; account = is_external ? jetstream_account_after(js, account) : NULL) {
+            struct jetstream_stream *origin = jetstream_stream_find(account, origins[i].name);
+            if (origin && origin->is_placeholder)
+                return !jetstream_lifecycle_enter(origin, request);
+        }
+    }
+    return false;
+}
+
 void jetstream_api_stream_create(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream *js = request->js;
@@ -327,6 +349,10 @@ void jetstream_api_stream_create(struct jetstream_request *request, struct slice
     if (!fits(request, config, &api_error)) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &api_error);
+        return;
+    }
+    if (waits_for_origin(request, config)) {
+        jetstream_stream_config_free(config);
         return;
     }
     struct change *change = change_new(request, config);
@@ -382,6 +408,10 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
         !fits(request, config, &api_error)) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &api_error);
+        return;
+    }
+    if (waits_for_origin(request, config)) {
+        jetstream_stream_config_free(config);
         return;
     }
     if (config->allow_rollup)

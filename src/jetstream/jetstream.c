@@ -22,6 +22,7 @@
 #include "jetstream/restore.h"
 #include "jetstream/snapshot.h"
 #include "jetstream/source/source_position.h"
+#include "jetstream/spread/spread.h"
 #include "jetstream/state.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/drain.h"
@@ -56,6 +57,8 @@ static void topic_changed(struct broker_topic_listener *listener, const struct b
     if (stream && after) {
         jetstream_local_store_changed(stream, after);
     } else if (stream) {
+        if (js->spread)
+            jetstream_spread_remove(stream);
         stream->is_deleted = true;
         jetstream_lifecycle_close(stream);
     } else if (after && after->stream_config) {
@@ -213,6 +216,7 @@ static void instance_init(struct jetstream_instance *instance,
     struct jetstream *js = &instance->js;
     js->options = *options;
     js->upcalls = &upcalls;
+    js->counted = js;
     js->core = core;
     js->bus = options->bus;
     js->budget = reactor_budget(options->reactor);
@@ -220,6 +224,7 @@ static void instance_init(struct jetstream_instance *instance,
     list_init(&instance->snapshots);
     list_init(&js->accounts);
     list_init(&js->requests);
+    list_init(&js->unanswered);
     list_init(&js->windows);
     list_init(&js->orphans);
     list_init(&js->externals);
@@ -270,18 +275,43 @@ static enum err accounts_open(struct jetstream *js, void (*changed)(void *arg))
     return jetstream_accounts_open(js);
 }
 
-static enum err home_open(struct jetstream *js, unsigned core)
+/* Adds the instance of the next core to the node. Returns NULL if out of memory. */
+static struct jetstream *home_new(struct jetstream *js, struct bus *bus)
 {
     struct jetstream_options options = js->options;
     struct jetstream_instance *home = calloc(1, sizeof(*home));
     if (!home)
-        return ERR_NO_MEMORY;
-    options.bus = js->bus->ops->of_core(js->bus, core);
-    instance_init(home, &options, reactor_core(options.reactor, core));
+        return NULL;
+    options.bus = bus;
+    instance_init(home, &options, reactor_core(options.reactor, jetstream_node_home_count(js)));
     home->js.is_ready = true;
     jetstream_node_add_home(js, &home->js);
-    enum err err = accounts_open(&home->js, accounts_changed);
-    return err ? err : jetstream_replica_open(&home->js);
+    return &home->js;
+}
+
+static enum err home_open(struct jetstream *js, unsigned core)
+{
+    struct jetstream *home = home_new(js, js->bus->ops->of_core(js->bus, core));
+    enum err err = home ? accounts_open(home, accounts_changed) : ERR_NO_MEMORY;
+    return err ? err : jetstream_replica_open(home);
+}
+
+/* A stream that follows its clients moves only to a core that has had one. */
+static enum err single_open(struct jetstream *js)
+{
+    unsigned count = reactor_core_count(js->options.reactor);
+    struct bus *(*of_core)(struct bus * bus, unsigned core) =
+        js->options.spreads_at_once ? js->bus->ops->of_core : js->bus->ops->of_core_lazily;
+    if (count == 1)
+        return accounts_open(js, accounts_changed);
+    enum err err = jetstream_node_open_single(js);
+    for (unsigned i = 1; !err && i < count; i++)
+        err = home_new(js, of_core(js->bus, i)) ? ERR_OK : ERR_NO_MEMORY;
+    if (!err)
+        err = jetstream_spread_open(js);
+    for (unsigned i = 0; !err && i < count; i++)
+        err = accounts_open(jetstream_node_home_at(js, i), accounts_changed);
+    return err;
 }
 
 static enum err front_open(struct jetstream *js)
@@ -299,7 +329,7 @@ static enum err front_open(struct jetstream *js)
         return err;
     jetstream_restore_cluster_open(js);
     jetstream_survey_open(js);
-    return jetstream_address_open(js);
+    return ERR_OK;
 }
 
 enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
@@ -317,18 +347,20 @@ enum err jetstream_open(const struct jetstream_options *options, struct jetstrea
     core_timer_init(&own->load_timer, load_again);
     own->topics.changed = topic_changed;
     broker_topic_listen(core, &own->topics);
-    enum err err = js->bus->peers && broker_cluster_is_on(core)
-                       ? front_open(js)
-                       : accounts_open(js, accounts_changed);
+    enum err err = js->bus->peers && broker_cluster_is_on(core) ? front_open(js) : single_open(js);
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         if (topic->stream_config)
             jetstream_local_store_start(js, topic);
+    if (!err && js->front)
+        err = jetstream_address_open(js);
     if (err) {
         jetstream_close(js);
         return err;
     }
     jetstream_checkpoint_open(js);
+    if (js->spread)
+        jetstream_spread_start(js);
     core_task_post(core, &own->begin_task);
     *out = js;
     return ERR_OK;
@@ -367,21 +399,8 @@ static void home_hand_over(struct jetstream *js, void (*done)(void *arg), void *
     stream_handed_over(home, ERR_OK);
 }
 
-void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+static void dismiss_pulls(struct jetstream *js)
 {
-    struct jetstream_instance *instance = jetstream_state_instance(js);
-    instance->handed_over = done;
-    instance->handed_over_arg = arg;
-    if (js->role == JETSTREAM_ROLE_FRONT)
-        jetstream_node_each(js, home_hand_over, all_handed_over);
-    else
-        all_handed_over(js);
-}
-
-void jetstream_notify_shutdown(struct jetstream *js)
-{
-    if (js->role == JETSTREAM_ROLE_FRONT)
-        jetstream_node_notify(js, jetstream_notify_shutdown);
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account; account = jetstream_account_after(js, account)) {
         struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
@@ -389,6 +408,33 @@ void jetstream_notify_shutdown(struct jetstream *js)
             jetstream_dispatcher_dismiss(stream, "409 Server Shutdown");
     }
     js->bus->ops->flush(js->bus); /* before the connections are closed */
+}
+
+/* The shutdown does not wait for the later notice, which could reach a closed connection. */
+static void guests_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    dismiss_pulls(js);
+    done(arg);
+}
+
+void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    struct jetstream_instance *instance = jetstream_state_instance(js);
+    instance->handed_over = done;
+    instance->handed_over_arg = arg;
+    if (js->role == JETSTREAM_ROLE_FRONT)
+        jetstream_node_each(js, home_hand_over, all_handed_over);
+    else if (jetstream_spread_has_guests(js))
+        jetstream_node_each(js, guests_hand_over, all_handed_over);
+    else
+        all_handed_over(js);
+}
+
+void jetstream_notify_shutdown(struct jetstream *js)
+{
+    if (js->node)
+        jetstream_node_notify(js, dismiss_pulls);
+    dismiss_pulls(js);
 }
 
 static void all_is_stored(struct jetstream *js)
@@ -418,19 +464,44 @@ static void streams_drain(struct jetstream *js)
     jetstream_drain_release(js);
 }
 
+static void homes_drain(struct jetstream *js)
+{
+    jetstream_node_drain(js, jetstream_drain, streams_drain);
+}
+
+/* The other cores write their records through core 0, so they come first. */
+static void moves_have_ended(struct jetstream *js)
+{
+    jetstream_node_each(js, jetstream_drain, streams_drain);
+}
+
 void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
     struct jetstream_instance *instance = jetstream_state_instance(js);
     js->is_draining = true;
     instance->drained = done;
     instance->drained_arg = arg;
+    if (js->role == JETSTREAM_ROLE_SINGLE && js->spread) {
+        jetstream_spread_drain(js, moves_have_ended);
+        return;
+    }
     if (js->role != JETSTREAM_ROLE_FRONT) {
         streams_drain(js);
         return;
     }
-    jetstream_address_drain(js);
+    jetstream_address_drain(js, homes_drain);
     jetstream_meta_stop(js->front->meta);
-    jetstream_node_drain(js, jetstream_drain, streams_drain);
+}
+
+static void homes_close(struct jetstream *js)
+{
+    for (unsigned i = 0; js->node && i < jetstream_node_home_count(js); i++) {
+        struct jetstream *home = jetstream_node_home_at(js, i);
+        if (home == js)
+            continue;
+        instance_deinit(home);
+        free(jetstream_state_instance(home));
+    }
 }
 
 /* The node stays open, because the local streams use it until they are closed. */
@@ -439,23 +510,20 @@ static void front_close(struct jetstream *js)
     jetstream_address_close(js);
     jetstream_feed_close(js);
     jetstream_meta_close(js->front->meta);
-    for (unsigned i = 0; i < jetstream_node_home_count(js); i++) {
-        struct jetstream *home = jetstream_node_home_at(js, i);
-        instance_deinit(home);
-        free(jetstream_state_instance(home));
-    }
 }
 
 void jetstream_close(struct jetstream *js)
 {
     struct jetstream_main *own = jetstream_state_main(js);
-    bool is_front = js->role == JETSTREAM_ROLE_FRONT;
-    if (is_front)
+    if (js->role == JETSTREAM_ROLE_FRONT)
         front_close(js);
+    if (js->spread)
+        jetstream_spread_close(js);
+    homes_close(js);
     list_remove(&own->topics.node);
     jetstream_join_close(js);
     instance_deinit(js);
-    if (is_front)
+    if (js->node)
         jetstream_node_close(js);
     core_task_cancel(&own->begin_task);
     core_timer_cancel(js->core, &own->load_timer);

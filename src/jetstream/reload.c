@@ -32,10 +32,11 @@ enum err jetstream_set_limits(struct jetstream *js, const struct jetstream_optio
     if (js->is_draining)
         return ERR_OK;
     take_limits(js, options);
-    if (js->role == JETSTREAM_ROLE_SINGLE)
-        return ERR_OK;
-    jetstream_membership_reload(js->front->meta->membership);
-    for (unsigned i = 0; i < jetstream_node_home_count(js); i++) {
+    if (js->front)
+        jetstream_membership_reload(js->front->meta->membership);
+    for (unsigned i = 0; js->node && i < jetstream_node_home_count(js); i++) {
+        if (jetstream_node_home_at(js, i) == js)
+            continue;
         struct change *change = malloc(sizeof(*change));
         if (!change)
             return ERR_NO_MEMORY;

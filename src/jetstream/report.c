@@ -10,6 +10,7 @@
 #include "jetstream/lifecycle/info.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/meta/group.h"
+#include "jetstream/spread/spread.h"
 #include "jetstream/state.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/stream.h"
@@ -51,7 +52,8 @@ static void add_account(const struct jetstream_account *account, struct sums *su
     sums->of[JETSTREAM_SUM_REQUESTS] += account->request_count;
     sums->of[JETSTREAM_SUM_ERRORS] += account->error_count;
     for (; stream; stream = jetstream_stream_after(account, stream->name))
-        count_stream(stream, sums->of);
+        if (!stream->is_placeholder) /* the stream has a row */
+            count_stream(stream, sums->of);
 }
 
 /* Adds the rows of one account, or with a null name those of all. */
@@ -120,6 +122,20 @@ static void add_stats(struct json_writer *w, const struct sums *sums, uint64_t a
     json_end(w);
 }
 
+/* Writes the account's rows from *at on. If `last` has a name, it stops after that stream. */
+static void add_stream_rows(struct json_writer *w, const struct jetstream_survey *survey,
+                            const struct jetstream_survey_row *last, size_t *at)
+{
+    for (; *at < survey->count; ++*at) {
+        const struct jetstream_survey_row *row = &survey->rows[*at];
+        if (!row->text.data || !slice_equal(row->account, last->account))
+            continue;
+        if (last->name.data && slice_compare(row->name, last->name) > 0)
+            return;
+        json_raw(w, NULL, row->text);
+    }
+}
+
 static void add_details(struct json_writer *w, const struct jetstream_account *account,
                         const struct jetstream_survey *survey,
                         const struct jetstream_report_options *options)
@@ -137,11 +153,15 @@ static void add_details(struct json_writer *w, const struct jetstream_account *a
     add_stats(w, &sums, 0);
     if (options->streams || options->consumers) {
         json_array(w, "stream_detail");
-        for (; stream; stream = jetstream_stream_after(account, stream->name))
-            add_stream(w, stream, options);
-        for (size_t i = 0; i < survey->count; i++)
-            if (survey->rows[i].text.data && slice_equal(survey->rows[i].account, account->name))
-                json_raw(w, NULL, survey->rows[i].text);
+        size_t at = 0;
+        for (; stream; stream = jetstream_stream_after(account, stream->name)) {
+            struct jetstream_survey_row last = {.account = account->name, .name = stream->name};
+            if (stream->is_placeholder)
+                add_stream_rows(w, survey, &last, &at);
+            else
+                add_stream(w, stream, options);
+        }
+        add_stream_rows(w, survey, &(struct jetstream_survey_row){.account = account->name}, &at);
         json_end(w);
     }
     json_end(w);
@@ -325,6 +345,9 @@ static int health_of_streams(const struct jetstream *js,
     const struct jetstream_account *account = jetstream_account_after(js, NULL);
     while (account && !slice_equal(account->name, name))
         account = jetstream_account_after(js, account);
+    if (js->role == JETSTREAM_ROLE_GUESTS &&
+        (!account || (stream_name.size && !jetstream_stream_find(account, stream_name))))
+        return 0; /* core 0 knows whether they exist */
     if (!account)
         return health_not_found(out, name, SLICE_NULL, SLICE_NULL);
     if (!stream_name.size)
@@ -520,6 +543,11 @@ static void write_metrics(const struct jetstream *js, const struct jetstream_sur
                      sums.of[JETSTREAM_SUM_MESSAGES]);
     exposition_gauge(out, "nats_server_total_message_bytes", "Bytes of all messages in streams.",
                      size_of(&sums));
+    struct jetstream_spread_counts spread = jetstream_spread_counts(js);
+    exposition_gauge(out, "leat_streams_spread", "Local streams that have left the first core.",
+                     spread.away);
+    exposition_counter(out, "leat_streams_moved_total",
+                       "Moves of local streams from one core to another.", spread.moves);
     for (size_t index = 0; index < FAMILY_COUNT; index++) {
         const struct family *family = family_at(index);
         exposition_family(out, family->name, "gauge", family->help);
@@ -596,7 +624,8 @@ int jetstream_report_write(struct jetstream *js, const struct jetstream_survey *
     if (options->kind != JETSTREAM_REPORT_HEALTH)
         return 0;
     int status = write_health(js, options, out);
-    return status || js->role != JETSTREAM_ROLE_FRONT || options->is_server_only
-               ? status
-               : jetstream_survey_health(js, survey, options, out);
+    if (!status && js->role != JETSTREAM_ROLE_FRONT)
+        return jetstream_survey_first_failure(survey, out);
+    return status || options->is_server_only ? status
+                                             : jetstream_survey_health(js, survey, options, out);
 }

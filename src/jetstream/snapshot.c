@@ -71,6 +71,7 @@ static void snapshot_free(struct snapshot *snapshot)
     text_deinit(&snapshot->ack);
     codec_output_deinit(&snapshot->plain);
     codec_output_deinit(&snapshot->packed);
+    snapshot->stream->pins--;
     jetstream_stream_unref(snapshot->stream);
     free(snapshot);
 }
@@ -324,6 +325,7 @@ static struct snapshot *snapshot_new(struct jetstream_stream *stream,
     snapshot->js = js;
     snapshot->no_consumers = params->no_consumers;
     snapshot->stream = jetstream_stream_ref(stream);
+    stream->pins++;
     snapshot->chunk_size = (size_t)chunk;
     snapshot->chunks_max = (uint64_t)(window / chunk);
     snapshot->next_seq = state.first_seq;

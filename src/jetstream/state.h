@@ -37,6 +37,6 @@ static inline struct jetstream_instance *jetstream_state_instance(const struct j
 
 static inline struct jetstream_main *jetstream_state_main(const struct jetstream *js)
 {
-    CHECK(js->role != JETSTREAM_ROLE_HOME); /* invariant 2 */
+    CHECK(js->role == JETSTREAM_ROLE_SINGLE || js->role == JETSTREAM_ROLE_FRONT); /* invariant 2 */
     return CONTAINER_OF(jetstream_state_instance(js), struct jetstream_main, instance);
 }

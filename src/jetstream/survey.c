@@ -14,6 +14,7 @@
 #include "jetstream/meta/group.h"
 #include "jetstream/meta/meta.h"
 #include "jetstream/node/ask_frame.h"
+#include "jetstream/spread/spread.h"
 
 #define RESPONDER        "survey"
 #define OWN_TIMEOUT_MS   10000
@@ -22,6 +23,8 @@
 
 struct call {
     struct jetstream_ask ask;
+    struct jetstream_spread_visit visit; /* on a single server, in place of ask, */
+    struct text rows;                    /* with this answer */
     struct jetstream *js;
     struct jetstream_report_options options; /* its slices point into question */
     struct text question;
@@ -106,6 +109,13 @@ static const struct jetstream_member *own_replica(const struct jetstream *js,
     return jetstream_nodes_member(jetstream_state_row(stream)->members, jetstream_node_id(js));
 }
 
+int jetstream_survey_first_failure(const struct jetstream_survey *survey, struct text *out)
+{
+    if (survey->count > 0)
+        text_add(out, survey->rows[0].text);
+    return survey->count > 0 ? (int)survey->rows[0].sums[JETSTREAM_SUM_ERRORS] : 0;
+}
+
 int jetstream_survey_health(const struct jetstream *js, const struct jetstream_survey *survey,
                             const struct jetstream_report_options *options, struct text *out)
 {
@@ -138,9 +148,7 @@ int jetstream_survey_health(const struct jetstream *js, const struct jetstream_s
                         (int)entry->name.size, (const char *)entry->name.data);
         return 503;
     }
-    if (survey->count > 0)
-        text_add(out, survey->rows[0].text);
-    return survey->count > 0 ? (int)survey->rows[0].sums[JETSTREAM_SUM_ERRORS] : 0;
+    return jetstream_survey_first_failure(survey, out);
 }
 
 /* --- collecting the rows ---------------------------------------------------------------------- */
@@ -220,6 +228,37 @@ static void finish(struct jetstream *js, const struct jetstream_survey *survey,
     text_deinit(&text);
 }
 
+static void call_free(struct call *call)
+{
+    text_deinit(&call->question);
+    text_deinit(&call->rows);
+    free(call);
+}
+
+static void visit_guests(struct jetstream_spread_visit *visit, struct jetstream *js)
+{
+    struct call *call = CONTAINER_OF(visit, struct call, visit);
+    jetstream_report_home(js, &call->options, &call->rows);
+}
+
+static void visited(struct jetstream_spread_visit *visit)
+{
+    struct call *call = CONTAINER_OF(visit, struct call, visit);
+    const struct jetstream_answer answer = {.node = jetstream_node_id(call->js),
+                                            .text = text_slice(&call->rows)};
+    struct jetstream_survey survey = {
+        .rows = call->rows.failed
+                    ? NULL
+                    : calloc(list_rows(call, &answer, 1, NULL) + 1, sizeof(*survey.rows))};
+    if (survey.rows) {
+        survey.count = list_rows(call, &answer, 1, survey.rows);
+        qsort(survey.rows, survey.count, sizeof(*survey.rows), compare_rows);
+    }
+    finish(call->js, survey.rows ? &survey : NULL, &call->options, call->done, call->arg);
+    free(survey.rows);
+    call_free(call);
+}
+
 static void answered(struct jetstream_ask *ask, const struct jetstream_answer *answers,
                      size_t count)
 {
@@ -242,8 +281,7 @@ static void answered(struct jetstream_ask *ask, const struct jetstream_answer *a
     finish(js, survey.rows ? &survey : NULL, &call->options, call->done, call->arg);
     arena_deinit(&arena);
     free(survey.rows);
-    text_deinit(&call->question);
-    free(call);
+    call_free(call);
 }
 
 /* Returns the node that has what the report needs. */
@@ -258,10 +296,31 @@ static int32_t node_for(const struct jetstream *js, const struct jetstream_repor
     return stream && stream->leader >= 0 ? stream->leader : jetstream_node_id(js);
 }
 
+/* Returns false if out of memory. */
+static bool call_start(struct call *call)
+{
+    struct jetstream *js = call->js;
+    if (js->spread) {
+        call->visit = (struct jetstream_spread_visit){.run = visit_guests, .done = visited};
+        jetstream_spread_visit(js, &call->visit);
+        return true;
+    }
+    int32_t node = node_for(js, &call->options);
+    call->ask = (struct jetstream_ask){
+        .name = RESPONDER,
+        .node = node,
+        .target = JETSTREAM_ASK_HOMES,
+        .body = text_slice(&call->question),
+        .timeout_ms = node == jetstream_node_id(js) ? OWN_TIMEOUT_MS : PEERS_TIMEOUT_MS,
+        .done = answered,
+    };
+    return jetstream_ask_send(js, &call->ask) == ERR_OK;
+}
+
 void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_options *options,
                           jetstream_report_fn done, void *arg)
 {
-    if (js->role == JETSTREAM_ROLE_SINGLE) {
+    if (js->role == JETSTREAM_ROLE_SINGLE && !jetstream_spread_has_guests(js)) {
         finish(js, &(struct jetstream_survey){0}, options, done, arg);
         return;
     }
@@ -272,24 +331,14 @@ void jetstream_survey_run(struct jetstream *js, const struct jetstream_report_op
     }
     const uint8_t head[HEAD_SIZE] = {(uint8_t)options->kind, options->streams, options->consumers,
                                      options->config, options->is_brief};
-    int32_t node = node_for(js, options);
     *call = (struct call){.js = js, .options = *options, .done = done, .arg = arg};
     add_field(&call->question, slice_make(head, sizeof(head)));
     add_field(&call->question, options->account);
     add_field(&call->question, options->stream);
     add_field(&call->question, options->consumer);
-    call->ask = (struct jetstream_ask){
-        .name = RESPONDER,
-        .node = node,
-        .target = JETSTREAM_ASK_HOMES,
-        .body = text_slice(&call->question),
-        .timeout_ms = node == jetstream_node_id(js) ? OWN_TIMEOUT_MS : PEERS_TIMEOUT_MS,
-        .done = answered,
-    };
-    if (!call->question.failed && read_question(call->ask.body, &call->options) &&
-        jetstream_ask_send(js, &call->ask) == ERR_OK)
+    if (!call->question.failed && read_question(text_slice(&call->question), &call->options) &&
+        call_start(call))
         return;
-    text_deinit(&call->question);
-    free(call);
+    call_free(call);
     finish(js, NULL, options, done, arg);
 }

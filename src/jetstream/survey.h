@@ -1,4 +1,4 @@
-// Collects what the monitoring pages need from the homes of a cluster's streams.
+// Collects what the monitoring pages need from the streams of other cores and nodes.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -29,7 +29,7 @@ struct jetstream_survey_row {
     uint64_t sums[JETSTREAM_SUM_COUNT];
 };
 
-/* It has no rows unless JetStream is clustered. */
+/* The rows are sorted by account and name. A single server has none for the streams of core 0. */
 struct jetstream_survey {
     struct jetstream_survey_row *rows;
     size_t count;
@@ -50,6 +50,8 @@ void jetstream_report_home(const struct jetstream *home,
 /* report.c: appends the text of the report, and returns its status. */
 int jetstream_report_write(struct jetstream *js, const struct jetstream_survey *survey,
                            const struct jetstream_report_options *options, struct text *out);
+/* Appends the reason of the first failed health check, and returns its status, or else 0. */
+int jetstream_survey_first_failure(const struct jetstream_survey *survey, struct text *out);
 /* Checks the meta leader and this node's replicas, with the results of JETSTREAM_REPORT_HEALTH. */
 int jetstream_survey_health(const struct jetstream *js, const struct jetstream_survey *survey,
                             const struct jetstream_report_options *options, struct text *out);

@@ -104,9 +104,12 @@ static bool part_is_included(const struct fetch *fetch, const struct fetch_part 
         .log_start = out->log_start_offset,
     };
     bool is_news = kafka_session_update(fetch->session, part->cached, &news);
-    if (!news.error && !news.has_records && !news.diverges && part->read.is_idle &&
-        part->read.offset == part->want.offset)
-        kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
+    /* A consumer's partitions rest only when it has shown that it uses its session. */
+    bool is_at_end = kafka_fetch_is_idle(fetch, part) ||
+                     (!fetch->replica && news.has_records &&
+                      part->read.store.offset_next == part->read.high_watermark);
+    if (!news.error && is_at_end && (fetch->replica || fetch->incremental))
+        (void)kafka_session_rest(fetch->session, part->cached, part->partition, &part->read);
     return is_news || !fetch->incremental;
 }
 
@@ -305,13 +308,37 @@ static size_t asked_count(const struct kafka_fetch_request *asked)
     return count;
 }
 
+/* Gives the fetch empty arrays. Returns false if there is no memory; it then keeps the old ones. */
+static bool parts_reserve(struct fetch *fetch, size_t count)
+{
+    struct arena *arena = &fetch->request->arena;
+    CHECK(count <= SIZE_MAX / sizeof(struct fetch_part)); /* each is in memory already */
+    kafka_request_arena_bound(fetch->request);
+    struct fetch_part *parts = arena_alloc(arena, count * sizeof(*parts));
+    const struct broker_topic **topics = arena_alloc_array(arena, count, sizeof(*fetch->topics));
+    if (!kafka_request_arena_charge(fetch->request) || !parts || !topics)
+        return false;
+    fetch->parts = parts;
+    fetch->topics = topics;
+    fetch->watches = NULL;
+    fetch->part_capacity = count;
+    return true;
+}
+
 static bool fetch_parts_alloc(struct fetch *fetch, size_t count)
 {
-    fetch->parts = kafka_request_alloc(fetch->request, count, sizeof(*fetch->parts));
-    if (!fetch->parts)
-        return false;
-    fetch->topics = kafka_request_alloc(fetch->request, count, sizeof(*fetch->topics));
-    return fetch->topics != NULL;
+    if (parts_reserve(fetch, count))
+        return true;
+    kafka_request_reject_memory(fetch->request);
+    return false;
+}
+
+static struct fetch_part *part_add(struct fetch *fetch)
+{
+    struct fetch_part *part = &fetch->parts[fetch->part_count++];
+    memset(part, 0, offsetof(struct fetch_part, read));
+    kafka_fetch_read_clear(&part->read);
+    return part;
 }
 
 /* False: the request has been rejected. */
@@ -322,7 +349,7 @@ static bool parts_from_request(struct fetch *fetch)
         return false;
     for (size_t i = 0; i < asked->topics_count; i++)
         for (size_t j = 0; j < asked->topics[i].partitions_count; j++)
-            fetch->parts[fetch->part_count++].want =
+            part_add(fetch)->want =
                 want_of(fetch->request, &asked->topics[i], &asked->topics[i].partitions[j]);
     return true;
 }
@@ -332,13 +359,24 @@ static size_t session_awake_count(const struct kafka_session *session)
     return session->count - session->resting_count;
 }
 
+/* After a change of the ACLs, a consumer is authorized again for its resting partitions too. */
+static void session_guard(const struct fetch *fetch)
+{
+    uint64_t generation = kafka_authorizer_generation(fetch->request);
+    if (!fetch->replica && fetch->session->guard_generation != generation)
+        kafka_session_wake_all(fetch->session);
+    fetch->session->guard_generation = generation;
+}
+
 static void parts_copy(struct fetch *fetch)
 {
     fetch->session->has_woken = false;
     list_for_each (node, &fetch->session->partitions) {
+        if (fetch->part_count == fetch->part_capacity)
+            break;
         struct kafka_session_partition *cached =
             LIST_ENTRY(node, struct kafka_session_partition, node);
-        struct fetch_part *part = &fetch->parts[fetch->part_count++];
+        struct fetch_part *part = part_add(fetch);
         part->want = cached->want;
         part->cached = cached;
     }
@@ -346,6 +384,8 @@ static void parts_copy(struct fetch *fetch)
 
 static bool parts_from_session(struct fetch *fetch)
 {
+    kafka_session_wake_served(fetch->session);
+    session_guard(fetch);
     if (!fetch_parts_alloc(fetch, session_awake_count(fetch->session)))
         return false;
     parts_copy(fetch);
@@ -396,20 +436,24 @@ static void fetch_resolve(struct fetch *fetch)
 
 void kafka_fetch_refill(struct fetch *fetch)
 {
-    struct arena *arena = &fetch->request->arena;
-    size_t count = session_awake_count(fetch->session);
-    struct fetch_part *parts = arena_alloc_array(arena, count, sizeof(*parts));
-    const struct broker_topic **topics = arena_alloc_array(arena, count, sizeof(*fetch->topics));
-    if (!parts || !topics)
+    session_guard(fetch);
+    if (!fetch->session->has_woken && !fetch->has_resting)
         return;
     for (size_t i = 0; i < fetch->topic_count; i++)
         broker_topic_unref(fetch->topics[i]);
-    fetch->parts = parts;
-    fetch->topics = topics;
-    fetch->watches = NULL;
     fetch->part_count = fetch->topic_count = 0;
+    fetch->has_resting = false;
+    size_t count = session_awake_count(fetch->session);
+    /* The capacity doubles, so that any number of refills takes a bounded amount of memory. */
+    size_t capacity = MIN(MAX(count, 2 * fetch->part_capacity), fetch->session->count);
+    if (count > fetch->part_capacity && !parts_reserve(fetch, capacity))
+        fetch->cut_short = true;
     parts_copy(fetch);
     fetch_resolve(fetch);
+    /* A replica receives every change at once. A consumer's topic or leader may be gone. */
+    fetch->cut_short |= fetch->replica != NULL;
+    for (size_t i = 0; i < fetch->part_count; i++)
+        fetch->cut_short |= fetch->parts[i].error != KAFKA_NONE;
 }
 
 /* --- sessions --------------------------------------------------------------------------------- */

@@ -138,18 +138,18 @@ static uint64_t part_mask(const struct fetch *fetch, const struct fetch_part *pa
 static void part_read_at(struct fetch *fetch, struct fetch_part *part, int64_t offset,
                          size_t size_max, bool want_one)
 {
-    part->read = (struct broker_read){
-        .call.done = part_done,
-        .offset = offset,
-        .epoch = part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch,
-        .size_max = size_max,
-        .want_one = want_one,
-        .read_committed = fetch->asked.isolation_level == 1,
-        .replica = part->diverging.epoch < 0 ? fetch->replica : NULL,
-        .replica_start = part->want.log_start,
-        .replica_round = part->want.round,
-        .mask = part_mask(fetch, part),
-    };
+    struct broker_read *read = &part->read;
+    kafka_fetch_read_clear(read);
+    read->call.done = part_done;
+    read->offset = offset;
+    read->epoch = part->want.leader_epoch < 0 ? BROKER_EPOCH_ANY : part->want.leader_epoch;
+    read->size_max = size_max;
+    read->want_one = want_one;
+    read->read_committed = fetch->asked.isolation_level == 1;
+    read->replica = part->diverging.epoch < 0 ? fetch->replica : NULL;
+    read->replica_start = part->want.log_start;
+    read->replica_round = part->want.round;
+    read->mask = part_mask(fetch, part);
     fetch->reading++;
     if (fetch->replica) /* also a diverging one, whose read is otherwise like a client's */
         broker_read_own(fetch->request->core, part->partition, &part->read);
@@ -216,7 +216,7 @@ static void fetch_wave(struct fetch *fetch)
     bool want_one = fetch->size == 0;
     for (; fetch->next < fetch->part_count && started < KAFKA_FETCH_READS_MAX; fetch->next++) {
         struct fetch_part *part = &fetch->parts[fetch->next];
-        if (!part_is_readable(part))
+        if (!part_is_readable(part) || part->is_current)
             continue;
         size_t size = MIN(part_size_max(part), left);
         if (started > 0 && planned + size > left)
@@ -250,7 +250,8 @@ static bool fetch_has_readable(const struct fetch *fetch)
     for (size_t i = 0; i < fetch->part_count; i++)
         if (fetch->parts[i].partition)
             return true;
-    return fetch->part_count == 0 && fetch->session && fetch->session->resting_count > 0;
+    return fetch->session && fetch->session->resting_count > 0 &&
+           (!fetch->replica || fetch->part_count == 0);
 }
 
 static bool fetch_has_woken(const struct fetch *fetch)
@@ -269,10 +270,8 @@ static void fetch_reads_begin(struct fetch *fetch)
 {
     for (size_t i = 0; i < fetch->part_count; i++)
         kafka_fetch_read_drop(&fetch->parts[i]);
-    if (fetch_has_woken(fetch)) {
+    if (fetch->session)
         kafka_fetch_refill(fetch);
-        fetch->cut_short = true; /* each refill takes memory, so a request has only one */
-    }
     fetch->size = fetch->counted = 0;
     fetch->next = 0;
     fetch->forced = false;
@@ -302,6 +301,7 @@ static void fetch_watched(struct broker_call *call)
     struct fetch_watch *watch = CONTAINER_OF(call, struct fetch_watch, watch.call);
     struct fetch *fetch = fetch_of(watch->part);
     watch->part->watched = false;
+    watch->part->is_current = watch->watch.is_exact && call->err == ERR_CANCELLED;
     fetch_wake(fetch);
     if (--fetch->watching == 0)
         fetch_reads_begin(fetch);
@@ -324,18 +324,55 @@ static void fetch_timeout(struct core *core, struct core_timer *timer)
     fetch_wake(fetch);
 }
 
+/* Whether the part is a consumer's, and has nothing that a response would have to include. */
+static bool part_may_rest(const struct fetch *fetch, const struct fetch_part *part)
+{
+    return fetch->incremental && !fetch->replica && kafka_fetch_is_idle(fetch, part) &&
+           part->cached->high_watermark == part->read.high_watermark &&
+           part->cached->log_start == part->read.log_start;
+}
+
+/* Leaves the idle partitions to the session's watches. Returns whether others remain to watch. */
+static bool parts_rest(struct fetch *fetch)
+{
+    bool has_others = false;
+    for (size_t i = 0; i < fetch->part_count; i++) {
+        struct fetch_part *part = &fetch->parts[i];
+        if (part_is_readable(part) && part_may_rest(fetch, part) &&
+            kafka_session_rest(fetch->session, part->cached, part->partition, &part->read)) {
+            part->partition = NULL;
+            fetch->has_resting = true;
+        }
+        has_others |= part_is_readable(part);
+    }
+    return has_others;
+}
+
+static void part_watch(struct fetch *fetch, struct fetch_part *part, struct fetch_watch *watch)
+{
+    watch->part = part;
+    watch->watch.call.done = fetch_watched;
+    kafka_session_watch_init(&watch->watch, &part->read);
+    if (fetch->replica || !kafka_fetch_is_idle(fetch, part)) {
+        watch->watch.offset = MAX(part_limit(fetch, part), part->want.offset);
+        watch->watch.read_committed = fetch->asked.isolation_level == 1;
+        watch->watch.is_exact = false;
+    }
+    part->watched = true;
+    fetch->watching++;
+    broker_watch_arm(fetch->request->core, part->partition, &watch->watch);
+}
+
 static void fetch_wait(struct fetch *fetch)
 {
     struct core *core = fetch->request->core;
-    if (!fetch->watches) {
-        fetch->watches =
-            arena_alloc_array(&fetch->request->arena, fetch->part_count, sizeof(*fetch->watches));
-        if (!fetch->watches) {
-            fetch->done(fetch->request);
-            return;
-        }
+    bool needs_watches = parts_rest(fetch);
+    if (needs_watches && !fetch->watches) {
+        fetch->watches = arena_alloc_array(&fetch->request->arena, fetch->part_capacity,
+                                           sizeof(*fetch->watches));
+        fetch->expired |= !fetch->watches;
     }
-    if (fetch_has_woken(fetch)) {
+    if (fetch->expired || fetch_has_woken(fetch)) {
         core_task_post(core, &fetch->resume);
         return;
     }
@@ -347,21 +384,9 @@ static void fetch_wait(struct fetch *fetch)
     if (fetch->replica && core_now_ns(core) < kafka_core(core)->sessions.hurry_until_ns)
         fetch->deadline_ns = MIN(fetch->deadline_ns, core_now_ns(core) + HURRIED_WAIT_NS);
     core_timer_set(core, &fetch->timer, fetch->deadline_ns);
-    for (size_t i = 0; i < fetch->part_count; i++) {
-        struct fetch_part *part = &fetch->parts[i];
-        if (!part_is_readable(part))
-            continue;
-        fetch->watches[i] = (struct fetch_watch){
-            .part = part,
-            .watch = {.call.done = fetch_watched,
-                      .offset = MAX(part_limit(fetch, part), part->want.offset),
-                      .read_committed = fetch->asked.isolation_level == 1,
-                      .is_replica = fetch->replica != NULL,
-                      .version = part->read.version}};
-        part->watched = true;
-        fetch->watching++;
-        broker_watch_arm(core, part->partition, &fetch->watches[i].watch);
-    }
+    for (size_t i = 0; i < fetch->part_count; i++)
+        if (part_is_readable(&fetch->parts[i]))
+            part_watch(fetch, &fetch->parts[i], &fetch->watches[i]);
 }
 
 /* --- the course of things --------------------------------------------------------------------- */

@@ -19,11 +19,21 @@ struct fetch_part {
     struct kafka_request *request;
     int16_t error;
     bool watched;
+    bool is_current; /* its watch has seen no change, so a read would find the same again */
     struct kafka_fetch_response_epoch_end_offset diverging; /* epoch -1: none */
-    struct broker_read read;
-    struct broker_epoch_end epoch;
     struct kafka_chunks chunks;
+    struct broker_read read;
+    struct broker_epoch_end epoch; /* undefined until it is used */
 };
+
+/* Zeroes a read, except the room for its error message, which is most of its memory. */
+static inline void kafka_fetch_read_clear(struct broker_read *read)
+{
+    const size_t rest = offsetof(struct broker_read, call.diag) + sizeof(read->call.diag);
+    memset(read, 0, offsetof(struct broker_read, call.diag));
+    read->call.diag.text[0] = 0;
+    memset((uint8_t *)read + rest, 0, sizeof(*read) - rest);
+}
 
 /* Whether the leader has a read round that the replica has not confirmed. */
 static inline bool kafka_fetch_has_round(const struct fetch_part *part)
@@ -52,6 +62,7 @@ struct fetch {
     uint64_t guard_generation; /* of the ACLs by which the partitions were admitted */
     struct fetch_part *parts;
     size_t part_count;
+    size_t part_capacity;               /* also of topics and watches */
     const struct broker_topic **topics; /* references held */
     size_t topic_count;
     /* reading */
@@ -69,12 +80,22 @@ struct fetch {
     struct fetch_watch *watches;
     size_t watching;
     bool waiting;
-    bool expired; /* answer with what there is */
+    bool has_resting; /* some parts have begun to rest; a refill removes them before the answer */
+    bool expired;     /* answer with what there is */
     void (*done)(struct kafka_request *request);
 };
 
-/* Reloads the session's partitions because some have stopped resting. If memory runs out, the
- * fetch keeps its current ones. Nothing is read or watched during the call. */
+/* Whether the reader has everything of a partition that was read. */
+static inline bool kafka_fetch_is_idle(const struct fetch *fetch, const struct fetch_part *part)
+{
+    if (part->error || part->read.call.err || part->chunks.count > 0 ||
+        part->diverging.epoch >= 0 || part->read.offset != part->want.offset)
+        return false;
+    return fetch->replica ? part->read.is_idle : part->want.offset == part->read.high_watermark;
+}
+
+/* Reloads the session's partitions if some have begun or stopped resting. If memory runs out, the
+ * fetch takes as many as it has room for. Nothing is read or watched during the call. */
 void kafka_fetch_refill(struct fetch *fetch);
 /* Reads all partitions, waits until there is enough or the time is over, then calls done once:
  * perhaps inside this call. */

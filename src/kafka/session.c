@@ -6,7 +6,8 @@
 
 #include "lib/base/endian.h"
 
-#define HURRY_NS UINT64_C(500000000) /* followers learn of a new leader within this time */
+#define HURRY_NS        UINT64_C(500000000) /* followers learn of a new leader within this time */
+#define SPARE_RESTS_MAX 128
 
 /* --- resting partitions ----------------------------------------------------------------------- */
 
@@ -14,16 +15,31 @@
 struct kafka_session_rest {
     struct broker_watch watch;
     struct list node; /* in kafka_sessions.rests */
-    struct budget *budget;
+    struct kafka_sessions *sessions;
     struct kafka_session *session;
     struct kafka_session_partition *partition; /* NULL: it does not rest any more */
 };
 
+static struct kafka_session_rest *rest_new(struct kafka_sessions *sessions)
+{
+    struct list *node = list_pop_front(&sessions->spare_rests);
+    if (!node)
+        return calloc(1, sizeof(struct kafka_session_rest));
+    sessions->spare_count--;
+    return LIST_ENTRY(node, struct kafka_session_rest, node);
+}
+
 static void rest_free(struct kafka_session_rest *rest)
 {
+    struct kafka_sessions *sessions = rest->sessions;
     list_remove(&rest->node);
-    budget_release(rest->budget, sizeof(*rest));
-    free(rest);
+    budget_release(sessions->budget, sizeof(*rest));
+    if (sessions->spare_count == SPARE_RESTS_MAX) {
+        free(rest);
+        return;
+    }
+    list_push_front(&sessions->spare_rests, &rest->node);
+    sessions->spare_count++;
 }
 
 static void rest_detach(struct kafka_session_rest *rest)
@@ -57,30 +73,95 @@ static void rest_watched(struct broker_call *call)
     rest_free(rest);
 }
 
-void kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
-                        struct broker_partition *watched, const struct broker_read *read)
+void kafka_session_wake_served(struct kafka_session *session)
+{
+    list_for_each_safe (node, following, &session->served)
+        rest_end(LIST_ENTRY(node, struct kafka_session_partition, node));
+}
+
+/* Whether a fetch for want would find nothing until the partition's watch fires. */
+static bool rest_holds(const struct kafka_session_partition *partition,
+                       const struct kafka_session_want *want)
+{
+    return partition->rest && partition->rest->watch.is_exact &&
+           partition->rest->watch.offset == want->offset &&
+           partition->want.leader_epoch == want->leader_epoch && want->last_epoch < 0;
+}
+
+void kafka_session_wake_all(struct kafka_session *session)
+{
+    kafka_session_wake_served(session);
+    list_for_each_safe (node, following, &session->resting)
+        rest_end(LIST_ENTRY(node, struct kafka_session_partition, node));
+}
+
+/* A consumer may leave without closing its session, and a watch is larger than its partition. */
+static void rests_expire(struct core *core, struct core_timer *timer)
+{
+    struct kafka_sessions *sessions = CONTAINER_OF(timer, struct kafka_sessions, timer);
+    uint64_t now_ns = core_now_ns(core);
+    list_for_each (node, &sessions->list) {
+        struct kafka_session *session = LIST_ENTRY(node, struct kafka_session, node);
+        if (session->replica.id >= 0 || session->resting_count == 0)
+            continue;
+        if (!session->busy && now_ns - session->used_ns >= KAFKA_SESSION_REST_NS)
+            kafka_session_wake_all(session);
+        else
+            core_timer_set(core, timer, now_ns + KAFKA_SESSION_REST_NS);
+    }
+}
+
+/* The rests of consumers only save work, so they leave a quarter of the memory to others. */
+static bool rest_charge(const struct kafka_session *session)
 {
     struct budget *budget = session->sessions->budget;
-    if (session->dropped || !budget_charge(budget, sizeof(struct kafka_session_rest)))
-        return;
-    struct kafka_session_rest *rest = calloc(1, sizeof(*rest));
+    if (session->replica.id < 0 && budget_total(budget) > budget->size_max / 4 * 3)
+        return false;
+    return budget_charge(budget, sizeof(struct kafka_session_rest));
+}
+
+void kafka_session_watch_init(struct broker_watch *watch, const struct broker_read *read)
+{
+    watch->offset = read->replica ? read->offset : read->high_watermark;
+    watch->read_committed = false;
+    watch->is_replica = read->replica != NULL;
+    watch->version = read->version;
+    watch->is_exact = !read->replica;
+    watch->epoch = read->epoch;
+    watch->log_start = read->log_start;
+}
+
+bool kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
+                        struct broker_partition *watched, const struct broker_read *read)
+{
+    struct kafka_sessions *sessions = session->sessions;
+    struct budget *budget = sessions->budget;
+    CHECK(!partition->rest);
+    if (session->dropped || !rest_charge(session))
+        return false;
+    struct kafka_session_rest *rest = rest_new(sessions);
     if (!rest) {
         budget_release(budget, sizeof(*rest));
-        return;
+        return false;
     }
     rest->watch.call.done = rest_watched;
-    rest->watch.offset = read->offset;
-    rest->watch.is_replica = true;
-    rest->watch.version = read->version;
-    rest->budget = budget;
+    kafka_session_watch_init(&rest->watch, read);
+    rest->sessions = sessions;
     rest->session = session;
     rest->partition = partition;
-    list_push_back(&session->sessions->rests, &rest->node);
+    list_push_back(&sessions->rests, &rest->node);
     partition->rest = rest;
     list_remove(&partition->node);
-    list_push_back(&session->resting, &partition->node);
+    bool is_served = rest->watch.offset != partition->want.offset;
+    list_push_back(is_served ? &session->served : &session->resting, &partition->node);
     session->resting_count++;
     broker_watch_arm(read->call.origin, watched, &rest->watch);
+    if (session->replica.id < 0 && !core_timer_is_set(&sessions->timer)) {
+        sessions->core = read->call.origin;
+        core_timer_set(sessions->core, &sessions->timer,
+                       core_now_ns(sessions->core) + KAFKA_SESSION_REST_NS);
+    }
+    return true;
 }
 
 /* --- the cache -------------------------------------------------------------------------------- */
@@ -92,11 +173,15 @@ void kafka_session_cache_init(struct kafka_sessions *sessions, struct budget *bu
     map_init(&sessions->map, seed);
     list_init(&sessions->list);
     list_init(&sessions->rests);
+    list_init(&sessions->spare_rests);
+    core_timer_init(&sessions->timer, rests_expire);
 }
 
 void kafka_session_cache_deinit(struct kafka_sessions *sessions)
 {
     struct list *node;
+    if (sessions->core)
+        core_timer_cancel(sessions->core, &sessions->timer);
     while ((node = list_pop_front(&sessions->rests)) != NULL) {
         struct kafka_session_rest *rest = LIST_ENTRY(node, struct kafka_session_rest, node);
         if (rest->partition)
@@ -104,6 +189,8 @@ void kafka_session_cache_deinit(struct kafka_sessions *sessions)
         broker_watch_forget(&rest->watch);
         rest_free(rest);
     }
+    while ((node = list_pop_front(&sessions->spare_rests)) != NULL)
+        free(LIST_ENTRY(node, struct kafka_session_rest, node));
     while ((node = list_first(&sessions->list)) != NULL)
         kafka_session_drop(LIST_ENTRY(node, struct kafka_session, node));
     map_deinit(&sessions->map);
@@ -177,6 +264,7 @@ struct kafka_session *kafka_session_cache_new(struct kafka_sessions *sessions, s
     map_init(&session->map, random);
     list_init(&session->partitions);
     list_init(&session->resting);
+    list_init(&session->served);
     list_push_back(&sessions->list, &session->node);
     sessions->count++;
     return session;
@@ -230,8 +318,10 @@ void kafka_session_drop(struct kafka_session *session)
     if (session->dropped)
         return;
     session->dropped = true;
-    list_for_each_safe (node, following, &session->resting)
-        rest_end(LIST_ENTRY(node, struct kafka_session_partition, node));
+    bool had_rests = session->resting_count > 0;
+    kafka_session_wake_all(session);
+    if (had_rests && session->on_wake) /* a waiting fetch must now watch them itself */
+        session->on_wake(session->wake_arg);
     list_remove(&session->node);
     session->sessions->count--;
     CHECK(map_remove_u64(&session->sessions->map, (uint64_t)session->id) == session);
@@ -287,9 +377,14 @@ bool kafka_session_put(struct kafka_session *session, const struct kafka_session
     struct kafka_session_partition *partition = partition_find(session, want);
     if (partition) {
         struct slice topic = partition->want.topic;
+        if (rest_holds(partition, want)) {
+            list_remove(&partition->node);
+            list_push_back(&session->resting, &partition->node);
+        } else {
+            rest_end(partition);
+        }
         partition->want = *want;
         partition->want.topic = topic;
-        rest_end(partition);
         return true;
     }
     size_t size = key_size(want), cost = partition_cost(size);

@@ -1,8 +1,8 @@
 // Fetch sessions: what a consumer fetches is remembered, so that requests name only changes.
 // SPDX-License-Identifier: Apache-2.0
 //
-// In the session of a replica, a partition of which the replica has everything rests: fetches leave
-// it out until a watch reports a change. A fetch therefore costs nothing for idle partitions.
+// A partition of which the consumer or replica has everything rests: fetches leave it out until a
+// watch reports a change. A fetch therefore costs nothing for idle partitions.
 #pragma once
 
 #include "broker/broker.h"
@@ -17,6 +17,8 @@
 #define KAFKA_SESSION_EPOCH_FINAL   (-1)
 /* A session that was not used for so long makes room for others. */
 #define KAFKA_SESSION_IDLE_NS ((uint64_t)120 * 1000000000)
+/* The partitions of a consumer's session stop resting after this time without a fetch. */
+#define KAFKA_SESSION_REST_NS ((uint64_t)10 * 1000000000)
 
 /* What is fetched of one partition. */
 struct kafka_session_want {
@@ -50,13 +52,15 @@ struct kafka_session {
     struct map map;         /* partitions by key */
     struct list partitions; /* that do not rest */
     struct list resting;
-    size_t count; /* of both */
-    size_t resting_count;
+    struct list served; /* rest after their last record, if the next request confirms that offset */
+    size_t count;       /* of all three */
+    size_t resting_count;          /* of the last two */
     struct broker_replica replica; /* that fetches; id -1: a consumer */
     void (*on_wake)(void *arg);    /* a partition has stopped resting; NULL: no fetch waits */
     void *wake_arg;
-    bool has_woken; /* that has happened since the fetch took its partitions */
-    size_t charged; /* of the budget */
+    bool has_woken;            /* that has happened since the fetch took its partitions */
+    uint64_t guard_generation; /* of the ACLs that admitted a consumer's resting partitions */
+    size_t charged;            /* of the budget */
     uint64_t used_ns;
     uint64_t created_ns;
     unsigned refs;
@@ -71,7 +75,11 @@ struct kafka_session {
 struct kafka_sessions {
     struct map map; /* by id */
     struct list list;
-    struct list rests; /* whose watches are not done, also those of sessions that are gone */
+    struct list rests;       /* whose watches are not done, also those of sessions that are gone */
+    struct list spare_rests; /* for reuse, since most records end one rest and begin another */
+    size_t spare_count;
+    struct core *core;       /* set with the timer */
+    struct core_timer timer; /* ends the rests of consumers that have stopped fetching */
     struct budget *budget;
     size_t count;
     size_t count_max;
@@ -106,10 +114,17 @@ void kafka_session_use(struct kafka_session *session, uint64_t now_ns);
 NODISCARD bool kafka_session_put(struct kafka_session *session,
                                  const struct kafka_session_want *want);
 void kafka_session_forget(struct kafka_session *session, const struct kafka_session_want *want);
-/* The partition rests until its log grows or the version of read is outdated. read->is_idle is
- * set. Without memory the partition stays as it is. */
-void kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
+/* Sets up a watch that fires when a read that continues this one would have news. */
+void kafka_session_watch_init(struct broker_watch *watch, const struct broker_read *read);
+/* The partition rests until such a watch fires; the read has reached its end. Returns false if
+ * memory is short, and the partition then stays as it is. */
+bool kafka_session_rest(struct kafka_session *session, struct kafka_session_partition *partition,
                         struct broker_partition *watched, const struct broker_read *read);
+/* Call after the changes of a request. Ends the rests of the served partitions that it has not
+ * named, whose records the client wants again. */
+void kafka_session_wake_served(struct kafka_session *session);
+/* Ends all rests, without calling on_wake. */
+void kafka_session_wake_all(struct kafka_session *session);
 
 /* What a fetch has found in a partition. */
 struct kafka_session_news {

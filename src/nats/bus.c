@@ -4,11 +4,13 @@
 
 #include <stdlib.h>
 
+#include "nats/client/client.h"
 #include "nats/client/creator.h"
 #include "nats/delivery/account_interest.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/direct_writer.h"
+#include "nats/delivery/move.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/streams.h"
 #include "nats/delivery/view.h"
@@ -26,12 +28,19 @@ static struct interest *interest_of(const struct nats_bus *bus, uint32_t account
     return acc ? nats_view_interest(acc, subject) : NULL;
 }
 
+static struct bus *of_core_lazily(struct bus *any, unsigned core)
+{
+    struct nats_bus *bus = bus_of(any)->home->nats->cores[core].bus;
+    bus->is_used = true;
+    return &bus->bus;
+}
+
 static struct bus *of_core(struct bus *any, unsigned core)
 {
-    struct nats_core *home = &bus_of(any)->home->nats->cores[core];
-    home->bus->is_used = true;
-    (void)nats_announce_is_complete(home); /* asks the other cores for their interest */
-    return &home->bus->bus;
+    struct bus *bus = of_core_lazily(any, core);
+    (void)nats_announce_is_complete(
+        bus_of(bus)->home); /* asks the other cores for their interest */
+    return bus;
 }
 
 static void claim(struct bus *on, const struct bus_claim *claimed)
@@ -58,6 +67,7 @@ static enum err subscribe(struct bus *to, struct slice filter, struct bus_servic
     *sub = (struct nats_sub){.service = service};
     memcpy(sub->text, filter.data, filter.size);
     interest_set(&sub->interest, slice_make(sub->text, filter.size), 0);
+    sub->interest.is_private = service->is_on_every_core;
     enum err err = interest_add(nats_view_interest(acc, filter), &sub->interest);
     if (err) {
         free(sub);
@@ -66,6 +76,8 @@ static enum err subscribe(struct bus *to, struct slice filter, struct bus_servic
     service->sub = sub;
     list_push_back(&bus->services, &service->node);
     nats_announce_service(bus->home, sub, 1);
+    if (service->is_on_every_core)
+        nats_bus_interest_changed(bus->home, service->account, filter);
     return ERR_OK;
 }
 
@@ -78,6 +90,8 @@ static void unsubscribe(struct bus *from, struct bus_service *service)
     interest_remove(interest_of(bus, service->account, interest_subject(&sub->interest)),
                     &sub->interest);
     nats_announce_service(bus->home, sub, -1);
+    if (service->is_on_every_core)
+        nats_bus_interest_changed(bus->home, service->account, interest_subject(&sub->interest));
     list_remove(&service->node);
     service->sub = NULL;
     free(sub);
@@ -103,6 +117,25 @@ static void flush(struct bus *on)
 static void flush_run(struct core *core, struct core_task *task)
 {
     flush(&CONTAINER_OF(task, struct nats_bus, flush_task)->bus);
+}
+
+static void sender_hold(struct bus_sender *sender, enum bus_hold hold)
+{
+    ((struct nats_conn *)sender)->holds[hold]++;
+}
+
+static void sender_release(struct bus_sender *sender, enum bus_hold hold)
+{
+    struct nats_conn *conn = (struct nats_conn *)sender;
+    CHECK(conn->holds[hold] > 0);
+    conn->holds[hold]--;
+    if (!conn->conn) {
+        nats_conn_unref(conn);
+        return;
+    }
+    nats_fence_released(conn);
+    if (!nats_conn_is_held(conn))
+        nats_move_try(conn);
 }
 
 static bool writer_find(struct bus *on, uint32_t account, struct slice to,
@@ -220,12 +253,15 @@ static bool account_next(struct bus *on, size_t *position, struct bus_account *o
 
 static const struct bus_ops ops = {
     .of_core = of_core,
+    .of_core_lazily = of_core_lazily,
     .claim = claim,
     .set_claims_missing = set_claims_missing,
     .subscribe = subscribe,
     .unsubscribe = unsubscribe,
     .publish = publish,
     .flush = flush,
+    .sender_hold = sender_hold,
+    .sender_release = sender_release,
     .writer_find = writer_find,
     .writer_open = writer_open,
     .writer_close = writer_close,
@@ -241,19 +277,12 @@ static const struct bus_ops ops = {
     .account_next = account_next,
 };
 
-static void announce(void *arg, struct slice subject, struct slice queue, uint32_t count)
+void nats_bus_announce(void *arg, struct slice subject, struct slice queue, uint32_t count)
 {
     const struct nats_account_state *acc = arg;
     nats_bus_interest_changed(acc->home, acc->account, subject);
     if (acc->home->nats->core_count > 1)
         nats_announce_interest(arg, subject, queue, count);
-}
-
-nats_bus_announce_fn nats_bus_announcer(const struct nats *nats, const struct core *core)
-{
-    if (core_id(core) == 0 || nats->options.config->cluster.is_on)
-        return announce;
-    return nats->core_count > 1 ? nats_announce_interest : NULL;
 }
 
 enum err nats_bus_open(struct nats *nats)

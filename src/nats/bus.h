@@ -9,6 +9,4 @@ NODISCARD enum err nats_bus_open(struct nats *nats);
 /* Also removes the subscriptions that services left behind. */
 void nats_bus_close(struct nats *nats);
 /* The interest_options.announce callback for the accounts of a core. */
-typedef void (*nats_bus_announce_fn)(void *arg, struct slice subject, struct slice queue,
-                                     uint32_t count);
-nats_bus_announce_fn nats_bus_announcer(const struct nats *nats, const struct core *core);
+void nats_bus_announce(void *arg, struct slice subject, struct slice queue, uint32_t count);

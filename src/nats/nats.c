@@ -45,7 +45,7 @@ static bool core_open(struct nats *nats, struct core *core)
     struct interest_options interest = {
         .seed = {core_random(core), core_random(core)},
         .budget = reactor_budget(nats->options.reactor),
-        .announce = nats_bus_announcer(nats, core),
+        .announce = nats_bus_announce,
         .arg = &home->global,
     };
     home->nats = nats;

@@ -597,7 +597,11 @@ enum err server_open(const struct server_options *options, struct server **out, 
         }
     }
     budget_excuse(&server->budget);
-    balance_start(server->reactor, NULL);
+    if (options->settings->placement == SERVER_PLACEMENT_LOAD)
+        balance_start(server->reactor, NULL);
+    else
+        balance_start_spread(server->reactor,
+                             options->settings->placement == SERVER_PLACEMENT_ROTATE);
     server_tls_reload_watch(&server->secure);
     *out = server;
     return ERR_OK;

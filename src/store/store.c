@@ -141,6 +141,7 @@ static void home_init(struct store *store, unsigned id)
     core_task_init(&home->flush_task, log_flush_task);
     core_task_init(&home->finish_task, log_finish_task);
     log_turn_init(home);
+    log_delay_init(home);
     core_timer_init(&home->retry, retry_tick);
     core_timer_init(&home->idle, idle_tick);
     home->compaction = store->options.compaction;
@@ -242,6 +243,7 @@ static void store_free(struct store *store)
             log_destroy(LIST_ENTRY(node, struct store_log, all_node));
         core_timer_cancel(home->core, &home->retry);
         core_timer_cancel(home->core, &home->idle);
+        core_timer_cancel(home->core, &home->delay_timer);
         scrub_stop(home);
         core_timer_cancel(home->core, &home->compact_timer);
         core_timer_cancel(home->core, &home->turn_timer);
@@ -542,6 +544,7 @@ static void drain_start(struct core *core, struct core_message *message)
     log_move_forget(home);
     if (home->compact)
         compact_cancel(home->compact->log);
+    log_delay_end(home);
     core_task_post(core, &home->finish_task);
 }
 

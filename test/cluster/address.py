@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
+import re
 import unittest
 
 import placed
@@ -76,7 +77,7 @@ class PathTest(Case):
             self.assertEqual(client.request("N0").status, "503")
 
     def test_accounts_and_imports(self):
-        self.start(config=ACCOUNTS)
+        self.start(config=ACCOUNTS, cores=3, placement="spread")
         self.make(self.client(2, "a"), "__stream.A.S")
         self.assert_error(self.client(2, "c").api("STREAM.INFO.S"), 10059)
         self.assertEqual(self.client(2, "c").request("s.k").status, "503")
@@ -135,6 +136,49 @@ class PathTest(Case):
             self.assertNotIn("error", self.client(node).api("CONSUMER.WHY.S.C"))
 
 
+class MovingTest(Case):
+    """The clients keep changing cores."""
+
+    @staticmethod
+    def moves(node: trio.Node) -> int:
+        found = re.search(rb"(?m)^leat_connections_moved_total (\d+)", node.fetch("/metrics")[1])
+        return int(found[1])
+
+    def test_messages_keep_their_order(self) -> None:
+        self.start(config=ACCOUNTS, cores=3, placement="rotate")
+        self.make(self.client(2, "a"), "__stream.A.S")
+        stored = 0
+        for node, user in ((1, "a"), (2, "a"), (1, "b"), (2, "b")):
+            client = self.client(node, user)
+            enough = self.moves(self.cluster[node]) + 30
+            while self.moves(self.cluster[node]) < enough:
+                answers = client.burst([("s.k", b"x", ())] * 500)
+                self.assertEqual([json.loads(each)["seq"] for each in answers],
+                                 list(range(stored + 1, stored + 501)))
+                stored += 500
+
+    def test_held_messages_keep_their_order(self) -> None:
+        self.start(cores=3, placement="rotate")
+        self.cluster.lead(2, placed.REGISTRY)
+        node, client = self.cluster[3], self.client(3)
+        self.make(client)
+        self.client(3)  # its moves show that the other client has had the chance to move
+        self.cluster.kill(1, fence=False)
+        trio.until(lambda: len(node.get("/routez")["routes"]) == 1)
+        held = []
+        for _ in range(8):
+            held.append(client.ask("s.held"))
+            client.settle()
+            enough = self.moves(node) + 2
+            trio.until(lambda enough=enough: self.moves(node) >= enough)
+        self.cluster.controller.fence(1)
+        # A slow machine may not elect within the 4 s, which only the oldest messages then exceed.
+        answers = [client.next(sid) for sid in held]
+        stored = [each.json()["seq"] for each in answers if each.status != "503"]
+        self.assertEqual(stored, list(range(1, len(stored) + 1)))
+        self.assertEqual(client.store("s.k"), len(stored) + 1)
+
+
 class RightsTest(Case):
     def is_denied(self, client, subject):
         """Publishes, and returns whether the server reports a violation before its PONG."""
@@ -143,7 +187,7 @@ class RightsTest(Case):
         return any(b"Permissions Violation" in line for line in list(iter(client.spoken, b"PONG")))
 
     def test_acls_and_masks_hold_through_another_node(self):
-        self.start(config=USERS, settings=AUTHORIZER)
+        self.start(config=USERS, settings=AUTHORIZER, cores=3, placement="spread")
         admin = self.client(2, "admin")
         self.make(admin)
         self.cluster.restart(3)
@@ -297,7 +341,7 @@ class NeighboursTest(Case):
 
 class FailureTest(Case):
     def setUp(self):
-        self.start()
+        self.start(cores=3, placement="spread")
         self.cluster.lead(2, placed.REGISTRY)
         self.front = self.client(3)
         self.make(self.front)

@@ -238,12 +238,66 @@ class LeaderChangeTest(Case):
     def test_a_step_down_keeps_consumers_in_memory(self):
         client = self.create("STEP")
         client.must("CONSUMER.CREATE.STEP.W", {"stream_name": "STEP", "config": {
-            "name": "W", "mem_storage": True, "num_replicas": 1,
+            "name": "W", "mem_storage": True, "num_replicas": 1, "ack_policy": "explicit",
             "inactive_threshold": 3600 * SECOND_NS}})
         client.must("STREAM.LEADER.STEPDOWN.STEP", {"placement": {"preferred": "n2"}})
         trio.until(lambda: self.cluster.leader("STEP").id == 2)
         self.reach("STEP").must("CONSUMER.INFO.STEP.W")
         self.assertEqual(self.move("STEP", 3).must("CONSUMER.NAMES.STEP")["consumers"], [])
+
+    def order(self, client, stream, name, **config):
+        """Creates an ordered consumer, and waits until the followers have its lazy record."""
+        self.consume(client, stream, f"before{name}")  # no other cut is pending afterwards
+        leader = self.cluster.leader(stream)
+        end = self.copy(leader, stream)["side"]["end"]
+        client.must(f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": {
+            "name": name, "ack_policy": "none", "mem_storage": True, "num_replicas": 1,
+            "inactive_threshold": 3600 * SECOND_NS, **config}})
+        trio.until(lambda: self.copy(leader, stream)["side"]["end"] > end)
+        self.consume(client, stream, f"after{name}")
+
+    def watch(self, name):
+        """Returns a client of a bucket, and a function for the next message of its watcher."""
+        client = self.create(name, max_msgs_per_subject=1)
+        sid = client.subscribe(f"watch.{name}")
+        self.order(client, name, "W", deliver_subject=f"watch.{name}", flow_control=True,
+                   idle_heartbeat=3600 * SECOND_NS)
+        return client, lambda: client.next(sid)
+
+    def test_an_idle_watcher_continues_at_the_next_leader(self):
+        client, receive = self.watch("IDLE")
+        self.move("IDLE", 2)
+        self.assertEqual(receive().header("Nats-Last-Consumer"), "0")
+        client.store("IDLE.a")
+        self.assertEqual(receive().reply.split(".")[3:7], ["W", "1", "1", "1"])
+        client.must("CONSUMER.DELETE.IDLE.W")
+        self.assertNotIn("W", self.move("IDLE", 3).must("CONSUMER.NAMES.IDLE")["consumers"])
+
+    def test_a_watcher_whose_record_lags_gets_no_sequence_twice_and_misses_nothing(self):
+        client, receive = self.watch("LAG")
+        for count, key in enumerate("aab", 1):
+            client.store(f"LAG.{key}")
+            self.assertEqual(int(receive().reply.split(".")[6]), count)
+        self.move("LAG", 2)
+        client.store("LAG.c")
+        seen = []
+        while not seen or seen[-1][0] < 4:
+            if (message := receive()).reply:
+                seen.append(tuple(map(int, message.reply.split(".")[5:7])))
+        # The record has caught up only if the machine has stalled for seconds.
+        self.assertTrue(seen == [(4, 4)] or seen[0][1] > 4, seen)
+        self.assertEqual([seq for seq, _ in seen], [2, 3, 4][-len(seen):])
+
+    def test_the_next_leader_ends_the_requests_for_an_ordered_pull_consumer(self):
+        client = self.create("PULL")
+        self.order(client, "PULL", "P")
+        self.order(client, "PULL", "Q")
+        client = self.move("PULL", 2)
+        self.assertEqual([client.request("$JS.API.CONSUMER.MSG.NEXT.PULL.P").status for _ in "12"],
+                         ["409 Consumer Deleted", "503"])
+        client.store("PULL.a")
+        self.consume(client, "PULL", "Q")
+        self.assertEqual(len(client.pull("PULL", "Q", 1, 60)[0]), 1)
 
 
 class FaultTest(Case):

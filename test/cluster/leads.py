@@ -202,6 +202,21 @@ class LeadsTest(unittest.TestCase):
                 case.eventually(lambda: is_named(client.ask(name, **body), partitions), 10,
                                 what=lambda: client.ask(name, **body))
 
+    def test_a_waiting_session_learns_of_a_new_epoch_and_a_new_leader(self):
+        client = self.client()
+        self.controller.assign(7, 1)
+        self.wait_led(client)
+        for epoch, replicas, code in ((0, (7, 1), 74), (1, (1, 7), 6)):
+            session = client.ask("Fetch", 18, session_epoch=0, topics=[
+                {"topic_id": controller.ASSIGNED, "partitions": [
+                    {"partition": 0, "fetch_offset": 1, "current_leader_epoch": epoch}]}])
+            fetch = {"session_id": session["session_id"], "max_bytes": 1 << 20}
+            self.assertEqual(client.ask("Fetch", 18, session_epoch=1, **fetch)["responses"], [])
+            self.controller.assign(*replicas, epoch=epoch + 1)
+            answer = client.ask("Fetch", 18, session_epoch=2, min_bytes=1, max_wait_ms=600000,
+                                **fetch)
+            self.assertEqual(answer["responses"][0]["partitions"][0]["error_code"], code)
+
     def test_what_a_stop_would_mean(self):
         def stop():
             return self.member.report()["stop"]

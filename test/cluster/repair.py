@@ -122,6 +122,26 @@ class RepairCase(unittest.TestCase):
 
 
 class RepairTest(RepairCase):
+    def test_leaders_spread_after_a_start_of_all_nodes_but_not_after_one_returns(self):
+        cluster = self.start(3, "leat.repair=repair\nleat.repair.settle.ms=3600000\n"
+                                "leat.repair.dead.ms=3600000")
+        cluster.create_topic("t", [[1 + (index + i) % 3 for i in range(3)] for index in range(3)])
+        self.wait_for_registry()
+        for node in (3, 2, 1):
+            cluster.kill(node)
+        cluster.start_node(1)
+        self.until(lambda: [each.leader for each in self.partitions()] == [1, 1, 1])
+        cluster.start()
+        self.until(lambda: [each.leader for each in self.partitions()] == [1, 2, 3])
+        self.until(lambda: self.actions(cluster[1]) == [("preferred", "done", None)] * 2)
+        cluster.restart(3, kill=True)
+        cluster.wait_in_sync("t")
+        # The plan that elects node 2 again has passed over node 3.
+        self.assertTrue(cluster.controller.elect(1, "t", 1))
+        self.until(lambda: cluster.partition("t", 1).leader == 2)
+        self.until(lambda: self.actions(cluster[1]) == [("preferred", "done", None)] * 2)
+        self.assertEqual(cluster.partition("t", 2).leader, 1)
+
     def test_a_destroyed_meta_leader_is_replaced_and_a_new_node_takes_its_share(self):
         cluster = self.start(4, "leat.repair=repair\nleat.audit.log=true")
         cluster.create_topic("t", [[1 + (index + i) % 4 for i in range(3)] for index in range(8)],

@@ -174,7 +174,7 @@ class Trio:
     `kafka`, a directory with Kafka's jars, there are `controllers` real controllers instead."""
 
     def __init__(self, count=3, routes=True, jetstream=True, session_ms=None, cores=None,
-                 config="", settings="", cluster="", kafka=KAFKA, controllers=1):
+                 config="", settings="", cluster="", kafka=KAFKA, controllers=1, placement=None):
         self.routes, self.jetstream, self.cores = routes, jetstream, cores
         self.config, self.settings, self.cluster = config, settings, cluster
         self.is_mock = not kafka
@@ -185,6 +185,7 @@ class Trio:
                                  else self.controller.ports)
         self.nodes = {node: Node(node, cores) for node in range(1, count + 1)}
         for node in self:
+            node.placement = placement or node.placement
             self.configure(node)
 
     def __getitem__(self, node):

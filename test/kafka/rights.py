@@ -212,6 +212,21 @@ class RightsTest(case.ServerCase):
                           **wanted)
         self.assertIn(rights.REFUSALS[rights.TOPIC], codes(answer), answer)
 
+    def test_an_idle_partition_of_a_session_is_authorized_again(self):
+        w, user = World(self.admin), self.connect("user", "u")
+        self.addCleanup(user.close)
+        need = rights.topic(rights.READ)
+        self.grant(w, [(need, need.operations)])
+        self.put(w)
+        first = user.ask("Fetch", session_epoch=0, topics=rights.by_id(w, partition=0))
+        end = first["responses"][0]["partitions"][0]["high_watermark"]
+        answer = user.ask("Fetch", session_id=first["session_id"], session_epoch=1,
+                          topics=rights.by_id(w, partition=0, fetch_offset=end))
+        self.assertEqual(answer["responses"], [])
+        self.grant(w, [(need, need.lacking())])
+        answer = user.ask("Fetch", session_id=first["session_id"], session_epoch=2)
+        self.assertIn(rights.REFUSALS[rights.TOPIC], codes(answer), answer)
+
     def dial(self, name):
         client = nats.Client(self.nats_port, timeout_s=30 * case.SLOWER, user=name,
                              **{"pass": name[0]})

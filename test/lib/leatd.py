@@ -135,7 +135,8 @@ class Server:
         self.listens = listens  # False: the configuration and args say where
         self.encryption = ENCRYPTION if os.environ.get("LEAT_TEST_ENCRYPTED") else ""
         self.memory = memory
-        self.cores = cores
+        self.placement = os.environ.get("LEAT_TEST_PLACEMENT")  # the setting core_placement
+        self.cores = cores or (3 if self.placement else None)
         self.process = None
         self.reader = None
         self.ready = threading.Event()
@@ -155,6 +156,8 @@ class Server:
                         f"127.0.0.1:{self.nats_port}" if self.nats_port else "none"]
         config = self.folder / "leat.conf"
         text = self.config or "kafka {}\n"  # not empty: a warning
+        if self.placement:
+            text += f"\ncore_placement: {self.placement}\n"
         if self.encryption:
             text += f"\nencryption {{ {self.encryption} }}\n"
         if self.tls:

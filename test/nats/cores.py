@@ -9,6 +9,7 @@ import time
 import unittest
 
 from lib import case
+from lib import jetstream
 from lib import leatd
 from lib import nats
 
@@ -27,14 +28,14 @@ class Cores(case.ServerCase):
         cls.config = f"http: 127.0.0.1:{cls.http_port}\n"
         super().setUpClass()
 
-    def moved(self):
+    def moved(self, what="connections"):
         page = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=20)
         try:
             page.request("GET", "/metrics")
             text = page.getresponse().read().decode()
         finally:
             page.close()
-        return int(re.search(r"(?m)^leat_connections_moved_total (\d+)$", text)[1])
+        return int(re.search(rf"(?m)^leat_{what}_moved_total (\d+)$", text)[1])
 
     def client(self):
         client = nats.Client(self.server.nats_port, 30 * SLOWER, headers=True)
@@ -87,6 +88,35 @@ class Cores(case.ServerCase):
         self.assertEqual(got, sum(counts))
         self.check_answers_across()
         self.check_traces_across(publishers)
+
+    def test_streams_follow_their_clients(self):
+        clients = [jetstream.Client(self.server.nats_port) for _ in range(PUBLISHERS)]
+        for number, client in enumerate(clients):
+            self.addCleanup(client.close)
+            client.must(f"STREAM.CREATE.S{number}", {"name": f"S{number}"})
+            self.assertEqual(client.request(f"S{number}", "0").json()["seq"], 1)
+            client.settle()  # a connection moves only when all cores know its subscriptions
+        self.addCleanup(clients[0].forget_streams)
+        self.assertEqual(self.moved("streams"), 0)
+        enough = threading.Event()
+        counts = [1] * PUBLISHERS
+
+        def publish(number):
+            while not enough.is_set():
+                headers = [("Nats-Expected-Last-Sequence", counts[number])]
+                clients[number].send(NOISE + jetstream.Client.encode(f"S{number}", "", headers))
+                counts[number] += 1
+
+        threads = [threading.Thread(target=publish, args=(i,)) for i in range(PUBLISHERS)]
+        self.addCleanup(enough.set)
+        for thread in threads:
+            thread.start()
+        case.eventually(lambda: self.moved("streams") > 0, 30 * SLOWER, step_s=0.05,
+                        what="no stream went to the other core")
+        enough.set()
+        for number, client in enumerate(clients):
+            threads[number].join()
+            self.assertEqual(client.request(f"S{number}").json()["seq"], counts[number] + 1)
 
     def check_traces_across(self, clients):
         """An event tells of subscribers on all cores."""

@@ -89,6 +89,7 @@ BASES = {
 
 SERVER = within("plain", {
     "data": paths("data"), "cores": (1, 2), "memory": ("64mib", "65mib"), "scrub_rate": (1, 2),
+    "core_placement": ("spread", "rotate"),
     "log_level": Row("debug", "trace", probe=probes.log_level(str)),
     "debug": Row(*SWITCH, probe=probes.log_level(lambda _: "debug")),
     "trace": Row(*SWITCH, probe=probes.log_level(lambda _: "trace")),

@@ -7,6 +7,7 @@
 #include "sim/cluster_model_clients.h"
 #include "sim/cluster_model_links.h"
 #include "sim/cluster_model_logs.h"
+#include "sim/cluster_model_traps.h"
 
 #define BEGIN_MS        5000
 #define FAULTS_MS       60000
@@ -41,6 +42,8 @@ struct trial {
     struct os_fake_snapshot *earlier_disk; /* of the node `rewound`, or NULL */
     int32_t rewound;
     uint64_t compacted; /* records missing from a replica at the end */
+    enum trap traps[BROKERS + 1];
+    uint64_t sprung_count;
     uint64_t until_ns[BROKERS + 1][FAULT_COUNT];
     uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1]; /* 0 if the link is up */
 };
@@ -95,6 +98,11 @@ static inline void node_look(struct trial *t, struct node *node)
         node_close(node);
         os_fake_kill(node->host.fake);
         t->until_ns[node->id][FAULT_POWER] = later_ns(t, 3000);
+    } else if (t->traps[node->id] && is_outrun(&node->host, node->homes)) {
+        node->has_bad_disk |= t->traps[node->id] != TRAP_POWER;
+        trap_spring(&node->host, t->traps[node->id], 1);
+        t->traps[node->id] = TRAP_NONE;
+        t->sprung_count++;
     }
 }
 
@@ -255,8 +263,22 @@ static inline void metadata_change(struct trial *t)
     records_write(c);
 }
 
+static inline void trap_set(struct trial *t)
+{
+    int32_t id = t->controller.partitions[dice(&t->world, PARTITIONS)].leader;
+    if (id <= 0)
+        return;
+    t->traps[id] = trap_choose(&t->world);
+    t->nodes[id].host.worker_ns_max = TRAP_WORKER_NS;
+    t->until_ns[id][FAULT_SLOW_DISK] = later_ns(t, DURATION_MS_MAX);
+}
+
 static inline void fault(struct trial *t)
 {
+    if (dice(&t->world, 6) == 0) {
+        trap_set(t);
+        return;
+    }
     if (dice(&t->world, 6) == 0)
         metadata_change(t);
     if (dice(&t->world, 3) == 0)
@@ -287,6 +309,7 @@ static inline void faults_end(struct trial *t, bool is_all)
         struct node *node = &t->nodes[id];
         if (is_all) {
             t->until_ns[id][FAULT_POWER] = 0;
+            t->traps[id] = TRAP_NONE;
             node->host.next_turn_ns = 0;
             os_fake_cut_power(node->host.fake, 0, false);
             os_fake_wall_set(node->host.fake, os->ops->wall_ms(os));

@@ -284,6 +284,7 @@ struct totals {
     uint64_t compacted;
     uint64_t flips;
     uint64_t rewinds;
+    uint64_t traps;
     uint64_t heal_ns_max;
 };
 
@@ -345,6 +346,7 @@ static void run_seed(uint64_t seed, struct totals *totals)
     totals->acked += t->clients.acked_count;
     totals->read += t->clients.read_count;
     totals->elections += t->controller.election_count;
+    totals->traps += t->sprung_count;
     totals->compacted += t->compacted;
     for (int32_t i = 0; i < PARTITIONS; i++) {
         totals->deleted += (uint64_t)start_of(t, i);
@@ -531,6 +533,78 @@ static void a_leader_whose_followers_have_died_stays(void **state)
     trial_free(t);
 }
 
+/* --- followers that are ahead of their leader ------------------------------------------------- */
+
+/* The jobs of the node's disk complete at this time. It must be called after each turn. */
+static void disk_delay(struct node *node, uint64_t until_ns)
+{
+    for (size_t i = 0; i < CORES_MAX; i++)
+        if (node->host.workers[i].works.first)
+            node->host.workers[i].until_ns = until_ns;
+}
+
+static void run_without_disk(struct trial *t, struct node *node, uint64_t ms)
+{
+    uint64_t until_ns = t->world.now_ns + ms * MS;
+    do {
+        disk_delay(node, until_ns + MS);
+    } while (world_step(&t->world, until_ns));
+}
+
+/* Stops the disk of the first partition's leader until its followers are ahead, and checks that no
+ * client has seen their records. Returns the leader. */
+static struct node *leader_outrun(struct trial *t)
+{
+    const struct model_log *known = &t->clients.logs[0];
+    run(t, BEGIN_MS * MS);
+    run_until(t, is_followed, t->world.now_ns + BEGIN_MS * MS);
+    struct node *leader = &t->nodes[t->controller.partitions[0].leader];
+    run_without_disk(t, leader, 4 * PAUSE_MS_MAX);
+    int64_t durable = store_log_durable(log_of(leader, 0));
+    for (int32_t id = 1; id <= BROKERS; id++)
+        assert_true(id == leader->id || store_log_durable(log_of(&t->nodes[id], 0)) > durable);
+    for (size_t offset = (size_t)durable; offset < known->count; offset++)
+        assert_int_equal(known->records[offset], 0);
+    return leader;
+}
+
+/* The failed batches may still be committed, so their producers get no storage error. Without
+ * followers in the ISR, the same node leads again. */
+static void records_lose(enum trap trap, bool has_followers)
+{
+    struct trial *t = trial_new(1);
+    const struct model_partition *partition = &t->controller.partitions[0];
+    struct node *leader = leader_outrun(t);
+    int32_t epoch = partition->leader_epoch;
+    for (int32_t id = 1; id <= BROKERS && !has_followers; id++)
+        if (id != leader->id) {
+            node_hold(t, id);
+            broker_fence(&t->controller, id);
+        }
+    run_without_disk(t, leader, 2 * POLL_MS);
+    assert_int_equal(partition->leader_epoch, epoch);
+    trap_spring(&leader->host, trap, 0); /* each core has a journal */
+    run_for(t, 20);
+    os_fake_fault_clear(leader->host.fake);
+    for (unsigned i = 0; i < WRITERS && trap != TRAP_POWER; i += PARTITIONS)
+        assert_int_not_equal(t->clients.writers[i].code, KAFKA_KAFKA_STORAGE_ERROR);
+    run_for(t, SESSION_MS + 1000);
+    if (trap == TRAP_MEMORY)
+        assert_true(is_led(t) && (partition->leader != leader->id) == has_followers);
+    (void)heal(t);
+    logs_check(t);
+    assert_true(partition->leader_epoch > epoch);
+    trial_free(t);
+}
+
+static void a_leader_loses_records_that_its_followers_have(void **state)
+{
+    for (enum trap trap = TRAP_MEMORY; trap < TRAP_COUNT; trap++) {
+        records_lose(trap, true);
+        records_lose(trap, false);
+    }
+}
+
 static void random_histories(void **state)
 {
     uint64_t first = number_of("LEAT_SEED", 1);
@@ -547,8 +621,10 @@ static void random_histories(void **state)
         "%llu bits flipped, %llu disks returned to an earlier state, %llu records compacted\n",
         (unsigned long long)totals.flips, (unsigned long long)totals.rewinds,
         (unsigned long long)totals.compacted);
-    assert_true(count < SEED_COUNT ||
-                (totals.flips > 0 && totals.rewinds > 0 && totals.compacted > 0));
+    print_message("%llu faults of a leader's disk while a follower was ahead\n",
+                  (unsigned long long)totals.traps);
+    assert_true(count < SEED_COUNT || (totals.flips > 0 && totals.rewinds > 0 &&
+                                       totals.compacted > 0 && totals.traps > 0));
     assert_true(totals.acked > 200 * count && totals.read > 200 * count);
     assert_true(totals.elections >= count);
 }
@@ -562,6 +638,7 @@ int main(void)
         cmocka_unit_test(an_intact_replica_that_returns_too_late_keeps_its_records),
         cmocka_unit_test(a_leader_that_its_followers_cannot_reach_hands_over),
         cmocka_unit_test(a_leader_whose_followers_have_died_stays),
+        cmocka_unit_test(a_leader_loses_records_that_its_followers_have),
         cmocka_unit_test(random_histories)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "sim/cluster_model_traps.h"
 #include "sim/jetstream_model_node.h"
 
 #define FAULT_MS_MAX  8000
@@ -23,6 +24,7 @@ enum fault {
     FAULT_SLOW_DISK,
     FAULT_FULL_DISK,
     FAULT_DISK_ERROR,
+    FAULT_TRAP, /* a disk error or a power cut, once a follower is ahead of this leader */
     FAULT_CLOCK,
     FAULT_CONTROLLER, /* it is replaced or frozen */
     FAULT_BLACKOUT,   /* all nodes lose power */
@@ -32,9 +34,9 @@ enum fault {
 };
 
 static const char *const fault_names[] = {
-    "kill",  "power",      "power cut", "stop",      "freeze",    "isolation",
-    "cut",   "reset",      "slow",      "slow disk", "full disk", "disk error",
-    "clock", "controller", "blackout",  "flip",      "wipe"};
+    "kill", "power", "power cut",  "stop",      "freeze",    "isolation",
+    "cut",  "reset", "slow",       "slow disk", "full disk", "disk error",
+    "trap", "clock", "controller", "blackout",  "flip",      "wipe"};
 
 struct site {
     struct world world;
@@ -45,6 +47,7 @@ struct site {
     int32_t unreliable;
     uint64_t until_ns[BROKERS + 1][FAULT_COUNT]; /* FAULT_KILL: when the node starts again */
     uint64_t cut_until_ns[HOSTS_MAX + 1][HOSTS_MAX + 1];
+    enum trap traps[BROKERS + 1];
     uint64_t fault_counts[FAULT_COUNT];
 };
 
@@ -65,6 +68,20 @@ static inline void site_open(struct site *site, uint64_t seed)
         member_init(&site->members[id], &site->world, id, (unsigned)site->count);
 }
 
+static inline void trap_check(struct site *site, struct member *member)
+{
+    enum trap trap = site->traps[member->id];
+    if (!trap || !member->server || !is_outrun(&member->host, member->server->homes))
+        return;
+    if (trap != TRAP_POWER) {
+        member->has_bad_disk = true;
+        site->until_ns[member->id][FAULT_DISK_ERROR] = site->world.now_ns;
+    }
+    trap_spring(&member->host, trap, 1);
+    site->traps[member->id] = TRAP_NONE;
+    site->fault_counts[FAULT_TRAP]++;
+}
+
 /* Runs the world, and starts each node whose time has come. */
 static inline void site_run(struct site *site, uint64_t until_ns)
 {
@@ -75,6 +92,7 @@ static inline void site_run(struct site *site, uint64_t until_ns)
             if (member->server ? member_reap(member)
                                : *start_ns <= site->world.now_ns && !member_start(member))
                 *start_ns = later_ns(site, 3000);
+            trap_check(site, member);
         }
     } while (world_step(&site->world, until_ns));
 }
@@ -166,6 +184,11 @@ static inline bool fault_begin(struct site *site, int32_t id, enum fault kind, u
     case FAULT_DISK_ERROR:
         fault_on_disk(member, kind);
         return true;
+    case FAULT_TRAP:
+        site->traps[id] = trap_choose(world);
+        site->until_ns[id][FAULT_SLOW_DISK] = until_ns;
+        member->host.worker_ns_max = TRAP_WORKER_NS;
+        return false; /* it counts when it springs */
     case FAULT_CLOCK:
         os_fake_wall_set(fake, clock->ops->wall_ms(clock) - CLOCK_JUMP_MS +
                                    (int64_t)dice(world, 2 * CLOCK_JUMP_MS));
@@ -243,6 +266,7 @@ static inline void faults_end(struct site *site)
         os_fake_fault_clear(member->host.fake);
         os_fake_cut_power(member->host.fake, 0, false);
         member->has_bad_disk = false;
+        site->traps[id] = TRAP_NONE;
         member->host.next_turn_ns = site->until_ns[id][FAULT_KILL] = 0;
     }
 }

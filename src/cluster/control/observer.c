@@ -21,9 +21,13 @@
 #define RETRY_MS_MIN       20
 #define RETRY_MS_MAX       1000
 #define RETRY_DOUBLE_MAX   6 /* this many failures give RETRY_MS_MAX */
-#define FAILURES_WARN      8 /* consecutive failures before a warning; an election causes fewer */
-#define PART_SIZE_MAX      ((size_t)256 << 20) /* limit on a partial snapshot batch */
-#define TOPIC_NAME         "__cluster_metadata"
+/* Controllers that start with this node need some seconds, and it is useless until they respond. */
+#define START_RETRY_MS            100
+#define START_RETRIES             200
+#define START_RETRIES_PER_FAILURE 4 /* so that the warning comes no earlier */
+#define FAILURES_WARN             8 /* consecutive failures before a warning; an election causes fewer */
+#define PART_SIZE_MAX             ((size_t)256 << 20) /* limit on a partial snapshot batch */
+#define TOPIC_NAME                "__cluster_metadata"
 
 static const struct uuid topic_id = {{[15] = 1}};
 
@@ -66,7 +70,8 @@ struct cluster_observer {
         struct kafka_fetch_request fetch;
         struct kafka_fetch_snapshot_request fetch_snapshot;
     } request;
-    unsigned failures; /* consecutive failures */
+    unsigned failures;      /* consecutive failures */
+    unsigned start_retries; /* quick ones that are left; 0 once a controller has responded */
     struct core_timer timer;
     struct diag why;
 };
@@ -85,7 +90,12 @@ static enum err loader_init(struct cluster_observer *observer, struct cluster_im
 static void fetch_later(struct cluster_observer *observer)
 {
     uint64_t wait_ms = backoff_delay(RETRY_MS_MIN, RETRY_MS_MAX, observer->failures);
-    if (observer->failures++ == FAILURES_WARN)
+    bool is_counted = observer->start_retries % START_RETRIES_PER_FAILURE == 0;
+    if (observer->start_retries > 0) {
+        observer->start_retries--;
+        wait_ms = MIN(wait_ms, (uint64_t)START_RETRY_MS);
+    }
+    if (is_counted && observer->failures++ == FAILURES_WARN)
         log_warn(core_logger(observer->options.core), "cluster",
                  "no active controller responds: the cluster's metadata is becoming stale");
     core_timer_set(observer->options.core, &observer->timer,
@@ -278,7 +288,7 @@ static bool is_from_leader(struct cluster_observer *observer, const struct leade
         if (observer->failures > FAILURES_WARN)
             log_info(core_logger(observer->options.core), "cluster",
                      "reading the metadata from controller %d", quorum->leader_id);
-        observer->failures = 0;
+        observer->failures = observer->start_retries = 0;
         observer->probe_ms = 0;
         return true;
     case KAFKA_NOT_LEADER_OR_FOLLOWER:
@@ -291,6 +301,7 @@ static bool is_from_leader(struct cluster_observer *observer, const struct leade
                                  leader_info->host, leader_info->port);
         break;
     default:
+        observer->start_retries = 0;
         if (observer->failures == 0)
             log_warn(core_logger(observer->options.core), "cluster",
                      "the controller refuses to send its metadata log: error %d%s",
@@ -569,6 +580,7 @@ struct cluster_observer *cluster_observer_new(const struct cluster_observer_opti
     observer->options = *options;
     observer->budget = reactor_budget(core_reactor(options->core));
     observer->high_watermark = -1;
+    observer->start_retries = START_RETRIES;
     list_init(&observer->held);
     arena_init(&observer->arena, 0);
     core_timer_init(&observer->timer, timer_run);

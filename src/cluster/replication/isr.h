@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A pure state machine: the caller passes in the time and the log end offset. "End" always means
-// the durable end, since records that are not yet on this node's disk do not count.
+// the durable end, since records that are not yet on this node's disk do not count. A follower's
+// end may be above the leader's.
 //
 // A stream has a second cluster_isr for its side log, with its own positions and high watermark.
 // Only that of the messages decides and holds the membership, from the positions in both.

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/replication/log_dirs.h"
+#include "cluster/replication/offer.h"
 #include "cluster/replication/replication.h"
 #include "lib/base/backoff.h"
 #include "lib/base/text.h"
@@ -307,6 +308,8 @@ enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id, in
     struct cluster_moment at = moment_of(leaders, replica);
     if (!follower || !image)
         return ERR_EPOCH_UNKNOWN;
+    if (cluster_offer_is_broken(replica))
+        return ERR_MOVED;
     if (follower->broker_epoch != broker_epoch) {
         if (broker_epoch >= 0 && broker_epoch < broker_epoch_of(image, id))
             return ERR_MOVED;
@@ -368,6 +371,8 @@ void cluster_leaders_grown(struct cluster_replica *replica)
     struct cluster_leaders *leaders = replica->leaders;
     if (store_log_state(replica->log) != ERR_OK)
         cluster_replication_offline(leaders->options.home);
+    if (cluster_offer_is_broken(replica))
+        cluster_replicas_changed(main_of(replica));
     if (cluster_isr_advance(replica->isr, moment_of(leaders, replica)))
         moved(leaders, replica);
     stall_watch(leaders, replica);
@@ -528,6 +533,8 @@ static bool log_update(struct cluster_leaders *leaders, struct cluster_replica *
     bool is_fine = (replica->isr || leader_begin(leaders, replica)) &&
                    cluster_isr_update(replica->isr, leaders->options.node_id, partition,
                                       moment_of(leaders, replica)) == ERR_OK;
+    if (is_fine)
+        cluster_offer_update(replica, partition);
     if (is_fine && !replica->holder)
         replica->holder = leaders->options.ops->begin(leaders->options.home->core, replica);
     if (!replica->holder) {
@@ -554,6 +561,21 @@ static void leader_stop(struct cluster_leaders *leaders, struct cluster_replica 
     for (size_t i = 0; i < COUNT_OF(logs); i++)
         if (holders[i])
             leaders->options.ops->end(holders[i]);
+}
+
+/* Ends the leadership, and makes the controllers begin a new leader epoch. They do that anyway for
+ * a log that is offline, because its node fences itself. */
+static void leader_resign(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    struct slice name = SLICE_LITERAL("a deleted topic");
+    (void)!cluster_image_topic_name(leaders->options.home->image, &replica->key.topic, &name);
+    if (replica->holder)
+        log_warn(
+            core_logger(leaders->options.home->core), "cluster",
+            "cannot write records of %.*s-%u that followers may have: giving up its leadership",
+            (int)name.size, (const char *)name.data, replica->key.partition);
+    leader_stop(leaders, replica);
+    cluster_log_dirs_yield(replica, store_log_state(replica->log) == ERR_OK);
 }
 
 /* Returns false if out of memory. */
@@ -617,6 +639,8 @@ void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluste
                        !is_held(leaders->options.home, &replica->key.topic);
         if (!is_here)
             leader_stop(leaders, replica);
+        else if (cluster_offer_needs_epoch(replica))
+            leader_resign(leaders, replica);
         else if (is_free(replica) && (!replica->partner || is_free(replica->partner)))
             is_fine &= leader_update(leaders, replica, image);
     }

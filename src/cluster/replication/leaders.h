@@ -51,7 +51,7 @@ int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct sl
 
 /* Records a Fetch from a follower whose log holds the offsets in `has`; has.first is -1 if the
  * follower sent no log start offset. Errors: ERR_EPOCH_UNKNOWN (the local metadata does not list
- * the follower as a replica), ERR_MOVED (its broker epoch is stale). */
+ * the follower as a replica), ERR_MOVED (its broker epoch is stale, or the log has gone back). */
 NODISCARD enum err cluster_leaders_fetched(struct cluster_replica *replica, int32_t id,
                                            int64_t broker_epoch, struct cluster_span has);
 /* Returns the low watermark: the lowest log start offset on live brokers, or -1 if unknown. */
@@ -64,7 +64,7 @@ bool cluster_leaders_may_skip(struct cluster_replica *replica, struct cluster_sp
 /* Whether this node is certainly still the leader. If another node leads, records written here
  * without acks=all are lost. */
 bool cluster_leaders_has_lease(const struct cluster_replica *replica);
-/* Call when the durable end of the log has advanced. */
+/* Call when the durable end of the log has advanced, or a write has failed. */
 void cluster_leaders_grown(struct cluster_replica *replica);
 /* Begins a read round of a side log. */
 void cluster_leaders_round_begin(struct cluster_replica *side);

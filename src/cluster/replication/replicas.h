@@ -29,6 +29,13 @@ struct cluster_truncation {
     store_done_fn done; /* gets the replica; NULL if no truncation is in progress */
 };
 
+/* The records that a leader lets its followers fetch before they are durable (offer.h). */
+struct cluster_offer {
+    int64_t end;
+    int32_t epoch;  /* the leader epoch in which followers may rely on them */
+    bool can_yield; /* the metadata has log directories, through which a leader hands over */
+};
+
 struct cluster_replica {
     struct cluster_replicas *set;
     struct store_log_key key;
@@ -83,6 +90,7 @@ struct cluster_replica {
     unsigned handovers;       /* for lack of followers, since it was last with them in the ISR */
     bool is_in_request;       /* included in the current AlterPartition request */
     bool is_awaited;          /* leadership starts when pending I/O completes */
+    struct cluster_offer offer;
 };
 
 static inline bool cluster_replicas_is_side(const struct cluster_replica *replica)

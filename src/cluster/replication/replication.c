@@ -14,9 +14,9 @@
 // in effect, so it waits for the members of both (isr.c).
 //
 // Kafka's followers acknowledge from the page cache. Here a follower fetches from its durable end
-// (fetcher.c), and a leader sends only what is durable. A commit thus costs two syncs in a row, but
-// it survives a power failure of all nodes, and a node that has crashed remains electable. A disk
-// can still lose data, so an elected replica first compares itself with the others (recovery.c).
+// (fetcher.c), and syncs a batch at the same time as its leader (offer.c). A commit thus survives a
+// power failure of all nodes, and a node that has crashed remains electable. A disk can still lose
+// data, so an elected replica first compares itself with the others (recovery.c).
 //
 // A deposed leader may have records that were never committed. Each batch carries its leader's
 // epoch, and a follower truncates where its epochs differ from the leader's. Truncating to the

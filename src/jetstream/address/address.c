@@ -9,53 +9,19 @@
 #include "jetstream/stream/account.h"
 #include "lib/bus/refusal.h"
 
-/* --- the subjects for ACL checks -------------------------------------------------------------- */
-
-/* A change of the directory, on its way to the bus of one core. */
-struct claim {
-    struct core_message message;
-    struct bus *bus;
-    const struct jetstream_entry *entry; /* a reference; NULL: the directory has been loaded */
-    bool is_removed;
-};
-
-static void claim_apply(struct bus *bus, const struct jetstream_entry *entry, bool is_removed)
-{
-    if (!entry) {
-        bus->ops->set_claims_missing(bus, false);
-        return;
-    }
-    bus->ops->claim(bus, &(struct bus_claim){entry->topic, entry->config->subjects,
-                                             is_removed ? 0 : entry->config->subject_count});
-}
-
-static void claim_arrives(struct core *core, struct core_message *message)
-{
-    struct claim *claim = CONTAINER_OF(message, struct claim, message);
-    claim_apply(claim->bus, claim->entry, claim->is_removed);
-    jetstream_entry_unref(claim->entry);
-    free(claim);
-}
-
-/* Returns false if out of memory. */
-static bool claim_everywhere(struct jetstream_address *address, const struct jetstream_entry *entry,
-                             bool is_removed)
-{
-    claim_apply(address->js->bus, entry, is_removed);
-    for (unsigned core = 1; core < jetstream_node_home_count(address->js); core++) {
-        struct claim *claim = malloc(sizeof(*claim));
-        if (!claim)
-            return false;
-        *claim = (struct claim){.message.run = claim_arrives,
-                                .bus = jetstream_node_home_at(address->js, core)->bus,
-                                .entry = jetstream_entry_ref(entry),
-                                .is_removed = is_removed};
-        core_send(address->core, core, &claim->message);
-    }
-    return true;
-}
-
 /* --- the directory and the peers -------------------------------------------------------------- */
+
+/* A change of the directory, on its way to one core. Without entries, it is about the meta leader.
+ */
+struct change {
+    struct core_message message;
+    struct jetstream_address *address;
+    const struct jetstream_entry *entry;  /* a reference; NULL if the stream was removed */
+    const struct jetstream_entry *before; /* a reference; NULL if it was added */
+    int32_t leader;
+    int32_t leader_epoch;
+    bool is_loaded;
+};
 
 static bool is_ready(const struct jetstream_entry *entry)
 {
@@ -64,13 +30,10 @@ static bool is_ready(const struct jetstream_entry *entry)
 
 static void set_entry(struct jetstream_target *target, const struct jetstream_entry *entry)
 {
-    const struct jetstream_entry *before = target->entry;
     /* Invariant 7: a target belongs to one ready stream. */
     CHECK(!entry || (is_ready(entry) && uuid_equal(&entry->topic_id, &target->topic_id)));
-    target->entry = jetstream_entry_ref(entry);
     target->is_deleted = !entry;
-    jetstream_subscribe_target(target);
-    jetstream_entry_unref(before);
+    jetstream_subscribe_target(target, entry);
 }
 
 static void set_leader(struct jetstream_target *target, int32_t leader, int32_t leader_epoch)
@@ -86,21 +49,18 @@ static void set_leader(struct jetstream_target *target, int32_t leader, int32_t 
     jetstream_target_retry(target->address, target);
 }
 
-static void stream_changed(struct jetstream_directory_listener *listener,
-                           const struct jetstream_directory_stream *stream,
-                           const struct jetstream_entry *before)
+static void apply_stream(struct jetstream_address *address, const struct change *change)
 {
-    struct jetstream_address *address =
-        CONTAINER_OF(listener, struct jetstream_address, directory_listener);
-    const struct jetstream_entry *entry = stream->entry;
-    if (address->is_draining)
-        return;
-    /* A stream that ACLs would not protect is not subscribed to. */
-    bool is_claimed = entry == before || claim_everywhere(address, entry ? entry : before, !entry);
+    const struct jetstream_entry *entry = change->entry, *before = change->before;
+    const struct jetstream_entry *named = entry ? entry : before;
+    struct bus *bus = address->js->bus;
+    if (entry != before) /* invariant 5 */
+        bus->ops->claim(bus, &(struct bus_claim){named->topic, named->config->subjects,
+                                                 entry ? named->config->subject_count : 0});
     struct jetstream_target *old =
         is_ready(before) ? jetstream_target_find(address, &before->topic_id) : NULL;
     struct jetstream_target *target =
-        is_ready(entry) && is_claimed ? jetstream_target_get(address, &entry->topic_id) : NULL;
+        is_ready(entry) ? jetstream_target_get(address, &entry->topic_id) : NULL;
     if (is_ready(entry) && !target)
         log_error(core_logger(address->core), "jetstream",
                   "out of memory; the stream cannot be reached through this node stream=%.*s",
@@ -112,7 +72,59 @@ static void stream_changed(struct jetstream_directory_listener *listener,
     if (target && target->entry != entry)
         set_entry(target, entry);
     if (target)
-        set_leader(target, stream->leader, stream->leader_epoch);
+        set_leader(target, change->leader, change->leader_epoch);
+}
+
+static void apply(struct jetstream_address *address, const struct change *change)
+{
+    if (address->is_draining)
+        return;
+    if (change->entry || change->before) {
+        apply_stream(address, change);
+        return;
+    }
+    if (change->is_loaded && !address->is_loaded)
+        address->js->bus->ops->set_claims_missing(address->js->bus, false);
+    address->is_loaded |= change->is_loaded;
+    set_leader(&address->meta, change->leader, -1);
+}
+
+static void change_arrives(struct core *core, struct core_message *message)
+{
+    struct change *change = CONTAINER_OF(message, struct change, message);
+    apply(change->address, change);
+    jetstream_entry_unref(change->entry);
+    jetstream_entry_unref(change->before);
+    free(change);
+}
+
+static void tell_other_cores(struct jetstream_address *address, const struct change *change)
+{
+    for (unsigned core = 1; !address->is_draining && core < jetstream_node_home_count(address->js);
+         core++) {
+        struct change *copy = malloc(sizeof(*copy));
+        CHECK(copy); /* a core that missed a change would apply the wrong ACLs */
+        *copy = *change;
+        copy->message.run = change_arrives;
+        copy->address = address->cores[core];
+        copy->entry = jetstream_entry_ref(change->entry);
+        copy->before = jetstream_entry_ref(change->before);
+        core_send(address->core, core, &copy->message);
+    }
+}
+
+static void stream_changed(struct jetstream_directory_listener *listener,
+                           const struct jetstream_directory_stream *stream,
+                           const struct jetstream_entry *before)
+{
+    struct jetstream_address *address =
+        CONTAINER_OF(listener, struct jetstream_address, directory_listener);
+    const struct change change = {.entry = stream->entry,
+                                  .before = before,
+                                  .leader = stream->leader,
+                                  .leader_epoch = stream->leader_epoch};
+    tell_other_cores(address, &change);
+    apply(address, &change);
 }
 
 static void nodes_changed(struct jetstream_directory_listener *listener)
@@ -120,11 +132,11 @@ static void nodes_changed(struct jetstream_directory_listener *listener)
     struct jetstream_address *address =
         CONTAINER_OF(listener, struct jetstream_address, directory_listener);
     const struct jetstream_directory *directory = address->js->front->directory;
-    if (address->is_draining)
-        return;
-    if (!address->is_loaded && jetstream_directory_is_loaded(directory))
-        address->is_loaded = claim_everywhere(address, NULL, false);
-    set_leader(&address->meta, jetstream_directory_meta_leader(directory), -1);
+    const struct change change = {.leader = jetstream_directory_meta_leader(directory),
+                                  .is_loaded = jetstream_directory_is_loaded(directory)};
+    if (change.leader != address->meta.leader || change.is_loaded != address->is_loaded)
+        tell_other_cores(address, &change);
+    apply(address, &change);
 }
 
 static void peer_changed(struct bus_peer_listener *listener, const struct bus_peer *peer,
@@ -163,7 +175,7 @@ static void receive_refusal(struct bus_endpoint *endpoint, const struct bus_peer
     const struct jetstream_account *account =
         jetstream_subscribe_account(address, item.message.account);
     const struct jetstream_target *target =
-        account ? jetstream_target_named(address, account->name,
+        account ? jetstream_target_named(address, account,
                                          jetstream_frame_names(item.frame.kind, subject).stream)
                 : NULL;
     if (!target || address->is_draining || from->node_id == BUS_NODE_NONE)
@@ -226,16 +238,29 @@ static void serve_ping(struct jetstream_question *question)
 
 /* --- lifecycle -------------------------------------------------------------------------------- */
 
-enum err jetstream_address_open(struct jetstream *js)
+struct jetstream_address *jetstream_address_of(const struct jetstream *js)
 {
-    unsigned count = jetstream_node_home_count(js);
+    const struct jetstream_address *front = jetstream_node_main(js)->front->address;
+    return front ? front->cores[core_id(js->core)] : NULL;
+}
+
+/* Only core 0 knows the local streams, which take precedence. A member cannot create any. */
+static bool has_local_streams(struct jetstream *js)
+{
+    const struct jetstream_account *account = jetstream_account_after(js, NULL);
+    while (account && account->streams.count == 0)
+        account = jetstream_account_after(js, account);
+    return account != NULL;
+}
+
+static void core_open(struct jetstream_address **cores, struct jetstream *js, bool is_on_every_core)
+{
+    struct jetstream_address *address = cores[core_id(js->core)];
     struct bus_peers *peers = js->bus->peers;
-    struct jetstream_address *address =
-        calloc(1, sizeof(*address) + count * sizeof(address->handoffs[0]));
-    if (!address)
-        return ERR_NO_MEMORY;
     *address = (struct jetstream_address){
         .js = js,
+        .cores = cores,
+        .is_on_every_core = is_on_every_core,
         .core = js->core,
         .peers = peers,
         .node_id = jetstream_node_id(js),
@@ -246,22 +271,19 @@ enum err jetstream_address_open(struct jetstream *js)
         .sync = {.name = JETSTREAM_ASK_SYNC, .serve = serve_sync, .needs_front = true},
         .ping = {.name = JETSTREAM_ADDRESS_PING, .serve = serve_ping},
     };
-    js->front->address = address;
     map_init(&address->accounts, core_random(js->core));
     map_init(&address->accounts_by_name, core_random(js->core));
     jetstream_target_open(address);
     jetstream_handoff_open(address);
     jetstream_unanswered_open(address);
-    jetstream_directory_listen(js->front->directory, &address->directory_listener);
-    jetstream_ask_serve(js, &address->sync);
-    jetstream_ask_serve(js, &address->ping);
     peers->ops->listen(peers, &address->peer_listener);
     peers->ops->endpoint_open(peers, &address->endpoint);
     peers->ops->endpoint_open(peers, &address->refusals);
-    for (unsigned core = 0; core < count; core++) {
-        struct bus *bus = jetstream_node_home_at(js, core)->bus;
-        bus->ops->set_claims_missing(bus, true);
-    }
+    js->bus->ops->set_claims_missing(js->bus, true);
+}
+
+static enum err enable_accounts(struct jetstream *js)
+{
     enum err err = ERR_OK;
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     for (; account && !err; account = jetstream_account_after(js, account))
@@ -269,27 +291,78 @@ enum err jetstream_address_open(struct jetstream *js)
     return err;
 }
 
-void jetstream_address_drain(struct jetstream *js)
+static void cores_free(struct jetstream_address **cores, unsigned count)
+{
+    for (unsigned core = 0; cores && core < count; core++)
+        free(cores[core]);
+    free(cores);
+}
+
+enum err jetstream_address_open(struct jetstream *js)
+{
+    unsigned count = jetstream_node_home_count(js);
+    size_t size = sizeof(struct jetstream_address) + count * sizeof(struct jetstream_handoff);
+    struct jetstream_address **cores = calloc(count, sizeof(struct jetstream_address *));
+    bool is_allocated = cores != NULL;
+    for (unsigned core = 0; is_allocated && core < count; core++)
+        is_allocated = (cores[core] = calloc(1, size)) != NULL;
+    if (!is_allocated) {
+        cores_free(cores, count);
+        return ERR_NO_MEMORY;
+    }
+    bool is_on_every_core = !has_local_streams(js);
+    for (unsigned core = 0; core < count; core++)
+        core_open(cores, core == 0 ? js : jetstream_node_home_at(js, core), is_on_every_core);
+    struct jetstream_address *front = js->front->address = cores[0];
+    jetstream_directory_listen(js->front->directory, &front->directory_listener);
+    jetstream_ask_serve(js, &front->sync);
+    jetstream_ask_serve(js, &front->ping);
+    enum err err = ERR_OK;
+    for (unsigned core = 0; core < count && !err; core++)
+        err = enable_accounts(cores[core]->js);
+    return err;
+}
+
+static void core_drain(struct jetstream *home, void (*done)(void *arg), void *arg)
+{
+    struct jetstream_address *address = jetstream_address_of(home);
+    address->is_draining = true;
+    if (address->batch_count == 0) {
+        done(arg);
+        return;
+    }
+    address->drained = done;
+    address->drained_arg = arg;
+}
+
+void jetstream_address_drain(struct jetstream *js, void (*done)(struct jetstream *js))
 {
     js->front->address->is_draining = true;
     jetstream_handoff_flush(js->front->address);
+    jetstream_node_each(js, core_drain, done);
 }
 
-void jetstream_address_close(struct jetstream *js)
+static void core_close(struct jetstream_address *address)
 {
-    struct jetstream_address *address = js->front->address;
-    if (!address)
-        return;
     address->peers->ops->endpoint_close(address->peers, &address->endpoint);
     address->peers->ops->endpoint_close(address->peers, &address->refusals);
     address->peers->ops->unlisten(address->peers, &address->peer_listener);
-    list_remove(&address->directory_listener.node);
-    list_remove(&address->sync.node);
-    list_remove(&address->ping.node);
     jetstream_unanswered_close(address);
     jetstream_handoff_close(address);
     jetstream_target_close(address);
     jetstream_subscribe_close(address);
+}
+
+void jetstream_address_close(struct jetstream *js)
+{
+    struct jetstream_address *front = js->front->address;
+    if (!front)
+        return;
+    list_remove(&front->directory_listener.node);
+    list_remove(&front->sync.node);
+    list_remove(&front->ping.node);
+    for (unsigned core = 0; core < jetstream_node_home_count(js); core++)
+        core_close(front->cores[core]);
     js->front->address = NULL;
-    free(address);
+    cores_free(front->cores, jetstream_node_home_count(js));
 }

@@ -18,6 +18,9 @@ struct jetstream_address_item {
     int32_t from;               /* the node that sent it here, or BUS_NODE_NONE */
     struct bus_message message; /* without a trace */
     bool is_for_mirror;         /* a direct get that a mirror answers for its origin */
+    /* These are set when a peer has been chosen. */
+    bool is_awaited; /* the core of the route remembers it until it is answered */
+    int32_t to;
 };
 
 /* The destination of messages: a stream's leader, or the meta leader. */
@@ -37,14 +40,15 @@ struct jetstream_target {
     uint64_t lost_ns; /* since when messages find no leader; 0 if the last one did */
     struct jetstream_target_service *services; /* one for each subject */
     size_t service_count;
+    struct jetstream_address_account *listed; /* whose streams have it by name, or NULL */
 };
 
-/* The batches for the home on one core. */
+/* The batches for one core. */
 struct jetstream_handoff {
     struct jetstream_handoff_batch *open; /* being filled, or NULL */
     struct jetstream_handoff_batch *spare;
     unsigned out_count; /* batches that have not returned */
-    bool is_full;       /* the last batch met a congested stream */
+    bool is_full;       /* the last batch met a congested stream or route */
 };
 
 /* The requests that went to other nodes. */
@@ -53,24 +57,26 @@ struct jetstream_unanswered {
     struct list all; /* oldest first */
     struct core_timer timer;
     struct bus_observer observer;
-    struct jetstream_ask ping; /* asks whether a silent node still runs */
+    struct jetstream_ask ping;        /* asks whether a silent node still runs */
+    struct core_message ping_message; /* takes the ping to core 0 and back */
+    enum err ping_err;
     bool is_pinging;
 };
 
+/* Each core has one. */
 struct jetstream_address {
-    struct jetstream *js; /* the front */
+    struct jetstream *js;             /* the front on core 0, and the home on the other cores */
+    struct jetstream_address **cores; /* shared, and never changed */
+    bool is_on_every_core;            /* otherwise only core 0 subscribes */
     struct core *core;
     struct bus_peers *peers;
     int32_t node_id;
     bool is_loaded; /* the directory has been read once */
     bool is_draining;
     bool has_foreign_jetstream; /* a nats-server of the cluster has JetStream */
-    struct jetstream_directory_listener directory_listener;
     struct bus_peer_listener peer_listener;
     struct bus_endpoint endpoint;
     struct bus_endpoint refusals;
-    struct jetstream_responder sync;
-    struct jetstream_responder ping;
     struct map accounts;         /* struct jetstream_address_account, by number */
     struct map accounts_by_name; /* the same */
 
@@ -81,18 +87,39 @@ struct jetstream_address {
     struct core_timer retry_timer;
 
     struct jetstream_unanswered unanswered;
-    struct list batches; /* for the homes, and not sent yet */
+    struct list batches; /* not sent yet */
+    size_t batch_count;  /* that have not returned */
     struct core_task handoff_task;
+    void (*drained)(void *arg); /* called when the last batch has returned; NULL until the drain */
+    void *drained_arg;
+
+    /* Only core 0 uses these. */
+    struct jetstream_directory_listener directory_listener;
+    struct jetstream_responder sync;
+    struct jetstream_responder ping;
+
     struct jetstream_handoff handoffs[]; /* one for each core */
 };
 
+static inline bool jetstream_address_is_front(const struct jetstream_address *address)
+{
+    return address == address->cores[0];
+}
+
+/* Returns the instance on the core of a front or a home, or NULL if the room is not open. */
+struct jetstream_address *jetstream_address_of(const struct jetstream *js);
+
 /* --- subscribe.c --- */
 
-/* Returns the front's account with this number, or NULL. */
+/* Returns this core's account with this number, or NULL. */
 struct jetstream_account *jetstream_subscribe_account(const struct jetstream_address *address,
                                                       uint32_t number);
-/* Makes the target's subscriptions match its entry. */
-void jetstream_subscribe_target(struct jetstream_target *target);
+/* Replaces the target's entry, which may be NULL, and makes its subscriptions match. */
+void jetstream_subscribe_target(struct jetstream_target *target,
+                                const struct jetstream_entry *entry);
+/* Returns the targets of the account's ready streams, by name. The account must be this core's. */
+const struct map *jetstream_subscribe_streams(const struct jetstream_address *address,
+                                              const struct jetstream_account *account);
 /* Announces the API to nats-server members, or stops that, after the peers have changed. */
 void jetstream_subscribe_peers_changed(struct jetstream_address *address);
 void jetstream_subscribe_close(struct jetstream_address *address);
@@ -109,10 +136,12 @@ struct jetstream_target *jetstream_target_get(struct jetstream_address *address,
                                               const struct uuid *topic_id);
 /* Returns the target of the account's stream if that is ready, and otherwise NULL. */
 struct jetstream_target *jetstream_target_named(struct jetstream_address *address,
-                                                struct slice account, struct slice stream);
+                                                const struct jetstream_account *account,
+                                                struct slice stream);
 /* If the message is a direct get, returns a reachable mirror that answers for the stream that it
  * names, and otherwise NULL. */
-struct jetstream_target *jetstream_target_mirror(const struct jetstream_account *account,
+struct jetstream_target *jetstream_target_mirror(struct jetstream_address *address,
+                                                 const struct jetstream_account *account,
                                                  const struct bus_message *message);
 /* Whether the target's leader is this node or a peer. */
 bool jetstream_target_is_reachable(const struct jetstream_target *target);
@@ -120,6 +149,10 @@ bool jetstream_target_is_reachable(const struct jetstream_target *target);
  * bus_service.receive. A NULL target rejects the message. */
 void jetstream_target_send(struct jetstream_address *address, struct jetstream_target *target,
                            struct jetstream_address_item *item);
+/* On the core of the route to item->to, sends the message that another core has addressed, or
+ * rejects it. */
+void jetstream_target_forward(struct jetstream_address *address,
+                              struct jetstream_address_item *item);
 /* Examines the held messages soon. If a target is given, it is freed then unless it is in use. */
 void jetstream_target_retry(struct jetstream_address *address, struct jetstream_target *target);
 /* Copies a message into one new buffer, which the caller unrefs. Returns false if out of memory. */
@@ -128,16 +161,21 @@ NODISCARD bool jetstream_target_copy(struct bus_message *message);
 /* --- handoff.c --- */
 
 enum jetstream_handoff_action {
+    /* These go to the home of the stream. */
     JETSTREAM_HANDOFF_DELIVER,
-    JETSTREAM_HANDOFF_REFUSE, /* responds with status 503 */
     JETSTREAM_HANDOFF_PROBE,  /* sets the target's is_here if the replica leads */
     JETSTREAM_HANDOFF_NOTICE, /* passes a notice of lib/bus/refusal.h to its consumer */
+    /* These go to core 0. */
+    JETSTREAM_HANDOFF_FRONT,  /* addresses the message again there */
+    JETSTREAM_HANDOFF_LOCAL,  /* passes a request to this node's own API */
+    JETSTREAM_HANDOFF_SEND,   /* goes to the core of the route to item->to */
+    JETSTREAM_HANDOFF_REFUSE, /* stays on this core, and responds with status 503 */
 };
 
 void jetstream_handoff_open(struct jetstream_address *address);
 void jetstream_handoff_close(struct jetstream_address *address);
-/* Queues the item for the home of its stream, and may set its is_full. Returns false if out of
- * memory. */
+/* Queues the item for the core that the action names, and may set its is_full. Returns false if out
+ * of memory. */
 bool jetstream_handoff_add(struct jetstream_address *address, enum jetstream_handoff_action action,
                            struct jetstream_address_item *item);
 /* Sends the queued items now. */
@@ -149,8 +187,13 @@ void jetstream_handoff_no_responders(struct bus *bus, const struct bus_message *
 
 void jetstream_unanswered_open(struct jetstream_address *address);
 void jetstream_unanswered_close(struct jetstream_address *address);
-/* Remembers a message that was sent to the target's leader, if it expects a response. */
-void jetstream_unanswered_add(const struct jetstream_target *target,
+/* Whether the target's leader responds to the message. */
+bool jetstream_unanswered_expects(const struct jetstream_target *target,
+                                  const struct jetstream_address_item *item);
+/* Whether it is an imported pull request. Only core 0 can tell whether the client still waits. */
+bool jetstream_unanswered_is_imported_pull(const struct jetstream_address_item *item);
+/* Remembers a message that was sent to item->to. Its response must pass this core. */
+void jetstream_unanswered_add(struct jetstream_address *address,
                               const struct jetstream_address_item *item);
 /* The route to the node has closed, or with BUS_NODE_NONE, a leader has changed. */
 void jetstream_unanswered_changed(struct jetstream_address *address, int32_t lost_node);

@@ -21,12 +21,14 @@ enum service { SERVICE_API, SERVICE_ACK, SERVICE_FLOW, SERVICE_DOMAIN, SERVICE_C
 
 struct account_service {
     struct bus_service service;
+    struct jetstream_address *address;
     struct jetstream_account *account;
     enum jetstream_frame_kind kind;
 };
 
 struct jetstream_address_account {
     struct jetstream_account *account;
+    struct map streams; /* struct jetstream_target, by the name in its entry */
     struct account_service services[SERVICE_COUNT];
 };
 
@@ -35,6 +37,15 @@ struct jetstream_account *jetstream_subscribe_account(const struct jetstream_add
 {
     const struct jetstream_address_account *found = map_get_u64(&address->accounts, number);
     return found ? found->account : NULL;
+}
+
+const struct map *jetstream_subscribe_streams(const struct jetstream_address *address,
+                                              const struct jetstream_account *account)
+{
+    const struct jetstream_address_account *found =
+        map_get_u64(&address->accounts, account->number);
+    CHECK(found && found->account == account);
+    return &found->streams;
 }
 
 static void submit(struct jetstream_address *address, struct jetstream_target *target,
@@ -53,6 +64,9 @@ static enum err subscribe(struct jetstream_address *address, struct slice filter
                           struct bus_service *service, bool is_announced)
 {
     struct bus *bus = address->js->bus;
+    if (!address->is_on_every_core && !jetstream_address_is_front(address))
+        return ERR_OK;
+    service->is_on_every_core = address->is_on_every_core;
     service->reach = is_announced ? BUS_REACH_FOREIGN : BUS_REACH_NODE;
     service->queue = is_announced ? SLICE_LITERAL(QUEUE) : SLICE_NULL;
     return bus->ops->subscribe(bus, filter, service);
@@ -73,7 +87,8 @@ static bool receive_publish(struct bus_service *service, struct bus_message *mes
     struct bus_trace *trace = message->trace;
     bool is_traced_only = trace && trace->is_only;
     /* The leader checks the creator too, but too late for the consumer that sends the message. */
-    if (has_local_stream(own->account, message->subject) ||
+    if ((jetstream_address_is_front(own->target->address) &&
+         has_local_stream(own->account, message->subject)) ||
         !jetstream_creator_may_capture(own->account, own->target->entry->config, message->reply))
         return false;
     message->trace = NULL;
@@ -104,19 +119,26 @@ static enum err subscribe_subjects(struct jetstream_target *target,
     return err;
 }
 
-void jetstream_subscribe_target(struct jetstream_target *target)
+void jetstream_subscribe_target(struct jetstream_target *target,
+                                const struct jetstream_entry *entry)
 {
     struct jetstream_address *address = target->address;
     struct bus *bus = address->js->bus;
     struct jetstream_target_service *old = target->services;
     size_t old_count = target->service_count;
-    const struct jetstream_entry *entry = target->entry;
-    const struct jetstream_address_account *own =
+    const struct jetstream_entry *before = target->entry;
+    struct jetstream_address_account *own =
         entry ? map_get(&address->accounts_by_name, entry->account) : NULL;
+    if (target->listed)
+        (void)map_remove(&target->listed->streams, before->name);
+    target->entry = jetstream_entry_ref(entry);
+    target->listed = own && map_put(&own->streams, entry->name, target, NULL) ? own : NULL;
     target->services = NULL;
     target->service_count = 0;
     /* The new subscriptions come first, so that no other core or server sees a gap. */
     enum err err = own ? subscribe_subjects(target, own->account) : ERR_OK;
+    if (own && !target->listed)
+        err = ERR_NO_MEMORY;
     if (err)
         log_error(core_logger(address->core), "jetstream",
                   "cannot subscribe to the stream's subjects stream=%.*s error=%s",
@@ -124,6 +146,7 @@ void jetstream_subscribe_target(struct jetstream_target *target)
     for (size_t i = 0; i < old_count; i++)
         bus->ops->unsubscribe(bus, &old[i].service);
     free(old);
+    jetstream_entry_unref(before);
 }
 
 /* --- the API ---------------------------------------------------------------------------------- */
@@ -148,44 +171,58 @@ static bool looks_for_local(const struct jetstream_account *account,
     return is_local;
 }
 
+/* Passes a message to the JetStream of this node, which runs on core 0. */
+static bool receive_locally(const struct account_service *own, struct bus_message *message)
+{
+    struct jetstream_account *account = own->account;
+    bool is_api = own->kind == JETSTREAM_FRAME_API;
+    struct bus_service *local = own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
+    local = is_api ? &account->api : local;
+    if (jetstream_address_is_front(own->address))
+        return local->receive(local, message);
+    /* There are no local streams, and an account without JetStream may use that of another. */
+    if (!is_api || (message->is_forwarded && !account->limits.has_jetstream))
+        return false;
+    return jetstream_handoff_add(own->address, JETSTREAM_HANDOFF_LOCAL,
+                                 &(struct jetstream_address_item){.message = *message});
+}
+
 static bool receive_request(struct bus_service *service, struct bus_message *message)
 {
     const struct account_service *own = CONTAINER_OF(service, struct account_service, service);
     struct jetstream_account *account = own->account;
+    struct jetstream_address *address = own->address;
     struct jetstream *js = account->js;
     struct jetstream_frame_names names = jetstream_frame_names(own->kind, message->subject);
     bool is_api = own->kind == JETSTREAM_FRAME_API;
     bool is_served =
         account->limits.has_jetstream ||
         (!message->is_forwarded && slice_equal(account->name, js->options.system_account));
+    bool is_local = jetstream_address_is_front(address) &&
+                    (looks_for_local(account, message) ||
+                     (names.stream.data && jetstream_stream_find(account, names.stream)));
     /* A rescue is requested when there is no meta leader that could answer. */
-    if (!is_served || looks_for_local(account, message) ||
-        slice_equal_text(message->subject, JETSTREAM_FRAME_API_ROOT "META.RESCUE") ||
-        (names.stream.data && jetstream_stream_find(account, names.stream))) {
-        struct bus_service *local =
-            own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
-        local = is_api ? &account->api : local;
-        return local->receive(local, message);
-    }
+    if (!is_served || is_local ||
+        slice_equal_text(message->subject, JETSTREAM_FRAME_API_ROOT "META.RESCUE"))
+        return receive_locally(own, message);
     struct jetstream_target *target =
-        names.is_for_meta ? NULL
-                          : jetstream_target_named(js->front->address, account->name, names.stream);
+        names.is_for_meta ? NULL : jetstream_target_named(address, account, names.stream);
     if (names.is_direct && !(target && target->entry->config->allow_direct)) {
-        struct jetstream_target *mirror = jetstream_target_mirror(account, message);
+        struct jetstream_target *mirror = jetstream_target_mirror(address, account, message);
         target = mirror ? mirror : target;
     }
-    if (!target && !is_api && js->front->address->is_loaded)
+    if (!target && !is_api && address->is_loaded)
         return false; /* it may be for a nats-server's stream */
-    submit(js->front->address, target ? target : &js->front->address->meta, own->kind, message);
+    submit(address, target ? target : &address->meta, own->kind, message);
     return true;
 }
 
 /* Receives a write to a bucket, which a client with a domain sends as $JS.API.$KV.<bucket>.<key>.
  */
-static bool receive_key(const struct jetstream_account *account, struct bus_message *message)
+static bool receive_key(const struct account_service *own, struct bus_message *message)
 {
     const size_t start = strlen(JETSTREAM_FRAME_API_ROOT);
-    struct jetstream_address *address = account->js->front->address;
+    struct jetstream_address *address = own->address;
     struct slice rest = slice_make(message->subject.data + start, message->subject.size - start);
     struct slice kind, bucket;
     struct text name = {0};
@@ -195,7 +232,7 @@ static bool receive_key(const struct jetstream_account *account, struct bus_mess
         return false;
     text_add_format(&name, "KV_%.*s", (int)bucket.size, (const char *)bucket.data);
     struct jetstream_target *target =
-        jetstream_target_named(address, account->name, text_slice(&name));
+        jetstream_target_named(address, own->account, text_slice(&name));
     text_deinit(&name);
     bool is_captured = false;
     for (size_t i = 0; target && i < target->entry->config->subject_count; i++)
@@ -216,7 +253,7 @@ static bool receive_in_domain(struct bus_service *service, struct bus_message *m
     mapped.subject = slice_make(start, mapped.subject.size - domain_size);
     (void)slice_put(start, SLICE_LITERAL("$JS."));
     bool is_taken = mapped.subject.data[strlen(JETSTREAM_FRAME_API_ROOT)] == '$'
-                        ? receive_key(own->account, &mapped)
+                        ? receive_key(own, &mapped)
                         : receive_request(service, &mapped);
     message->is_full = mapped.is_full;
     buf_unref(mapped.payload.buf);
@@ -229,13 +266,13 @@ static enum err subscribe_service(struct jetstream_address_account *own, enum se
     static const enum jetstream_frame_kind kinds[] = {JETSTREAM_FRAME_API, JETSTREAM_FRAME_ACK,
                                                       JETSTREAM_FRAME_FLOW, JETSTREAM_FRAME_API};
     struct jetstream_account *account = own->account;
-    struct jetstream_address *address = account->js->front->address;
+    struct jetstream_address *address = jetstream_address_of(account->js);
     struct slice domain = account->js->options.domain;
     struct account_service *service = &own->services[which];
     bool is_announced =
         account->limits.has_jetstream && !(which == SERVICE_API && address->has_foreign_jetstream);
     *service = (struct account_service){
-        {.account = account->number, .receive = receive_request}, account, kinds[which]};
+        {.account = account->number, .receive = receive_request}, address, account, kinds[which]};
     if (which != SERVICE_DOMAIN)
         return subscribe(address, slice_text(filters[which]), &service->service, is_announced);
     /* The ACLs know only the subjects without a domain. */
@@ -253,27 +290,26 @@ static enum err subscribe_service(struct jetstream_address_account *own, enum se
 
 enum err jetstream_subscribe_enable(struct jetstream_account *account)
 {
-    struct jetstream_address *address = account->js->front->address;
+    struct jetstream_address *address = jetstream_address_of(account->js);
     if (!address)
         return ERR_OK; /* jetstream_address_open() enables the accounts that exist by then */
+    if (address->js != account->js)
+        return ERR_OK; /* the front addresses for the home on core 0 */
     struct jetstream_address_account *own = calloc(1, sizeof(*own));
     if (!own || !map_put_u64(&address->accounts, account->number, own, NULL)) {
         free(own);
         return ERR_NO_MEMORY;
     }
     own->account = account;
+    map_init(&own->streams, core_random(address->core));
     enum err err =
         map_put(&address->accounts_by_name, account->name, own, NULL) ? ERR_OK : ERR_NO_MEMORY;
     for (enum service which = 0; which < SERVICE_COUNT && !err; which++)
         err = subscribe_service(own, which);
-    const struct jetstream_directory_stream *stream =
-        jetstream_directory_first(account->js->front->directory, account->name);
-    for (; stream; stream = jetstream_directory_next(stream, true)) {
-        struct jetstream_target *target =
-            jetstream_target_named(address, account->name, stream->entry->name);
-        if (target)
-            jetstream_subscribe_target(target);
-    }
+    struct jetstream_target *target;
+    for (size_t at = 0; (target = map_next(&address->targets, &at));)
+        if (target->entry && slice_equal(target->entry->account, account->name))
+            jetstream_subscribe_target(target, target->entry);
     return err;
 }
 
@@ -288,7 +324,7 @@ void jetstream_subscribe_peers_changed(struct jetstream_address *address)
     if (has_foreign == address->has_foreign_jetstream)
         return;
     address->has_foreign_jetstream = has_foreign;
-    if (has_foreign && !address->js->options.domain.data)
+    if (has_foreign && !address->js->options.domain.data && jetstream_address_is_front(address))
         log_warn(core_logger(address->core), "jetstream",
                  "a nats-server of the cluster has JetStream, so its clients cannot use the API of "
                  "this cluster's streams; set jetstream.domain");
@@ -308,6 +344,7 @@ void jetstream_subscribe_close(struct jetstream_address *address)
     for (size_t at = 0; (own = map_next(&address->accounts, &at));) {
         for (enum service which = 0; which < SERVICE_COUNT; which++)
             bus->ops->unsubscribe(bus, &own->services[which].service);
+        map_deinit(&own->streams);
         free(own);
     }
     map_deinit(&address->accounts);

@@ -26,9 +26,11 @@
 // A directory that lacks a stream may only be behind. A request for an unknown stream therefore
 // goes to the meta leader, which passes it to the stream's leader or reports that there is none.
 //
-// All of this runs on core 0, which has the directory and the routes. That costs a handoff to the
-// stream's home even for a client at the leader, and limits a node's rate to that of one core. A
-// directory on every core would avoid it, but each change of leader would have to reach all copies.
+// Each core does all this for its own clients, from its own copy of the streams and their leaders.
+// A client stays on its core while that has any of its messages, so they keep their order. A
+// message for a peer goes to the core of the route, which also sees the response. That core sends
+// or rejects it, but never holds it or chooses another node: the client's later messages would
+// overtake it.
 //
 // hop.c has the decisions as pure functions, and this file carries them out.
 #include <stdlib.h>
@@ -93,14 +95,10 @@ struct jetstream_target *jetstream_target_get(struct jetstream_address *address,
 }
 
 struct jetstream_target *jetstream_target_named(struct jetstream_address *address,
-                                                struct slice account, struct slice stream)
+                                                const struct jetstream_account *account,
+                                                struct slice stream)
 {
-    const struct jetstream_directory_stream *found =
-        stream.data ? jetstream_directory_find(address->js->front->directory, account, stream)
-                    : NULL;
-    struct jetstream_target *target =
-        found ? map_get(&address->targets, key_of(&found->entry->topic_id)) : NULL;
-    return target && target->entry ? target : NULL;
+    return stream.data ? map_get(jetstream_subscribe_streams(address, account), stream) : NULL;
 }
 
 static const struct bus_peer *route_to(const struct jetstream_target *target)
@@ -116,45 +114,46 @@ bool jetstream_target_is_reachable(const struct jetstream_target *target)
     return target->leader == target->address->node_id || route_to(target);
 }
 
-struct jetstream_target *jetstream_target_mirror(const struct jetstream_account *account,
+struct jetstream_target *jetstream_target_mirror(struct jetstream_address *address,
+                                                 const struct jetstream_account *account,
                                                  const struct bus_message *message)
 {
     struct jetstream_frame_names names =
         jetstream_frame_names(JETSTREAM_FRAME_API, message->subject);
-    const struct jetstream_directory_stream *at =
-        names.is_direct ? jetstream_directory_first(account->js->front->directory, account->name)
-                        : NULL;
-    for (; at; at = jetstream_directory_next(at, true)) {
-        const struct jetstream_stream_config *config = at->entry->config;
-        if (!config->mirror_direct || config->mirror_count == 0 || config->mirror->has_external ||
-            !slice_equal(config->mirror->name, names.stream))
-            continue;
-        struct jetstream_target *target =
-            jetstream_target_named(account->js->front->address, account->name, at->entry->name);
-        if (target && jetstream_target_is_reachable(target))
-            return target;
+    const struct map *streams = jetstream_subscribe_streams(address, account);
+    struct jetstream_target *target, *found = NULL;
+    /* All cores and nodes choose the same mirror: the one with the first name. */
+    for (size_t at = 0; names.is_direct && (target = map_next(streams, &at));) {
+        const struct jetstream_stream_config *config = target->entry->config;
+        if (config->mirror_direct && config->mirror_count > 0 && !config->mirror->has_external &&
+            slice_equal(config->mirror->name, names.stream) &&
+            jetstream_target_is_reachable(target) &&
+            (!found || slice_compare(target->entry->name, found->entry->name) < 0))
+            found = target;
     }
-    return NULL;
+    return found;
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
 
 /* A mirror may be behind, so it answers for an origin only when no election has brought a leader.
  * Returns false if there is none. */
-static bool send_to_mirror(const struct jetstream_account *account,
+static bool send_to_mirror(struct jetstream_address *address,
+                           const struct jetstream_account *account,
                            const struct jetstream_address_item *item)
 {
-    struct jetstream_target *mirror = item->frame.kind == JETSTREAM_FRAME_API &&
-                                              item->from == BUS_NODE_NONE && !item->is_for_mirror
-                                          ? jetstream_target_mirror(account, &item->message)
-                                          : NULL;
+    struct jetstream_target *mirror =
+        item->frame.kind == JETSTREAM_FRAME_API && item->from == BUS_NODE_NONE &&
+                !item->is_for_mirror
+            ? jetstream_target_mirror(address, account, &item->message)
+            : NULL;
     if (!mirror)
         return false;
     struct jetstream_address_item again = *item;
     again.is_for_mirror = true;
     again.frame.wait_ms = MIRROR_WAIT_MS;
     again.frame.leader_epoch = -1;
-    jetstream_target_send(mirror->address, mirror, &again);
+    jetstream_target_send(address, mirror, &again);
     return true;
 }
 
@@ -162,7 +161,7 @@ static void refuse(struct jetstream_address *address, struct jetstream_address_i
 {
     struct jetstream *js = address->js;
     struct jetstream_account *account = jetstream_subscribe_account(address, item->message.account);
-    if (account && send_to_mirror(account, item))
+    if (account && send_to_mirror(address, account, item))
         return;
     if (item->frame.kind == JETSTREAM_FRAME_PUBLISH && !item->message.reply.data)
         metric_add(&js->dropped, 1);
@@ -172,27 +171,53 @@ static void refuse(struct jetstream_address *address, struct jetstream_address_i
         (void)jetstream_handoff_add(address, JETSTREAM_HANDOFF_REFUSE, item);
 }
 
+/* Runs on the core of the route. Returns false if the message has not left. */
+static bool write_to_route(struct jetstream_address *address, const struct bus_peer *peer,
+                           struct jetstream_address_item *item)
+{
+    uint8_t memory[JETSTREAM_FRAME_SIZE];
+    struct jetstream_frame frame = item->frame;
+    frame.hops++;
+    struct bus_addressed addressed = {.endpoint = SLICE_LITERAL(JETSTREAM_ADDRESS_ENDPOINT),
+                                      .envelope = jetstream_frame_write(&frame, memory),
+                                      .message = item->message};
+    enum bus_send_result result = address->peers->ops->send(address->peers, peer, &addressed);
+    if (result == BUS_NOT_SENT)
+        return false;
+    item->message.is_full |= result == BUS_SENT_FULL;
+    if (item->is_awaited)
+        jetstream_unanswered_add(address, item);
+    return true;
+}
+
+void jetstream_target_forward(struct jetstream_address *address,
+                              struct jetstream_address_item *item)
+{
+    const struct bus_peer *peer = address->peers->ops->find(address->peers, item->to);
+    if (!peer || !write_to_route(address, peer, item))
+        refuse(address, item);
+}
+
 /* Returns false if the message has to wait. */
 static bool send_to_peer(struct jetstream_target *target, const struct bus_peer *peer,
                          struct jetstream_address_item *item)
 {
-    struct bus_peers *peers = target->address->peers;
-    uint8_t memory[JETSTREAM_FRAME_SIZE];
+    struct jetstream_address *address = target->address;
     /* Invariant 1: a publish crosses one route at most. */
     CHECK(item->frame.kind != JETSTREAM_FRAME_PUBLISH || item->from == BUS_NODE_NONE);
-    struct jetstream_frame frame = item->frame;
-    frame.hops++;
-    frame.leader_epoch = target->leader_epoch;
-    struct bus_addressed addressed = {.endpoint = SLICE_LITERAL(JETSTREAM_ADDRESS_ENDPOINT),
-                                      .envelope = jetstream_frame_write(&frame, memory),
-                                      .message = item->message};
-    enum bus_send_result result = peers->ops->send(peers, peer, &addressed);
-    if (result == BUS_NOT_SENT)
-        return false;
-    item->message.is_full |= result == BUS_SENT_FULL;
-    if (item->from == BUS_NODE_NONE)
-        jetstream_unanswered_add(target, item);
-    return true;
+    bool is_awaited = item->from == BUS_NODE_NONE && jetstream_unanswered_expects(target, item);
+    bool is_awaited_here = is_awaited && jetstream_unanswered_is_imported_pull(item);
+    struct jetstream_address_item out = *item;
+    out.frame.leader_epoch = target->leader_epoch;
+    out.to = target->leader;
+    out.is_awaited = is_awaited && !is_awaited_here;
+    bool is_sent = peer->core == core_id(address->core)
+                       ? write_to_route(address, peer, &out)
+                       : jetstream_handoff_add(address, JETSTREAM_HANDOFF_SEND, &out);
+    if (is_sent && is_awaited_here)
+        jetstream_unanswered_add(address, &out);
+    item->message.is_full = out.message.is_full;
+    return is_sent;
 }
 
 /* Returns false if the message has to wait. */
@@ -202,9 +227,9 @@ static bool send_to_meta(struct jetstream_target *meta, struct jetstream_address
     struct jetstream_account *account = jetstream_subscribe_account(address, item->message.account);
     struct jetstream_frame_names names =
         jetstream_frame_names(item->frame.kind, item->message.subject);
-    struct jetstream_target *stream =
-        account && !names.is_for_meta ? jetstream_target_named(address, account->name, names.stream)
-                                      : NULL;
+    struct jetstream_target *stream = account && !names.is_for_meta
+                                          ? jetstream_target_named(address, account, names.stream)
+                                          : NULL;
     const struct bus_peer *peer = route_to(meta);
     struct jetstream_hop_leader leader = {
         .node = meta->leader,
@@ -271,8 +296,12 @@ static bool try_send(struct jetstream_target *target, struct jetstream_address_i
     /* Invariant 1: held messages leave first, in their order. */
     CHECK(!first || item == &LIST_ENTRY(first, const struct held, node)->item);
     item->frame.topic_id = target->topic_id;
-    return target == &target->address->meta ? send_to_meta(target, item)
-                                            : send_to_stream(target, item);
+    bool is_for_meta = target == &target->address->meta;
+    /* Core 0 has the meta leader's state, and tracks imported pull requests. The other imported
+     * messages go the same way, to keep their order. */
+    if ((is_for_meta || item->message.is_imported) && !jetstream_address_is_front(target->address))
+        return jetstream_handoff_add(target->address, JETSTREAM_HANDOFF_FRONT, item);
+    return is_for_meta ? send_to_meta(target, item) : send_to_stream(target, item);
 }
 
 /* --- holding ---------------------------------------------------------------------------------- */
@@ -329,6 +358,8 @@ static bool hold(struct jetstream_target *target, struct jetstream_address_item 
         held->origin = *item->message.origin;
         held->item.message.origin = &held->origin;
     }
+    if (item->message.sender)
+        address->js->bus->ops->sender_hold(item->message.sender, BUS_HOLD_WAITING);
     list_push_back(&target->held, &held->node);
     address->held_size += size;
     item->message.is_full |= address->held_size > HELD_FULL_SIZE;
@@ -347,6 +378,8 @@ static void held_free(struct jetstream_address *address, struct held *held)
     address->held_size -= held->size;
     budget_release(address->js->budget, held->size);
     buf_unref(held->item.message.payload.buf);
+    if (held->item.message.sender)
+        address->js->bus->ops->sender_release(held->item.message.sender, BUS_HOLD_WAITING);
     free(held);
 }
 
@@ -397,9 +430,7 @@ static void target_free(struct jetstream_target *target)
     list_remove(&target->busy);
     if (target == &address->meta)
         return;
-    jetstream_entry_unref(target->entry);
-    target->entry = NULL;
-    jetstream_subscribe_target(target);
+    jetstream_subscribe_target(target, NULL);
     (void)map_remove(&address->targets, key_of(&target->topic_id));
     free(target);
 }

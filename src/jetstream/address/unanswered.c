@@ -1,9 +1,9 @@
 // Remembers the requests that went to another node, and responds if that node cannot.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A request is forgotten when its response passes through this node. It is lost if the route
-// closes, or if its node is silent and does not answer a ping. A node that stops leading gets a
-// moment to respond by itself.
+// A request is forgotten when its response passes through this core, which has the route. It is
+// lost if the route closes, or if its node is silent and does not answer a ping. A node that stops
+// leading gets a moment to respond by itself.
 #include <stdlib.h>
 
 #include "jetstream/address/hop.h"
@@ -88,8 +88,8 @@ static struct request *request_new(struct jetstream_address *address,
     return request;
 }
 
-static bool expects_response(const struct jetstream_target *target,
-                             const struct jetstream_address_item *item)
+bool jetstream_unanswered_expects(const struct jetstream_target *target,
+                                  const struct jetstream_address_item *item)
 {
     struct slice reply = item->message.reply, fast = SLICE_LITERAL(".$FI");
     if (!reply.data || slice_has_prefix(reply, SLICE_LITERAL("$JS.")))
@@ -102,15 +102,27 @@ static bool expects_response(const struct jetstream_target *target,
              memcmp(reply.data + reply.size - fast.size, fast.data, fast.size) == 0);
 }
 
+static bool is_pull(const struct jetstream_address_item *item)
+{
+    return item->frame.kind == JETSTREAM_FRAME_API &&
+           slice_has_prefix(item->message.subject, SLICE_LITERAL(PULL_PREFIX));
+}
+
+bool jetstream_unanswered_is_imported_pull(const struct jetstream_address_item *item)
+{
+    return is_pull(item) && slice_has_prefix(item->message.reply, SLICE_LITERAL("_R_."));
+}
+
 static struct slice body_of(const struct bus_message *message)
 {
     struct slice payload = buf_range_slice(message->payload);
     return slice_make(payload.data + message->header_size, payload.size - message->header_size);
 }
 
-static void add_backup(const struct jetstream_target *target, const struct bus_message *message,
+static void add_backup(struct jetstream_address *address, const struct jetstream_address_item *item,
                        uint64_t now_ns)
 {
+    const struct bus_message *message = &item->message;
     struct jetstream_request_snapshot params;
     struct jetstream_api_error api_error;
     struct arena arena;
@@ -118,16 +130,15 @@ static void add_backup(const struct jetstream_target *target, const struct bus_m
     struct request *request = NULL;
     if (jetstream_request_snapshot(body_of(message), &arena, &params, &api_error) &&
         subject_is_literal(params.deliver_subject) &&
-        !map_get(&target->address->unanswered.by_reply, params.deliver_subject))
-        request =
-            request_new(target->address, &(struct bus_message){.account = message->account,
-                                                               .subject = message->subject,
-                                                               .reply = params.deliver_subject});
+        !map_get(&address->unanswered.by_reply, params.deliver_subject))
+        request = request_new(address, &(struct bus_message){.account = message->account,
+                                                             .subject = message->subject,
+                                                             .reply = params.deliver_subject});
     arena_deinit(&arena);
     if (!request)
         return;
-    request->topic_id = target->topic_id;
-    request->leader = target->leader;
+    request->topic_id = item->frame.topic_id;
+    request->leader = item->to;
     request->is_backup = true;
     request->count = 1;
     request->ping_ns = now_ns + JETSTREAM_ADDRESS_WAIT_MS * MS; /* the client may subscribe late */
@@ -150,26 +161,22 @@ static void add_pull(struct request *request, const struct bus_message *message,
     request->forget_ns = MAX(request->forget_ns, end_ns);
 }
 
-void jetstream_unanswered_add(const struct jetstream_target *target,
+void jetstream_unanswered_add(struct jetstream_address *address,
                               const struct jetstream_address_item *item)
 {
-    struct jetstream_address *address = target->address;
     struct jetstream_unanswered *unanswered = &address->unanswered;
     const struct bus_message *message = &item->message;
     uint64_t now_ns = core_now_ns(address->core);
-    if (!expects_response(target, item))
-        return;
     struct request *request = map_get(&unanswered->by_reply, message->reply);
-    if (request && request->leader != target->leader)
+    if (request && request->leader != item->to)
         request->is_lost = request->is_pull; /* the client still counts on its earlier pulls */
     request = request ? request : request_new(address, message);
     if (!request || request->account != message->account)
         return;
-    request->topic_id = target->topic_id;
-    request->leader = target->leader;
+    request->topic_id = item->frame.topic_id;
+    request->leader = item->to;
     request->kind = item->frame.kind;
-    request->is_pull = item->frame.kind == JETSTREAM_FRAME_API &&
-                       slice_has_prefix(message->subject, SLICE_LITERAL(PULL_PREFIX));
+    request->is_pull = is_pull(item);
     request->count++;
     request->ping_ns = request->ping_ns ? request->ping_ns : now_ns + SILENCE_NS;
     if (request->is_pull)
@@ -178,7 +185,7 @@ void jetstream_unanswered_add(const struct jetstream_target *target,
         request->forget_ns = now_ns + FORGET_NS;
     if (item->frame.kind == JETSTREAM_FRAME_API &&
         slice_has_prefix(message->subject, SLICE_LITERAL(BACKUP_PREFIX)))
-        add_backup(target, message, now_ns);
+        add_backup(address, item, now_ns);
     if (!core_timer_is_set(&unanswered->timer))
         core_timer_set(address->core, &unanswered->timer, now_ns + SWEEP_NS);
 }
@@ -236,8 +243,9 @@ static void respond(struct jetstream_address *address, const struct request *req
         CHECK(request->kind != JETSTREAM_FRAME_PUBLISH); /* invariant 3: it may be stored */
         jetstream_handoff_no_responders(js->bus, &message);
     } else if (jetstream_target_copy(&message)) {
-        js->upcalls->api_enqueue(jetstream_subscribe_account(address, request->account), &message,
-                                 true);
+        struct jetstream_account *account = jetstream_subscribe_account(address, request->account);
+        if (account)
+            js->upcalls->api_enqueue(account, &message, true);
         buf_unref(message.payload.buf);
     }
 }
@@ -250,12 +258,14 @@ static void mark_lost(struct jetstream_unanswered *unanswered, int32_t leader, u
     }
 }
 
-static void pinged(struct jetstream_ask *ask, const struct jetstream_answer *answers, size_t count)
+static void ping_returns(struct core *core, struct core_message *message)
 {
-    struct jetstream_unanswered *unanswered = CONTAINER_OF(ask, struct jetstream_unanswered, ping);
-    uint64_t now_ns = core_now_ns(address_of(unanswered)->core);
+    struct jetstream_unanswered *unanswered =
+        CONTAINER_OF(message, struct jetstream_unanswered, ping_message);
+    const struct jetstream_ask *ask = &unanswered->ping;
+    uint64_t now_ns = core_now_ns(core);
     unanswered->is_pinging = false;
-    if (answers[0].err == ERR_TIMEOUT) {
+    if (unanswered->ping_err == ERR_TIMEOUT) {
         mark_lost(unanswered, ask->node, now_ns);
         jetstream_unanswered_changed(address_of(unanswered), BUS_NODE_NONE);
         return;
@@ -265,6 +275,25 @@ static void pinged(struct jetstream_ask *ask, const struct jetstream_answer *ans
         if (request->leader == ask->node)
             request->ping_ns = now_ns + SILENCE_NS;
     }
+}
+
+/* Runs on core 0, like ping_arrives(). */
+static void pinged(struct jetstream_ask *ask, const struct jetstream_answer *answers, size_t count)
+{
+    struct jetstream_unanswered *unanswered = CONTAINER_OF(ask, struct jetstream_unanswered, ping);
+    const struct jetstream_address *address = address_of(unanswered);
+    unanswered->ping_err = answers[0].err;
+    unanswered->ping_message.run = ping_returns;
+    core_send(address->cores[0]->core, core_id(address->core), &unanswered->ping_message);
+}
+
+static void ping_arrives(struct core *core, struct core_message *message)
+{
+    struct jetstream_unanswered *unanswered =
+        CONTAINER_OF(message, struct jetstream_unanswered, ping_message);
+    enum err err = jetstream_ask_send(address_of(unanswered)->cores[0]->js, &unanswered->ping);
+    if (err)
+        pinged(&unanswered->ping, &(struct jetstream_answer){.err = err}, 1);
 }
 
 /* Whether the failure of the request has to be reported now. */
@@ -321,7 +350,9 @@ static void sweep(struct core *core, struct core_timer *timer)
             request->ping_ns = now_ns + FORGET_NS; /* only its subscription is checked */
         } else if (is_due && !unanswered->is_pinging) {
             unanswered->ping.node = request->leader;
-            unanswered->is_pinging = jetstream_ask_send(address->js, &unanswered->ping) == ERR_OK;
+            unanswered->is_pinging = true;
+            unanswered->ping_message.run = ping_arrives;
+            core_send(core, 0, &unanswered->ping_message);
         }
     }
     if (list_empty(&unanswered->all))

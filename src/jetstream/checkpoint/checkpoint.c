@@ -397,7 +397,7 @@ static void check_some(struct core *core, struct core_timer *timer)
         CONTAINER_OF(timer, struct jetstream_checkpoint, check);
     if (checkpoint->js->is_draining)
         return;
-    if (checkpoint->is_busy) {
+    if (checkpoint->is_busy || checkpoint->stream->is_leaving) {
         core_timer_set(core, timer, core_now_ns(core) + PAUSE_NS);
         return;
     }
@@ -476,7 +476,7 @@ void jetstream_checkpoint_start_if_due(struct jetstream_stream *stream)
     }
     if (checkpoint->is_waiting)
         write_if_durable(checkpoint);
-    if (checkpoint->is_busy || stream->js->is_draining)
+    if (checkpoint->is_busy || stream->js->is_draining || stream->is_leaving)
         return;
     if (!is_large(checkpoint)) {
         stream->checkpoint_at = stream->next_seq + JETSTREAM_CHECKPOINT_FIRST;
@@ -595,6 +595,23 @@ bool jetstream_checkpoint_is_writing(const struct jetstream_stream *stream)
 {
     const struct jetstream_checkpoint *checkpoint = stream->checkpoint;
     return checkpoint && checkpoint->is_busy && !checkpoint->is_waiting;
+}
+
+void jetstream_checkpoint_timers(struct jetstream_stream *stream, jetstream_timer_fn each,
+                                 void *arg)
+{
+    struct jetstream_checkpoint *checkpoint = stream->checkpoint;
+    if (!checkpoint)
+        return;
+    CHECK(!checkpoint->is_busy); /* so its task and its pause are not in use */
+    each(arg, &checkpoint->timer);
+    each(arg, &checkpoint->check);
+}
+
+void jetstream_checkpoint_moved(struct jetstream_stream *stream)
+{
+    if (stream->checkpoint)
+        stream->checkpoint->js = stream->js;
 }
 
 void jetstream_checkpoint_close(struct jetstream_stream *stream)

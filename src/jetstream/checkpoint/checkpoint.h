@@ -9,7 +9,7 @@
 #pragma once
 
 #include "jetstream/stream/record_iter.h"
-#include "jetstream/stream/state.h"
+#include "jetstream/stream/stream.h"
 
 struct jetstream_checkpoint;
 
@@ -49,5 +49,9 @@ static inline void jetstream_checkpoint_poll(struct jetstream_stream *stream)
 void jetstream_checkpoint_save(struct jetstream *js, void (*done)(struct jetstream *js));
 /* Whether a worker thread is using the file. No other stream may open it meanwhile. */
 bool jetstream_checkpoint_is_writing(const struct jetstream_stream *stream);
+/* These two are for a stream that moves to another core. No checkpoint may be in progress. */
+void jetstream_checkpoint_timers(struct jetstream_stream *stream, jetstream_timer_fn each,
+                                 void *arg);
+void jetstream_checkpoint_moved(struct jetstream_stream *stream);
 /* Called when the stream is closed. */
 void jetstream_checkpoint_close(struct jetstream_stream *stream);

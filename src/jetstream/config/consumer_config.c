@@ -97,17 +97,18 @@ static const struct jetstream_json_field fields[] = {
     FIELD("priority_policy", CHOICE, NULL, AT(config.priority), CHOICES(priority_policies),
           OMITS_ZERO),
     FIELD("priority_timeout", INT, "time.Duration", AT(config.priority_timeout_ns), OMITS_ZERO),
-    /* The last five fields occur only in the stored form; clients never see them. */
+    /* The last six fields occur only in the stored form; clients never see them. */
     FIELD("made_up_name", TEXT, "string", AT(generated_name), OMITS_ZERO),
     FIELD("leat_mandate", TEXT, "string", AT(config.run_as), OMITS_ZERO),
     FIELD("leat_delivered_ms", INT, "int64", AT(config.delivered_ms), OMITS_ZERO),
     FIELD("leat_acked_ms", INT, "int64", AT(config.acked_ms), OMITS_ZERO),
     FIELD("leat_proven_seq", UINT, "uint64", AT(config.proven_seq), OMITS_ZERO),
+    FIELD("leat_may_lag", BOOL, "bool", AT(config.may_lag), OMITS_ZERO),
 };
 static const struct jetstream_json_object shown = {
     .go_name = "ConsumerConfig",
     .fields = fields,
-    .count = COUNT_OF(fields) - 5,
+    .count = COUNT_OF(fields) - 6,
 };
 static const struct jetstream_json_object stored = {
     .mode = JETSTREAM_JSON_LENIENT,

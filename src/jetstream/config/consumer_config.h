@@ -64,6 +64,7 @@ struct jetstream_consumer_config {
     /* Only a stored configuration has the times of the last delivery and acknowledgement. */
     int64_t delivered_ms, acked_ms;
     uint64_t proven_seq; /* likewise; see jetstream_consumer_has_finished(). 0: unknown */
+    bool may_lag;        /* likewise; see jetstream_consumer_resume() */
     bool mem_storage;
     bool is_direct;
     int64_t pause_until_ns; /* since the Unix epoch; 0: not paused */

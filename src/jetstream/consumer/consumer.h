@@ -256,13 +256,24 @@ struct jetstream_consumer_imported {
 /* Encodes imported state in the format of jetstream_consumer_encode(). */
 void jetstream_consumer_encode_imported(const struct jetstream_consumer_imported *imported,
                                         struct text *out);
-/* Appends the stored form of the configuration, with the times of the last activity. */
-void jetstream_consumer_encode_config(const struct jetstream_consumer *consumer, struct text *out);
+/* Appends the stored form of the configuration, with the times of the last activity. may_lag
+ * states that the consumer goes on delivering without being stored again soon. */
+void jetstream_consumer_encode_config(const struct jetstream_consumer *consumer, bool may_lag,
+                                      struct text *out);
 /* Encodes the durable state: positions, unacknowledged messages and delivery counts. */
 void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct text *out);
+/* Likewise, for a state that may lag. */
+void jetstream_consumer_encode_lagging(const struct jetstream_consumer *consumer, struct text *out);
 /* Loads encoded state into a new consumer. After ERR_CORRUPT or ERR_NO_MEMORY the consumer can only
  * be freed. */
 NODISCARD enum err jetstream_consumer_restore(struct jetstream_consumer *consumer,
                                               struct slice state, int64_t now_ns);
+/* Prepares a restored push consumer for a subscriber of the previous leader, which had messages up
+ * to last_seq. It sends a heartbeat as soon as it is idle. If its stored state may lag, it skips
+ * every consumer sequence that the previous leader may have used, so the subscriber sees a gap. */
+void jetstream_consumer_resume(struct jetstream_consumer *consumer, uint64_t last_seq);
+/* Whether it is a pull consumer whose stored state may lag. It must not deliver, because its client
+ * does not compare the sequence in a heartbeat, and would not notice that it lacks messages. */
+bool jetstream_consumer_is_lost(const struct jetstream_consumer *consumer);
 /* Returns a counter that increases whenever the durable state changes. */
 uint64_t jetstream_consumer_version(const struct jetstream_consumer *consumer);

@@ -34,6 +34,24 @@ void jetstream_consumer_interest(struct jetstream_consumer *consumer, bool is_th
     consumer->push.has_subscriber = is_there;
 }
 
+/* A client that checks the order continues by itself after a gap, from the last message that it
+ * has. Sequences that were merely used again could reach the one that it expects, with a later
+ * message than its next, because some messages may have been removed since. Without
+ * acknowledgements, each message takes at most one sequence. */
+void jetstream_consumer_resume(struct jetstream_consumer *consumer, uint64_t last_seq)
+{
+    if (consumer->config->deliver_subject.size == 0)
+        return;
+    consumer->push.owes_heartbeat = consumer->push.heartbeat_ns != JETSTREAM_NEVER_NS;
+    if (consumer->may_lag && consumer->next_seq <= last_seq) {
+        uint64_t used_max = last_seq - consumer->next_seq + 1;
+        consumer->delivered.consumer_seq += used_max + 1;
+        consumer->ack_floor.consumer_seq = consumer->delivered.consumer_seq;
+        consumer->version++;
+    }
+    consumer->may_lag = false;
+}
+
 /* --- rate limit --- */
 
 static int64_t rate_cost_ns(const struct jetstream_consumer *consumer, int64_t size)
@@ -98,6 +116,7 @@ void jetstream_consumer_push_sent(struct jetstream_consumer *consumer, struct je
                                   int64_t now_ns)
 {
     struct jetstream_push *push = &consumer->push;
+    push->owes_heartbeat = false;
     if (consumer->config->heartbeat_ns > 0)
         push->heartbeat_ns = now_ns + consumer->config->heartbeat_ns;
     if (push->window == 0)
@@ -150,9 +169,11 @@ void jetstream_consumer_heartbeat(struct jetstream_consumer *consumer, struct sl
 void jetstream_consumer_push_poll(struct jetstream_consumer *consumer, int64_t now_ns)
 {
     struct jetstream_push *push = &consumer->push;
-    if (now_ns < push->heartbeat_ns)
+    bool is_heard = push->has_subscriber && !push->is_copied;
+    if (now_ns < push->heartbeat_ns && !(push->owes_heartbeat && is_heard))
         return;
-    if (push->has_subscriber && !push->is_copied) {
+    if (is_heard) {
+        push->owes_heartbeat = false;
         jetstream_consumer_heartbeat(consumer, consumer->config->deliver_subject);
         if (consumer->config->ack == JETSTREAM_ACK_FLOW_CONTROL && consumer->unacked.count > 0 &&
             push->flow_id[0] == '\0')

@@ -21,7 +21,8 @@
 #include "lib/base/units.h"
 #include "lib/base/varint.h"
 
-#define VERSION 1
+#define VERSION  1
+#define LOST_GAP (UINT64_C(1) << 40) /* more deliveries than a consumer makes */
 
 struct run {
     uint64_t seq; /* of the first message */
@@ -112,9 +113,11 @@ static void encode_exhausted(const struct tree *tree, struct text *out)
 }
 
 /* Earlier releases ignore unknown members of the configuration, but refuse a longer state. */
-void jetstream_consumer_encode_config(const struct jetstream_consumer *consumer, struct text *out)
+void jetstream_consumer_encode_config(const struct jetstream_consumer *consumer, bool may_lag,
+                                      struct text *out)
 {
     struct jetstream_consumer_config config = *consumer->config;
+    config.may_lag = may_lag || consumer->may_lag;
     config.delivered_ms = consumer->delivered.last_active_ns / NS_PER_MS_SIGNED;
     config.acked_ms = consumer->ack_floor.last_active_ns / NS_PER_MS_SIGNED;
     if (consumer->stream->retention != JETSTREAM_RETENTION_LIMITS)
@@ -122,11 +125,11 @@ void jetstream_consumer_encode_config(const struct jetstream_consumer *consumer,
     jetstream_consumer_config_write(&config, JETSTREAM_METADATA_OWN, out);
 }
 
-void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct text *out)
+static void encode(const struct jetstream_consumer *consumer, uint64_t skipped, struct text *out)
 {
     text_add(out, slice_make(&(uint8_t){VERSION}, 1));
     put(out, consumer->next_seq);
-    put(out, consumer->delivered.consumer_seq);
+    put(out, consumer->delivered.consumer_seq + skipped);
     put(out, consumer->delivered.stream_seq);
     put(out, consumer->ack_floor.consumer_seq);
     put(out, consumer->ack_floor.stream_seq);
@@ -134,6 +137,23 @@ void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct
     put(out, consumer->heads.until);
     encode_unacked(&consumer->unacked, out);
     encode_exhausted(&consumer->exhausted, out);
+}
+
+void jetstream_consumer_encode(const struct jetstream_consumer *consumer, struct text *out)
+{
+    encode(consumer, 0, out);
+}
+
+/* A leader of an earlier release continues a lost pull consumer. Its client has to see a gap then,
+ * for the reason given at jetstream_consumer_resume(). */
+void jetstream_consumer_encode_lagging(const struct jetstream_consumer *consumer, struct text *out)
+{
+    encode(consumer, consumer->config->deliver_subject.size == 0 ? LOST_GAP : 0, out);
+}
+
+bool jetstream_consumer_is_lost(const struct jetstream_consumer *consumer)
+{
+    return consumer->may_lag && consumer->config->deliver_subject.size == 0;
 }
 
 void jetstream_consumer_encode_imported(const struct jetstream_consumer_imported *imported,
@@ -291,6 +311,8 @@ enum err jetstream_consumer_restore(struct jetstream_consumer *consumer, struct 
     uint64_t proven_seq = consumer->config->proven_seq;
     consumer->proven_seq = proven_seq > 0 ? proven_seq : jetstream_consumer_next_seq(consumer);
     consumer->config->proven_seq = 0;
+    consumer->may_lag = consumer->config->may_lag;
+    consumer->config->may_lag = false;
     consumer->active_ns = now_ns;
     consumer->has_pause_advisory = false;
     return err;

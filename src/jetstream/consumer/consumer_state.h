@@ -77,6 +77,7 @@ struct jetstream_finished {
 struct jetstream_push {
     bool has_subscriber;
     bool is_copied;           /* jetstream_consumer_copy_bind() */
+    bool owes_heartbeat;      /* jetstream_consumer_resume() */
     int64_t heartbeat_ns;     /* when the next heartbeat is due */
     int64_t window;           /* bytes allowed without a flow control response; 0: no limit */
     int64_t window_used;      /* bytes */
@@ -105,6 +106,7 @@ struct jetstream_consumer {
     void *read_arg;
     uint64_t random;
     uint64_t version;
+    bool may_lag; /* the state that it was restored from; see jetstream_consumer_resume() */
 
     uint64_t next_seq;   /* first sequence not yet delivered */
     uint64_t proven_seq; /* no message that matches the filters was skipped from here on */

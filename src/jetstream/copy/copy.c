@@ -414,6 +414,8 @@ static void set_origin(struct jetstream_source *source, struct jetstream_stream 
         list_push_back(origin ? &origin->sources->copiers : &source->account->js->orphans,
                        &source->copier);
     source->origin = origin;
+    if (origin && origin->is_placeholder)
+        origin->js->spread_ops->review(origin);
     jetstream_source_consumer_wake(source);
     attach(source);
 }

@@ -381,7 +381,7 @@ static void dispatcher_run(struct core *core, struct core_task *task)
     bool has_read = dispatcher->read_ns > 0;
     now_ns = has_read ? dispatcher->read_ns : now_ns;
     dispatcher->read_ns = 0;
-    if (!jetstream_stream_is_available(dispatcher->stream))
+    if (!jetstream_stream_is_available(dispatcher->stream) || dispatcher->stream->is_leaving)
         return; /* The dispatcher is woken when the stream becomes available. */
     if (!jetstream_dispatcher_is_counted(dispatcher)) {
         jetstream_held_removed(dispatcher, UINT64_MAX); /* the search skips newer messages */
@@ -509,6 +509,12 @@ void jetstream_dispatcher_configured(struct jetstream_dispatcher *dispatcher)
     jetstream_consumer_match_add(dispatcher);
     watch_start(dispatcher);
     jetstream_dispatcher_wake(dispatcher);
+}
+
+void jetstream_dispatcher_moved(struct jetstream_dispatcher *dispatcher)
+{
+    dispatcher->creator = (struct jetstream_creator_cache){.until_ms = 0};
+    watch_start(dispatcher);
 }
 
 bool jetstream_dispatcher_has_interest(void *arg, struct slice reply)

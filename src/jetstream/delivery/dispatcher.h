@@ -84,6 +84,8 @@ struct jetstream_dispatcher *jetstream_dispatcher_new(struct jetstream_stream *s
                                                       int64_t created_ns);
 /* Called when the consumer's configuration has changed. */
 void jetstream_dispatcher_configured(struct jetstream_dispatcher *dispatcher);
+/* Called on the new core of a stream that has moved. */
+void jetstream_dispatcher_moved(struct jetstream_dispatcher *dispatcher);
 /* Rechecks authorization. After an ACL change, pending pull requests are expired so that clients
  * resend them, and a push consumer needs its creator's permission. Call it before a new request. */
 void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher);

@@ -29,22 +29,45 @@ bool jetstream_dispatcher_record_is_outdated(const struct jetstream_dispatcher *
            jetstream_consumer_version(dispatcher->consumer) != dispatcher->version_stored;
 }
 
-void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher,
+bool jetstream_dispatcher_record_is_lazy(const struct jetstream_dispatcher *dispatcher)
+{
+    const struct jetstream_consumer_config *config =
+        jetstream_consumer_config_of(dispatcher->consumer);
+    return config->ack == JETSTREAM_ACK_NONE && config->mem_storage && !config->is_direct &&
+           (config->flow_control || config->deliver_subject.size == 0) &&
+           dispatcher->stream->store->keeps_memory_storage &&
+           !jetstream_dispatcher_record_persists(dispatcher);
+}
+
+bool jetstream_dispatcher_record_is_due(const struct jetstream_dispatcher *dispatcher)
+{
+    const struct jetstream_consumer *consumer = dispatcher->consumer;
+    return jetstream_dispatcher_record_is_lazy(dispatcher) &&
+           (!dispatcher->has_record ||
+            (jetstream_consumer_config_of(consumer)->deliver_subject.size > 0 &&
+             jetstream_consumer_version(consumer) != dispatcher->version_stored));
+}
+
+void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher, bool may_lag,
                                         struct text *out)
 {
     struct text json;
     text_init(&json);
-    jetstream_consumer_encode_config(dispatcher->consumer, &json);
+    jetstream_consumer_encode_config(dispatcher->consumer, may_lag, &json);
     jetstream_state_store_encode_head(dispatcher->created_ns, text_slice(&json), out);
     out->failed |= json.failed;
     text_deinit(&json);
-    jetstream_consumer_encode(dispatcher->consumer, out);
+    if (may_lag)
+        jetstream_consumer_encode_lagging(dispatcher->consumer, out);
+    else
+        jetstream_consumer_encode(dispatcher->consumer, out);
 }
 
 void jetstream_dispatcher_record_write(struct jetstream_dispatcher *dispatcher,
                                        jetstream_state_done_fn done, void *arg)
 {
-    if (jetstream_dispatcher_record_persists(dispatcher))
+    if (jetstream_dispatcher_record_persists(dispatcher) ||
+        (dispatcher->has_record && jetstream_dispatcher_record_is_lazy(dispatcher)))
         dispatcher->stream->store->consumer_store(dispatcher, done, arg);
     else
         done(arg, ERR_OK);
@@ -129,7 +152,7 @@ static enum err restore_one(struct jetstream_stream *stream,
     dispatcher->has_record = dispatcher->is_restored = true;
     dispatcher->restored_ms = loaded->written_ms;
     if (!jetstream_dispatcher_record_persists(dispatcher))
-        jetstream_dispatcher_record_review(dispatcher); /* erases the record of a hand-over */
+        jetstream_dispatcher_record_review(dispatcher); /* replaces the record of a hand-over */
     return ERR_OK;
 }
 
@@ -167,7 +190,7 @@ bool jetstream_dispatcher_record_stash(const struct jetstream_dispatcher *dispat
 {
     struct text value;
     text_init(&value);
-    jetstream_dispatcher_record_encode(dispatcher, &value);
+    jetstream_dispatcher_record_encode(dispatcher, false, &value);
     bool is_kept =
         !value.failed && jetstream_state_store_remember(dispatcher->stream, dispatcher->name,
                                                         text_slice(&value), 0) == ERR_OK;

@@ -8,8 +8,14 @@
 bool jetstream_dispatcher_record_persists(const struct jetstream_dispatcher *dispatcher);
 /* Whether it persists, and has changed since its record was written. */
 bool jetstream_dispatcher_record_is_outdated(const struct jetstream_dispatcher *dispatcher);
-/* Appends the value of the record. */
-void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher,
+/* Whether it is configured like an ordered consumer or KV watcher, on a cluster stream. It does not
+ * persist, but has a lazy record, which may lag. Without one, its client would notice the failure
+ * of the leader only from missing heartbeats. */
+bool jetstream_dispatcher_record_is_lazy(const struct jetstream_dispatcher *dispatcher);
+/* Whether its lazy record is missing, or has an old position that a new leader would use. */
+bool jetstream_dispatcher_record_is_due(const struct jetstream_dispatcher *dispatcher);
+/* Appends the value of the record. may_lag is that of jetstream_consumer_encode_config(). */
+void jetstream_dispatcher_record_encode(const struct jetstream_dispatcher *dispatcher, bool may_lag,
                                         struct text *out);
 /* Writes the record; done is called when it is durable, or when the consumer's deletion is. For a
  * consumer without a record, done is called inside the call. */

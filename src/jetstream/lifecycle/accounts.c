@@ -19,6 +19,14 @@ static void init_api(struct jetstream_account *account)
     account->api.receive = account->js->upcalls->api_receive;
     account->acks.receive = jetstream_acks_receive;
     account->flow.receive = jetstream_acks_receive_flow;
+    const struct jetstream_spread_ops *spread = account->js->spread_ops;
+    if (!spread)
+        return;
+    account->api.receive = spread->receive_api;
+    account->acks.receive = spread->receive_ack;
+    account->flow.receive = spread->receive_flow;
+    account->api.is_on_every_core = account->acks.is_on_every_core = true;
+    account->flow.is_on_every_core = true;
 }
 
 static enum err subscribe_api(struct jetstream_account *account)
@@ -51,7 +59,7 @@ static enum err apply_account(struct jetstream *js, const struct bus_account *no
     account->limits = *now;
     account->limits.name = account->name;
     account->limits.tiers = NULL;
-    account->has_tiers = js->role != JETSTREAM_ROLE_SINGLE && now->tiers;
+    account->has_tiers = !jetstream_state_is_single(js) && now->tiers;
     for (size_t i = 0; account->has_tiers && i < BUS_TIER_COUNT; i++) {
         account->tiers[i] = now->tiers[i];
         account->limits.has_jetstream |= now->tiers[i].has_jetstream;
@@ -61,9 +69,9 @@ static enum err apply_account(struct jetstream *js, const struct bus_account *no
         init_api(account);
     }
     enum err err = ERR_OK;
-    if (js->role == JETSTREAM_ROLE_SINGLE && !account->api.sub)
+    if (jetstream_state_is_single(js) && !account->api.sub)
         err = subscribe_api(account);
-    else if (js->role == JETSTREAM_ROLE_FRONT && is_new)
+    else if (!jetstream_state_is_single(js) && is_new)
         err = js->upcalls->account_enable(account);
     struct jetstream_stream *stream = is_new ? jetstream_stream_after(account, SLICE_NULL) : NULL;
     for (; stream && !err; stream = jetstream_stream_after(account, stream->name))

@@ -181,7 +181,9 @@ static void retry_hook(struct core *core, struct core_timer *timer)
 
 void jetstream_lifecycle_ensure_loading(struct jetstream_stream *stream)
 {
-    if (stream->stage != JETSTREAM_STAGE_COLD || !stream->js->is_ready)
+    if (stream->is_placeholder)
+        stream->js->spread_ops->review(stream);
+    if (stream->stage != JETSTREAM_STAGE_COLD || !stream->js->is_ready || stream->is_placeholder)
         return;
     stream->stage = JETSTREAM_STAGE_LOADING;
     list_remove(&stream->lifecycle->unread);
@@ -431,6 +433,8 @@ void jetstream_lifecycle_close(struct jetstream_stream *stream)
     if (stream->stage == JETSTREAM_STAGE_CLOSED)
         return;
     unsubscribe(stream);
+    if (stream->cached)
+        *stream->cached = NULL;
     while ((dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL))) {
         if (is_deleted)
             stream->store->consumer_erase(dispatcher);

@@ -67,6 +67,7 @@ static void flush_start(struct jetstream_stream *stream, jetstream_state_done_fn
     const struct jetstream_pending_deletes *deletes = &stream->limits->deletes;
     struct jetstream_index_state state;
     jetstream_index_state(stream->index, &state);
+    jetstream_account_count(stream); /* other streams may use the room */
     uint64_t first_seq = MIN(state.first_seq, stream->durable_seq + 1);
     struct jetstream_flush *flush =
         jetstream_flush_new(stream, deletes->count, first_seq, done, arg);
@@ -173,6 +174,8 @@ static enum err subscribe(struct jetstream_stream *stream)
     enum err err = ERR_OK;
     if (stream->account->number == UINT32_MAX)
         return ERR_OK; /* subscribed later, when the account is configured */
+    if (stream->js->spread_ops)
+        return stream->js->spread_ops->bind(stream);
     stream->lifecycle->subjects =
         calloc(MAX(config->subject_count, (size_t)1), sizeof(*stream->lifecycle->subjects));
     if (!stream->lifecycle->subjects)
@@ -231,6 +234,12 @@ static void restored(struct jetstream_stream *stream)
     jetstream_state_store_drop(stream, is_spent);
 }
 
+static void opened(struct jetstream_stream *stream)
+{
+    if (stream->js->spread_ops)
+        stream->js->spread_ops->review(stream);
+}
+
 static void close_dispatchers(struct jetstream_stream *stream)
 {
     struct jetstream_dispatcher *dispatcher;
@@ -279,6 +288,7 @@ static const struct jetstream_store_ops store_ops = {
     .load = load,
     .read_from = read_from,
     .restored = restored,
+    .opened = opened,
     .restart = restart,
     .unindexed = unindexed,
     .removed = removed,
@@ -349,6 +359,15 @@ void jetstream_local_store_start(struct jetstream *js, const struct broker_topic
                   "cannot subscribe to the stream's subjects stream=%.*s error=%s",
                   (int)stream->name.size, (const char *)stream->name.data, err_text(err));
     jetstream_lifecycle_ensure_loading(stream);
+}
+
+struct jetstream_stream *jetstream_local_store_placeholder(const struct jetstream_stream *stream)
+{
+    struct jetstream_stream *placeholder = jetstream_lifecycle_new(
+        stream->account, stream->topic, config_of(stream->topic), &store_ops);
+    if (placeholder)
+        placeholder->is_placeholder = true;
+    return placeholder;
 }
 
 void jetstream_local_store_changed(struct jetstream_stream *stream,

@@ -92,15 +92,15 @@ static void write_appended(struct broker_call *call)
     struct jetstream_state_write *write =
         CONTAINER_OF(call, struct jetstream_state_write, append.call);
     buf_unref(write->append.batch.buf);
-    broker_call_finish(write->js->core, &write->call, call->err);
+    broker_call_finish(write->js->counted->core, &write->call, call->err);
 }
 
 static void write_serve(struct core *core, struct broker_call *call)
 {
     struct jetstream_state_write *write = CONTAINER_OF(call, struct jetstream_state_write, call);
+    struct statelog *log = &write->js->counted->log;
     struct statelog_partition *partition;
-    if (statelog_enter(&write->js->log, call, text_slice(&write->key), true, &partition) ==
-        STATELOG_WAIT)
+    if (statelog_enter(log, call, text_slice(&write->key), true, &partition) == STATELOG_WAIT)
         return;
     struct build_record record = {
         .timestamp_ms = core_wall_ms(core),
@@ -108,7 +108,7 @@ static void write_serve(struct core *core, struct broker_call *call)
         .value = write->is_erased ? SLICE_NULL : text_slice(&write->value),
     };
     write->append = (struct broker_append){.call.done = write_appended};
-    statelog_append(&write->js->log, partition->index, &record, &write->append);
+    statelog_append(log, partition->index, &record, &write->append);
 }
 
 static void add_key(const struct jetstream_stream *stream, struct slice name, struct text *out)
@@ -162,7 +162,7 @@ static void write_start(struct jetstream_dispatcher *dispatcher)
     write->dispatcher = dispatcher;
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the record */
     write->version = jetstream_consumer_version(dispatcher->consumer);
-    jetstream_dispatcher_record_encode(dispatcher, &write->value);
+    jetstream_dispatcher_record_encode(dispatcher, false, &write->value);
     list_splice_back(&write->waits, &dispatcher->acked);
     dispatcher->write = write;
     write_send(write);

@@ -7,7 +7,7 @@
 #include "broker/stream.h"
 #include "jetstream/node/state.h"
 
-enum err jetstream_node_open(struct jetstream *js)
+static enum err node_new(struct jetstream *js)
 {
     size_t count = reactor_core_count(js->options.reactor);
     struct jetstream_node *node = calloc(1, sizeof(*node) + count * sizeof(node->homes[0]));
@@ -15,17 +15,34 @@ enum err jetstream_node_open(struct jetstream *js)
         return ERR_NO_MEMORY;
     node->main = js;
     node->id = broker_node_id(broker_of(js->core));
-    js->role = JETSTREAM_ROLE_FRONT;
     js->node = node;
-    js->front = &node->front;
-    jetstream_ask_open(node);
     return ERR_OK;
+}
+
+enum err jetstream_node_open(struct jetstream *js)
+{
+    enum err err = node_new(js);
+    if (err)
+        return err;
+    js->role = JETSTREAM_ROLE_FRONT;
+    js->front = &js->node->front;
+    jetstream_ask_open(js->node);
+    return ERR_OK;
+}
+
+enum err jetstream_node_open_single(struct jetstream *js)
+{
+    enum err err = node_new(js);
+    if (!err)
+        js->node->homes[js->node->home_count++].js = js;
+    return err;
 }
 
 void jetstream_node_add_home(struct jetstream *js, struct jetstream *home)
 {
     CHECK(core_id(home->core) == js->node->home_count); /* invariant 1: the index is the core */
-    home->role = JETSTREAM_ROLE_HOME;
+    home->role = js->front ? JETSTREAM_ROLE_HOME : JETSTREAM_ROLE_GUESTS;
+    home->counted = js->front ? home : js;
     home->node = js->node;
     js->node->homes[js->node->home_count++].js = home;
 }
@@ -40,7 +57,8 @@ void jetstream_node_notify(struct jetstream *js, void (*notify)(struct jetstream
 {
     struct jetstream_node *node = js->node;
     node->notify = notify;
-    notify(node->homes[0].js);
+    if (js->front)
+        notify(node->homes[0].js);
     for (unsigned i = 1; i < node->home_count; i++) {
         node->homes[i].notice.run = notice_arrives;
         core_send(js->core, i, &node->homes[i].notice);
@@ -74,8 +92,9 @@ void jetstream_node_each(struct jetstream *js, jetstream_node_drain_fn drain,
     struct jetstream_node *node = js->node;
     node->drain = drain;
     node->drained = done;
-    node->drains_left = node->home_count;
-    for (unsigned i = 0; i < node->home_count; i++) {
+    unsigned first = js->front ? 0 : 1;
+    node->drains_left = node->home_count - first;
+    for (unsigned i = first; i < node->home_count; i++) {
         node->homes[i].drain.run = drain_arrives;
         core_send(js->core, i, &node->homes[i].drain);
     }
@@ -90,7 +109,8 @@ void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
 
 void jetstream_node_close(struct jetstream *js)
 {
-    jetstream_ask_close(js->node);
+    if (js->front)
+        jetstream_ask_close(js->node);
     free(js->node);
 }
 

@@ -19,6 +19,9 @@ struct jetstream_front {
 
 /* Makes js a front. The caller then adds one home for each core, in order. */
 NODISCARD enum err jetstream_node_open(struct jetstream *js);
+/* The same for a single server with several cores, which asks no questions. js stands for core 0 in
+ * the table, and the functions that call something for each home leave it out. */
+NODISCARD enum err jetstream_node_open_single(struct jetstream *js);
 void jetstream_node_add_home(struct jetstream *js, struct jetstream *home);
 /* Core 0. Calls notify for each home on its core. Call it once. */
 void jetstream_node_notify(struct jetstream *js, void (*notify)(struct jetstream *home));

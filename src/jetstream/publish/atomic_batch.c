@@ -48,7 +48,7 @@ static void atomic_free(struct jetstream_atomic_batch *atomic)
     (void)jetstream_memory_resize(js->budget, atomic->bytes, atomic->capacity, 0);
     list_remove(&atomic->node);
     atomic->stream->publishing->atomic_count--;
-    js->atomic_count--;
+    js->counted->atomic_count--;
     free(atomic);
 }
 
@@ -57,6 +57,13 @@ void jetstream_atomic_batch_close(struct jetstream_stream *stream)
     while (!list_empty(&stream->publishing->atomic_batches))
         atomic_free(CONTAINER_OF(list_first(&stream->publishing->atomic_batches),
                                  struct jetstream_atomic_batch, node));
+}
+
+void jetstream_atomic_batch_timers(struct jetstream_stream *stream, jetstream_timer_fn each,
+                                   void *arg)
+{
+    list_for_each (node, &stream->publishing->atomic_batches)
+        each(arg, &LIST_ENTRY(node, struct jetstream_atomic_batch, node)->timer);
 }
 
 /* Publishes a BATCH_ABANDONED advisory and frees the batch. */
@@ -123,7 +130,8 @@ static struct jetstream_atomic_batch *begin(struct jetstream_stream *stream,
     jetstream_api_error_set(api_error, JETSTREAM_ERROR_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT);
     if (stream->publishing->atomic_count >=
             jetstream_server_limits_or(limits->stream_batches_max, OF_STREAM_MAX) ||
-        stream->js->atomic_count >= jetstream_server_limits_or(limits->batches_max, OF_SERVER_MAX))
+        stream->js->counted->atomic_count >=
+            jetstream_server_limits_or(limits->batches_max, OF_SERVER_MAX))
         return NULL;
     jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
     struct jetstream_atomic_batch *atomic = calloc(1, sizeof(*atomic));
@@ -135,7 +143,7 @@ static struct jetstream_atomic_batch *begin(struct jetstream_stream *stream,
     core_timer_init(&atomic->timer, expire);
     list_push_back(&stream->publishing->atomic_batches, &atomic->node);
     stream->publishing->atomic_count++;
-    stream->js->atomic_count++;
+    stream->js->counted->atomic_count++;
     return atomic;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "jetstream/publish/batch.h"
+#include "jetstream/stream/stream.h"
 
 /* Handles a message with Nats-Batch-Id and replies to its publisher. payload includes the
  * headers. */
@@ -13,3 +14,5 @@ bool jetstream_atomic_batch_is_ready(struct jetstream_stream *stream,
                                      const struct jetstream_batch_item *item);
 /* Discards all uncommitted batches. */
 void jetstream_atomic_batch_close(struct jetstream_stream *stream);
+void jetstream_atomic_batch_timers(struct jetstream_stream *stream, jetstream_timer_fn each,
+                                   void *arg);

@@ -98,7 +98,7 @@ static void fast_free(struct jetstream_fast_batch *fast)
     struct jetstream_stream *stream = fast->stream;
     core_timer_cancel(stream->js->core, &fast->timer);
     (void)map_remove(&stream->publishing->fast_batches, slice_make(fast->id, fast->id_size));
-    stream->js->fast_count--;
+    stream->js->counted->fast_count--;
     free((void *)(uintptr_t)fast->end_reply.data);
     free(fast);
 }
@@ -109,6 +109,14 @@ void jetstream_fast_batch_close(struct jetstream_stream *stream)
     struct jetstream_fast_batch *fast;
     while ((fast = map_next(&stream->publishing->fast_batches, &at)) != NULL)
         fast_free(fast);
+}
+
+void jetstream_fast_batch_timers(struct jetstream_stream *stream, jetstream_timer_fn each,
+                                 void *arg)
+{
+    struct jetstream_fast_batch *fast;
+    for (size_t at = 0; (fast = map_next(&stream->publishing->fast_batches, &at));)
+        each(arg, &fast->timer);
 }
 
 static void expire(struct core *core, struct core_timer *timer)
@@ -126,7 +134,8 @@ static struct jetstream_fast_batch *begin(struct jetstream_stream *stream,
     const struct jetstream_server_limits *limits = &stream->js->options.limits;
     if (stream->publishing->fast_batches.count >=
             jetstream_server_limits_or(limits->stream_batches_max, OF_STREAM_MAX) ||
-        stream->js->fast_count >= jetstream_server_limits_or(limits->batches_max, OF_SERVER_MAX))
+        stream->js->counted->fast_count >=
+            jetstream_server_limits_or(limits->batches_max, OF_SERVER_MAX))
         return NULL;
     *error = JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
     struct jetstream_fast_batch *fast =
@@ -147,7 +156,7 @@ static struct jetstream_fast_batch *begin(struct jetstream_stream *stream,
         free(fast);
         return NULL;
     }
-    stream->js->fast_count++;
+    stream->js->counted->fast_count++;
     *error = JETSTREAM_ERROR_NONE;
     return fast;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "jetstream/publish/batch.h"
+#include "jetstream/stream/stream.h"
 
 bool jetstream_fast_batch_is_reply(struct slice reply);
 /* Checks a message against its batch. Returns false if it must not be stored; any reply has then
@@ -21,3 +22,5 @@ void jetstream_fast_batch_ack(struct jetstream_stream *stream,
                               const struct jetstream_batch_entry *item);
 /* Discards all fast batches of the stream. */
 void jetstream_fast_batch_close(struct jetstream_stream *stream);
+void jetstream_fast_batch_timers(struct jetstream_stream *stream, jetstream_timer_fn each,
+                                 void *arg);

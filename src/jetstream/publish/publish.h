@@ -13,6 +13,8 @@ enum jetstream_publish_limit {
 
 /* The bus_service.receive callback for a stream's subjects. */
 bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message);
+/* The same for a stream that the caller has found. */
+bool jetstream_publish_take(struct jetstream_stream *stream, struct bus_message *message);
 /* Resumes pending publishes after the stream has opened or its log has room again. */
 void jetstream_publish_resume(struct jetstream_stream *stream);
 /* Stores a message from the server itself. text holds its subject, headers and payload, in that

@@ -187,7 +187,11 @@ void jetstream_publish_marker(struct jetstream_stream *stream, struct slice subj
 
 bool jetstream_publish_receive(struct bus_service *service, struct bus_message *message)
 {
-    struct jetstream_stream *stream = ((struct jetstream_subject_service *)service)->stream;
+    return jetstream_publish_take(((struct jetstream_subject_service *)service)->stream, message);
+}
+
+bool jetstream_publish_take(struct jetstream_stream *stream, struct bus_message *message)
+{
     size_t size = stream->publishing->inbox_size + stream->in_flight_size;
     if (message->reply.size > 0 && message->reply.data[0] == '$' &&
         !jetstream_creator_may_capture(stream->account, stream->config, message->reply))

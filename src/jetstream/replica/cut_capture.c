@@ -90,14 +90,14 @@ static void add_record(struct text *out, struct slice name, struct slice value)
 static void add_consumer(struct jetstream_dispatcher *dispatcher, struct text *value,
                          struct text *out)
 {
-    const struct jetstream_stream *stream = dispatcher->stream;
-    bool is_wanted =
-        stream->replica->writer.is_handing_over || jetstream_dispatcher_record_persists(dispatcher);
+    bool is_handing_over = dispatcher->stream->replica->writer.is_handing_over;
+    bool is_lazy = jetstream_dispatcher_record_is_lazy(dispatcher);
+    bool is_wanted = is_handing_over || is_lazy || jetstream_dispatcher_record_persists(dispatcher);
     list_remove(&dispatcher->changed);
     text_clear(value);
     (void)jetstream_dispatcher_now_ns(dispatcher); /* its times must match that of the cut */
     if (is_wanted)
-        jetstream_dispatcher_record_encode(dispatcher, value);
+        jetstream_dispatcher_record_encode(dispatcher, is_lazy && !is_handing_over, value);
     if (is_wanted || dispatcher->has_record)
         add_record(out, dispatcher->name, text_slice(value));
     out->failed |= value->failed;
@@ -201,7 +201,7 @@ void jetstream_cut_capture_local(struct jetstream_stream *stream, struct slice c
     const struct jetstream_dispatcher *at = jetstream_dispatcher_after(stream, SLICE_NULL);
     for (; at && !value.failed; at = jetstream_dispatcher_next(at)) {
         text_clear(&value);
-        jetstream_dispatcher_record_encode(at, &value);
+        jetstream_dispatcher_record_encode(at, false, &value);
         add_record(out, at->name, text_slice(&value));
     }
     out->failed |= value.failed;

@@ -48,6 +48,7 @@
 
 #define CHANGE_NS    UINT64_C(100000000)  /* from a change to its cut */
 #define APPEND_NS    UINT64_C(1000000000) /* the same if there are only new messages */
+#define LAG_NS       UINT64_C(5000000000) /* the same for a lazy record */
 #define PRUNE_NS     UINT64_C(10000000)   /* between checks whether a rollup has ended */
 #define RETRY_NS     UINT64_C(250000000)
 #define HAND_OVER_NS UINT64_C(2000000000)
@@ -123,9 +124,40 @@ void jetstream_cut_writer_appended(struct jetstream_stream *stream, size_t size)
 void jetstream_cut_writer_consumer(struct jetstream_dispatcher *dispatcher)
 {
     struct jetstream_cut_writer *writer = &dispatcher->stream->replica->writer;
-    if (list_empty(&dispatcher->changed))
-        list_push_back(&writer->dispatchers, &dispatcher->changed);
+    list_remove(&dispatcher->changed);
+    list_push_back(&writer->dispatchers, &dispatcher->changed);
     writer->consumer_cut = schedule(dispatcher->stream, CHANGE_NS);
+}
+
+/* A consumer that only lists keys or reads an object is usually deleted before it has a record. A
+ * bucket may have thousands of watchers, so their positions are not written with every cut. */
+void jetstream_cut_writer_lazy(struct jetstream_dispatcher *dispatcher)
+{
+    struct jetstream_cut_writer *writer = &dispatcher->stream->replica->writer;
+    struct jetstream_cut_delay *delay =
+        dispatcher->has_record ? &writer->advanced : &writer->created;
+    struct core *core = dispatcher->stream->js->core;
+    if (!list_empty(&dispatcher->changed) || !is_writing(dispatcher->stream))
+        return;
+    list_push_back(&delay->dispatchers, &dispatcher->changed);
+    if (!core_timer_is_set(&delay->timer))
+        core_timer_set(core, &delay->timer,
+                       core_now_ns(core) + (dispatcher->has_record ? LAG_NS : CHANGE_NS));
+}
+
+static void delay_run(struct core *core, struct core_timer *timer)
+{
+    struct jetstream_cut_delay *delay = CONTAINER_OF(timer, struct jetstream_cut_delay, timer);
+    if (!list_empty(&delay->dispatchers))
+        (void)jetstream_cut_writer_hurry(delay->stream);
+    list_splice_back(&delay->stream->replica->writer.dispatchers, &delay->dispatchers);
+}
+
+static void delay_init(struct jetstream_cut_delay *delay, struct jetstream_stream *stream)
+{
+    delay->stream = stream;
+    list_init(&delay->dispatchers);
+    core_timer_init(&delay->timer, delay_run);
 }
 
 void jetstream_cut_writer_state(struct jetstream_stream *stream, struct slice name,
@@ -423,6 +455,8 @@ void jetstream_cut_writer_init(struct jetstream_stream *stream)
     core_timer_init(&writer->retry, retry_run);
     core_timer_init(&writer->hand_over_timer, hand_over_run);
     list_init(&writer->dispatchers);
+    delay_init(&writer->created, stream);
+    delay_init(&writer->advanced, stream);
     writer->overhead.budget = stream->js->budget;
 }
 
@@ -433,6 +467,8 @@ void jetstream_cut_writer_stop(struct jetstream_stream *stream)
     core_timer_cancel(stream->js->core, &writer->timer);
     core_timer_cancel(stream->js->core, &writer->retry);
     core_timer_cancel(stream->js->core, &writer->hand_over_timer);
+    core_timer_cancel(stream->js->core, &writer->created.timer);
+    core_timer_cancel(stream->js->core, &writer->advanced.timer);
     text_deinit(&writer->states);
     body_free(writer);
 }

@@ -15,6 +15,8 @@ void jetstream_cut_writer_removed(struct jetstream_stream *stream);
 void jetstream_cut_writer_requested(struct jetstream_stream *stream);
 void jetstream_cut_writer_appended(struct jetstream_stream *stream, size_t size);
 void jetstream_cut_writer_consumer(struct jetstream_dispatcher *dispatcher);
+/* A consumer with a lazy record is new or has changed. No response waits for its cut. */
+void jetstream_cut_writer_lazy(struct jetstream_dispatcher *dispatcher);
 /* A record of the state store without a dispatcher; a null value erases it. */
 void jetstream_cut_writer_state(struct jetstream_stream *stream, struct slice name,
                                 struct slice value);

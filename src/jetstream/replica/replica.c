@@ -6,6 +6,7 @@
 
 #include "jetstream/copy/source_batch.h"
 #include "jetstream/delivery/dispatcher.h"
+#include "jetstream/delivery/dispatcher_record.h"
 #include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/lifecycle/reopen.h"
 #include "jetstream/publish/publish.h"
@@ -282,7 +283,7 @@ void jetstream_replica_committed(struct jetstream_stream *stream)
 }
 
 /* A consumer without stored state survives a hand-over only on a node that was running by then. */
-static void delete_outlived(struct jetstream_stream *stream)
+static void resume_consumers(struct jetstream_stream *stream)
 {
     struct core *core = stream->js->core;
     int64_t uptime_ns = (int64_t)(core_now_ns(core) - stream->js->home.replicas->started_ns);
@@ -291,8 +292,10 @@ static void delete_outlived(struct jetstream_stream *stream)
     for (struct jetstream_dispatcher *at; (at = next);) {
         next = jetstream_dispatcher_next(at);
         if (at->restored_ms > 0 && at->restored_ms < started_ms &&
-            !jetstream_state_store_persists(stream, jetstream_consumer_config_of(at->consumer)))
+            !jetstream_dispatcher_record_persists(at) && !jetstream_dispatcher_record_is_lazy(at))
             jetstream_lifecycle_delete_consumer(at);
+        else
+            jetstream_consumer_resume(at->consumer, stream->next_seq - 1);
     }
 }
 
@@ -308,7 +311,7 @@ void jetstream_replica_opened(struct jetstream_stream *stream)
         jetstream_reopen_later(stream, err);
         return;
     }
-    delete_outlived(stream);
+    resume_consumers(stream);
     if (stream->next_seq - 1 > replica->last_seq)
         (void)jetstream_cut_writer_cover(stream);
     if (replica->writer.needs_full)

@@ -39,6 +39,13 @@ struct jetstream_follow {
     uint64_t differs_ns; /* since when */
 };
 
+/* Consumers whose lazy records join the next cut when the timer fires. */
+struct jetstream_cut_delay {
+    struct jetstream_stream *stream;
+    struct list dispatchers;
+    struct core_timer timer;
+};
+
 /* Makes the leader's cuts: cut_writer.h. At most one is captured and not yet committed. */
 struct jetstream_cut_writer {
     struct core_task task;
@@ -57,8 +64,9 @@ struct jetstream_cut_writer {
     bool is_handing_over;
     struct core_timer hand_over_timer;
     struct list dispatchers; /* the changed consumers */
-    struct text states;      /* other changes of the state store, encoded */
-    size_t new_size;         /* bytes of messages since the last cut */
+    struct jetstream_cut_delay created, advanced;
+    struct text states; /* other changes of the state store, encoded */
+    size_t new_size;    /* bytes of messages since the last cut */
     /* The captured cut: */
     struct jetstream_cut_head head;
     uint64_t version;

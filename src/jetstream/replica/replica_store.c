@@ -160,6 +160,8 @@ static void consumer_schedule(struct jetstream_dispatcher *dispatcher)
 {
     if (jetstream_dispatcher_record_is_outdated(dispatcher))
         jetstream_cut_writer_consumer(dispatcher);
+    else if (jetstream_dispatcher_record_is_due(dispatcher))
+        jetstream_cut_writer_lazy(dispatcher);
 }
 
 static void consumer_erase(struct jetstream_dispatcher *dispatcher)

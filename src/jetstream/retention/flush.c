@@ -167,7 +167,9 @@ static void deletes_run(struct core *core, struct core_timer *timer)
 {
     struct jetstream_stream *stream =
         CONTAINER_OF(timer, struct jetstream_limits, deletes.timer)->stream;
-    if (jetstream_stream_is_running(stream) && !jetstream_stream_is_offline(stream))
+    if (stream->is_leaving)
+        jetstream_flush_schedule(stream);
+    else if (jetstream_stream_is_running(stream) && !jetstream_stream_is_offline(stream))
         jetstream_limits_flush(stream, NULL, NULL);
 }
 

@@ -40,6 +40,7 @@ struct jetstream_account *jetstream_account_new(struct jetstream *js, struct sli
         return NULL;
     memcpy(account->text, name.data, name.size);
     account->js = js;
+    account->counted = account;
     account->name = slice_make(account->text, name.size);
     account->number = UINT32_MAX;
     tree_init(&account->streams, compare_streams);
@@ -144,8 +145,10 @@ void jetstream_account_count(struct jetstream_stream *stream)
     if (stream->index && stream->stage != JETSTREAM_STAGE_CLOSED)
         jetstream_index_state(stream->index, &state);
     uint64_t more = state.bytes - stream->size; /* wraps around if the stream shrank */
-    stream->account->sizes[storage] += more;
-    stream->js->sizes[storage] += more;
+    if (more != 0) {
+        stream->account->counted->sizes[storage] += more;
+        stream->js->counted->sizes[storage] += more;
+    }
     stream->size = state.bytes;
     /* A stream that opens or closes here has only changed its leader. */
     stream->is_counted &= stream->stage == JETSTREAM_STAGE_OPEN;
@@ -169,20 +172,22 @@ enum jetstream_error jetstream_account_check_room(const struct jetstream_stream 
     enum jetstream_storage storage = stream->config->storage;
     bool is_memory = storage == JETSTREAM_STORAGE_MEMORY;
     const struct bus_account *limits = jetstream_account_limits(account, stream->config->replicas);
-    uint64_t of_account = account->sizes[storage], of_node = js->sizes[storage], factor = 1;
+    int64_t account_max = is_memory ? limits->memory_size_max : limits->storage_size_max;
+    int64_t node_max = is_memory ? js->options.memory_size_max : js->options.storage_size_max;
+    if (account_max < 0 && node_max < 0)
+        return JETSTREAM_ERROR_NONE; /* without reading the sums, which other cores change */
+    uint64_t of_account = account->counted->sizes[storage], factor = 1;
+    uint64_t of_node = js->counted->sizes[storage];
     if (js->role == JETSTREAM_ROLE_HOME) {
         int64_t used = account->used[jetstream_account_slot(account, stream->config)];
         of_account = (uint64_t)MAX(used, INT64_C(0));
         of_node = MAX(of_node, (uint64_t)MAX(js->home.used[storage], INT64_C(0)));
         factor = jetstream_account_factor(account, stream->config);
     }
-    if (!is_within(of_account, size * factor,
-                   is_memory ? limits->memory_size_max : limits->storage_size_max))
+    if (!is_within(of_account, size * factor, account_max))
         return JETSTREAM_ERROR_ACCOUNT_RESOURCES_EXCEEDED;
-    return is_within(of_node, size,
-                     is_memory ? js->options.memory_size_max : js->options.storage_size_max)
-               ? JETSTREAM_ERROR_NONE
-               : JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
+    return is_within(of_node, size, node_max) ? JETSTREAM_ERROR_NONE
+                                              : JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
 }
 
 bool jetstream_account_has_room(const struct jetstream_stream *stream, uint64_t size)

@@ -10,8 +10,9 @@ struct jetstream_claim {
 void jetstream_claims_add(struct jetstream_stream *stream)
 {
     struct jetstream_stream_config *config = stream->config;
-    stream->claims =
-        arena_alloc_array(&config->arena, config->subject_count + 1, sizeof(*stream->claims));
+    if (!stream->claims)
+        stream->claims =
+            arena_alloc_array(&config->arena, config->subject_count + 1, sizeof(*stream->claims));
     stream->account->unclaimed_count += !stream->claims;
     for (size_t i = 0; stream->claims && i < config->subject_count; i++) {
         stream->claims[i] =
@@ -26,6 +27,13 @@ void jetstream_claims_remove(struct jetstream_stream *stream)
     for (size_t i = 0; stream->claims && i < stream->config->subject_count; i++)
         subject_set_remove(&stream->account->claims, &stream->claims[i].entry);
     stream->claims = NULL;
+}
+
+void jetstream_claims_suspend(struct jetstream_stream *stream)
+{
+    struct jetstream_claim *claims = stream->claims;
+    jetstream_claims_remove(stream);
+    stream->claims = claims;
 }
 
 bool jetstream_claims_may_overlap(const struct jetstream_account *account,

@@ -23,6 +23,8 @@ struct jetstream_options {
     int64_t memory_size_max;     /* total of all memory streams; -1 for no limit */
     bool has_journal_loss;       /* the last records of any topic may be missing */
     bool is_encrypted;           /* files cannot be mapped into memory */
+    bool spreads_at_once;        /* local streams leave core 0 whatever the load */
+    bool rotates;                /* they then keep moving from core to core */
     struct jetstream_server_limits limits;
     struct cluster *cluster;  /* NULL unless the node is a member of a cluster */
     const struct slice *tags; /* server_tags, for placement */

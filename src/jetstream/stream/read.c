@@ -300,6 +300,16 @@ void jetstream_read_durable(struct jetstream_stream *stream)
     }
 }
 
+bool jetstream_read_is_idle(const struct jetstream_stream *stream)
+{
+    list_for_each (node, &stream->js->windows) {
+        const struct jetstream_window *window = LIST_ENTRY(node, struct jetstream_window, node);
+        if (window->stream == stream && !list_empty(&window->waits))
+            return false;
+    }
+    return list_empty(&stream->early);
+}
+
 void jetstream_read_forget(struct jetstream_stream *stream)
 {
     jetstream_read_durable(stream);

@@ -55,6 +55,8 @@ NODISCARD bool jetstream_read_run(struct jetstream *js, int64_t time_ms,
 void jetstream_read_run_consume(struct jetstream *js, struct slice rest, size_t count);
 /* Wakes the waiting readers when the stream's durable sequence advances. */
 void jetstream_read_durable(struct jetstream_stream *stream);
+/* Whether no reader waits for a message of the stream. */
+bool jetstream_read_is_idle(const struct jetstream_stream *stream);
 /* Drops the cached reads of a stream that is being closed or has lost messages. */
 void jetstream_read_forget(struct jetstream_stream *stream);
 /* Call after the reactor has stopped. */

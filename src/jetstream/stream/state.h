@@ -38,14 +38,17 @@ struct jetstream_account {
     struct bus_service api;    /* $JS.API.> */
     struct bus_service acks;
     struct bus_service flow;
-    uint64_t sizes[2]; /* total bytes of its streams, by enum jetstream_storage */
-    bool has_tiers;    /* in a cluster: the limits depend on the number of replicas */
+    /* The account that has `sizes` and the two counts: this one, or that of core 0 for a stream
+     * that has left that core. */
+    struct jetstream_account *counted;
+    _Atomic uint64_t sizes[2]; /* total bytes of its streams, by enum jetstream_storage */
+    bool has_tiers;            /* in a cluster: the limits depend on the number of replicas */
     struct bus_account tiers[BUS_TIER_COUNT];
     /* In a home: the bytes that count towards the limits in the whole cluster, as the meta leader
      * last reported them and with the changes here since. See jetstream_account_slot(). */
     int64_t used[BUS_TIER_COUNT * 2];
-    uint64_t request_count;
-    uint64_t error_count;
+    _Atomic uint64_t request_count;
+    _Atomic uint64_t error_count;
     uint8_t text[]; /* storage for name */
 };
 
@@ -85,8 +88,21 @@ struct jetstream_upcall_ops {
     void (*state_loaded)(struct jetstream *js, enum err err);
 };
 
+/* The calls from streams and accounts up to jetstream/spread. */
+struct jetstream_spread_ops {
+    /* The receivers of an account's three services, which subscribe on every core. */
+    bool (*receive_api)(struct bus_service *service, struct bus_message *message);
+    bool (*receive_ack)(struct bus_service *service, struct bus_message *message);
+    bool (*receive_flow)(struct bus_service *service, struct bus_message *message);
+    /* Subscribes to the stream's subjects on every core. */
+    enum err (*bind)(struct jetstream_stream *stream);
+    /* The stream has opened or, if it is a placeholder, is needed on core 0. */
+    void (*review)(struct jetstream_stream *stream);
+};
+
 enum jetstream_role {
-    JETSTREAM_ROLE_SINGLE, /* a server without a JetStream cluster: all streams, on core 0 */
+    JETSTREAM_ROLE_SINGLE, /* core 0 of a server without a JetStream cluster */
+    JETSTREAM_ROLE_GUESTS, /* another core of that server: the streams that have moved there */
     JETSTREAM_ROLE_FRONT,  /* core 0 of a cluster's node: the API, and the node's local streams */
     JETSTREAM_ROLE_HOME,   /* any core of such a node: the cluster streams of that core */
 };
@@ -103,6 +119,11 @@ struct jetstream {
     struct jetstream_node *node;   /* shared by a front and its homes: node/node.h */
     struct jetstream_front *front; /* of a front: node/node.h */
     struct jetstream_home home;
+    struct jetstream_spread *spread; /* NULL unless streams can move between cores */
+    const struct jetstream_spread_ops *spread_ops;
+    /* The instance that has the state topic, `sizes` and the counts of batches: this one, or that
+     * of core 0 in the role GUESTS. */
+    struct jetstream *counted;
     struct jetstream_options options;
     const struct jetstream_upcall_ops *upcalls;
     struct core *core;
@@ -115,8 +136,9 @@ struct jetstream {
     struct jetstream_account *global; /* $G */
     struct core_task account_task;
     uint64_t users_generation; /* incremented when accounts or users change */
-    uint64_t sizes[2];         /* total stream bytes, by enum jetstream_storage */
+    _Atomic uint64_t sizes[2]; /* total stream bytes, by enum jetstream_storage */
     struct list requests;      /* struct jetstream_request, in arrival order */
+    struct list unanswered;    /* every request that has not been freed */
     struct core_task request_task;
 
     /* The state store: state_store.c. Only local streams use its topic. */
@@ -139,8 +161,8 @@ struct jetstream {
     struct jetstream_ack_subject ack_subject;    /* ack subject of the message sent last */
     struct jetstream_dispatcher *ack_dispatcher; /* target of the last ack, or NULL */
     struct build build;                          /* memory for the next batch */
-    size_t atomic_count;                         /* open atomic batches of all streams */
-    size_t fast_count;
+    _Atomic size_t atomic_count;                 /* open atomic batches of all streams */
+    _Atomic size_t fast_count;
     struct metric_counter dropped; /* publishes dropped for lack of room */
 };
 
@@ -156,6 +178,7 @@ struct jetstream_barrier_wait {
 /* An API request, from its arrival until its response. */
 struct jetstream_request {
     struct list node;
+    struct list unanswered; /* in jetstream.unanswered */
     struct jetstream *js;
     struct jetstream_account *account;
     struct buf *buf; /* a reference; the slices below point into it */
@@ -183,9 +206,10 @@ struct jetstream_request {
     bool is_restored;                    /* STREAM.CREATE: only reports a restored stream */
     bool is_settled;                     /* jetstream_limits_settle() has finished, */
     enum err settle_err;                 /* with this result */
-    bool is_done;                        /* the operation is complete; only respond */
-    struct text out;                     /* the response */
-    struct json_writer writer;           /* appends to out */
+    bool needs_origins;        /* it adds a mirror or a source, whose origin must stay on core 0 */
+    bool is_done;              /* the operation is complete; only respond */
+    struct text out;           /* the response */
+    struct json_writer writer; /* appends to out */
     struct arena arena;
     struct jetstream_stream
         *stream; /* a reference: the cluster stream that it has entered, or NULL */
@@ -236,9 +260,13 @@ struct jetstream_stream {
     struct jetstream *js;
     struct jetstream_account *account;
     unsigned refs;
-    bool is_listed;  /* in its account's tree; a follower is not */
-    bool is_counted; /* in a home: changes of its size are added to `used` */
-    uint64_t size;   /* its share of the account's sizes */
+    bool is_listed;      /* in its account's tree; a follower is not */
+    bool is_counted;     /* in a home: changes of its size are added to `used` */
+    bool is_placeholder; /* it stays cold, and stands for a stream that is on another core */
+    bool is_leaving;     /* it starts no background work, so that it can move to another core */
+    unsigned pins;       /* long operations that keep it on its core */
+    struct jetstream_stream **cached; /* a pointer to it that is cleared when it closes, or NULL */
+    uint64_t size;                    /* its share of the account's sizes */
     int64_t created_ns;
     const struct broker_topic *topic; /* a reference */
 
@@ -284,6 +312,12 @@ struct jetstream_stream {
     struct jetstream_lifecycle *lifecycle;     /* lifecycle/lifecycle.h */
     struct jetstream_replica *replica;         /* replica/replica_state.h; NULL in a local stream */
 };
+
+/* Whether the streams belong to a server without a JetStream cluster. */
+static inline bool jetstream_state_is_single(const struct jetstream *js)
+{
+    return js->role == JETSTREAM_ROLE_SINGLE || js->role == JETSTREAM_ROLE_GUESTS;
+}
 
 static inline int64_t jetstream_state_now_ns(const struct jetstream *js)
 {

@@ -9,7 +9,7 @@
 #define VALUE_SIZE_MIN (1 + 4 + 8 + 4)
 
 /* The records of one stream. */
-struct loaded_stream {
+struct jetstream_state_records {
     uint8_t topic[16];
     struct map records; /* struct jetstream_state_entry, by name */
 };
@@ -56,9 +56,10 @@ static struct slice topic_key(const struct jetstream_stream *stream)
     return slice_make(stream->topic->id.bytes, sizeof(stream->topic->id.bytes));
 }
 
-static struct loaded_stream *loaded_stream_of(struct jetstream *js, const uint8_t *topic)
+static struct jetstream_state_records *loaded_stream_of(struct jetstream *js, const uint8_t *topic)
 {
-    struct loaded_stream *stream = map_get(&js->loaded, slice_make(topic, sizeof(stream->topic)));
+    struct jetstream_state_records *stream =
+        map_get(&js->loaded, slice_make(topic, sizeof(stream->topic)));
     if (stream)
         return stream;
     stream = calloc(1, sizeof(*stream));
@@ -72,7 +73,7 @@ static struct loaded_stream *loaded_stream_of(struct jetstream *js, const uint8_
     return NULL;
 }
 
-static void loaded_stream_free(struct loaded_stream *stream)
+static void loaded_stream_free(struct jetstream_state_records *stream)
 {
     struct jetstream_state_entry *loaded;
     size_t position = 0;
@@ -86,7 +87,7 @@ enum err jetstream_state_store_remember_for(struct jetstream *js, const uint8_t 
                                             struct slice name, struct slice value,
                                             int64_t written_ms)
 {
-    struct loaded_stream *stream = loaded_stream_of(js, topic);
+    struct jetstream_state_records *stream = loaded_stream_of(js, topic);
     if (!stream)
         return ERR_NO_MEMORY;
     free(map_remove(&stream->records, name));
@@ -115,15 +116,31 @@ enum err jetstream_state_store_remember(const struct jetstream_stream *stream, s
 
 void jetstream_state_store_forget(const struct jetstream_stream *stream)
 {
-    struct loaded_stream *records = map_remove(&stream->js->loaded, topic_key(stream));
+    struct jetstream_state_records *records = map_remove(&stream->js->loaded, topic_key(stream));
     if (records)
         loaded_stream_free(records);
+}
+
+struct jetstream_state_records *jetstream_state_store_take(const struct jetstream_stream *stream)
+{
+    return map_remove(&stream->js->loaded, topic_key(stream));
+}
+
+bool jetstream_state_store_give(const struct jetstream_stream *stream,
+                                struct jetstream_state_records *take_records)
+{
+    struct jetstream_state_records *records = take_records;
+    if (!records || map_put(&stream->js->loaded, slice_make(records->topic, sizeof(records->topic)),
+                            records, NULL))
+        return true;
+    loaded_stream_free(records);
+    return false;
 }
 
 const struct jetstream_state_entry *
 jetstream_state_store_next(const struct jetstream_stream *stream, size_t *position)
 {
-    const struct loaded_stream *records = map_get(&stream->js->loaded, topic_key(stream));
+    const struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
     return records ? map_next(&records->records, position) : NULL;
 }
 
@@ -131,7 +148,7 @@ void jetstream_state_store_drop(struct jetstream_stream *stream,
                                 bool (*is_spent)(struct jetstream_stream *stream,
                                                  struct slice name))
 {
-    struct loaded_stream *records = map_get(&stream->js->loaded, topic_key(stream));
+    struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
     const struct jetstream_state_entry *loaded;
     for (size_t at = 0; records && (loaded = map_next(&records->records, &at));)
         if (is_spent(stream, loaded->name))
@@ -143,13 +160,13 @@ void jetstream_state_store_drop(struct jetstream_stream *stream,
 bool jetstream_state_store_has(const struct jetstream_stream *stream, struct slice name)
 {
     struct slice topic = topic_key(stream);
-    const struct loaded_stream *records = map_get(&stream->js->loaded, topic);
+    const struct jetstream_state_records *records = map_get(&stream->js->loaded, topic);
     return records && map_get(&records->records, name);
 }
 
 struct slice jetstream_state_store_get(const struct jetstream_stream *stream, struct slice name)
 {
-    const struct loaded_stream *records = map_get(&stream->js->loaded, topic_key(stream));
+    const struct jetstream_state_records *records = map_get(&stream->js->loaded, topic_key(stream));
     const struct jetstream_state_entry *loaded = records ? map_get(&records->records, name) : NULL;
     struct jetstream_state_value value;
     return loaded && jetstream_state_store_decode(loaded->value, &value) ? value.state : SLICE_NULL;
@@ -162,7 +179,7 @@ void jetstream_state_store_init(struct jetstream *js)
 
 void jetstream_state_store_deinit(struct jetstream *js)
 {
-    struct loaded_stream *stream;
+    struct jetstream_state_records *stream;
     size_t position = 0;
     while ((stream = map_next(&js->loaded, &position)) != NULL)
         loaded_stream_free(stream);

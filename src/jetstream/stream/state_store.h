@@ -74,5 +74,10 @@ void jetstream_state_store_drop(struct jetstream_stream *stream,
                                                  struct slice name));
 /* Drops all the stream's records from memory. */
 void jetstream_state_store_forget(const struct jetstream_stream *stream);
+/* Takes the records of a stream that leaves its core out of memory. Returns NULL if it has none. */
+struct jetstream_state_records *jetstream_state_store_take(const struct jetstream_stream *stream);
+/* Keeps them on the stream's new core. Returns false if they were dropped for lack of memory. */
+NODISCARD bool jetstream_state_store_give(const struct jetstream_stream *stream,
+                                          struct jetstream_state_records *take_records);
 void jetstream_state_store_init(struct jetstream *js);
 void jetstream_state_store_deinit(struct jetstream *js);

@@ -6,6 +6,9 @@
 #include "jetstream/index/index.h"
 #include "jetstream/stream/state.h"
 
+/* Gets each timer of a part of a stream. */
+typedef void (*jetstream_timer_fn)(void *arg, struct core_timer *timer);
+
 struct jetstream_stream *jetstream_stream_ref(struct jetstream_stream *stream);
 void jetstream_stream_unref(struct jetstream_stream *stream);
 

@@ -12,6 +12,7 @@
 /* Each core has a bus. All calls, and all callbacks to services, run on the core of the bus. */
 struct bus;
 struct bus_peers;
+struct bus_sender;
 struct bus_service;
 
 /* The outcome of storing a traced message. */
@@ -48,11 +49,28 @@ struct bus_message {
     struct slice run_as;
     struct buf_range payload; /* headers and payload, followed in the buffer by "\r\n" */
     bool is_forwarded;        /* also delivered to a service in another account, which may reply */
+    /* It comes from another account. Core 0 tracks imported pull requests, so these must pass core
+     * 0 before they are answered. */
+    bool is_imported;
     bool is_full; /* out: the service is congested; the publisher should pause briefly */
     const struct bus_origin *origin; /* NULL unless it is set; only for handles_trace */
     /* NULL if the message is not traced. A service that takes over the trace sets this to NULL
      * immediately and calls done exactly once. */
     struct bus_trace *trace;
+    /* The client on this core that has published it, or NULL; see sender_hold. */
+    struct bus_sender *sender;
+    /* out: a service that takes the message with a tag other than 0 passes it to the receiver of
+     * another core, behind the sender's earlier messages and with its trace. The receiver gets the
+     * tag, and the core from which the message comes. */
+    uint64_t pass_tag;
+    unsigned pass_core;
+};
+
+/* Why a service keeps a client on its core. */
+enum bus_hold {
+    BUS_HOLD_PASSING, /* a message is on its way to another core; a PONG waits for it */
+    BUS_HOLD_WAITING, /* a message waits, possibly for seconds */
+    BUS_HOLD_COUNT,
 };
 
 /* The servers whose messages reach a service. Messages of Leat nodes keep their client, run-as
@@ -70,6 +88,10 @@ struct bus_service {
      * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct bus_service *service, struct bus_message *message);
     bool handles_trace; /* true: the service handles bus_message.trace itself */
+    /* The service subscribes to the same filter on every core. Each subscription gets only the
+     * messages that are published on its core, or that arrive there on a route. Other subscriptions
+     * get the messages of all cores. */
+    bool is_on_every_core;
     /* In a NATS cluster, a service gets only what is published on its own node, unless it sets one
      * of the following before it subscribes. */
     enum bus_reach reach;
@@ -120,7 +142,8 @@ struct bus_watch {
     bool is_watching;                         /* owned by the bus; initially false */
 };
 
-/* Sees every message that a peer sends to the subscribers of this node. */
+/* Sees every message for subscribers that arrives on a route of its core, and a peer's replies to
+ * the imported requests that its core tracks. */
 struct bus_observer {
     /* to is the subject used for routing, and header is empty if there is none. The callback must
      * not call into the bus. */
@@ -178,6 +201,9 @@ struct bus_ops {
     /* Returns the bus of a core, which from now on knows the subscribers of all cores. Call it
      * before the reactor runs. */
     struct bus *(*of_core)(struct bus *bus, unsigned core);
+    /* The same for a service that needs the subscribers only after the core has had a client. Until
+     * then, changes of subscriptions do not wake the core. */
+    struct bus *(*of_core_lazily)(struct bus *bus, unsigned core);
     /* Copies a claim, which replaces the topic's previous one. */
     void (*claim)(struct bus *bus, const struct bus_claim *claim);
     /* While claims are missing, ACLs deny every subject that a stream could capture. */
@@ -190,6 +216,10 @@ struct bus_ops {
     bool (*publish)(struct bus *bus, const struct bus_outbound_message *outbound);
     /* Sends messages and subscriptions to the other cores now, ahead of a later core_send(). */
     void (*flush)(struct bus *bus);
+    /* Keeps a client on this core, so that its later messages cannot overtake one that the service
+     * still carries. The sender stays valid until each hold is released, even if it disconnects. */
+    void (*sender_hold)(struct bus_sender *sender, enum bus_hold hold);
+    void (*sender_release)(struct bus_sender *sender, enum bus_hold hold);
     /* If exactly one client receives the subject, fills in a direct writer for that client. The
      * writer is not yet open, and is valid until the next publish or the end of the turn. Returns
      * false if the caller must use publish instead. */
@@ -236,5 +266,7 @@ struct bus {
     /* Optional callback, set by a service, for changes of accounts or their users. */
     void (*accounts_changed)(void *arg);
     void *arg;
-    struct bus_observer *observer; /* optional; set by a service, on core 0 */
+    struct bus_observer *observer; /* optional; set by a service */
+    /* Optional; receives the messages that are passed to this core, and may publish. */
+    struct bus_service *receiver;
 };

@@ -17,6 +17,7 @@ struct bus_peer {
     struct slice id;   /* server_id, which changes with each start */
     struct slice host; /* of its route listener: advertised, or else as seen from here */
     uint16_t port;
+    unsigned core;           /* that reads and writes its route; fixed while the route is open */
     struct slice route_host; /* as written in the configured route that led to it; may be empty */
     struct slice local_host; /* this server's address on the route; for self, on the latest one */
     int32_t node_id;         /* its KRaft node id, or BUS_NODE_NONE */
@@ -55,9 +56,10 @@ struct bus_addressed {
 /* The receiver of addressed messages. The owner sets name and receive. */
 struct bus_endpoint {
     struct slice name;
-    /* Runs on core 0, and may call any operation of the bus. Every subscription that the sender
-     * knew when it sent the message is known here, and on any core to which receive passes the
-     * message. Setting message.is_full pauses the route briefly. */
+    /* Runs on from->core if that core has an endpoint of this name, and otherwise on core 0. It may
+     * call any operation of the bus. Every subscription that the sender knew when it sent the
+     * message is known here, and on any core to which receive passes the message. Setting
+     * message.is_full pauses the route briefly. */
     void (*receive)(struct bus_endpoint *endpoint, const struct bus_peer *from,
                     struct bus_addressed *addressed);
     struct list node; /* owned by the bus */
@@ -84,13 +86,13 @@ struct bus_peers_ops {
      * to one peer arrive in order. No flush is needed, and bus_service.receive may call this. */
     enum bus_send_result (*send)(struct bus_peers *peers, const struct bus_peer *to,
                                  const struct bus_addressed *addressed);
+    void (*endpoint_open)(struct bus_peers *peers, struct bus_endpoint *endpoint);
+    void (*endpoint_close)(struct bus_peers *peers, struct bus_endpoint *endpoint);
 
     /* These run on core 0, or before the reactor runs. */
 
     /* Describes this server. The port is 0 until the route listener is open. */
     const struct bus_peer *(*self)(struct bus_peers *peers);
-    void (*endpoint_open)(struct bus_peers *peers, struct bus_endpoint *endpoint);
-    void (*endpoint_close)(struct bus_peers *peers, struct bus_endpoint *endpoint);
     /* Sets bus_peer.node_id of this server, and tells the peers. */
     void (*set_node_id)(struct bus_peers *peers, int32_t node_id);
     /* Sets bus_peer.info of this server, and tells the peers. The text is copied, and must be UTF-8

@@ -64,8 +64,16 @@ static struct interest_node *reach(struct interest *interest, const struct inter
 static void announce(struct interest *interest, struct interest_sub *sub, uint32_t count)
 {
     const struct interest_options *options = &interest->options;
-    if (options->announce)
+    if (options->announce && !sub->is_private)
         options->announce(options->arg, interest_subject(sub), interest_queue(sub), count);
+}
+
+static bool is_announced(const struct interest_node *node)
+{
+    const struct interest_sub *sub = node->subs;
+    while (sub && sub->is_private)
+        sub = sub->next;
+    return sub != NULL;
 }
 
 /* The subscription is in the trie; returns how many are alike now, as other cores are told, or 0
@@ -77,7 +85,7 @@ static uint32_t place(struct interest *interest, struct interest_sub *sub,
         interest_leaf_put(interest, sub, spot->node, (uint32_t)spot->rest.size, spot->hash);
         return 1;
     }
-    bool is_first = !node->subs;
+    bool is_first = !is_announced(node);
     interest_trie_list(node, sub);
     if (node->link.kind == INTEREST_QUEUE)
         return ++interest_trie_queue(node)->other.count;
@@ -90,6 +98,7 @@ enum err interest_add(struct interest *interest, struct interest_sub *sub)
     struct slice queue = interest_queue(sub);
     struct interest_node *node = NULL;
     struct interest_spot spot;
+    CHECK(!sub->is_private || !queue.data);
     if (!subject_is_filter(subject))
         return ERR_INVALID;
     interest_trie_descend(interest, subject, &spot);
@@ -99,7 +108,7 @@ enum err interest_add(struct interest *interest, struct interest_sub *sub)
     if (!is_leaf && !(node = reach(interest, &spot, queue)))
         return ERR_NO_MEMORY;
     uint32_t count = place(interest, sub, &spot, node);
-    interest->stats.subs++;
+    interest->stats.subs += !sub->is_private;
     interest->stats.inserts++;
     interest_cache_change(interest, subject);
     if (count > 0)
@@ -135,7 +144,7 @@ static bool unlist(struct interest_sub *sub, uint32_t *out_count)
         sub->next->back = sub->back;
     *out_count = 0;
     if (node->link.kind != INTEREST_QUEUE)
-        return !node->subs;
+        return !is_announced(node);
     *out_count = --interest_trie_queue(node)->other.count;
     return true;
 }
@@ -153,7 +162,7 @@ void interest_remove(struct interest *interest, struct interest_sub *sub)
     else
         is_told = unlist(sub, &count);
     sub->place = INTEREST_NOWHERE;
-    interest->stats.subs--;
+    interest->stats.subs -= !sub->is_private;
     interest->stats.removes++;
     held_change(interest, sub, NULL);
     interest_cache_change(interest, interest_subject(sub));

@@ -29,7 +29,7 @@ struct interest_link {
 };
 
 /* Limit on a queue group's name; the parsers of subscriptions allow less. */
-#define INTEREST_QUEUE_SIZE_MAX (((uint32_t)1 << 24) - 1)
+#define INTEREST_QUEUE_SIZE_MAX (((uint32_t)1 << 23) - 1)
 
 /* A subscription. Embed it and call interest_set() before interest_add(). It is kept small because
  * there may be a million; a filter with one subscription needs no trie node. */
@@ -37,7 +37,10 @@ struct interest_sub {
     const uint8_t *text; /* the subject, followed by the queue name */
     uint32_t subject_size;
     uint16_t queue_size_low; /* low 16 bits of the queue name's size; a size of 0 means no queue */
-    uint8_t queue_size_high;
+    uint8_t queue_size_high : 7;
+    /* Set it after interest_set(), without a queue: the subscription is not announced, and not
+     * counted in interest_stats.subs. */
+    bool is_private : 1;
     uint8_t place; /* enum interest_place; changing it leaves the fields above unchanged */
     union {
         struct interest_link leaf;
@@ -60,7 +63,7 @@ static inline void interest_set(struct interest_sub *sub, struct slice subject, 
         .text = subject.data,
         .subject_size = (uint32_t)subject.size,
         .queue_size_low = (uint16_t)queue_size,
-        .queue_size_high = (uint8_t)(queue_size >> 16),
+        .queue_size_high = (queue_size >> 16) & 0x7f,
     };
 }
 

@@ -234,6 +234,29 @@ static void test_announcements(void **state)
     interest_free(interest);
 }
 
+static void test_private_is_not_announced(void **state)
+{
+    struct log log = {0};
+    struct interest_options options = {.announce = note, .arg = &log};
+    struct interest *interest = interest_new(&options);
+    const struct interest_match *match;
+    assert_non_null(interest);
+    struct interest_sub subs[3] = {SUB("a", ""), SUB("a", ""), SUB("a", "")};
+    subs[0].is_private = subs[2].is_private = true;
+    assert_int_equal(interest_add(interest, &subs[0]), ERR_OK);
+    assert_string_equal(log.text, "");
+    assert_int_equal(interest_add(interest, &subs[1]), ERR_OK);
+    assert_int_equal(interest_add(interest, &subs[2]), ERR_OK);
+    assert_int_equal(interest_match(interest, SLICE_LITERAL("a"), &match), ERR_OK);
+    assert_int_equal(match->plain_count, 3);
+    interest_remove(interest, &subs[1]);
+    assert_string_equal(log.text, "a/=1 a/=0 ");
+    interest_remove(interest, &subs[0]);
+    interest_remove(interest, &subs[2]);
+    assert_string_equal(log.text, "a/=1 a/=0 ");
+    interest_free(interest);
+}
+
 static uint64_t hits_of(const struct interest *interest)
 {
     struct interest_stats stats;
@@ -410,6 +433,7 @@ int main(void)
         cmocka_unit_test(test_replace),
         cmocka_unit_test(test_pick_is_fair),
         cmocka_unit_test(test_announcements),
+        cmocka_unit_test(test_private_is_not_announced),
         cmocka_unit_test(test_deep),
         cmocka_unit_test(test_tap_is_asked_once),
         cmocka_unit_test(test_series_is_matched_once),

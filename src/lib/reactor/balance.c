@@ -7,9 +7,10 @@
 #include "lib/base/units.h"
 #include "lib/reactor/conn_state.h"
 
-#define BALANCE_TICK_NS       100000000ull
-#define BALANCE_TICK_IDLE_NS  1000000000ull
-#define BALANCE_IDLE_PERMILLE 100
+#define BALANCE_TICK_NS        100000000ull
+#define BALANCE_TICK_IDLE_NS   1000000000ull
+#define BALANCE_IDLE_PERMILLE  100
+#define BALANCE_TICK_ROTATE_NS 25000000ull
 
 struct balance_order {
     struct core_message message;
@@ -31,6 +32,9 @@ struct balance {
     unsigned *busy;
     unsigned *out;
     struct balance_order *orders; /* by core */
+    bool spreads;
+    bool rotates;
+    unsigned placed_count;
 };
 
 /* The core with the least index that bears half of core i's load and stays under the mark: so cores
@@ -92,6 +96,17 @@ static void traffic_forget(struct core *core)
     }
 }
 
+/* Returns whether the connection has moved at once. */
+static bool send_to(struct conn *conn, unsigned to)
+{
+    if (conn_move(conn, to))
+        return true;
+    conn->wish = to + 1;
+    if (conn->ops->on_wish && conn->phase == CONN_OPEN)
+        conn->ops->on_wish(conn, to);
+    return false;
+}
+
 /* Those that cannot go at once, go after their next flush. Traffic is what happened since the wish
  * came up, so that half of the work goes, not half of the connections. */
 unsigned balance_hand_over(struct core *core, unsigned to, bool all)
@@ -112,13 +127,7 @@ unsigned balance_hand_over(struct core *core, unsigned to, bool all)
         if (given + traffic > goal)
             continue;
         given += traffic;
-        if (conn_move(conn, to)) {
-            moved++;
-            continue;
-        }
-        conn->wish = to + 1;
-        if (conn->ops->on_wish && conn->phase == CONN_OPEN)
-            conn->ops->on_wish(conn, to);
+        moved += send_to(conn, to);
     }
     return moved;
 }
@@ -225,6 +234,59 @@ fail:
     log_error(reactor->options.logger, "reactor", "out of memory: all connections stay on core 0");
     balance_free(balance);
     reactor->balance = NULL;
+}
+
+static unsigned next_core(struct balance *balance)
+{
+    return 1 + balance->placed_count++ % (balance->reactor->options.core_count - 1);
+}
+
+void balance_place(struct balance *balance, struct conn *conn)
+{
+    if (balance && balance->spreads && conn->ops->can_move)
+        conn_wish(conn, next_core(balance));
+}
+
+/* A wish is dropped if the connection is busy at its next flush, so it is repeated here. */
+static void spread_run(struct core *core, struct core_message *message)
+{
+    struct balance_order *order = CONTAINER_OF(message, struct balance_order, message);
+    struct balance *balance = order->balance;
+    list_for_each_safe (node, following, &core->conns.all) {
+        struct conn *conn = LIST_ENTRY(node, struct conn, node);
+        if (conn->bound || !conn->ops->can_move)
+            continue;
+        if (balance->rotates && conn->ops->on_wish)
+            (void)send_to(conn, (core->id + 1) % balance->reactor->options.core_count);
+        else if (core->id == 0 && !conn->moved_from)
+            (void)send_to(conn, next_core(balance));
+    }
+    core_send(core, 0, &order->reply);
+}
+
+static void spread_tick(struct core *core, struct core_timer *timer)
+{
+    struct balance *balance = CONTAINER_OF(timer, struct balance, timer);
+    for (unsigned i = 0; i < (balance->rotates ? balance->reactor->options.core_count : 1); i++)
+        if (!balance->orders[i].is_traveling)
+            order_send(core, &balance->orders[i], i, i);
+    core_timer_set(core, timer,
+                   core->now_ns + (balance->rotates ? BALANCE_TICK_ROTATE_NS : BALANCE_TICK_NS));
+}
+
+void balance_start_spread(struct reactor *reactor, bool rotates)
+{
+    balance_start(reactor, NULL);
+    struct balance *balance = reactor->balance;
+    if (!balance)
+        return;
+    balance->spreads = true;
+    balance->rotates = rotates;
+    for (unsigned i = 0; i < reactor->options.core_count; i++)
+        balance->orders[i].message.run = spread_run;
+    core_timer_cancel(reactor->cores[0], &balance->timer);
+    core_timer_init(&balance->timer, spread_tick);
+    core_timer_set(reactor->cores[0], &balance->timer, 0);
 }
 
 void balance_on_moved(struct reactor *reactor, balance_moved_fn fn, void *arg)

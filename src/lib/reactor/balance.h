@@ -16,6 +16,10 @@ struct balance_options {
  * their traffic; only those without requests in flight and with empty output (can_move). Unconsumed
  * input moves with them. */
 void balance_start(struct reactor *reactor, const struct balance_options *options);
+/* Replaces balance_start(), and ignores the load: new connections go to the cores other than core 0
+ * in turn, and stay there. With rotates, those that prepare their moves (on_wish) then keep going
+ * from core to core. */
+void balance_start_spread(struct reactor *reactor, bool rotates);
 /* Called when connections moved from core `from` to core `to`, so that a room can move their
  * resources. */
 typedef void (*balance_moved_fn)(void *arg, struct core *from, unsigned to);

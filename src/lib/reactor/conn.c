@@ -203,6 +203,7 @@ void conn_open(struct listener *listener, int fd, const struct sockaddr_storage 
     core->reactor->conns.count++;
     metric_add(&core->metrics.accepted, 1);
     bool attached = conn_attach(conn, core);
+    balance_place(core->reactor->balance, conn);
     conn->ops->on_open(conn, listener->options.arg);
     if (attached)
         conn_arm_timer(conn);

@@ -208,3 +208,6 @@ void conn_abort_all(struct core *core);
 void listener_free_all(struct reactor *reactor);
 /* balance.c */
 void balance_free(struct balance *balance);
+struct conn;
+/* Core 0. Chooses the core of a new connection, unless placement follows the load. */
+void balance_place(struct balance *balance, struct conn *conn);

@@ -156,6 +156,8 @@ struct buf *nats_publish_account_add_header(struct nats_conn *conn,
 /* The connection waits until all cores know its subscriptions, and is answered PONG then. False:
  * they know already. */
 bool nats_fence_begin(struct nats_conn *conn);
+/* A service has released a hold of the connection, which is not closed. */
+void nats_fence_released(struct nats_conn *conn);
 void nats_fence_forget(struct nats_conn *conn);
 
 /* reload_catch_up.c */

@@ -365,7 +365,8 @@ static bool nats_conn_can_move(struct conn *conn)
     const struct nats_conn *state = conn_state(conn);
     return state && !nats_client_of(state)->tls && nats_conn_is_open(state) &&
            nats_move_is_ready(state) && state->waits == 0 && state->parcels_out == 0 &&
-           state->appends_out == 0 && (state->move || !state->is_unsynced);
+           state->appends_out == 0 && !nats_conn_is_held(state) &&
+           (state->move || !state->is_unsynced);
 }
 
 static void nats_conn_leaves(struct conn *conn)

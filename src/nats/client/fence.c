@@ -1,4 +1,4 @@
-// Holds back PONG until every core knows the subscriptions that came before the PING.
+// Holds back PONG until the other cores have the subscriptions and messages from before the PING.
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
@@ -40,6 +40,11 @@ static void post_arrives(struct core *core, struct core_message *message)
 bool nats_fence_begin(struct nats_conn *conn)
 {
     struct nats_core *home = conn->home;
+    if (conn->holds[BUS_HOLD_PASSING] > 0) {
+        conn_hold(conn->conn);
+        nats_conn_wait(conn, NATS_WAIT_HOLDS);
+        return true;
+    }
     if (!conn->is_unsynced || home->listener_count == 0)
         return false;
     unsigned count = home->nats->core_count;
@@ -63,6 +68,16 @@ bool nats_fence_begin(struct nats_conn *conn)
         core_send(home->core, to, &fence->posts[to].message);
     }
     return true;
+}
+
+void nats_fence_released(struct nats_conn *conn)
+{
+    if (!(conn->waits & NATS_WAIT_HOLDS) || conn->holds[BUS_HOLD_PASSING] > 0)
+        return;
+    if (!nats_fence_begin(conn))
+        nats_conn_pong(conn);
+    nats_conn_resume(conn, NATS_WAIT_HOLDS);
+    conn_release(conn->conn);
 }
 
 void nats_fence_forget(struct nats_conn *conn)

@@ -364,6 +364,7 @@ static bool enter(struct nats_core *home, struct nats_message *copied,
     }
     const struct nats_import_route *next =
         chain.depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX ? route->to->import_routes : NULL;
+    copied->via |= NATS_VIA_SERVICE_IMPORT;
     copied->is_forwarded = nats_account_import_is_requested(home, next, nats_conn_address(copied));
     bool is_taken = nats_publish_spread(home, copied);
     chain = (struct chain){route, chain.depth + 1, chain.last ? chain.is_shared : route->is_shared};

@@ -193,7 +193,8 @@ void nats_announce_service(struct nats_core *home, const struct nats_sub *sub, i
         .queue = service->queue,
         .audience = service->reach == BUS_REACH_CLUSTER ? NATS_AUDIENCE_ALL : NATS_AUDIENCE_FOREIGN,
         .delta = delta};
-    if (home->peers && service->reach != BUS_REACH_NODE)
+    bool is_copy = service->is_on_every_core && core_id(home->core) != 0;
+    if (home->peers && service->reach != BUS_REACH_NODE && !is_copy)
         nats_announce_for_routes(home, &change);
 }
 
@@ -322,7 +323,8 @@ static void tell_services(struct nats_core *home, unsigned to)
         const struct nats_sub *sub = service->sub;
         struct slice subject = interest_subject(&sub->interest);
         struct entry entry = entry_of(service->account, 1, subject, SLICE_NULL);
-        announce_to(home, to, &entry, (const uint8_t *const[2]){subject.data, NULL});
+        if (!service->is_on_every_core)
+            announce_to(home, to, &entry, (const uint8_t *const[2]){subject.data, NULL});
     }
 }
 

@@ -21,11 +21,24 @@ static inline struct bus *nats_bus_first(const struct nats *nats)
     return &nats->cores[0].bus->bus;
 }
 
+/* A route never moves, so it needs no hold. */
+static inline struct bus_sender *nats_bus_sender(struct nats_conn *conn)
+{
+    return conn && !conn->is_route ? (struct bus_sender *)conn : NULL;
+}
+
 /* Delivers a message to the service that owns the subscription. */
-bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message);
+bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
+                      struct nats_message *message);
+/* Delivers a message that a service on the core `from` has passed to this one. */
+void nats_bus_receive_passed(struct nats_core *home, struct nats_message *message, uint64_t tag,
+                             unsigned from);
 /* Fast path for a client's message with no trace, run-as identity or other subscriber. */
 bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
                              const struct wire_nats_request *request, struct buf_range payload);
+/* Shows a peer's message from another core to this core's observer, if it is the reply to an
+ * imported request. */
+void nats_bus_observe_imported(struct nats_core *home, const struct nats_message *message);
 /* Notifies this core's watches that the filter gained or lost subscribers on any core. */
 void nats_bus_interest_changed(struct nats_core *home, uint32_t account, struct slice filter);
 /* Notifies this core's services that the accounts may have changed. */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 #include "lib/wire/nats_headers.h"
+#include "nats/delivery/account_reply.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/trace.h"
 
@@ -33,39 +34,83 @@ static bool is_in_reach(const struct bus_service *service, const struct nats_mes
            (service->reach == BUS_REACH_FOREIGN && (message->via & NATS_VIA_FOREIGN));
 }
 
-bool nats_bus_receive(const struct nats_sub *sub, struct nats_message *message)
+static void message_set(struct bus_message *out, const struct nats_message *message)
 {
-    if (message->peer != 0 && !is_in_reach(sub->service, message))
-        return false;
-    struct bus_message received = {
+    *out = (struct bus_message){
         .account = message->account,
         .subject = message->subject,
         .reply = message->reply,
         .header_size = message->header_size,
         .payload = message->payload,
         .is_forwarded = message->is_forwarded,
+        .is_imported = message->via & (NATS_VIA_IMPORT | NATS_VIA_SERVICE_IMPORT),
         .origin = message->origin.is_set ? &message->origin : NULL,
+        .sender = nats_bus_sender(message->publisher),
     };
-    if (received.origin && !sub->service->handles_trace)
-        return false; /* only streams check whether their creator may read the origin */
-    if (message->to.data && message->to.data[0] == '$' && !sub->service->handles_trace)
-        return false; /* a consumer's delivery is never a request, whatever its subject */
-    if (message->source)
-        return false; /* a record read from the log, which services already have */
     struct slice headers = slice_make(buf_range_slice(message->payload).data, message->header_size);
     if (message->names_client)
-        (void)wire_nats_headers_find(headers, "Nats-Request-Info", &received.client);
+        (void)wire_nats_headers_find(headers, "Nats-Request-Info", &out->client);
     if (message->run_as_size > 0)
-        received.run_as =
-            slice_make(headers.data + message->payload.size + 2, message->run_as_size);
-    bool is_taken = message->trace ? receive_traced(sub->service, message->trace, &received)
-                                   : sub->service->receive(sub->service, &received);
-    if (received.is_full) {
+        out->run_as = slice_make(headers.data + message->payload.size + 2, message->run_as_size);
+}
+
+static bool receive(struct bus_service *service, struct nats_message *message,
+                    struct bus_message *received)
+{
+    bool is_taken = message->trace ? receive_traced(service, message->trace, received)
+                                   : service->receive(service, received);
+    if (received->is_full) {
         message->met_full = true;
         if (message->publisher)
             nats_stall_begin(message->publisher, NULL);
     }
     return is_taken;
+}
+
+bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
+                      struct nats_message *message)
+{
+    struct bus_service *service = sub->service;
+    if (message->peer != 0 && !is_in_reach(service, message))
+        return false;
+    if (service->is_on_every_core && (message->via & NATS_VIA_PARCEL))
+        return false;
+    if (message->origin.is_set && !service->handles_trace)
+        return false; /* only streams check whether their creator may read the origin */
+    if (message->to.data && message->to.data[0] == '$' && !service->handles_trace)
+        return false; /* a consumer's delivery is never a request, whatever its subject */
+    if (message->source)
+        return false; /* a record read from the log, which services already have */
+    struct bus_message received;
+    message_set(&received, message);
+    bool is_taken = receive(service, message, &received);
+    if (!is_taken || received.pass_tag == 0)
+        return is_taken;
+    struct nats_trace *trace = message->trace;
+    message->trace = service->handles_trace ? trace : NULL; /* otherwise its part is complete */
+    is_taken = nats_parcel_add_passed(home, received.pass_core, message, received.pass_tag);
+    message->trace = trace;
+    return is_taken;
+}
+
+void nats_bus_receive_passed(struct nats_core *home, struct nats_message *message, uint64_t tag,
+                             unsigned from)
+{
+    struct bus_message received;
+    message_set(&received, message);
+    received.pass_tag = tag;
+    received.pass_core = from;
+    if (home->bus->bus.receiver)
+        (void)receive(home->bus->bus.receiver, message, &received);
+}
+
+void nats_bus_observe_imported(struct nats_core *home, const struct nats_message *message)
+{
+    struct bus_observer *observer = home->bus->bus.observer;
+    struct slice to = nats_conn_address(message);
+    if (observer && nats_account_reply_is_own(home, to))
+        observer->arrived(observer, message->account, to,
+                          slice_make(buf_range_slice(message->payload).data, message->header_size));
 }
 
 bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn,
@@ -80,10 +125,23 @@ bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn
     received.run_as = SLICE_NULL;
     received.payload = payload;
     received.is_forwarded = false;
+    received.is_imported = false;
     received.is_full = false;
     received.origin = NULL;
     received.trace = NULL;
+    received.sender = nats_bus_sender(conn);
+    received.pass_tag = 0;
+    received.pass_core = 0;
     bool is_taken = service->receive(service, &received);
+    if (is_taken && received.pass_tag != 0) {
+        struct nats_message message;
+        nats_conn_message_init(&message, conn, payload);
+        message.subject = request->subject;
+        message.reply = request->reply;
+        message.header_size = request->header_size;
+        is_taken =
+            nats_parcel_add_passed(conn->home, received.pass_core, &message, received.pass_tag);
+    }
     if (received.is_full)
         nats_stall_begin(conn, NULL);
     metric_add(&conn->home->counters.out_messages, is_taken);

@@ -28,6 +28,7 @@ enum nats_wait {
     NATS_WAIT_VIEW = 128,   /* what it subscribed to is not watched yet */
     NATS_WAIT_TOPIC = 64,   /* the topic that it published to is being made */
     NATS_WAIT_DELAY = 256,  /* its login has failed, and the response is delayed */
+    NATS_WAIT_HOLDS = 512,  /* a PONG waits for messages that a service takes to another core */
     NATS_WAIT_INTEREST = 16 /* this core has not heard of the others' subscriptions yet */
 };
 
@@ -61,8 +62,9 @@ struct nats_conn {
     uint64_t id;
     unsigned waits; /* enum nats_wait */
     unsigned parcels_out;
-    enum nats_reason reason; /* NONE: it is open */
-    bool is_connected;       /* CONNECT was accepted */
+    unsigned holds[BUS_HOLD_COUNT]; /* of services that carry its messages */
+    enum nats_reason reason;        /* NONE: it is open */
+    bool is_connected;              /* CONNECT was accepted */
     bool headers;
     bool is_tls_first; /* its handshake began before INFO */
     bool is_unsynced;  /* subscriptions changed that other cores may not know yet */
@@ -84,6 +86,11 @@ struct nats_conn {
 static inline bool nats_conn_is_open(const struct nats_conn *conn)
 {
     return conn->conn && conn->reason == NATS_REASON_NONE;
+}
+
+static inline bool nats_conn_is_held(const struct nats_conn *conn)
+{
+    return conn->holds[BUS_HOLD_PASSING] > 0 || conn->holds[BUS_HOLD_WAITING] > 0;
 }
 
 struct nats_sub {
@@ -133,12 +140,14 @@ struct nats_source {
 
 /* The path of a message, which limits its receivers. */
 enum nats_via {
-    NATS_VIA_IMPORT = 1,         /* it is the copy for an account that imports a stream */
-    NATS_VIA_FOREIGN = 2,        /* its peer is a nats-server */
-    NATS_VIA_GROUPS_ONLY = 4,    /* the subscribers outside queue groups have it already */
-    NATS_VIA_CLIENTS_ONLY = 8,   /* services must not get it */
-    NATS_VIA_SERVICE_GROUP = 16, /* the peer has chosen this node's service */
-    NATS_VIA_BOUND_GROUP = 32,   /* the peer has chosen this node to store it */
+    NATS_VIA_IMPORT = 1,          /* it is the copy for an account that imports a stream */
+    NATS_VIA_FOREIGN = 2,         /* its peer is a nats-server */
+    NATS_VIA_GROUPS_ONLY = 4,     /* the subscribers outside queue groups have it already */
+    NATS_VIA_CLIENTS_ONLY = 8,    /* services must not get it */
+    NATS_VIA_SERVICE_GROUP = 16,  /* the peer has chosen this node's service */
+    NATS_VIA_BOUND_GROUP = 32,    /* the peer has chosen this node to store it */
+    NATS_VIA_SERVICE_IMPORT = 64, /* it is the copy for an account that exports a service */
+    NATS_VIA_PARCEL = 128,        /* another core has matched it first */
 };
 
 /* A message on its way to subscribers of one core. */
@@ -307,6 +316,9 @@ void nats_announce_deinit(struct nats_core *home);
 /* group null: for plain subscriptions. False: out of memory. */
 bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
                      struct slice group);
+/* The same for the receiver of that core's bus: see bus_message.pass_tag. */
+bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
+                            uint64_t tag);
 /* Passes the parts of a frame to core 0. message is its cause, or NULL. False: out of memory. */
 bool nats_parcel_add_frames(struct nats_core *home, const struct nats_message *message,
                             const struct nats_frames *parts, size_t count);

@@ -23,7 +23,8 @@ void nats_conn_cut(struct nats_conn *conn, enum nats_reason reason)
 
 void nats_conn_unref(struct nats_conn *conn)
 {
-    if (conn->conn || conn->parcels_out > 0 || conn->appends_out > 0 || conn->subs.count > 0)
+    if (conn->conn || conn->parcels_out > 0 || conn->appends_out > 0 || conn->subs.count > 0 ||
+        nats_conn_is_held(conn))
         return;
     free(conn);
 }

@@ -215,7 +215,7 @@ static inline bool deliver_to(struct delivery *delivery, struct nats_sub *sub)
     if (delivery->message->trace)
         return deliver_traced(delivery, sub);
     if (!sub->conn)
-        return nats_bus_receive(sub, delivery->message);
+        return nats_bus_receive(delivery->home, sub, delivery->message);
     if (!sub->conn->move)
         return give(delivery, sub);
     enum nats_move_fate fate =
@@ -230,7 +230,7 @@ static bool deliver_traced(struct delivery *delivery, struct nats_sub *sub)
     struct nats_message *message = delivery->message;
     struct nats_trace *trace = message->trace;
     if (!sub->conn)
-        return nats_bus_receive(sub, message);
+        return nats_bus_receive(delivery->home, sub, message);
     bool is_stand_in = !sub->conn->principal;
     const char *reason = is_stand_in ? NULL : obstacle(delivery, sub);
     bool is_taken = !reason && !is_stand_in;

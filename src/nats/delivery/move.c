@@ -154,10 +154,12 @@ static struct nats_move *move_new(struct nats_conn *conn, unsigned to)
 
 /* --- the giver -------------------------------------------------------------------------------- */
 
+/* The input pauses during a move, so none begins while a service waits with a message. */
 static bool may_begin(const struct nats_conn *conn)
 {
     return nats_conn_is_open(conn) && !conn->move && conn->waits == 0 && !conn->home->is_lame &&
-           conn->subs.count > 0 && conn->subs.count <= NATS_MOVE_SUBS_MAX &&
+           conn->holds[BUS_HOLD_WAITING] == 0 && conn->subs.count > 0 &&
+           conn->subs.count <= NATS_MOVE_SUBS_MAX &&
            conn_output_size(conn->conn) <= NATS_MOVE_OUTPUT_SIZE_MAX;
 }
 

@@ -7,6 +7,7 @@
 
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/account_state.h"
+#include "nats/delivery/bus.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue.h"
@@ -20,6 +21,7 @@ struct parcel_entry {
         struct {
             struct nats_message message; /* holds a reference of its buffer */
             struct slice group;          /* null: for plain subscriptions; its own memory */
+            uint64_t pass_tag; /* unless 0, the message is only for the receiver of the bus */
         };
         struct nats_frames frames; /* holds a reference of its buffer */
         struct {
@@ -61,12 +63,25 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
     return nats_parcel_add(home, to, message, entry->group);
 }
 
+/* The requester's copy of a reply is sent by this core, and not by the parcel's. A connection that
+ * moves would otherwise lose it or get it twice. */
+static bool pass_imported_reply(struct nats_core *home, struct nats_message *message)
+{
+    struct nats_parcel *parcel = home->parcel_now;
+    if (message->peer != 0)
+        nats_bus_observe_imported(home, message);
+    home->parcel_now = NULL;
+    bool is_reply = nats_account_import_reply(home, message);
+    home->parcel_now = parcel;
+    return is_reply;
+}
+
 static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
 {
     const struct interest_match *match;
     if (home->loads && entry->message.peer != 0)
         nats_queue_observe(home, &entry->message);
-    if (entry->message.account != 0 && nats_account_import_reply(home, &entry->message))
+    if (entry->message.account != 0 && pass_imported_reply(home, &entry->message))
         return;
     const struct nats_account_state *acc = nats_account_state_get(home, entry->message.account);
     struct slice to = nats_conn_address(&entry->message);
@@ -128,6 +143,15 @@ static void parcel_send_back(struct nats_core *home, struct nats_parcel *parcel)
     core_send(home->core, parcel->home, &parcel->message);
 }
 
+/* The receiver's own messages come from this core, and not from the parcel's. */
+static void deliver_passed(struct nats_core *home, struct nats_parcel *parcel,
+                           struct parcel_entry *entry)
+{
+    home->parcel_now = NULL;
+    nats_bus_receive_passed(home, &entry->message, entry->pass_tag, parcel->home);
+    home->parcel_now = parcel;
+}
+
 static void parcel_arrives(struct core *core, struct core_message *message)
 {
     struct nats_parcel *parcel = CONTAINER_OF(message, struct nats_parcel, message);
@@ -146,7 +170,10 @@ static void parcel_arrives(struct core *core, struct core_message *message)
         }
         if (entry->message.trace)
             nats_trace_arrive(home, entry->message.trace);
-        deliver_entry(home, entry);
+        if (entry->pass_tag != 0)
+            deliver_passed(home, parcel, entry);
+        else
+            deliver_entry(home, entry);
         nats_trace_end(home, entry->message.trace);
         parcel->met_full |= entry->message.met_full;
         buf_unref(entry->message.payload.buf);
@@ -275,8 +302,9 @@ static struct slice copy_group(struct slice group)
     return slice_make(copy, group.size);
 }
 
-bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
-                     struct slice group)
+static inline bool add_message(struct nats_core *home, uint32_t to,
+                               const struct nats_message *message, struct slice group,
+                               uint64_t pass_tag)
 {
     struct slice copy = copy_group(group);
     struct nats_parcel *parcel = parcel_open(home, to, message, 1);
@@ -291,14 +319,28 @@ bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_mess
     entry->message.publisher = NULL;
     entry->message.source = NULL;
     entry->message.met_full = false;
+    entry->message.via |= NATS_VIA_PARCEL;
     entry->message.trace = nats_trace_fork(message->trace);
     entry->group = copy;
+    entry->pass_tag = pass_tag;
     buf_ref(message->payload.buf);
     if (parcel->count == NATS_PARCEL_ENTRIES) {
         nats_announce_flush(home);
         parcel_send(home, to);
     }
     return true;
+}
+
+bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
+                     struct slice group)
+{
+    return add_message(home, to, message, group, 0);
+}
+
+bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
+                            uint64_t tag)
+{
+    return add_message(home, to, message, SLICE_NULL, tag);
 }
 
 /* Extends the entry if the frames follow its own in the same buffer. */

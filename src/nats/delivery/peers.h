@@ -83,6 +83,7 @@ struct nats_peers {
     struct list links;
     struct list retired; /* freed in a later turn, because services may still use them */
     struct list listeners;
+    struct list endpoints; /* struct bus_endpoint */
     struct core_task task; /* frees retired links, and flushes parcels */
     struct nats_link *targets;
     /* No member with a lower node id is a peer, so this node sends the records of the cluster's

@@ -224,7 +224,7 @@ static const struct bus_peer *self(struct bus_peers *bus)
 
 static void endpoint_open(struct bus_peers *bus, struct bus_endpoint *endpoint)
 {
-    list_push_back(&routes_of(bus)->endpoints, &endpoint->node);
+    list_push_back(&peers_of(bus)->endpoints, &endpoint->node);
 }
 
 static void endpoint_close(struct bus_peers *bus, struct bus_endpoint *endpoint)
@@ -303,6 +303,9 @@ bool nats_peers_open(struct nats_core *home)
     list_init(&peers->links);
     list_init(&peers->retired);
     list_init(&peers->listeners);
+    list_init(&peers->endpoints);
+    if (core_id(home->core) == 0)
+        list_push_back(&peers->endpoints, &routes->conns_endpoint.node);
     core_task_init(&peers->task, task_run);
     home->peers = peers;
     home->bus->bus.peers = &peers->bus;

@@ -521,7 +521,6 @@ enum err nats_route_open(struct nats *nats)
     routes->limits.is_spared = true;
     list_init(&routes->all);
     list_init(&routes->seeds);
-    list_init(&routes->endpoints);
     nats_route_announce_init(routes, core_random(reactor_core(nats->options.reactor, 0)));
     nats_route_interest_init(routes);
     nats_route_conns_init(routes);

@@ -113,7 +113,6 @@ struct nats_routes {
     struct nats_config *first_config; /* a reference; it has the names, which do not change */
     struct list all;                  /* struct nats_route, until they are freed */
     struct list seeds;
-    struct list endpoints;
     struct nats_route *places[INTEREST_CORES_MAX];
     struct nats_peers_output output;
     size_t peer_count;

@@ -220,7 +220,6 @@ void nats_route_conns_init(struct nats_routes *routes)
     routes->conns_endpoint =
         (struct bus_endpoint){.name = SLICE_LITERAL(ENDPOINT), .receive = receive};
     list_init(&routes->conns_endpoint.node);
-    list_push_back(&routes->endpoints, &routes->conns_endpoint.node);
 }
 
 void nats_route_conns_join(struct nats_route *route)

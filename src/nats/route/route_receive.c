@@ -73,7 +73,7 @@ void nats_route_receive_addressed(struct nats_route *route,
         !nats_refusal_is_final(home, route->place, account, frame->reply))
         return;
     nats_announce_flush(home);
-    list_for_each (node, &route->routes->endpoints) {
+    list_for_each (node, &home->peers->endpoints) {
         struct bus_endpoint *endpoint = LIST_ENTRY(node, struct bus_endpoint, node);
         if (!slice_equal(endpoint->name, addressed.endpoint))
             continue;

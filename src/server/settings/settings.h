@@ -153,6 +153,18 @@ struct server_key_source {
     struct conf_place place;
 };
 
+/* How connections get their core. */
+enum server_placement {
+    SERVER_PLACEMENT_LOAD,
+    SERVER_PLACEMENT_SPREAD,
+    SERVER_PLACEMENT_ROTATE,
+};
+
+#define SERVER_PLACEMENT_NAMES                                                                     \
+    {                                                                                              \
+        "load", "spread", "rotate"                                                                 \
+    }
+
 struct server_settings {
     struct arena arena;
     enum server_act act;
@@ -182,6 +194,7 @@ struct server_settings {
     const char *kafka_data; /* the same as log.dirs has it; NULL: it was not given */
     struct conf_place kafka_data_place;
     unsigned core_count; /* 0: all */
+    enum server_placement placement;
     uint64_t memory_bytes;
     uint64_t scrub_bytes_per_second; /* of all cores; 0: none */
     unsigned recover;                /* what the start may do without: enum store_recover, or'ed */

@@ -328,6 +328,8 @@ void server_settings_jetstream_options(const struct server_settings *settings, s
     options->pending_size_max = (int64_t)config->pending_size_max;
     options->storage_size_max = settings->jetstream.storage_size_max;
     options->memory_size_max = settings->jetstream.memory_size_max;
+    options->spreads_at_once = settings->placement != SERVER_PLACEMENT_LOAD;
+    options->rotates = settings->placement == SERVER_PLACEMENT_ROTATE;
     options->limits = settings->jetstream.limits;
     options->tags = settings->jetstream.tags;
     options->tag_count = settings->jetstream.tag_count;

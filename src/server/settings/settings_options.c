@@ -57,6 +57,17 @@ static enum err set_cores(struct server_settings_load *load, struct slice value)
     return ERR_OK;
 }
 
+static enum err set_placement(struct server_settings_load *load, struct slice value)
+{
+    static const char *const names[] = SERVER_PLACEMENT_NAMES;
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (conf_key_equal(value, names[i])) {
+            load->settings->placement = (enum server_placement)i;
+            return ERR_OK;
+        }
+    return complain(load, "core_placement must be load, spread or rotate");
+}
+
 static enum err set_memory(struct server_settings_load *load, struct slice value)
 {
     int64_t size_bytes;
@@ -597,7 +608,7 @@ enum err server_settings_options_pair(struct server_settings_load *load,
     } scalars[] = {
         {"data", set_data},           {"cores", set_cores},
         {"memory", set_memory},       {"scrub_rate", set_scrub_rate},
-        {"log_level", set_log_level},
+        {"log_level", set_log_level}, {"core_placement", set_placement},
     };
     for (size_t i = 0; i < COUNT_OF(scalars); i++)
         if (conf_key_equal(pair->key, scalars[i].name))

@@ -168,8 +168,10 @@ static void print_notes(const struct server_diagnostics_notes *notes, const char
 void server_settings_print(const struct server_settings *settings, struct text *out)
 {
     static const char *const levels[] = {"trace", "debug", "info", "warn", "error"};
+    static const char *const placements[] = SERVER_PLACEMENT_NAMES;
     add(settings, "data", settings->data ? settings->data : "(temporary)", out);
     add_number(settings, "cores", settings->core_count, out);
+    add(settings, "core_placement", placements[settings->placement], out);
     add_number(settings, "memory", settings->memory_bytes, out);
     add_number(settings, "scrub_rate", settings->scrub_bytes_per_second, out);
     if (settings->encryption.key.kind != SERVER_KEY_NONE)

@@ -19,13 +19,22 @@
 #define JAVA_VERSION_MIN  17
 #define PATH_SIZE         (PATH_MAX + 128)
 
-/* The heap starts small and grows on demand. Addresses change when containers restart. */
+/* The heap starts small and grows on demand, and so does its young generation. Without the size of
+ * the metaspace, loading the classes causes full collections. Java returns the memory that its
+ * compiler has freed only if it knows TrimNativeHeapInterval, which is experimental in some
+ * releases. Addresses change when containers restart. */
 #define JAVA(programs)                                                                             \
-    (programs)->java, "-Xms32m", collector_option(programs), "-XX:TieredStopAtLevel=1",            \
-        "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Dsun.net.inetaddr.ttl=2",             \
-        "-Dsun.net.inetaddr.negative.ttl=1", logging_option, "-cp", (programs)->class_path
+    (programs)->java, "-Xms24m", "-XX:NewRatio=7", "-XX:MetaspaceSize=64m",                        \
+        "-XX:+IgnoreUnrecognizedVMOptions", "-XX:+UnlockExperimentalVMOptions",                    \
+        "-XX:TrimNativeHeapInterval=10000", collector_option(programs), "-XX:TieredStopAtLevel=1", \
+        "-XX:CompileThresholdScaling=4", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError",        \
+        "-Dsun.net.inetaddr.ttl=2", "-Dsun.net.inetaddr.negative.ttl=1", logging_option, "-cp",    \
+        (programs)->class_path
 
 static const char logging_option[] = "-Dlog4j2.configurationFile=" SERVER_FILES_LOGGING;
+/* Starting the full logger would take a fifth of the time of a format. */
+static const char simple_logging_option[] =
+    "-Dlog4j2.provider=org.apache.logging.log4j.simple.internal.SimpleProvider";
 
 static const char *variable(const struct conf_source *source, const char *name)
 {
@@ -166,6 +175,7 @@ static enum err format(const struct conf_source *source,
     if (!err && !voters)
         return ERR_NO_MEMORY;
     const char *arguments[] = {JAVA(programs),
+                               simple_logging_option,
                                "kafka.tools.StorageTool",
                                "format",
                                "--config",

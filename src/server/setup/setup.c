@@ -14,8 +14,9 @@
 #include "server/setup/secrets.h"
 #include "server/setup/succession.h"
 
-#define TICK_MAX_MS     1000
-#define SETTLE_TICKS    2 /* for nodes that are not in the routes to connect */
+#define TICK_MAX_MS 1000
+/* Nodes that are not in the routes get this part of a tick to connect. They dial every 1.1 s. */
+#define SETTLE_PERCENT  125
 #define WARN_TICKS      5
 #define SILENT_TICKS    10
 #define STEP_TICKS      10    /* longer than a controller takes to replace its own entry */
@@ -41,6 +42,7 @@ struct server_setup {
     struct bus_peers *peers; /* NULL before the start and after the stop */
     struct bus_peer_listener listener;
     struct core_timer timer;
+    struct core_timer settle_timer; /* is set for a while after a peer has come or gone */
     struct core_task task;
     struct server_node node; /* as stored, except for the host of a node that is not running */
     struct cluster_identity identity;
@@ -58,7 +60,6 @@ struct server_setup {
     struct change change;
     struct diag why;        /* the last reason to wait */
     unsigned waiting_ticks; /* for that reason */
-    unsigned calm_ticks;    /* since a peer came or went */
     unsigned silent_ticks;  /* since the last report of the voters */
     enum server_succession_step step;
     unsigned step_ticks; /* reports in a row that have called for that step */
@@ -112,7 +113,7 @@ static bool view_take(struct server_setup *setup, struct server_founding_view *o
                                          .peers = peers,
                                          .peer_count = count,
                                          .missing_count = bus->ops->missing_count(bus),
-                                         .is_settled = setup->calm_ticks >= SETTLE_TICKS,
+                                         .is_settled = !core_timer_is_set(&setup->settle_timer),
                                          .required = setup->required,
                                          .fresh = uuid_from_random(random)};
     return true;
@@ -361,12 +362,30 @@ static void stranger_check(const struct server_setup *setup, const struct bus_pe
                   (int)peer->name.size, (const char *)peer->name.data);
 }
 
+static uint64_t tick_ns(const struct server_setup *setup)
+{
+    return (uint64_t)MIN(setup->options.settings->cluster.session_ms / 2 + 1, TICK_MAX_MS) *
+           NS_PER_MS;
+}
+
+static void settle_start(struct server_setup *setup)
+{
+    struct core *core = setup->options.core;
+    core_timer_set(core, &setup->settle_timer,
+                   core_now_ns(core) + tick_ns(setup) * SETTLE_PERCENT / 100);
+}
+
+static void settle_run(struct core *core, struct core_timer *timer)
+{
+    core_task_post(core, &CONTAINER_OF(timer, struct server_setup, settle_timer)->task);
+}
+
 static void peer_changed(struct bus_peer_listener *listener, const struct bus_peer *peer,
                          enum bus_peer_event event)
 {
     struct server_setup *setup = CONTAINER_OF(listener, struct server_setup, listener);
     if (event != BUS_PEER_CHANGED)
-        setup->calm_ticks = 0;
+        settle_start(setup);
     if (event != BUS_PEER_DOWN && peer->info.size > 0)
         stranger_check(setup, peer);
     core_task_post(setup->options.core, &setup->task);
@@ -475,9 +494,7 @@ static void silence_check(struct server_setup *setup)
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct server_setup *setup = CONTAINER_OF(timer, struct server_setup, timer);
-    int tick_ms = MIN(setup->options.settings->cluster.session_ms / 2 + 1, TICK_MAX_MS);
-    core_timer_set(core, timer, core_now_ns(core) + (uint64_t)tick_ms * NS_PER_MS);
-    setup->calm_ticks = MIN(setup->calm_ticks + 1, (unsigned)SETTLE_TICKS);
+    core_timer_set(core, timer, core_now_ns(core) + tick_ns(setup));
     setup->has_failed &= setup->is_running;
     if (setup->why.text[0] && ++setup->waiting_ticks == WARN_TICKS)
         log_warn(logger_of(setup), "setup", "%s%s",
@@ -531,6 +548,7 @@ enum err server_setup_open(const struct server_setup_options *options, struct se
     setup->voters.described = voters_described;
     setup->listener.changed = peer_changed;
     core_timer_init(&setup->timer, timer_run);
+    core_timer_init(&setup->settle_timer, settle_run);
     core_task_init(&setup->task, task_run);
     *out = setup;
     return ERR_OK;
@@ -551,6 +569,7 @@ enum err server_setup_start(struct server_setup *setup, struct cluster *cluster,
     cluster_voters_attach(&setup->voters, cluster);
     peers->ops->listen(peers, &setup->listener);
     core_timer_set(setup->options.core, &setup->timer, 0);
+    settle_start(setup);
     if (view_take(setup, &view)) {
         announce(setup, &view);
         free((void *)view.peers);
@@ -577,6 +596,7 @@ void server_setup_stop(struct server_setup *setup)
     setup->peers->ops->unlisten(setup->peers, &setup->listener);
     setup->peers = NULL;
     core_timer_cancel(setup->options.core, &setup->timer);
+    core_timer_cancel(setup->options.core, &setup->settle_timer);
     core_task_cancel(&setup->task);
     server_child_stop(&setup->child);
 }

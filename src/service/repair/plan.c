@@ -26,6 +26,7 @@ struct planner {
     int32_t node_count;
     struct repair_partition **order; /* in which the partitions are considered */
     double means[REPAIR_MEASURE_COUNT];
+    bool has_missed;  /* a node that has replicas is fenced */
     bool is_strict;   /* balancing moves only from above the mean to below it */
     bool is_copying;  /* replicas are moving, or are planned to */
     bool is_waiting;  /* a balancing action is not due, so no later one is */
@@ -485,7 +486,15 @@ static bool may_lead(const struct planner *planner, const struct repair_partitio
 {
     const struct repair_node *node = &planner->nodes[replica->node];
     return is_free(p) && !p->is_registry && replica->is_in_sync && is_serving(node) &&
-           is_settled(planner, node) && replica->node != p->avoided;
+           replica->node != p->avoided;
+}
+
+/* After a start of all nodes, the first one leads everything. It has proven no more than the others
+ * have, so they need not settle. A node that fails again has to. */
+static bool has_started_with_leader(const struct planner *planner, const struct repair_partition *p)
+{
+    return !planner->nodes[p->replicas[0].node].has_returned &&
+           (p->leader == REPAIR_NONE || !is_settled(planner, &planner->nodes[p->leader]));
 }
 
 static void leader_balance(struct planner *planner, struct repair_partition *p)
@@ -495,8 +504,9 @@ static void leader_balance(struct planner *planner, struct repair_partition *p)
         return;
     for (size_t r = 1; r < p->replica_count; r++) {
         struct choice choice = {p->leader, p->replicas[r].node, 0, 0};
-        if (may_lead(planner, p, &p->replicas[r]) && gain_set(planner, p, true, &choice) &&
-            choice.gain > best.gain)
+        if (may_lead(planner, p, &p->replicas[r]) &&
+            is_settled(planner, &planner->nodes[choice.to]) &&
+            gain_set(planner, p, true, &choice) && choice.gain > best.gain)
             best = choice;
     }
     if (best.to == REPAIR_NONE)
@@ -511,7 +521,12 @@ static void leader_balance(struct planner *planner, struct repair_partition *p)
 static void preferred_elect(struct planner *planner, struct repair_partition *p)
 {
     struct choice choice = {p->leader, p->replicas[0].node, 0, 0};
-    if (choice.from == choice.to || !may_lead(planner, p, &p->replicas[0]))
+    if (choice.from == choice.to || p->is_registry)
+        return;
+    bool is_start = has_started_with_leader(planner, p);
+    planner->plan->is_spreading |= is_start;
+    if (!may_lead(planner, p, &p->replicas[0]) ||
+        !(is_settled(planner, &planner->nodes[choice.to]) || (is_start && !planner->has_missed)))
         return;
     struct repair_action *action = action_add(planner, p, REPAIR_PREFERRED, choice);
     action->is_due &= !planner->plan->is_electing && planner->elections++ < REPAIR_ELECTIONS_MAX;
@@ -526,8 +541,8 @@ static bool is_missed(const struct repair_node *node)
     return node->is_fenced && !node->is_leaving && node->before[REPAIR_REPLICAS] > 0;
 }
 
-/* Sets plan->hold. Returns the reason why not even repairs are allowed, or NULL. */
-static const char *hold_find(const struct planner *planner)
+/* Sets plan->hold and has_missed. Returns the reason why not even repairs are allowed, or NULL. */
+static const char *hold_find(struct planner *planner)
 {
     static const char stop[] = "more than 40% of the nodes are fenced";
     struct diag *hold = &planner->plan->hold;
@@ -541,6 +556,7 @@ static const char *hold_find(const struct planner *planner)
         else if (missed == 0 && is_serving(node) && !is_settled(planner, node))
             diag_set(hold, "node %d has not been live for leat.repair.settle.ms", node->id);
     }
+    planner->has_missed = missed > 0;
     if (missed * 100 <= (missed + serving) * FENCED_PERCENT_MAX)
         return NULL;
     diag_set(hold, "%s", stop);

@@ -43,6 +43,7 @@ struct repair_node {
     int32_t zone;         /* equal for nodes with the same unique tag; 0 without one */
     bool is_fenced;       /* or not registered */
     int64_t state_ms;     /* how long it has been fenced, or else live */
+    bool has_returned;    /* it has been live before, while this server was running */
     bool is_unregistered; /* the controllers refuse a reassignment that keeps a replica here */
     bool is_leaving;
     bool is_closed;    /* it takes no new replicas */
@@ -130,7 +131,8 @@ struct repair_plan {
     size_t action_count;
     size_t counts[REPAIR_REASON_COUNT];
     size_t blocked_count;
-    struct diag hold; /* why nothing is balanced now; empty otherwise */
+    bool is_spreading; /* after a start of all nodes, a preferred leader does not lead yet */
+    struct diag hold;  /* why nothing is balanced now; empty otherwise */
 };
 
 const char *repair_plan_reason_name(enum repair_reason reason);

@@ -14,6 +14,7 @@
 
 #define TICK_MS             1000
 #define MOVING_TICK_MS      50
+#define SPREADING_MS        60000 /* a new meta leader plans at each tick while nodes are starting */
 #define METADATA_AGE_MS_MAX 3000
 #define ADVICE_INTERVALS    6  /* advice is less urgent than action */
 #define PARTITIONS_PER_MS   10 /* of rest after a round, which bounds the share of core 0 */
@@ -66,7 +67,8 @@ int64_t repair_node_state(struct repair *repair, int32_t id, bool *out_is_fenced
     bool is_fenced = !cluster_image_broker(image, id, &arena, &broker) || broker.fenced ||
                      broker.in_controlled_shutdown;
     arena_deinit(&arena);
-    struct repair_watch present = {is_fenced, is_fenced ? -1 : broker.broker_epoch, now_ns};
+    struct repair_watch present = {
+        .is_fenced = is_fenced, .epoch = is_fenced ? -1 : broker.broker_epoch, .since_ns = now_ns};
     *out_is_fenced = is_fenced;
     if (!watch) {
         watch = malloc(sizeof(*watch));
@@ -76,10 +78,19 @@ int64_t repair_node_state(struct repair *repair, int32_t id, bool *out_is_fenced
         }
         *watch = present;
     }
+    present.has_returned = watch->has_returned || watch->was_live;
     if (watch->is_fenced != is_fenced || watch->epoch != present.epoch)
         *watch = present;
+    /* After a crash of all nodes, the metadata shows them as live until their sessions expire. */
+    watch->was_live |= !is_fenced && repair_image(repair);
     uint64_t since_ns = MAX(watch->since_ns, is_fenced ? repair->leading_ns : 0);
     return (int64_t)((now_ns - since_ns) / NS_PER_MS);
+}
+
+bool repair_node_has_returned(const struct repair *repair, int32_t id)
+{
+    const struct repair_watch *watch = map_get_u64(&repair->watches, (uint64_t)id);
+    return !watch || watch->has_returned;
 }
 
 static void brokers_observe(struct repair *repair, const struct cluster_image *image)
@@ -215,6 +226,7 @@ static void round_done(struct repair_round *round)
     blocked_report(repair, plan);
     memcpy(repair->planned, plan->counts, sizeof(repair->planned));
     repair->blocked = plan->blocked_count;
+    repair->is_spreading = plan->is_spreading;
     list_for_each (node, &repair->moves)
         repair_move_measure(LIST_ENTRY(node, struct repair_move, node), round);
     for (size_t i = 0; repair->term && i < plan->action_count; i++)
@@ -294,7 +306,10 @@ static int64_t interval_of(const struct repair *repair)
         return settings->interval_ms * ADVICE_INTERVALS;
     if (repair->is_changed)
         return 0;
-    return list_empty(&repair->moves) ? settings->interval_ms : MIN(settings->interval_ms, TICK_MS);
+    bool is_spreading = repair->is_spreading &&
+                        core_now_ns(repair->core) - repair->leading_ns < SPREADING_MS * NS_PER_MS;
+    return list_empty(&repair->moves) && !is_spreading ? settings->interval_ms
+                                                       : MIN(settings->interval_ms, TICK_MS);
 }
 
 static void executor_step(struct repair *repair, const struct cluster_image *image)

@@ -14,6 +14,8 @@ struct repair_watch {
     bool is_fenced; /* or shutting down, or not registered */
     int64_t epoch;
     uint64_t since_ns;
+    bool was_live;     /* in its present state, according to current metadata */
+    bool has_returned; /* likewise in an earlier state */
 };
 
 /* One look at the cluster: its state, the brokers' reports, and the plan. It is a copy, so a worker
@@ -92,6 +94,7 @@ struct repair {
     struct repair_round *round; /* the executor's, while it runs */
     uint64_t round_ns;          /* when the last round ended */
     uint64_t rest_ms;           /* the least time between two rounds */
+    bool is_spreading;          /* as in the last plan */
     bool is_changed;            /* something has happened that calls for a new plan */
     struct repair_listener listeners[2];
     struct broker_registry_call cleanup;
@@ -120,6 +123,8 @@ const struct cluster_image *repair_image(const struct repair *repair);
 /* Returns how long the node has been in its present state. A node that is not registered is fenced.
  * A meta leader counts the time of a fenced node from when it became the leader. */
 int64_t repair_node_state(struct repair *repair, int32_t id, bool *out_is_fenced);
+/* Whether the node had been live before the state that repair_node_state() has last seen. */
+bool repair_node_has_returned(const struct repair *repair, int32_t id);
 /* Returns the set of reasons for which a mode acts. */
 unsigned repair_reasons(enum repair_mode mode, bool is_requested);
 /* Schedules the next step for this turn. */

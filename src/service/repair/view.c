@@ -86,6 +86,7 @@ static int32_t node_get(struct view *view, int32_t id)
                              .full_in_ms = -1,
                              .reservable = {INT64_MAX, INT64_MAX}};
     node->state_ms = repair_node_state(view->repair, id, &node->is_fenced);
+    node->has_returned = repair_node_has_returned(view->repair, id);
     view->round->has_failed |=
         !map_put_u64(&view->indexes, (uint64_t)id, (void *)plan->node_count, NULL);
     return (int32_t)plan->node_count - 1;

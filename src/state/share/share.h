@@ -41,6 +41,7 @@ struct share_call_part {
     struct share_call *call;
     struct share_cursor *cursor;
     struct list waiting;
+    uint64_t wake_count; /* of the cursor, when the call last looked at it */
     size_t lock_capacity;
     int64_t batch_first; /* first offset of the in-flight batch that was locked last */
     bool is_read;
@@ -67,10 +68,12 @@ struct share_call {
     size_t named_count;
     struct arena arena; /* for the results; owned by the caller */
     /* out */
-    struct share_call_part **parts; /* the named ones first, then the session's others */
+    struct share_call_part **parts; /* the named ones first, then the others unless they rest */
     size_t part_count;
     int32_t lock_ms;
     /* private to the broker */
+    size_t part_capacity;
+    size_t rotated_count; /* of the parts that the call began with; the others have woken since */
     struct group_settings settings;
     int64_t probed; /* readable bytes found while waiting for size_min */
     bool has_probed;

@@ -59,6 +59,7 @@ struct share_cursor *share_cursor_get(struct share_group *group, const struct uu
     list_init(&cursor->answers);
     list_init(&cursor->sent);
     list_init(&cursor->waiters);
+    list_init(&cursor->resting);
     codec_output_init(&cursor->durable, STATELOG_BATCH_SIZE_MAX);
     codec_output_init(&cursor->writing, STATELOG_BATCH_SIZE_MAX);
     core_timer_init(&cursor->timer, cursor_timer);
@@ -72,12 +73,14 @@ bool share_cursor_is_idle(const struct share_cursor *cursor)
     bool is_kept_elsewhere = group->shares->is_member && list_empty(&group->sessions);
     return (!cursor->is_ready || is_kept_elsewhere) && cursor->durable.size == 0 &&
            !cursor->is_starting && !cursor->is_writing && !cursor->is_dirty && !cursor->reader &&
-           list_empty(&cursor->waiters) && !cursor->watch.armed && !share_remote_is_busy(cursor);
+           list_empty(&cursor->waiters) && list_empty(&cursor->resting) && !cursor->watch.armed &&
+           !share_remote_is_busy(cursor);
 }
 
 void share_cursor_free(struct share_cursor *cursor)
 {
     struct shares *shares = cursor->group->shares;
+    CHECK(list_empty(&cursor->resting));
     core_timer_cancel(shares->core, &cursor->timer);
     list_remove(&cursor->node);
     map_remove(&cursor->group->parts, part_key(&cursor->part));
@@ -160,12 +163,24 @@ enum err share_cursor_load(struct share_cursor *cursor, struct slice value)
 
 void share_cursor_wake(struct share_cursor *cursor)
 {
-    struct list here;
+    struct list here, rested;
     struct list *node;
     list_init(&here);
+    list_init(&rested);
+    cursor->wake_count++;
     list_splice_back(&here, &cursor->waiters);
+    list_splice_back(&rested, &cursor->resting);
+    bool had_rests = !list_empty(&rested);
     while ((node = list_pop_front(&here)) != NULL)
         share_fetch_retry(LIST_ENTRY(node, struct share_call_part, waiting)->call);
+    while ((node = list_first(&rested)) != NULL) {
+        struct session_part *part = LIST_ENTRY(node, struct session_part, rest_node);
+        share_session_wake(part);
+        if (part->session->call)
+            share_fetch_retry(part->session->call);
+    }
+    if (had_rests) /* an unused watch would keep the cursor from being freed */
+        share_cursor_watch(cursor);
 }
 
 void share_cursor_fail(struct share_cursor *cursor, enum err err)
@@ -183,13 +198,18 @@ static void cursor_watched(struct broker_call *call)
     struct share_cursor *cursor = CONTAINER_OF(call, struct share_cursor, watch.call);
     cursor->limit = -1;
     share_cursor_wake(cursor);
+    if (cursor->is_erased || list_empty(&cursor->group->sessions))
+        share_coordinator_tidy(cursor->group);
 }
 
 void share_cursor_watch(struct share_cursor *cursor)
 {
     struct core *core = cursor->group->shares->core;
-    bool is_wanted = cursor->limit >= 0 && !list_empty(&cursor->waiters);
-    if (cursor->watch.armed && !is_wanted)
+    bool is_wanted =
+        cursor->limit >= 0 && !(list_empty(&cursor->waiters) && list_empty(&cursor->resting));
+    bool is_outdated = cursor->watch.offset > cursor->limit ||
+                       cursor->watch.read_committed != cursor->is_read_committed;
+    if (cursor->watch.armed && (!is_wanted || is_outdated))
         broker_watch_disarm(core, &cursor->watch);
     if (cursor->watch.armed || !is_wanted)
         return;

@@ -22,6 +22,18 @@ static int64_t lock_deadline_ms(const struct share_call *call)
 
 /* --- the end --- */
 
+static void parts_leave(const struct share_call *call)
+{
+    for (size_t i = 0; i < call->part_count; i++) {
+        const struct share_call_part *part = call->parts[i];
+        if (!part->cursor)
+            continue;
+        share_session_rest(call->session, part);
+        if (call->is_over || call->session->is_gone)
+            share_cursor_watch(part->cursor);
+    }
+}
+
 static void call_finish(struct share_call *call, enum err err)
 {
     struct shares *shares = shares_of(call);
@@ -30,7 +42,9 @@ static void call_finish(struct share_call *call, enum err err)
     list_remove(&call->node);
     if (session) {
         struct share_group *group = share_coordinator_group(shares, call->group_id, false);
+        parts_leave(call);
         session->is_busy = false;
+        session->call = NULL;
         if (session->part_count > 0)
             session->first = (session->first + 1) % session->part_count;
         if (session->is_gone || call->is_final)
@@ -323,7 +337,7 @@ static void part_begin(struct share_call *call, struct share_call_part *part)
 
 static size_t part_at(const struct share_call *call, size_t i)
 {
-    return (i + call->session->first) % call->part_count;
+    return i < call->rotated_count ? (i + call->session->first) % call->rotated_count : i;
 }
 
 /* True: a read is under way. */
@@ -333,6 +347,7 @@ static bool part_try(struct share_call *call, struct share_group *group,
     if (part->forgotten || part->err || part->is_read || !part_resolve(call, group, part))
         return false;
     struct share_cursor *cursor = part->cursor;
+    part->wake_count = cursor->wake_count;
     if (!cursor->is_ready) {
         part_begin(call, part);
         return false;
@@ -383,10 +398,23 @@ static void fetch_wait(struct share_call *call)
 static bool parts_try(struct share_call *call)
 {
     struct share_group *group = share_coordinator_group(shares_of(call), call->group_id, false);
-    for (; call->next < call->part_count; call->next++) {
-        if (call->records >= call->record_max || call->size >= call->size_max)
+    for (; call->records < call->record_max && call->size < call->size_max; call->next++) {
+        if (call->next == call->part_count && !share_session_take_woken(call))
             break;
         if (part_try(call, group, call->parts[part_at(call, call->next)]))
+            return true;
+    }
+    return false;
+}
+
+/* Whether a cursor woke its waiters while the call was reading, and so was not among them. The
+ * call has no records yet. */
+static bool has_missed_wake(const struct share_call *call)
+{
+    for (size_t i = 0; i < call->part_count; i++) {
+        const struct share_call_part *part = call->parts[i];
+        if (part->cursor && part->cursor->is_ready && !part->forgotten && !part->err &&
+            part->wake_count != part->cursor->wake_count)
             return true;
     }
     return false;
@@ -406,10 +434,13 @@ static void fetch_step(struct share_call *call)
         if (parts_try(call))
             return;
     } while (call->has_probed && !is_probing(call));
-    if (call->records > 0 || call->is_over)
+    if (call->records > 0 || call->is_over) {
         call_finish(call, ERR_OK);
-    else
-        fetch_wait(call);
+        return;
+    }
+    fetch_wait(call);
+    if (has_missed_wake(call))
+        share_fetch_retry(call);
 }
 
 void share_fetch_retry(struct share_call *call)
@@ -417,12 +448,8 @@ void share_fetch_retry(struct share_call *call)
     if (!call->is_waiting)
         return;
     call->is_waiting = false;
-    for (size_t i = 0; i < call->part_count; i++) {
-        struct share_call_part *part = call->parts[i];
-        list_remove(&part->waiting);
-        if (part->cursor && call->is_over)
-            share_cursor_watch(part->cursor);
-    }
+    for (size_t i = 0; i < call->part_count; i++)
+        list_remove(&call->parts[i]->waiting);
     call->next = 0;
     call->probed = 0;
     fetch_step(call);
@@ -436,6 +463,16 @@ static void call_timer(struct core *core, struct core_timer *timer)
 }
 
 /* --- calls --- */
+
+/* With another isolation level, a resting partition may have records. */
+static void isolation_follow(struct share_session *session, bool is_read_committed)
+{
+    if (session->is_read_committed == is_read_committed)
+        return;
+    session->is_read_committed = is_read_committed;
+    list_for_each_safe (node, following, &session->resting)
+        share_session_wake(LIST_ENTRY(node, struct session_part, node));
+}
 
 static void call_serve(struct core *core, struct broker_call *broker_call)
 {
@@ -464,6 +501,7 @@ static void call_serve(struct core *core, struct broker_call *broker_call)
     list_push_back(&shares->calls, &call->node);
     group_settings_get(core, call->group_id, &call->settings);
     call->lock_ms = call->settings.share_record_lock_duration_ms;
+    isolation_follow(call->session, group_settings_is_read_committed(&call->settings));
     call->pending = 1;
     for (size_t i = 0; i < call->named_count; i++)
         if (call->named[i].ack_count > 0)

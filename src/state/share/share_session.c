@@ -5,6 +5,7 @@
 #include "state/share/share_state.h"
 
 #define EPOCH_FINAL (-1)
+#define PARTS_MIN   16
 
 static struct share_session *session_find(struct share_group *group, struct slice member_id)
 {
@@ -16,9 +17,48 @@ static struct share_session *session_find(struct share_group *group, struct slic
     return NULL;
 }
 
+static struct session_part *session_part_find(const struct share_session *session,
+                                              const struct share_call_part *part)
+{
+    const struct group_part place = {.topic = part->topic_id, .index = part->index};
+    return map_get(&session->by_place, slice_make(&place, sizeof(place)));
+}
+
+void share_session_rest(struct share_session *session, const struct share_call_part *part)
+{
+    struct share_cursor *cursor = part->cursor;
+    bool is_at_end = cursor->is_ready && !cursor->reader && cursor->limit >= 0 &&
+                     cursor->cursor.start == cursor->cursor.end &&
+                     cursor->cursor.end >= cursor->limit;
+    if (session->is_gone || part->err || !is_at_end)
+        return;
+    struct session_part *own = session_part_find(session, part);
+    if (!own || !own->is_listed || own->cursor)
+        return;
+    own->cursor = cursor;
+    list_push_back(&cursor->resting, &own->rest_node);
+    list_remove(&own->node);
+    list_push_back(&session->resting, &own->node);
+    share_cursor_watch(cursor);
+}
+
+void share_session_wake(struct session_part *part)
+{
+    if (!part->cursor)
+        return;
+    part->cursor = NULL;
+    list_remove(&part->rest_node);
+    list_remove(&part->node);
+    list_push_back(&part->session->woken, &part->node);
+}
+
 static void session_part_free(struct share_group *group, struct share_session *session,
                               struct session_part *part)
 {
+    struct share_cursor *cursor = part->cursor;
+    share_session_wake(part);
+    if (cursor && list_empty(&cursor->resting) && list_empty(&cursor->waiters))
+        broker_watch_disarm(group->shares->core, &cursor->watch);
     map_remove(&session->by_place, slice_make(&part->part, sizeof(part->part)));
     list_remove(&part->node);
     session->part_count--;
@@ -30,7 +70,9 @@ void share_session_free(struct share_group *group, struct share_session *session
 {
     list_remove(&session->node);
     group->shares->session_count--;
-    list_for_each_safe (node, following, &session->parts)
+    list_splice_back(&session->woken, &session->parts);
+    list_splice_back(&session->woken, &session->resting);
+    list_for_each_safe (node, following, &session->woken)
         session_part_free(group, session, LIST_ENTRY(node, struct session_part, node));
     map_deinit(&session->by_place);
     budget_release(group->shares->budget, sizeof(*session) + session->member_id.size);
@@ -81,6 +123,8 @@ static enum err session_new(struct share_group *group, const struct share_call *
     session->client = call->client;
     session->owner = owner;
     list_init(&session->parts);
+    list_init(&session->resting);
+    list_init(&session->woken);
     map_init(&session->by_place, core_random(shares->core));
     shares->session_count++;
     list_push_back(&group->sessions, &session->node);
@@ -92,8 +136,7 @@ void share_session_list(struct share_session *session, struct share_call_part *p
 {
     if (part->is_listed)
         return;
-    const struct group_part place = {.topic = part->topic_id, .index = part->index};
-    struct session_part *own = map_get(&session->by_place, slice_make(&place, sizeof(place)));
+    struct session_part *own = session_part_find(session, part);
     part->is_listed = true;
     part->is_first = own && !own->is_listed;
     if (own)
@@ -111,6 +154,8 @@ static enum err session_add(struct share_group *group, struct share_session *ses
         part->epoch = session->epoch;
         if (named->forgotten)
             session_part_free(group, session, part);
+        else
+            share_session_wake(part);
         return ERR_OK;
     }
     if (named->forgotten)
@@ -119,7 +164,7 @@ static enum err session_add(struct share_group *group, struct share_session *ses
         return ERR_NO_MEMORY;
     part = malloc(sizeof(*part));
     if (part)
-        *part = (struct session_part){.part = place, .epoch = session->epoch};
+        *part = (struct session_part){.session = session, .part = place, .epoch = session->epoch};
     if (!part ||
         !map_put(&session->by_place, slice_make(&part->part, sizeof(part->part)), part, NULL)) {
         free(part);
@@ -131,29 +176,65 @@ static enum err session_add(struct share_group *group, struct share_session *ses
     return ERR_OK;
 }
 
-/* Those that were named, then the others of the session. */
+/* Returns false if out of memory. */
+static bool parts_add(struct share_call *call, struct share_call_part *part)
+{
+    if (call->part_count == call->part_capacity) {
+        size_t capacity = MAX(2 * call->part_capacity, (size_t)PARTS_MIN);
+        struct share_call_part **parts =
+            arena_alloc_array(&call->arena, capacity, sizeof(struct share_call_part *));
+        if (!parts)
+            return false;
+        for (size_t i = 0; i < call->part_count; i++)
+            parts[i] = call->parts[i];
+        call->parts = parts;
+        call->part_capacity = capacity;
+    }
+    part->call = call;
+    list_init(&part->waiting);
+    call->parts[call->part_count++] = part;
+    return true;
+}
+
+static bool parts_add_own(struct share_call *call, const struct session_part *own)
+{
+    struct share_call_part *part = arena_alloc(&call->arena, sizeof(*part));
+    if (!part)
+        return false;
+    *part = (struct share_call_part){
+        .topic_id = own->part.topic, .index = own->part.index, .is_listed = own->is_listed};
+    return parts_add(call, part);
+}
+
+bool share_session_take_woken(struct share_call *call)
+{
+    struct list *node = list_first(&call->session->woken);
+    if (!node)
+        return false;
+    if (!parts_add_own(call, LIST_ENTRY(node, struct session_part, node))) {
+        call->is_over = true; /* the next call takes it */
+        return false;
+    }
+    list_remove(node);
+    list_push_back(&call->session->parts, node);
+    return true;
+}
+
+/* Adds the named partitions, and then the session's other partitions unless they rest. */
 static enum err parts_fill(struct share_call *call, struct share_session *session)
 {
-    size_t room = call->named_count + session->part_count;
-    call->parts = arena_alloc_array(&call->arena, room, sizeof(struct share_call_part *));
-    struct share_call_part *others =
-        arena_alloc_array(&call->arena, session->part_count, sizeof(*others));
-    if (!call->parts || !others)
-        return ERR_NO_MEMORY;
     for (size_t i = 0; i < call->named_count; i++)
-        call->parts[call->part_count++] = &call->named[i];
+        if (!parts_add(call, &call->named[i]))
+            return ERR_NO_MEMORY;
+    if (!call->is_fetch || call->is_final)
+        return ERR_OK;
+    list_splice_back(&session->parts, &session->woken);
     list_for_each (node, &session->parts) {
         const struct session_part *part = LIST_ENTRY(node, struct session_part, node);
-        if (part->epoch == session->epoch || !call->is_fetch || call->is_final)
-            continue;
-        *others = (struct share_call_part){
-            .topic_id = part->part.topic, .index = part->part.index, .is_listed = part->is_listed};
-        call->parts[call->part_count++] = others++;
+        if (part->epoch != session->epoch && !parts_add_own(call, part))
+            return ERR_NO_MEMORY;
     }
-    for (size_t i = 0; i < call->part_count; i++) {
-        call->parts[i]->call = call;
-        list_init(&call->parts[i]->waiting);
-    }
+    call->rotated_count = call->part_count;
     return ERR_OK;
 }
 
@@ -180,6 +261,7 @@ enum err share_session_enter(struct share_group *group, struct share_call *call,
     if (err)
         return err;
     session->is_busy = true;
+    session->call = call;
     *out = session;
     return ERR_OK;
 }

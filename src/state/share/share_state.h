@@ -45,6 +45,8 @@ struct share_cursor {
     /* reading */
     struct share_call_part *reader; /* the call whose read is in flight */
     struct list waiters;            /* of share_call_part.waiting */
+    struct list resting;            /* of session_part.rest_node; the watch is armed for them */
+    uint64_t wake_count;
     struct broker_watch watch;
     bool is_missed; /* while reader is set: another call must retry afterwards */
     int64_t limit;  /* there was no record at or beyond this offset at the last read; -1: unknown */
@@ -60,9 +62,13 @@ struct share_wait {
     void *arg;
 };
 
-/* A partition in a session. */
+/* A partition in a session. While its cursor has nothing to deliver, it rests: calls leave it out,
+ * so that a call costs nothing for idle partitions. */
 struct session_part {
     struct list node;
+    struct share_session *session;
+    struct share_cursor *cursor; /* at which it rests; NULL: it does not rest */
+    struct list rest_node;
     struct group_part part;
     int32_t epoch;  /* of the last call that named the partition */
     bool is_listed; /* a response has had the partition */
@@ -74,10 +80,14 @@ struct share_session {
     uint64_t client;
     uint64_t owner; /* id for locks */
     int32_t epoch;
-    struct list parts; /* of session_part.node */
+    struct list parts; /* of session_part.node, as are the next two */
+    struct list resting;
+    struct list woken; /* have stopped resting, and no call has taken them yet */
     struct map by_place;
-    size_t part_count;
+    size_t part_count;       /* of all three lists */
+    struct share_call *call; /* while is_busy */
     size_t first; /* index of the partition that the next fetch reads first; rotates for fairness */
+    bool is_read_committed; /* the isolation level under which its partitions rest */
     bool is_busy;
     bool is_gone;
     bool is_stopped; /* closed because the server is stopping; its locks are not released */
@@ -175,7 +185,7 @@ void share_cursor_write(struct share_cursor *cursor, struct share_wait *wait);
 void share_cursor_wake(struct share_cursor *cursor);
 /* Call after locks were taken or released. */
 void share_cursor_settle(struct share_cursor *cursor);
-/* While calls wait at the cursor's end: watches for new records. */
+/* While calls wait or sessions rest at the cursor's end: watches for new records. */
 void share_cursor_watch(struct share_cursor *cursor);
 
 /* Completes all calls that wait for the cursor's records; their clients will retry. */
@@ -277,6 +287,12 @@ NODISCARD enum err share_session_enter(struct share_group *group, struct share_c
                                        struct share_session **out);
 /* Sets part->is_first, once for each partition of the session. */
 void share_session_list(struct share_session *session, struct share_call_part *part);
+/* Call at the end of a call: the partition rests if its cursor has nothing to deliver. */
+void share_session_rest(struct share_session *session, const struct share_call_part *part);
+/* Ends the partition's rest, if it rests. The caller retries a call that waits in its session. */
+void share_session_wake(struct session_part *part);
+/* Adds one partition that has stopped resting to the call. Returns false if there is none. */
+bool share_session_take_woken(struct share_call *call);
 void share_session_end(struct share_group *group, struct share_session *session);
 void share_session_free(struct share_group *group, struct share_session *session);
 

@@ -159,6 +159,7 @@ void log_decode(struct store_log *log)
 
 void log_mark_dirty(struct store_log *log)
 {
+    log_delay_end(log->home);
     core_task_post_end(log->home->core, &log->home->flush_task, 0);
     if (log->commit.is_dirty)
         return;

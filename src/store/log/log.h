@@ -47,6 +47,8 @@
 #define LOG_IDLE_CHECKPOINT_NS  60000000000ull
 #define LOG_SHORT_NS            60000000000ull /* without a failure: the next one is told again */
 #define LOG_RETRY_NS            20000000ull
+#define LOG_DELAY_MS_MAX        10 /* from an append with async to the start of its commit */
+#define LOG_DELAY_BYTES_MAX     (256u << 10) /* queued on a core: such a commit starts at once */
 #define LOG_SPACE_CHECK_NS      1000000000ull
 #define LOG_DIRECT_BATCH_MIN    (8u << 10) /* two blocks: smaller batches never go direct */
 #define LOG_EXTENT_BATCH_MAX    64u        /* batches of one extent */
@@ -121,6 +123,7 @@ struct log_core {
     struct journal *journal;
     struct list all;
     struct list dirty;    /* something is queued */
+    struct list delayed;  /* likewise, but nobody waits for it (log_delay.c) */
     struct list finished; /* something is done */
     struct list gathers;  /* called before the journal takes what is queued */
     struct list live;     /* with pieces, longest first */
@@ -142,6 +145,8 @@ struct log_core {
     struct core_task finish_task;
     struct core_timer retry;
     struct core_timer idle;
+    struct core_timer delay_timer; /* set while a log is delayed */
+    uint64_t delay_due_ns;
     struct read_spans *spans; /* NULL: none yet */
     struct buf *arena;
     uint32_t arena_used;

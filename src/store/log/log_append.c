@@ -299,7 +299,10 @@ void log_entry_queue(struct store_log *log, struct log_entry *entry)
     list_push_back(&log->commit.queue, &entry->node);
     log->commit.queue_bytes += entry->size;
     log->home->queue_bytes += entry->size;
-    log_mark_dirty(log);
+    if (entry->kind == LOG_ENTRY_DATA)
+        log_delay_or_flush(log);
+    else
+        log_mark_dirty(log);
 }
 
 static enum err add(struct store_log *log, struct store_append *append,

@@ -396,6 +396,7 @@ void log_flush_task(struct core *core, struct core_task *task)
     if (home->store->is_closing || journal_pending(home->journal) > 0)
         return; /* comes again when the group is done */
     gathers_run(home);
+    log_delay_end(home);
     struct list dirty;
     list_init(&dirty);
     list_splice_back(&dirty, &home->dirty);
@@ -677,7 +678,8 @@ static void finish_log(struct store_log *log)
     }
     if (is_write_due(log))
         tail_write_start(log, false);
-    if (!list_empty(&log->commit.queue) || log->checkpoint.state == LOG_CP_CUT)
+    if ((!list_empty(&log->commit.queue) && !log->commit.is_dirty) ||
+        log->checkpoint.state == LOG_CP_CUT)
         log_mark_dirty(log);
     if (log->commit.has_sealed)
         log_retain_check(log);

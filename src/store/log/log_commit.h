@@ -52,7 +52,7 @@ struct log_entry {
 
 struct log_commit {
     unsigned inflight_count;
-    bool is_dirty : 1;    /* on home->dirty */
+    bool is_dirty : 1;    /* on home->dirty or home->delayed */
     bool is_finished : 1; /* on home->finished */
     bool has_sealed : 1;  /* a segment was sealed since the last retention check */
     /* The next data entry must also contain the partial block at the end of the segment. */
@@ -89,6 +89,13 @@ void log_entry_free(struct log_entry *entry);
 /* Frees the entries that the core keeps for reuse. All entries are charged to the budget. */
 void log_entries_free(struct log_core *home);
 void log_entry_queue(struct store_log *log, struct log_entry *entry);
+
+/* --- log_delay.c --- */
+void log_delay_init(struct log_core *home);
+/* Like log_mark_dirty(), but the flush may be delayed if the log has async. */
+void log_delay_or_flush(struct store_log *log);
+/* Makes the delayed logs part of the next flush. The caller posts that flush. */
+void log_delay_end(struct log_core *home);
 
 /* --- log_commit.c --- */
 /* Task that submits the queued entries to the core's journal. */

@@ -78,6 +78,8 @@ static void quiet_begin(struct store_log *log, struct log_quiet quiet)
 void log_quiet(struct store_log *log, struct log_quiet quiet)
 {
     quiet_begin(log, quiet);
+    if (!list_empty(&log->commit.queue)) /* its commit may be delayed */
+        log_mark_dirty(log);
     compact_cancel(log);
     checkpoint_queue(log);
     log_mark_finished(log);
@@ -434,6 +436,18 @@ static void set_aside_continue(struct store_log *log)
     log->quiet.keeps_files = true;
 }
 
+/* The first checkpoint lacks the appends that were not committed when it began. */
+static void detach_continue(struct store_log *log)
+{
+    if (log->pieces.count == 0 || log->quiet.is_repeated || log->checkpoint.pause_until_s != 0) {
+        detached(log);
+        return;
+    }
+    log->quiet.is_repeated = true;
+    checkpoint_queue(log);
+    log_mark_finished(log);
+}
+
 void log_move_check(struct store_log *log)
 {
     if (!log->quiet.is_awaited || log_activity(log) < LOG_IDLE)
@@ -445,7 +459,7 @@ void log_move_check(struct store_log *log)
     else if (log->quiet.keeps_files)
         set_aside_continue(log);
     else
-        detached(log);
+        detach_continue(log);
 }
 
 void log_move_unclaimed(struct store *store, const struct store_log_key *key)

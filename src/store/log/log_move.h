@@ -16,6 +16,7 @@ struct log_quiet {
     bool is_awaited;          /* log_move_check() resumes once nothing is in flight */
     /* Set by store_log_set_aside(): the log's directory is renamed instead of removed. */
     bool keeps_files;
+    bool is_repeated;   /* a detach has asked for its second checkpoint */
     store_done_fn done; /* for LOG_MOVES and LOG_IS_DELETED */
     union {
         void *arg;                         /* for done */
