@@ -81,7 +81,7 @@ struct fetch {
     size_t watching;
     bool waiting;
     bool has_resting; /* some parts have begun to rest; a refill removes them before the answer */
-    bool expired;     /* answer with what there is */
+    bool expired;     /* respond with the available records */
     void (*done)(struct kafka_request *request);
 };
 

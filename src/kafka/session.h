@@ -75,7 +75,7 @@ struct kafka_session {
 struct kafka_sessions {
     struct map map; /* by id */
     struct list list;
-    struct list rests;       /* whose watches are not done, also those of sessions that are gone */
+    struct list rests;       /* with active watches, even if their session is closed */
     struct list spare_rests; /* for reuse, since most records end one rest and begin another */
     size_t spare_count;
     struct core *core;       /* set with the timer */

@@ -71,7 +71,7 @@ struct cluster_observer {
         struct kafka_fetch_snapshot_request fetch_snapshot;
     } request;
     unsigned failures;      /* consecutive failures */
-    unsigned start_retries; /* quick ones that are left; 0 once a controller has responded */
+    unsigned start_retries; /* remaining quick retries; 0 once a controller has responded */
     struct core_timer timer;
     struct diag why;
 };

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Replicas compare their logs only by leader epochs and offsets. If a failed write removes records
-// that a follower has fetched, the follower could not tell them from the records that replace them.
+// that a follower has fetched, the follower could not distinguish them from their replacements.
 // The log therefore stays as it is until the partition has a new leader epoch. The offer needs no
 // place on disk, because the registration of a new process ends the leaderships of the last one.
 #include "cluster/replication/offer.h"
@@ -30,7 +30,7 @@ static bool has_successor(const struct cluster_isr *isr)
 }
 
 /* A failed write would cost the leadership. That risk is not taken if no follower could take over,
- * or on a full disk, where writes are likely to fail and deletions must go on. */
+ * or on a full disk, where writes are likely to fail and deletions must continue. */
 bool cluster_offer_extend(struct cluster_replica *replica)
 {
     struct cluster_offer *offer = &replica->offer;

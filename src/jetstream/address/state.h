@@ -190,7 +190,7 @@ void jetstream_unanswered_close(struct jetstream_address *address);
 /* Whether the target's leader responds to the message. */
 bool jetstream_unanswered_expects(const struct jetstream_target *target,
                                   const struct jetstream_address_item *item);
-/* Whether it is an imported pull request. Only core 0 can tell whether the client still waits. */
+/* Whether the item is an imported pull request. Only core 0 tracks the interest of its client. */
 bool jetstream_unanswered_is_imported_pull(const struct jetstream_address_item *item);
 /* Remembers a message that was sent to item->to. Its response must pass this core. */
 void jetstream_unanswered_add(struct jetstream_address *address,

@@ -256,8 +256,8 @@ struct jetstream_consumer_imported {
 /* Encodes imported state in the format of jetstream_consumer_encode(). */
 void jetstream_consumer_encode_imported(const struct jetstream_consumer_imported *imported,
                                         struct text *out);
-/* Appends the stored form of the configuration, with the times of the last activity. may_lag
- * states that the consumer goes on delivering without being stored again soon. */
+/* Appends the stored form of the configuration, with the times of the last activity. With
+ * may_lag, the consumer continues to deliver, and its stored position may fall behind. */
 void jetstream_consumer_encode_config(const struct jetstream_consumer *consumer, bool may_lag,
                                       struct text *out);
 /* Encodes the durable state: positions, unacknowledged messages and delivery counts. */

@@ -35,9 +35,9 @@ void jetstream_consumer_interest(struct jetstream_consumer *consumer, bool is_th
 }
 
 /* A client that checks the order continues by itself after a gap, from the last message that it
- * has. Sequences that were merely used again could reach the one that it expects, with a later
- * message than its next, because some messages may have been removed since. Without
- * acknowledgements, each message takes at most one sequence. */
+ * has. Consumer sequences are therefore skipped. If they were reused, the expected sequence could
+ * belong to a later message, because earlier ones may have been removed. Without acknowledgements,
+ * each message takes at most one sequence. */
 void jetstream_consumer_resume(struct jetstream_consumer *consumer, uint64_t last_seq)
 {
     if (consumer->config->deliver_subject.size == 0)

@@ -8,9 +8,8 @@
 //    partition is attached again, and step 2 is repeated. Up to here the move can be given up.
 // 4. The old core takes the stream off, and names the new core as its home, which parks too.
 // 5. A mark travels from the old core to each core, to the new core, and the same way back. When
-// all
-//    are back, the old core has every message that was sent to it, each client's core has the old
-//    core's responses, and the new core knows the subscriptions that the parked requests rely on.
+//    all are back, the old core has every message that was sent to it, each client's core has the
+//    old core's responses, and the new core knows the subscriptions of the parked requests.
 // 6. The new core attaches the partition, resumes the stream, and serves the messages that the old
 //    core has parked before its own.
 #include <stdlib.h>

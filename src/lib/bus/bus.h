@@ -60,8 +60,8 @@ struct bus_message {
     /* The client on this core that has published it, or NULL; see sender_hold. */
     struct bus_sender *sender;
     /* out: a service that takes the message with a tag other than 0 passes it to the receiver of
-     * another core, behind the sender's earlier messages and with its trace. The receiver gets the
-     * tag, and the core from which the message comes. */
+     * another core, with its trace and in the sender's order. The receiver gets the tag, and the
+     * core from which the message comes. */
     uint64_t pass_tag;
     unsigned pass_core;
 };
@@ -216,8 +216,9 @@ struct bus_ops {
     bool (*publish)(struct bus *bus, const struct bus_outbound_message *outbound);
     /* Sends messages and subscriptions to the other cores now, ahead of a later core_send(). */
     void (*flush)(struct bus *bus);
-    /* Keeps a client on this core, so that its later messages cannot overtake one that the service
-     * still carries. The sender stays valid until each hold is released, even if it disconnects. */
+    /* Keeps a client on this core, so that its later messages cannot overtake an earlier
+     * message in the service. The sender stays valid until each hold is released, even if it
+     * disconnects. */
     void (*sender_hold)(struct bus_sender *sender, enum bus_hold hold);
     void (*sender_release)(struct bus_sender *sender, enum bus_hold hold);
     /* If exactly one client receives the subject, fills in a direct writer for that client. The

@@ -247,7 +247,7 @@ void balance_place(struct balance *balance, struct conn *conn)
         conn_wish(conn, next_core(balance));
 }
 
-/* A wish is dropped if the connection is busy at its next flush, so it is repeated here. */
+/* A requested move is cancelled if the connection is busy at its next flush, so it is repeated. */
 static void spread_run(struct core *core, struct core_message *message)
 {
     struct balance_order *order = CONTAINER_OF(message, struct balance_order, message);

@@ -17,8 +17,8 @@ struct balance_options {
  * input moves with them. */
 void balance_start(struct reactor *reactor, const struct balance_options *options);
 /* Replaces balance_start(), and ignores the load: new connections go to the cores other than core 0
- * in turn, and stay there. With rotates, those that prepare their moves (on_wish) then keep going
- * from core to core. */
+ * in turn, and stay there. With rotates, connections with on_wish then move
+ * repeatedly through all cores. */
 void balance_start_spread(struct reactor *reactor, bool rotates);
 /* Called when connections moved from core `from` to core `to`, so that a room can move their
  * resources. */

@@ -123,7 +123,7 @@ struct log_core {
     struct journal *journal;
     struct list all;
     struct list dirty;    /* something is queued */
-    struct list delayed;  /* likewise, but nobody waits for it (log_delay.c) */
+    struct list delayed;  /* likewise, but no request waits for it (log_delay.c) */
     struct list finished; /* something is done */
     struct list gathers;  /* called before the journal takes what is queued */
     struct list live;     /* with pieces, longest first */

@@ -1,7 +1,7 @@
 // Delays the commit of batches that are already acknowledged, so that many share one sync.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Nobody waits for the sync of a log with async. If each of its batches started a commit, the disk
+// No request waits for the sync of an async log. If each of its batches started a commit, the disk
 // would sync without pause, and a client that sends one message at a time would pay for it. Such a
 // log therefore waits in home->delayed. Every other commit of the core takes the delayed logs
 // along, so they are not overtaken by a later entry such as a consumer's position.
