@@ -9,7 +9,8 @@ DIRECTORIES = ("src/service", "src/state", "src/jetstream")
 
 # Functions and flags with the answer. Every use counts.
 ANSWERS = (r"broker_cluster_is_on|broker_topic_is_in_cluster|statelog_is_shared"
-           r"|is_standalone|is_clustered|is_cluster|is_in_cluster|has_homes")
+           r"|is_standalone|is_clustered|is_cluster|is_in_cluster|has_homes"
+           r"|jetstream_state_is_single")
 # Flags that count only as fields, because variables of these names mean other things.
 FIELDS = r"is_member|has_cluster|is_shared"
 # Pointers that are NULL on a standalone server. They count where they are tested.

@@ -261,13 +261,6 @@ static void accounts_changed(void *arg)
     jetstream_account_changed(arg);
 }
 
-/* The front shares the bus of core 0 with a home. */
-static void front_accounts_changed(void *arg)
-{
-    jetstream_account_changed(arg);
-    jetstream_account_changed(jetstream_node_home_at(arg, 0));
-}
-
 static enum err accounts_open(struct jetstream *js, void (*changed)(void *arg))
 {
     js->bus->arg = js;
@@ -276,7 +269,7 @@ static enum err accounts_open(struct jetstream *js, void (*changed)(void *arg))
 }
 
 /* Adds the instance of the next core to the node. Returns NULL if out of memory. */
-static struct jetstream *home_new(struct jetstream *js, struct bus *bus)
+static struct jetstream *home_new(struct jetstream *js, enum jetstream_role role, struct bus *bus)
 {
     struct jetstream_options options = js->options;
     struct jetstream_instance *home = calloc(1, sizeof(*home));
@@ -284,17 +277,83 @@ static struct jetstream *home_new(struct jetstream *js, struct bus *bus)
         return NULL;
     options.bus = bus;
     instance_init(home, &options, reactor_core(options.reactor, jetstream_node_home_count(js)));
+    home->js.role = role;
     home->js.is_ready = true;
     jetstream_node_add_home(js, &home->js);
     return &home->js;
 }
 
-static enum err home_open(struct jetstream *js, unsigned core)
+/* --- shutdown --------------------------------------------------------------------------------- */
+
+static void all_handed_over(struct jetstream *js)
 {
-    struct jetstream *home = home_new(js, js->bus->ops->of_core(js->bus, core));
-    enum err err = home ? accounts_open(home, accounts_changed) : ERR_NO_MEMORY;
-    return err ? err : jetstream_replica_open(home);
+    const struct jetstream_instance *instance = jetstream_state_instance(js);
+    instance->handed_over(instance->handed_over_arg);
 }
+
+static void dismiss_pulls(struct jetstream *js)
+{
+    struct jetstream_account *account = jetstream_account_after(js, NULL);
+    for (; account; account = jetstream_account_after(js, account)) {
+        struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
+        for (; stream; stream = jetstream_stream_after(account, stream->name))
+            jetstream_dispatcher_dismiss(stream, "409 Server Shutdown");
+    }
+    js->bus->ops->flush(js->bus); /* before the connections are closed */
+}
+
+static void all_is_stored(struct jetstream *js)
+{
+    const struct jetstream_instance *instance = jetstream_state_instance(js);
+    instance->drained(instance->drained_arg);
+}
+
+static void positions_are_stored(struct jetstream *js)
+{
+    jetstream_checkpoint_save(js, all_is_stored);
+}
+
+static void consumers_are_stored(struct jetstream *js)
+{
+    jetstream_source_position_store_all(js, positions_are_stored);
+}
+
+static void streams_drain(struct jetstream *js, void (*store)(struct jetstream *js))
+{
+    js->holds_released = consumers_are_stored;
+    jetstream_drain_hold(js); /* until all writes are started */
+    store(js);
+    jetstream_drain_release(js);
+}
+
+static void local_streams_drain(struct jetstream *js)
+{
+    streams_drain(js, jetstream_state_topic_drain);
+}
+
+static void drain_begin(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    struct jetstream_instance *instance = jetstream_state_instance(js);
+    js->is_draining = true;
+    instance->drained = done;
+    instance->drained_arg = arg;
+}
+
+static void instances_close(struct jetstream *js)
+{
+    for (unsigned i = 0; i < jetstream_node_home_count(js); i++) {
+        struct jetstream *home = jetstream_node_home_at(js, i);
+        if (home == js)
+            continue;
+        instance_deinit(home);
+        free(jetstream_state_instance(home));
+    }
+    list_remove(&jetstream_state_main(js)->topics.node);
+    jetstream_join_close(js);
+    instance_deinit(js);
+}
+
+/* --- a single server -------------------------------------------------------------------------- */
 
 /* A stream that follows its clients moves only to a core that has had one. */
 static enum err single_open(struct jetstream *js)
@@ -302,21 +361,97 @@ static enum err single_open(struct jetstream *js)
     unsigned count = reactor_core_count(js->options.reactor);
     struct bus *(*of_core)(struct bus * bus, unsigned core) =
         js->options.spreads_at_once ? js->bus->ops->of_core : js->bus->ops->of_core_lazily;
-    if (count == 1)
-        return accounts_open(js, accounts_changed);
-    enum err err = jetstream_node_open_single(js);
-    for (unsigned i = 1; !err && i < count; i++)
-        err = home_new(js, of_core(js->bus, i)) ? ERR_OK : ERR_NO_MEMORY;
-    if (!err)
-        err = jetstream_spread_open(js);
+    jetstream_node_add_home(js, js);
+    for (unsigned i = 1; i < count; i++) {
+        struct jetstream *guests = home_new(js, JETSTREAM_ROLE_GUESTS, of_core(js->bus, i));
+        if (!guests)
+            return ERR_NO_MEMORY;
+        guests->counted = js;
+    }
+    enum err err = count > 1 ? jetstream_spread_open(js) : ERR_OK;
     for (unsigned i = 0; !err && i < count; i++)
         err = accounts_open(jetstream_node_home_at(js, i), accounts_changed);
     return err;
 }
 
+static enum err single_start(struct jetstream *js)
+{
+    if (js->spread)
+        jetstream_spread_start(js);
+    return ERR_OK;
+}
+
+/* The shutdown does not wait for the later notice, which could reach a closed connection. */
+static void guests_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    dismiss_pulls(js);
+    done(arg);
+}
+
+static void single_hand_over(struct jetstream *js)
+{
+    if (jetstream_spread_has_guests(js))
+        jetstream_node_each(js, guests_hand_over, all_handed_over);
+    else
+        all_handed_over(js);
+}
+
+static void guests_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    drain_begin(js, done, arg);
+    local_streams_drain(js);
+}
+
+/* The other cores write their records through core 0, so they come first. */
+static void moves_have_ended(struct jetstream *js)
+{
+    jetstream_node_each(js, guests_drain, local_streams_drain);
+}
+
+static void single_drain(struct jetstream *js)
+{
+    if (js->spread)
+        jetstream_spread_drain(js, moves_have_ended);
+    else
+        local_streams_drain(js);
+}
+
+static void single_close(struct jetstream *js)
+{
+    if (js->spread)
+        jetstream_spread_close(js);
+    instances_close(js);
+}
+
+static const struct jetstream_mode_ops single_ops = {
+    .open = single_open,
+    .start = single_start,
+    .hand_over = single_hand_over,
+    .drain = single_drain,
+    .close = single_close,
+};
+
+/* --- a node of a cluster ---------------------------------------------------------------------- */
+
+/* The front shares the bus of core 0 with a home. */
+static void front_accounts_changed(void *arg)
+{
+    jetstream_account_changed(arg);
+    jetstream_account_changed(jetstream_node_home_at(arg, 0));
+}
+
+static enum err home_open(struct jetstream *js, unsigned core)
+{
+    struct jetstream *home =
+        home_new(js, JETSTREAM_ROLE_HOME, js->bus->ops->of_core(js->bus, core));
+    enum err err = home ? accounts_open(home, accounts_changed) : ERR_NO_MEMORY;
+    return err ? err : jetstream_replica_open(home);
+}
+
 static enum err front_open(struct jetstream *js)
 {
-    enum err err = jetstream_node_open(js);
+    enum err err = ERR_OK;
+    jetstream_node_open_front(js);
     for (unsigned i = 0; !err && i < reactor_core_count(js->options.reactor); i++)
         err = home_open(js, i);
     if (!err)
@@ -330,48 +465,6 @@ static enum err front_open(struct jetstream *js)
     jetstream_restore_cluster_open(js);
     jetstream_survey_open(js);
     return ERR_OK;
-}
-
-enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
-{
-    struct core *core = reactor_core(options->reactor, 0);
-    struct jetstream_main *own = calloc(1, sizeof(*own));
-    if (!own)
-        return ERR_NO_MEMORY;
-    struct jetstream *js = &own->instance.js;
-    instance_init(&own->instance, options, core);
-    list_init(&own->joins);
-    list_init(&own->changes);
-    list_init(&own->topics.node);
-    core_task_init(&own->begin_task, begin);
-    core_timer_init(&own->load_timer, load_again);
-    own->topics.changed = topic_changed;
-    broker_topic_listen(core, &own->topics);
-    enum err err = js->bus->peers && broker_cluster_is_on(core) ? front_open(js) : single_open(js);
-    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
-    for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
-        if (topic->stream_config)
-            jetstream_local_store_start(js, topic);
-    if (!err && js->front)
-        err = jetstream_address_open(js);
-    if (err) {
-        jetstream_close(js);
-        return err;
-    }
-    jetstream_checkpoint_open(js);
-    if (js->spread)
-        jetstream_spread_start(js);
-    core_task_post(core, &own->begin_task);
-    *out = js;
-    return ERR_OK;
-}
-
-/* --- shutdown --------------------------------------------------------------------------------- */
-
-static void all_handed_over(struct jetstream *js)
-{
-    const struct jetstream_instance *instance = jetstream_state_instance(js);
-    instance->handed_over(instance->handed_over_arg);
 }
 
 /* After an error, the next leader continues from an earlier cut, as after a crash. */
@@ -399,132 +492,110 @@ static void home_hand_over(struct jetstream *js, void (*done)(void *arg), void *
     stream_handed_over(home, ERR_OK);
 }
 
-static void dismiss_pulls(struct jetstream *js)
+static void front_hand_over(struct jetstream *js)
 {
-    struct jetstream_account *account = jetstream_account_after(js, NULL);
-    for (; account; account = jetstream_account_after(js, account)) {
-        struct jetstream_stream *stream = jetstream_stream_after(account, SLICE_NULL);
-        for (; stream; stream = jetstream_stream_after(account, stream->name))
-            jetstream_dispatcher_dismiss(stream, "409 Server Shutdown");
-    }
-    js->bus->ops->flush(js->bus); /* before the connections are closed */
+    jetstream_node_each(js, home_hand_over, all_handed_over);
 }
 
-/* The shutdown does not wait for the later notice, which could reach a closed connection. */
-static void guests_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+static void home_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
 {
-    dismiss_pulls(js);
-    done(arg);
-}
-
-void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
-{
-    struct jetstream_instance *instance = jetstream_state_instance(js);
-    instance->handed_over = done;
-    instance->handed_over_arg = arg;
-    if (js->role == JETSTREAM_ROLE_FRONT)
-        jetstream_node_each(js, home_hand_over, all_handed_over);
-    else if (jetstream_spread_has_guests(js))
-        jetstream_node_each(js, guests_hand_over, all_handed_over);
-    else
-        all_handed_over(js);
-}
-
-void jetstream_notify_shutdown(struct jetstream *js)
-{
-    if (js->node)
-        jetstream_node_notify(js, dismiss_pulls);
-    dismiss_pulls(js);
-}
-
-static void all_is_stored(struct jetstream *js)
-{
-    const struct jetstream_instance *instance = jetstream_state_instance(js);
-    instance->drained(instance->drained_arg);
-}
-
-static void positions_are_stored(struct jetstream *js)
-{
-    jetstream_checkpoint_save(js, all_is_stored);
-}
-
-static void consumers_are_stored(struct jetstream *js)
-{
-    jetstream_source_position_store_all(js, positions_are_stored);
-}
-
-static void streams_drain(struct jetstream *js)
-{
-    js->holds_released = consumers_are_stored;
-    jetstream_drain_hold(js); /* until all writes are started */
-    if (js->role == JETSTREAM_ROLE_HOME)
-        jetstream_replica_drain(js);
-    else
-        jetstream_state_topic_drain(js);
-    jetstream_drain_release(js);
+    drain_begin(js, done, arg);
+    streams_drain(js, jetstream_replica_drain);
 }
 
 static void homes_drain(struct jetstream *js)
 {
-    jetstream_node_drain(js, jetstream_drain, streams_drain);
+    jetstream_node_drain(js, home_drain, local_streams_drain);
 }
 
-/* The other cores write their records through core 0, so they come first. */
-static void moves_have_ended(struct jetstream *js)
+static void front_drain(struct jetstream *js)
 {
-    jetstream_node_each(js, jetstream_drain, streams_drain);
-}
-
-void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
-{
-    struct jetstream_instance *instance = jetstream_state_instance(js);
-    js->is_draining = true;
-    instance->drained = done;
-    instance->drained_arg = arg;
-    if (js->role == JETSTREAM_ROLE_SINGLE && js->spread) {
-        jetstream_spread_drain(js, moves_have_ended);
-        return;
-    }
-    if (js->role != JETSTREAM_ROLE_FRONT) {
-        streams_drain(js);
-        return;
-    }
     jetstream_address_drain(js, homes_drain);
     jetstream_meta_stop(js->front->meta);
 }
 
-static void homes_close(struct jetstream *js)
-{
-    for (unsigned i = 0; js->node && i < jetstream_node_home_count(js); i++) {
-        struct jetstream *home = jetstream_node_home_at(js, i);
-        if (home == js)
-            continue;
-        instance_deinit(home);
-        free(jetstream_state_instance(home));
-    }
-}
-
-/* The node stays open, because the local streams use it until they are closed. */
+/* The local streams can ask questions until they are closed. */
 static void front_close(struct jetstream *js)
 {
     jetstream_address_close(js);
     jetstream_feed_close(js);
     jetstream_meta_close(js->front->meta);
+    instances_close(js);
+    jetstream_node_close_front(js);
+}
+
+static const struct jetstream_mode_ops front_ops = {
+    .open = front_open,
+    .start = jetstream_address_open,
+    .hand_over = front_hand_over,
+    .drain = front_drain,
+    .close = front_close,
+};
+
+/* --- the interface ---------------------------------------------------------------------------- */
+
+enum err jetstream_open(const struct jetstream_options *options, struct jetstream **out)
+{
+    struct core *core = reactor_core(options->reactor, 0);
+    struct jetstream_main *own = calloc(1, sizeof(*own));
+    if (!own)
+        return ERR_NO_MEMORY;
+    struct jetstream *js = &own->instance.js;
+    instance_init(&own->instance, options, core);
+    if (jetstream_node_open(js) != ERR_OK) {
+        instance_deinit(js);
+        free(own);
+        return ERR_NO_MEMORY;
+    }
+    own->mode = js->bus->peers && broker_cluster_is_on(core) ? &front_ops : &single_ops;
+    list_init(&own->joins);
+    list_init(&own->changes);
+    list_init(&own->topics.node);
+    core_task_init(&own->begin_task, begin);
+    core_timer_init(&own->load_timer, load_again);
+    own->topics.changed = topic_changed;
+    broker_topic_listen(core, &own->topics);
+    enum err err = own->mode->open(js);
+    const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+    for (; topic && !err; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
+        if (topic->stream_config)
+            jetstream_local_store_start(js, topic);
+    if (!err)
+        err = own->mode->start(js);
+    if (err) {
+        jetstream_close(js);
+        return err;
+    }
+    jetstream_checkpoint_open(js);
+    core_task_post(core, &own->begin_task);
+    *out = js;
+    return ERR_OK;
+}
+
+void jetstream_hand_over(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    struct jetstream_main *own = jetstream_state_main(js);
+    own->instance.handed_over = done;
+    own->instance.handed_over_arg = arg;
+    own->mode->hand_over(js);
+}
+
+void jetstream_notify_shutdown(struct jetstream *js)
+{
+    jetstream_node_notify(js, dismiss_pulls);
+}
+
+void jetstream_drain(struct jetstream *js, void (*done)(void *arg), void *arg)
+{
+    drain_begin(js, done, arg);
+    jetstream_state_main(js)->mode->drain(js);
 }
 
 void jetstream_close(struct jetstream *js)
 {
     struct jetstream_main *own = jetstream_state_main(js);
-    if (js->role == JETSTREAM_ROLE_FRONT)
-        front_close(js);
-    if (js->spread)
-        jetstream_spread_close(js);
-    homes_close(js);
-    list_remove(&own->topics.node);
-    jetstream_join_close(js);
-    instance_deinit(js);
-    if (js->node)
-        jetstream_node_close(js);
+    own->mode->close(js);
+    jetstream_node_close(js);
     core_task_cancel(&own->begin_task);
     core_timer_cancel(js->core, &own->load_timer);
     free(own);

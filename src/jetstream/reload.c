@@ -34,7 +34,7 @@ enum err jetstream_set_limits(struct jetstream *js, const struct jetstream_optio
     take_limits(js, options);
     if (js->front)
         jetstream_membership_reload(js->front->meta->membership);
-    for (unsigned i = 0; js->node && i < jetstream_node_home_count(js); i++) {
+    for (unsigned i = 0; i < jetstream_node_home_count(js); i++) {
         if (jetstream_node_home_at(js, i) == js)
             continue;
         struct change *change = malloc(sizeof(*change));

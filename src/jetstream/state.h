@@ -17,10 +17,20 @@ struct jetstream_instance {
     size_t hand_overs_left;
 };
 
+/* The steps of startup and shutdown that differ between a single server and a cluster's node. */
+struct jetstream_mode_ops {
+    enum err (*open)(struct jetstream *js);  /* before the local streams are listed */
+    enum err (*start)(struct jetstream *js); /* after that */
+    void (*hand_over)(struct jetstream *js);
+    void (*drain)(struct jetstream *js);
+    void (*close)(struct jetstream *js); /* also after a failure of open or start */
+};
+
 /* The instance that jetstream_open() returns, a single server or a front. It has the local streams.
  */
 struct jetstream_main {
     struct jetstream_instance instance;
+    const struct jetstream_mode_ops *mode;
     struct broker_topic_listener topics;
     struct core_task begin_task;
     unsigned begin_left;          /* startup steps left before requests are served */

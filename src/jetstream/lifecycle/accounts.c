@@ -69,9 +69,9 @@ static enum err apply_account(struct jetstream *js, const struct bus_account *no
         init_api(account);
     }
     enum err err = ERR_OK;
-    if (jetstream_state_is_single(js) && !account->api.sub)
-        err = subscribe_api(account);
-    else if (!jetstream_state_is_single(js) && is_new)
+    if (jetstream_state_is_single(js))
+        err = account->api.sub ? ERR_OK : subscribe_api(account);
+    else if (is_new)
         err = js->upcalls->account_enable(account);
     struct jetstream_stream *stream = is_new ? jetstream_stream_after(account, SLICE_NULL) : NULL;
     for (; stream && !err; stream = jetstream_stream_after(account, stream->name))

@@ -1,4 +1,4 @@
-// Keeps the table of a cluster member's homes, and takes them through the shutdown.
+// Keeps the table of a server's instances on all cores, and takes them through the shutdown.
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/node/node.h"
 
@@ -7,7 +7,7 @@
 #include "broker/stream.h"
 #include "jetstream/node/state.h"
 
-static enum err node_new(struct jetstream *js)
+enum err jetstream_node_open(struct jetstream *js)
 {
     size_t count = reactor_core_count(js->options.reactor);
     struct jetstream_node *node = calloc(1, sizeof(*node) + count * sizeof(node->homes[0]));
@@ -19,30 +19,16 @@ static enum err node_new(struct jetstream *js)
     return ERR_OK;
 }
 
-enum err jetstream_node_open(struct jetstream *js)
+void jetstream_node_open_front(struct jetstream *js)
 {
-    enum err err = node_new(js);
-    if (err)
-        return err;
     js->role = JETSTREAM_ROLE_FRONT;
     js->front = &js->node->front;
     jetstream_ask_open(js->node);
-    return ERR_OK;
-}
-
-enum err jetstream_node_open_single(struct jetstream *js)
-{
-    enum err err = node_new(js);
-    if (!err)
-        js->node->homes[js->node->home_count++].js = js;
-    return err;
 }
 
 void jetstream_node_add_home(struct jetstream *js, struct jetstream *home)
 {
     CHECK(core_id(home->core) == js->node->home_count); /* invariant 1: the index is the core */
-    home->role = js->front ? JETSTREAM_ROLE_HOME : JETSTREAM_ROLE_GUESTS;
-    home->counted = js->front ? home : js;
     home->node = js->node;
     js->node->homes[js->node->home_count++].js = home;
 }
@@ -57,7 +43,8 @@ void jetstream_node_notify(struct jetstream *js, void (*notify)(struct jetstream
 {
     struct jetstream_node *node = js->node;
     node->notify = notify;
-    if (js->front)
+    notify(js);
+    if (node->homes[0].js != js)
         notify(node->homes[0].js);
     for (unsigned i = 1; i < node->home_count; i++) {
         node->homes[i].notice.run = notice_arrives;
@@ -92,12 +79,14 @@ void jetstream_node_each(struct jetstream *js, jetstream_node_drain_fn drain,
     struct jetstream_node *node = js->node;
     node->drain = drain;
     node->drained = done;
-    unsigned first = js->front ? 0 : 1;
-    node->drains_left = node->home_count - first;
-    for (unsigned i = first; i < node->home_count; i++) {
+    for (unsigned i = 0; i < node->home_count; i++) {
+        if (node->homes[i].js == js)
+            continue;
+        node->drains_left++;
         node->homes[i].drain.run = drain_arrives;
         core_send(js->core, i, &node->homes[i].drain);
     }
+    CHECK(node->drains_left > 0);
 }
 
 void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
@@ -107,10 +96,13 @@ void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
     jetstream_node_each(js, drain, done);
 }
 
+void jetstream_node_close_front(struct jetstream *js)
+{
+    jetstream_ask_close(js->node);
+}
+
 void jetstream_node_close(struct jetstream *js)
 {
-    if (js->front)
-        jetstream_ask_close(js->node);
     free(js->node);
 }
 

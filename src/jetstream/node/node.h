@@ -17,24 +17,26 @@ struct jetstream_front {
     struct jetstream_feeds *feeds;     /* jetstream/feed */
 };
 
-/* Makes js a front. The caller then adds one home for each core, in order. */
+/* Gives js an empty table. The caller then adds one home for each core, in order. On a single
+ * server, js itself is the home of core 0. */
 NODISCARD enum err jetstream_node_open(struct jetstream *js);
-/* The same for a single server with several cores, which asks no questions. js stands for core 0 in
- * the table, and the functions that call something for each home leave it out. */
-NODISCARD enum err jetstream_node_open_single(struct jetstream *js);
+/* Makes js a front, which can ask questions. */
+void jetstream_node_open_front(struct jetstream *js);
 void jetstream_node_add_home(struct jetstream *js, struct jetstream *home);
-/* Core 0. Calls notify for each home on its core. Call it once. */
+/* Core 0. Calls notify for js and for each other instance, on its core. Call it once. */
 void jetstream_node_notify(struct jetstream *js, void (*notify)(struct jetstream *home));
 /* Drains a home, and then calls done on the home's core. */
 typedef void (*jetstream_node_drain_fn)(struct jetstream *home, void (*done)(void *arg), void *arg);
-/* Core 0. Calls drain for each home, and then done with the front. One call at a time. */
+/* Core 0. Calls drain for each home other than js, of which there must be one, and then done with
+ * js. One call at a time. */
 void jetstream_node_each(struct jetstream *js, jetstream_node_drain_fn drain,
                          void (*done)(struct jetstream *js));
 /* Core 0. Completes the questions that wait for answers and refuses later ones, drains all homes,
  * and then calls done with the front. */
 void jetstream_node_drain(struct jetstream *js, jetstream_node_drain_fn drain,
                           void (*done)(struct jetstream *js));
-/* Call after the homes are closed. */
+/* Call these two after the homes are closed. */
+void jetstream_node_close_front(struct jetstream *js);
 void jetstream_node_close(struct jetstream *js);
 
 /* The following functions accept a front or any of its homes, and may be called on any core,

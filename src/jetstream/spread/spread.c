@@ -208,8 +208,8 @@ struct jetstream_spread_counts jetstream_spread_counts(const struct jetstream *j
 
 bool jetstream_spread_has_guests(const struct jetstream *js)
 {
-    return js->role == JETSTREAM_ROLE_SINGLE && js->spread && js->spread->away_count > 0 &&
-           !js->spread->is_draining;
+    const struct jetstream_spread *spread = js->spread;
+    return spread && spread->js == js && spread->away_count > 0 && !spread->is_draining;
 }
 
 /* Orders and visits exclude each other (invariant 3), and take turns so that neither starves. */
