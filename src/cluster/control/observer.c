@@ -24,8 +24,8 @@
 /* Controllers that start with this node need some seconds, and it is useless until they respond. */
 #define START_RETRY_MS            100
 #define START_RETRIES             200
-#define START_RETRIES_PER_FAILURE 4 /* so that the warning comes no earlier */
-#define FAILURES_WARN             8 /* consecutive failures before a warning; an election causes fewer */
+#define START_RETRIES_PER_FAILURE 4                   /* so that the warning comes no earlier */
+#define FAILURES_WARN             8                   /* in a row; an election causes fewer */
 #define PART_SIZE_MAX             ((size_t)256 << 20) /* limit on a partial snapshot batch */
 #define TOPIC_NAME                "__cluster_metadata"
 

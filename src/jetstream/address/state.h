@@ -101,7 +101,7 @@ struct jetstream_address {
     struct jetstream_handoff handoffs[]; /* one for each core */
 };
 
-static inline bool jetstream_address_is_front(const struct jetstream_address *address)
+static inline bool jetstream_state_is_core_0(const struct jetstream_address *address)
 {
     return address == address->cores[0];
 }

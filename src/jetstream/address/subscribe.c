@@ -64,7 +64,7 @@ static enum err subscribe(struct jetstream_address *address, struct slice filter
                           struct bus_service *service, bool is_announced)
 {
     struct bus *bus = address->js->bus;
-    if (!address->is_on_every_core && !jetstream_address_is_front(address))
+    if (!address->is_on_every_core && !jetstream_state_is_core_0(address))
         return ERR_OK;
     service->is_on_every_core = address->is_on_every_core;
     service->reach = is_announced ? BUS_REACH_FOREIGN : BUS_REACH_NODE;
@@ -87,7 +87,7 @@ static bool receive_publish(struct bus_service *service, struct bus_message *mes
     struct bus_trace *trace = message->trace;
     bool is_traced_only = trace && trace->is_only;
     /* The leader checks the creator too, but too late for the consumer that sends the message. */
-    if ((jetstream_address_is_front(own->target->address) &&
+    if ((jetstream_state_is_core_0(own->target->address) &&
          has_local_stream(own->account, message->subject)) ||
         !jetstream_creator_may_capture(own->account, own->target->entry->config, message->reply))
         return false;
@@ -178,7 +178,7 @@ static bool receive_locally(const struct account_service *own, struct bus_messag
     bool is_api = own->kind == JETSTREAM_FRAME_API;
     struct bus_service *local = own->kind == JETSTREAM_FRAME_ACK ? &account->acks : &account->flow;
     local = is_api ? &account->api : local;
-    if (jetstream_address_is_front(own->address))
+    if (jetstream_state_is_core_0(own->address))
         return local->receive(local, message);
     /* There are no local streams, and an account without JetStream may use that of another. */
     if (!is_api || (message->is_forwarded && !account->limits.has_jetstream))
@@ -198,7 +198,7 @@ static bool receive_request(struct bus_service *service, struct bus_message *mes
     bool is_served =
         account->limits.has_jetstream ||
         (!message->is_forwarded && slice_equal(account->name, js->options.system_account));
-    bool is_local = jetstream_address_is_front(address) &&
+    bool is_local = jetstream_state_is_core_0(address) &&
                     (looks_for_local(account, message) ||
                      (names.stream.data && jetstream_stream_find(account, names.stream)));
     /* A rescue is requested when there is no meta leader that could answer. */
@@ -324,7 +324,7 @@ void jetstream_subscribe_peers_changed(struct jetstream_address *address)
     if (has_foreign == address->has_foreign_jetstream)
         return;
     address->has_foreign_jetstream = has_foreign;
-    if (has_foreign && !address->js->options.domain.data && jetstream_address_is_front(address))
+    if (has_foreign && !address->js->options.domain.data && jetstream_state_is_core_0(address))
         log_warn(core_logger(address->core), "jetstream",
                  "a nats-server of the cluster has JetStream, so its clients cannot use the API of "
                  "this cluster's streams; set jetstream.domain");

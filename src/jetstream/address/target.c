@@ -299,7 +299,7 @@ static bool try_send(struct jetstream_target *target, struct jetstream_address_i
     bool is_for_meta = target == &target->address->meta;
     /* Core 0 has the meta leader's state, and tracks imported pull requests. The other imported
      * messages go the same way, to keep their order. */
-    if ((is_for_meta || item->message.is_imported) && !jetstream_address_is_front(target->address))
+    if ((is_for_meta || item->message.is_imported) && !jetstream_state_is_core_0(target->address))
         return jetstream_handoff_add(target->address, JETSTREAM_HANDOFF_FRONT, item);
     return is_for_meta ? send_to_meta(target, item) : send_to_stream(target, item);
 }

@@ -14,7 +14,7 @@
 
 #define TICK_MS             1000
 #define MOVING_TICK_MS      50
-#define SPREADING_MS        60000 /* a new meta leader plans at each tick while nodes are starting */
+#define SPREADING_MS        60000 /* a new meta leader plans at each tick for this long */
 #define METADATA_AGE_MS_MAX 3000
 #define ADVICE_INTERVALS    6  /* advice is less urgent than action */
 #define PARTITIONS_PER_MS   10 /* of rest after a round, which bounds the share of core 0 */
