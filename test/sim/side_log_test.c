@@ -372,6 +372,37 @@ static void a_gap_replaces_the_records_of_a_deposed_leader(void **state)
     trial_free(s);
 }
 
+/* The old leader's first record is committed without its knowledge, and its second is truncated. No
+ * later record brings it the high watermark. */
+static void a_truncated_follower_learns_the_high_watermark(void **state)
+{
+    struct stream_trial *s = trial_new(1, ALL, 0);
+    heal(s);
+    struct user *old = leader_of(s);
+    struct user_log *log = &old->logs[BROKER_STREAM_MESSAGES];
+    int64_t end = committed(s, BROKER_STREAM_MESSAGES);
+    const struct store_log *copies[] = {log_of(&s->trial.nodes[follower_of(s, 0)], 0),
+                                        log_of(&s->trial.nodes[follower_of(s, 1)], 0)};
+    user_append(log, 0);
+    host_wake(&old->node->host);
+    while (store_log_end(copies[0]) == end || store_log_end(copies[1]) == end)
+        ENSURE(&s->trial.world, world_step(&s->trial.world, UINT64_MAX));
+    for (unsigned other = 1; other <= s->trial.world.host_count; other++)
+        if (other != old->node->host.address) {
+            link_cut(&s->trial, other, old->node->host.address, 1);
+            link_cut(&s->trial, old->node->host.address, other, 1);
+        }
+    struct user_log second = {.user = old, .which = BROKER_STREAM_MESSAGES};
+    user_append(&second, 0);
+    RUN_UNTIL(s, 3 * SESSION_MS, committed(s, BROKER_STREAM_MESSAGES) == end + 1);
+    assert_int_equal(log->committed, end);
+    assert_int_equal(store_log_durable(log_of(old->node, 0)), end + 2);
+    node_down(s, old->node->id); /* or the followers' last requests would still reach it */
+    faults_end(&s->trial, true);
+    RUN_UNTIL(s, HEAL_MS, is_whole(s));
+    trial_free(s);
+}
+
 static void a_wrong_replica_is_copied_again(void **state)
 {
     struct stream_trial *s = trial_new(1, ALL, STALL_MS);
@@ -426,6 +457,7 @@ int main(void)
         cmocka_unit_test(an_emptied_leader_destroys_nothing),
         cmocka_unit_test(an_emptied_follower_is_not_in_sync_by_its_messages_alone),
         cmocka_unit_test(a_gap_replaces_the_records_of_a_deposed_leader),
+        cmocka_unit_test(a_truncated_follower_learns_the_high_watermark),
         cmocka_unit_test(a_wrong_replica_is_copied_again),
         cmocka_unit_test(a_side_log_goes_with_its_replica),
         cmocka_unit_test(partitions_take_the_cores_in_turn),

@@ -438,6 +438,8 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
     }
     if (part->purpose == FETCH_REPLICATE && partition->diverging_epoch.epoch >= 0) {
         replica->err = ERR_OK;
+        /* The high watermark is not valid for this log yet, and the session would not repeat it. */
+        part->is_outdated = true;
         if (replica->in_flight == 0)
             diverge(session, replica, &partition->diverging_epoch);
         return;
