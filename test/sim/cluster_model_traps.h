@@ -26,16 +26,24 @@ static inline enum trap trap_choose(struct world *world)
     return (enum trap)(1 + dice(world, TRAP_COUNT - 1));
 }
 
-/* Whether a follower has confirmed records above the durable end of a log that the host leads. */
+/* Whether a follower has confirmed records above the durable end of this leader's log. */
+static inline bool replica_is_outrun(const struct cluster_replica *replica)
+{
+    for (size_t i = 0; replica && replica->isr && i < replica->isr->follower_count; i++)
+        if (replica->isr->followers[i].end > store_log_durable(replica->log))
+            return true;
+    return false;
+}
+
+/* Likewise, for any log that the host leads. */
 static inline bool is_outrun(const struct host *host, struct cluster_homes *homes)
 {
     for (unsigned i = 0; i < reactor_core_count(host->reactor); i++) {
         const struct cluster_replica *replica;
         size_t position = 0;
         while ((replica = cluster_replicas_next(cluster_homes_at(homes, i)->replicas, &position)))
-            for (size_t j = 0; replica->isr && j < replica->isr->follower_count; j++)
-                if (replica->isr->followers[j].end > store_log_durable(replica->log))
-                    return true;
+            if (replica_is_outrun(replica))
+                return true;
     }
     return false;
 }

@@ -17,6 +17,7 @@
 #define FAULTS_MS     20000
 #define GAP_MS_MAX    3000  /* between two faults */
 #define HURRY_MS      40    /* clients are busy for this long around each fault */
+#define LOSS_MS       200   /* and for this long around a lost write */
 #define RECOVERY_MS   60000 /* for each step after the last fault */
 #define QUIET_MS      6000  /* longer than a node holds a request */
 #define BALLAST_COUNT 6000  /* enough for a stream checkpoint */
@@ -156,6 +157,34 @@ static void trial_begin(struct trial *t, uint64_t seed)
             (struct client){.stream = roles[i].stream, .act = roles[i].act, .arg = state};
         client_start(&t->clients[i], &t->all, i);
     }
+}
+
+/* Fails one write of a stream's leader while a follower is ahead and the clients are busy. Among
+ * the random faults, that seldom hits messages whose offsets the same leader could use again. */
+static void write_lose(struct trial *t, enum stream_id stream)
+{
+    struct site *site = &t->site;
+    int32_t at = partition_named(&site->controller, slice_text(stream_names[stream]), 0);
+    int32_t id = at >= 0 ? site->controller.partitions[at].leader : -1;
+    if (id <= 0)
+        return;
+    struct member *member = &site->members[id];
+    struct cluster_homes *homes = member->server->homes;
+    struct store_log_key key = {site->controller.partitions[at].topic_id, 0};
+    struct cluster_home *home = cluster_homes_at(homes, cluster_homes_find(homes, &key));
+    bool is_due = false;
+    member->host.worker_ns_max = TRAP_WORKER_NS;
+    clients_hurry(t->clients, COUNT_OF(roles), LOSS_MS);
+    for (uint64_t end_ns = site->world.now_ns + LOSS_MS * MS;
+         !is_due && world_step(&site->world, end_ns);)
+        is_due = replica_is_outrun(cluster_replicas_find(home->replicas, &key));
+    member->host.worker_ns_max = WORKER_NS;
+    if (!is_due)
+        return;
+    member->has_bad_disk = true;
+    trap_spring(&member->host, TRAP_MEMORY, 1);
+    site->fault_counts[FAULT_TRAP]++;
+    run_for(t, 2 * LOSS_MS);
 }
 
 /* Each history has its own subset of the faults, so that rare combinations occur often. */
@@ -331,6 +360,8 @@ static void history_run(uint64_t seed, struct totals *totals)
     CHECK(t);
     (void)setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_S_MAX, CPU_S_MAX});
     trial_begin(t, seed);
+    for (enum stream_id stream = 0; stream < STREAM_COUNT; stream++)
+        write_lose(t, stream);
     faults_run(t);
     uint64_t recovery_ns = trial_end(t);
     totals->swaps += expectations_check(&t->all.history);
