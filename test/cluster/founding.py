@@ -256,6 +256,17 @@ class FoundingTest(FakeJavaCase):
         self.found(nodes)
         self.assertEqual([len(calls(node, "+UseSerialGC")) for node in nodes], [0, 2, 2])
 
+    def test_java_gets_only_options_that_it_knows(self):
+        """It must not be told to ignore unknown ones, which may be the user's mistakes."""
+        nodes = self.nodes()
+        for node, version in zip(nodes, ("17.0.8", "17.0.15", "25")):
+            home = node.variables["JAVA_HOME"] = self.home / version
+            shutil.copytree(self.home / "bin", home / "bin")
+            (home / "release").write_text(f'JAVA_VERSION="{version}"\n')
+        self.found(nodes)
+        self.assertEqual([len(calls(node, "TrimNativeHeap")) for node in nodes], [0, 1, 1])
+        self.assertEqual([calls(node, "IgnoreUnrecognized") for node in nodes], [[], [], []])
+
     def test_secrets_are_private(self):
         authority = pki.Authority(self.home)
         authority.sign("node")

@@ -20,16 +20,13 @@
 #define PATH_SIZE         (PATH_MAX + 128)
 
 /* The heap starts small and grows on demand, and so does its young generation. Without the size of
- * the metaspace, loading the classes causes full collections. Java returns the memory that its
- * compiler has freed only if it knows TrimNativeHeapInterval, which is experimental in some
- * releases. Addresses change when containers restart. */
+ * the metaspace, loading the classes causes full collections. Addresses change when containers
+ * restart. */
 #define JAVA(programs)                                                                             \
     (programs)->java, "-Xms24m", "-XX:NewRatio=7", "-XX:MetaspaceSize=64m",                        \
-        "-XX:+IgnoreUnrecognizedVMOptions", "-XX:+UnlockExperimentalVMOptions",                    \
-        "-XX:TrimNativeHeapInterval=10000", collector_option(programs), "-XX:TieredStopAtLevel=1", \
-        "-XX:CompileThresholdScaling=4", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError",        \
-        "-Dsun.net.inetaddr.ttl=2", "-Dsun.net.inetaddr.negative.ttl=1", logging_option, "-cp",    \
-        (programs)->class_path
+        collector_option(programs), "-XX:TieredStopAtLevel=1", "-XX:CompileThresholdScaling=4",    \
+        "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Dsun.net.inetaddr.ttl=2",             \
+        "-Dsun.net.inetaddr.negative.ttl=1", logging_option, "-cp", (programs)->class_path
 
 static const char logging_option[] = "-Dlog4j2.configurationFile=" SERVER_FILES_LOGGING;
 /* Starting the full logger would take a fifth of the time of a format. */
@@ -67,9 +64,15 @@ static const char *collector_option(const struct server_controller_programs *pro
     return programs->has_collector ? "-XX:-UseSerialGC" : "-XX:+UseSerialGC";
 }
 
-/* Reads the file `release` of the installation, which is cheaper than starting Java. A program
- * without that file, such as a wrapper, is accepted. Java 8 may have its program in jre/bin. */
-static bool is_too_old(const struct conf_source *source, const char *java)
+/* The parts of a version such as 17.0.15. */
+struct java_version {
+    long feature; /* 0: unknown */
+    long update;
+};
+
+/* Reads the file `release` of the installation, which is cheaper than starting Java. A wrapper has
+ * no such file. Java 8 may have its program in jre/bin. */
+static struct java_version version_read(const struct conf_source *source, const char *java)
 {
     static const char *const places[] = {"../release", "../../release"};
     static const char key[] = "JAVA_VERSION=\"";
@@ -77,19 +80,29 @@ static bool is_too_old(const struct conf_source *source, const char *java)
     char path[PATH_SIZE];
     struct arena arena;
     struct diag ignored;
-    long version = 0;
+    struct java_version version = {0};
     arena_init(&arena, 0);
-    for (size_t i = 0; name && version == 0 && i < COUNT_OF(places); i++) {
+    for (size_t i = 0; name && version.feature == 0 && i < COUNT_OF(places); i++) {
         struct slice bytes;
         if (snprintf(path, sizeof(path), "%.*s/%s", (int)(name - java), java, places[i]) <= 0 ||
             source->read(source->arg, path, &arena, &bytes, &ignored) != ERR_OK)
             continue;
         const char *text = (const char *)arena_copy(&arena, bytes).data;
         const char *found = text ? strstr(text, key) : NULL;
-        version = found ? strtol(found + strlen(key), NULL, 10) : 0;
+        char *rest = NULL;
+        version.feature = found ? strtol(found + strlen(key), &rest, 10) : 0;
+        version.update = rest && strncmp(rest, ".0.", 3) == 0 ? strtol(rest + 3, NULL, 10) : 0;
     }
     arena_deinit(&arena);
-    return version > 0 && version < JAVA_VERSION_MIN;
+    return version;
+}
+
+/* Whether Java certainly knows TrimNativeHeapInterval. It refuses to start with an unknown option,
+ * and if it were told to ignore those, it would also hide the user's mistakes. */
+static bool can_trim(struct java_version version)
+{
+    return version.feature >= 22 || (version.feature == 21 && version.update >= 3) ||
+           (version.feature == 17 && version.update >= 12);
 }
 
 static void jar_found(void *arg, const char *name, bool is_directory)
@@ -106,13 +119,17 @@ enum err server_controller_find(const struct conf_source *source,
     jars = jars ? jars : PACKAGE_JARS;
     out->has_collector = has_collector(source);
     (void)snprintf(path, sizeof(path), "%s%s", home ? home : "", home ? "/bin/java" : "java");
-    if (!os_command_find(path, out->java))
+    bool is_found = os_command_find(path, out->java);
+    struct java_version version =
+        is_found ? version_read(source, out->java) : (struct java_version){0};
+    out->can_trim = can_trim(version);
+    if (!is_found)
         diag_set(diag,
                  "a cluster with JetStream runs Apache Kafka's controller, but %.200s was not "
                  "found: install the package leat-controller, or Java 17 or later "
                  "(default-jre-headless)",
                  path);
-    else if (is_too_old(source, out->java))
+    else if (version.feature > 0 && version.feature < JAVA_VERSION_MIN)
         diag_set(diag,
                  "Apache Kafka's controller needs Java %d or later, but %.200s is older: install "
                  "a newer one, and name it in JAVA_HOME",
@@ -255,9 +272,16 @@ void server_controller_run(const struct conf_source *source, const char *data_di
         if (err)
             return;
     }
-    const char *arguments[] = {JAVA(&programs), "kafka.Kafka", SERVER_FILES_PROPERTIES, NULL};
+    const char *plain[] = {JAVA(&programs), "kafka.Kafka", SERVER_FILES_PROPERTIES, NULL};
+    /* Only with this option does Java return the memory that its compiler has freed. */
+    const char *trimming[] = {JAVA(&programs),
+                              "-XX:+UnlockExperimentalVMOptions",
+                              "-XX:TrimNativeHeapInterval=10000",
+                              "kafka.Kafka",
+                              SERVER_FILES_PROPERTIES,
+                              NULL};
     error = error ? error : founders_remove(os, dir);
     error = error ? error : guard_start(dir);
-    error = error ? error : os_command_exec(arguments);
+    error = error ? error : os_command_exec(programs.can_trim ? trimming : plain);
     diag_set(diag, "cannot start the controller in %s: %s", dir, err_text(err_from_errno(-error)));
 }

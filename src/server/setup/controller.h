@@ -10,6 +10,7 @@ struct server_controller_programs {
     char java[PATH_MAX];
     char class_path[PATH_MAX];
     bool has_collector; /* the environment chooses the garbage collector */
+    bool can_trim;      /* Java can return freed memory to the system */
 };
 
 /* Returns true if a service manager runs `leatd controller`, so that the server must not. */
