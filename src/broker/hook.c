@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/hook.h"
 
+#include "broker/hook_sync.h"
 #include "broker/replication.h"
 #include "broker/state.h"
 
@@ -91,6 +92,11 @@ bool broker_hook_is_ready(const struct broker_partition *partition)
 void broker_hook_retry(struct core *core)
 {
     broker_append_retry(core);
+}
+
+enum err broker_hook_sync(struct broker_partition *partition, struct store_sync *sync)
+{
+    return store_log_sync(partition->log, sync);
 }
 
 int64_t broker_hook_end(const struct broker_partition *partition)

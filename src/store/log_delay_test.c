@@ -1,6 +1,9 @@
 // The batches of a log with async are acknowledged at once, and share a sync after a short delay.
 // SPDX-License-Identifier: Apache-2.0
+#include <errno.h>
+
 #include "store/log/log.h"
+#include "store/log/store_sync.h"
 #include "store/log_fixture.h"
 
 enum { DELAYED, OTHER };
@@ -102,6 +105,41 @@ static void a_drain_does_not_wait_for_the_delay(void **state)
     assert_survivors(f, 2);
 }
 
+struct noted_sync {
+    struct store_sync sync;
+    unsigned *count;
+    unsigned rank; /* among the completions; 0 before its own */
+    enum err err;
+};
+
+static void sync_done(struct store_sync *sync, enum err err)
+{
+    struct noted_sync *noted = CONTAINER_OF(sync, struct noted_sync, sync);
+    noted->rank = ++*noted->count;
+    noted->err = err;
+}
+
+static void syncs_end_the_delay_and_keep_their_order(void **state)
+{
+    for (int error = 0; error <= ENOMEM; error += ENOMEM) {
+        struct log_fixture *f = open_async(INT64_MAX, INT64_MAX);
+        unsigned count = 0;
+        struct noted_sync all = {.sync = {.end = INT64_MAX, .done = sync_done}, .count = &count};
+        struct noted_sync old = {.sync = {.end = 1, .done = sync_done}, .count = &count};
+        log_fixture_put(f, DELAYED, &message);
+        if (error)
+            os_fake_fault_add(f->fake, &(struct os_fake_fault){
+                                           .kind = OS_FAKE_WRITE, .error = error, .count = 1});
+        assert_int_equal(store_log_sync(f->logs[DELAYED], &old.sync), ERR_OK);
+        assert_int_equal(store_log_sync(f->logs[DELAYED], &all.sync), ERR_AGAIN);
+        assert_int_equal(store_log_sync(f->logs[DELAYED], &old.sync), ERR_AGAIN);
+        assert_int_equal(committed_after(f, 0), error ? 1 : 2);
+        assert_true(all.rank == 1 && old.rank == 2 && !old.err);
+        assert_int_equal(all.err, error ? ERR_NO_MEMORY : ERR_OK);
+        assert_survivors(f, error ? 1 : 2);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -110,6 +148,7 @@ int main(void)
         cmocka_unit_test(flush_messages_ends_the_delay),
         cmocka_unit_test(many_bytes_end_the_delay),
         cmocka_unit_test(another_commit_takes_the_delayed_batches_along),
+        cmocka_unit_test(syncs_end_the_delay_and_keep_their_order),
         cmocka_unit_test(a_drain_does_not_wait_for_the_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -206,5 +206,25 @@ class Away(CoresCase):
         self.assertEqual(self.talk.must("CONSUMER.INFO.R.c")["ack_floor"]["stream_seq"], 2)
 
 
+class Async(CoresCase):
+    settings = "core_placement: spread"
+
+    def test_a_consumer_is_never_ahead_of_its_stream(self) -> None:
+        """Each core has its own journal, and that of the stream delays its sync."""
+        names = [f"S{number}" for number in range(self.cores)]
+        for name in names:
+            self.make(name, persist_mode="async")
+            self.consumer(name, "c", durable_name="c")
+        for name in names:
+            self.wait_until_away(len(names))
+            for _ in range(2):  # the first write after a start is not delayed
+                self.talk.request(name, "before")
+                self.talk.request(self.talk.pull(name, "c", 1)[0][0].reply, "+ACK")
+            self.server.restart(kill=True)
+            self.talk = self.client()
+            self.assertEqual(self.talk.request(name, "after").json()["seq"], 3)
+            self.assertEqual(len(self.talk.pull(name, "c", 1)[0]), 1)
+
+
 if __name__ == "__main__":
     unittest.main()

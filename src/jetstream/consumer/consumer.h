@@ -106,6 +106,10 @@ bool jetstream_consumer_trimmed(struct jetstream_consumer *consumer, uint64_t se
 /* Reports that STREAM.PURGE removed all messages below `seq`. The positions advance without
  * advisories. */
 void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq);
+/* Reports that a failed write has lost the messages after kept_seq up to last_seq, whose sequences
+ * will be used again. Afterwards the consumer can only be encoded and freed. */
+void jetstream_consumer_truncated(struct jetstream_consumer *consumer, uint64_t kept_seq,
+                                  uint64_t last_seq);
 /* Handles CONSUMER.PAUSE; until_ns 0 resumes. */
 void jetstream_consumer_pause(struct jetstream_consumer *consumer, int64_t until_ns);
 /* Handles CONSUMER.RESET; `seq` 0 resets to the ack floor. */

@@ -392,3 +392,25 @@ void jetstream_consumer_purged(struct jetstream_consumer *consumer, uint64_t seq
     }
     consumer->version++;
 }
+
+/* A position beyond last_seq was chosen by the client, and so was a start sequence. */
+void jetstream_consumer_truncated(struct jetstream_consumer *consumer, uint64_t kept_seq,
+                                  uint64_t last_seq)
+{
+    if (consumer->config->deliver == JETSTREAM_DELIVER_BY_START_SEQUENCE)
+        kept_seq = MAX(kept_seq, consumer->config->start_seq - 1);
+    if (kept_seq >= last_seq || consumer->next_seq > last_seq + 1)
+        return;
+    struct jetstream_unacked_message *message = NULL;
+    for (uint64_t seq = kept_seq + 1; seq <= last_seq; seq++)
+        if ((message = jetstream_unacked_find(&consumer->unacked, seq)))
+            jetstream_unacked_remove(&consumer->unacked, message);
+    struct jetstream_exhausted *exhausted = NULL;
+    while ((exhausted = exhausted_of(tree_last(&consumer->exhausted))) && exhausted->seq > kept_seq)
+        exhausted_free(consumer, exhausted);
+    consumer->next_seq = MIN(consumer->next_seq, kept_seq + 1);
+    consumer->proven_seq = MIN(consumer->proven_seq, kept_seq + 1);
+    consumer->heads.until = MIN(consumer->heads.until, kept_seq);
+    consumer->delivered.stream_seq = MIN(consumer->delivered.stream_seq, kept_seq);
+    consumer->ack_floor.stream_seq = MIN(consumer->ack_floor.stream_seq, kept_seq);
+}

@@ -57,6 +57,21 @@ static void restart_keeps_what_was_acknowledged(void **state)
     fixture_close(&f);
 }
 
+/* The stream has lost the messages from 21 on, of which six were delivered. */
+static void lost_sequences_are_delivered_again(void **state)
+{
+    struct consumer_fixture f;
+    open_used(&f);
+    jetstream_consumer_truncated(f.consumer, 20, 40);
+    struct text text = encode(&f);
+    fixture_start(&f, &EXPLICIT);
+    assert_int_equal(jetstream_consumer_restore(f.consumer, text_slice(&text), f.now_ns), ERR_OK);
+    fixture_pull(&f, "b", "3");
+    assert_string_equal(fixture_run(&f), "b 12*2\nb 21\nb 22");
+    text_deinit(&text);
+    fixture_close(&f);
+}
+
 static void damage_is_found(void **state)
 {
     struct consumer_fixture f;
@@ -131,6 +146,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(restart_keeps_what_was_acknowledged),
+        cmocka_unit_test(lost_sequences_are_delivered_again),
         cmocka_unit_test(damage_is_found),
         cmocka_unit_test(batches_cost_few_bytes),
         cmocka_unit_test(heads_are_found_again),

@@ -243,7 +243,11 @@ static void opened(struct jetstream_stream *stream)
 static void close_dispatchers(struct jetstream_stream *stream)
 {
     struct jetstream_dispatcher *dispatcher;
+    uint64_t kept_seq = stream->lifecycle->has_hook
+                            ? (uint64_t)broker_hook_end(partition_of(stream))
+                            : stream->next_seq - 1;
     while ((dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL))) {
+        jetstream_consumer_truncated(dispatcher->consumer, kept_seq, stream->next_seq - 1);
         if (!jetstream_dispatcher_record_stash(dispatcher))
             log_error(core_logger(stream->js->core), "jetstream",
                       "out of memory; the consumer is unavailable until a restart stream=%.*s "

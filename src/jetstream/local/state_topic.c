@@ -7,8 +7,10 @@
 
 #include <stdlib.h>
 
+#include "broker/hook_sync.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/delivery/dispatcher_record.h"
+#include "jetstream/lifecycle/lifecycle.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/drain.h"
@@ -25,6 +27,7 @@
 struct jetstream_state_write {
     struct broker_call call;
     struct broker_append append;
+    struct store_sync sync;
     struct jetstream *js;
     struct jetstream_dispatcher *dispatcher; /* NULL if it was closed, or for a deletion */
     struct text key;
@@ -139,14 +142,30 @@ static struct jetstream_state_write *write_new(const struct jetstream_dispatcher
     return write_new_named(dispatcher->stream, dispatcher->name);
 }
 
-static void write_send(struct jetstream_state_write *write)
+static void write_forward(struct store_sync *sync, enum err err)
+{
+    struct jetstream_state_write *write = CONTAINER_OF(sync, struct jetstream_state_write, sync);
+    if (write->key.failed || write->value.failed)
+        err = ERR_NO_MEMORY;
+    if (err)
+        broker_call_fail(write->js->core, &write->call, err);
+    else
+        broker_call_to_owner(write->js->core, &write->call, write_serve);
+}
+
+/* The record follows the messages up to seq onto the disk (invariant 19). If a crash lost them and
+ * kept the record, new messages would get their sequences, and would count as already handled. */
+static void write_send(const struct jetstream_stream *stream, struct jetstream_state_write *write,
+                       uint64_t seq)
 {
     jetstream_drain_hold(write->js);
     write->call.done = write_done;
-    if (write->key.failed || write->value.failed)
-        broker_call_fail(write->js->core, &write->call, ERR_NO_MEMORY);
-    else
-        broker_call_to_owner(write->js->core, &write->call, write_serve);
+    write->sync = (struct store_sync){.end = (int64_t)seq, .done = write_forward};
+    enum err err = stream->lifecycle->has_hook
+                       ? broker_hook_sync(broker_partition_at(stream->topic, 0), &write->sync)
+                       : ERR_OK;
+    if (err != ERR_AGAIN)
+        write_forward(&write->sync, err);
 }
 
 /* Writes the current state, for all callbacks that are waiting. */
@@ -165,7 +184,7 @@ static void write_start(struct jetstream_dispatcher *dispatcher)
     jetstream_dispatcher_record_encode(dispatcher, false, &write->value);
     list_splice_back(&write->waits, &dispatcher->acked);
     dispatcher->write = write;
-    write_send(write);
+    write_send(dispatcher->stream, write, jetstream_consumer_next_seq(dispatcher->consumer) - 1);
 }
 
 static void write_now(struct core *core, struct core_task *task)
@@ -218,7 +237,7 @@ void jetstream_state_topic_erase(struct jetstream_dispatcher *dispatcher)
     /* A loaded record of this name, which could not be restored, is forgotten too. */
     if (jetstream_state_store_has(dispatcher->stream, dispatcher->name))
         (void)!jetstream_state_store_remember(dispatcher->stream, dispatcher->name, SLICE_NULL, 0);
-    write_send(write);
+    write_send(dispatcher->stream, write, 0);
 }
 
 void jetstream_state_topic_init(struct jetstream_dispatcher *dispatcher)
@@ -259,7 +278,7 @@ void jetstream_state_topic_put(struct jetstream_stream *stream,
     if (record->is_for_opening && !write->value.failed && !write->key.failed &&
         jetstream_state_store_remember(stream, record->name, text_slice(&write->value), 0))
         write->value.failed = true;
-    write_send(write);
+    write_send(stream, write, write->is_erased ? 0 : stream->durable_seq);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

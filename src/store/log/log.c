@@ -34,6 +34,7 @@ static void lists_init(struct store_log *log)
     list_init(&log->commit.queue);
     list_init(&log->commit.inflight);
     list_init(&log->commit.duplicates);
+    list_init(&log->commit.syncs);
     list_init(&log->commit.done_appends);
     list_init(&log->commit.done_entries);
     list_init(&log->readers.reads);

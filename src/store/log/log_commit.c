@@ -582,20 +582,6 @@ void log_rollback(struct store_log *log)
     log_refuses_update(log);
 }
 
-/* Duplicates whose original is durable, or gone with that failure. */
-static void duplicates_finish(struct store_log *log, enum err failure)
-{
-    list_for_each_safe (node, following, &log->commit.duplicates) {
-        struct store_append *append = LIST_ENTRY(node, struct store_append, node);
-        bool is_durable = append->end_offset <= log_durable(log);
-        if (!is_durable && append->end_offset <= log->end && !log_is_offline(log))
-            continue;
-        append->result = is_durable ? ERR_DUPLICATE : log_is_offline(log) ? ERR_OFFLINE : failure;
-        list_remove(node);
-        list_push_back(&log->commit.done_appends, node);
-    }
-}
-
 /* The appends of all its batches are the entry's. */
 static void extent_finish(struct log_entry *entry)
 {
@@ -664,7 +650,7 @@ static void finish_log(struct store_log *log)
     if (failure != ERR_OK)
         log_rollback(log);
     offline_settle(log);
-    duplicates_finish(log, failure);
+    log_wait_finish(log, failure);
     int64_t durable = log_durable(log);
     if (log->events && log->events->on_durable &&
         (durable != log->commit.durable_reported || is_offline || failure != ERR_OK))

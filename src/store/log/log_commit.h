@@ -69,6 +69,7 @@ struct log_commit {
     struct list done_entries;
     struct list done_appends;
     struct list duplicates; /* store_append that wait for their original */
+    struct list syncs;      /* store_sync */
     struct list dirty_node;
     struct list finished_node;
 };
@@ -96,6 +97,10 @@ void log_delay_init(struct log_core *home);
 void log_delay_or_flush(struct store_log *log);
 /* Makes the delayed logs part of the next flush. The caller posts that flush. */
 void log_delay_end(struct log_core *home);
+
+/* --- log_wait.c --- */
+/* Call after a commit, or after the rollback that follows a failure. */
+void log_wait_finish(struct store_log *log, enum err failure);
 
 /* --- log_commit.c --- */
 /* Task that submits the queued entries to the core's journal. */

@@ -1,0 +1,17 @@
+// Waits until the records of a log are on disk, also those that a log with async has acknowledged.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "store/log/store_log.h"
+
+struct store_sync {
+    int64_t end; /* the records below it are awaited, as far as the log has them */
+    /* Gets the error of the write that has lost those records. It must not call the log. */
+    void (*done)(struct store_sync *sync, enum err err);
+    struct list node; /* private to the store */
+};
+
+/* Returns ERR_AGAIN if done will be called, ERR_OK if the records are on disk, or ERR_OFFLINE if
+ * the log has lost some of them. The calls for one log complete in their order. Call it on the
+ * log's core. */
+NODISCARD enum err store_log_sync(struct store_log *log, struct store_sync *sync);
