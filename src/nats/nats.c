@@ -47,6 +47,7 @@ static bool core_open(struct nats *nats, struct core *core)
         .budget = reactor_budget(nats->options.reactor),
         .announce = nats_bus_announce,
         .arg = &home->global,
+        .omits_private = core_id(core) != 0, /* a service on every core counts once */
     };
     home->nats = nats;
     home->core = core;

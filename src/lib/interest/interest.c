@@ -108,7 +108,7 @@ enum err interest_add(struct interest *interest, struct interest_sub *sub)
     if (!is_leaf && !(node = reach(interest, &spot, queue)))
         return ERR_NO_MEMORY;
     uint32_t count = place(interest, sub, &spot, node);
-    interest->stats.subs += !sub->is_private;
+    interest->stats.subs += !(sub->is_private && interest->options.omits_private);
     interest->stats.inserts++;
     interest_cache_change(interest, subject);
     if (count > 0)
@@ -162,7 +162,7 @@ void interest_remove(struct interest *interest, struct interest_sub *sub)
     else
         is_told = unlist(sub, &count);
     sub->place = INTEREST_NOWHERE;
-    interest->stats.subs -= !sub->is_private;
+    interest->stats.subs -= !(sub->is_private && interest->options.omits_private);
     interest->stats.removes++;
     held_change(interest, sub, NULL);
     interest_cache_change(interest, interest_subject(sub));

@@ -38,8 +38,8 @@ struct interest_sub {
     uint32_t subject_size;
     uint16_t queue_size_low; /* low 16 bits of the queue name's size; a size of 0 means no queue */
     uint8_t queue_size_high : 7;
-    /* Set it after interest_set(), without a queue: the subscription is not announced, and not
-     * counted in interest_stats.subs. */
+    /* Set it after interest_set(), without a queue: the subscription is not announced.
+     * See also interest_options.omits_private. */
     bool is_private : 1;
     uint8_t place; /* enum interest_place; changing it leaves the fields above unchanged */
     union {
@@ -150,6 +150,7 @@ struct interest_options {
      * such receivers. */
     void *(*tap)(void *arg, struct slice subject);
     void *arg;
+    bool omits_private; /* interest_stats.subs does not count private subscriptions */
 };
 
 /* Returns NULL if out of memory. */

@@ -84,6 +84,7 @@ struct nats_account_state *nats_account_state_open(struct nats_core *home, uint3
         .budget = reactor_budget(core_reactor(home->core)),
         .announce = home->announce,
         .arg = acc,
+        .omits_private = core_id(home->core) != 0,
     });
     if (!acc->interest) {
         free(acc);
