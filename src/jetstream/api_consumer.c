@@ -302,12 +302,12 @@ void jetstream_api_consumer_create_durable(struct jetstream_request *request, st
 
 /* --- CONSUMER.NAMES, CONSUMER.LIST ------------------------------------------------------------ */
 
-static void add_name(struct json_writer *w, const struct jetstream_dispatcher *dispatcher)
+static void add_name(struct json_writer *w, struct jetstream_dispatcher *dispatcher)
 {
     json_string(w, NULL, dispatcher->name);
 }
 
-static void add_info(struct json_writer *w, const struct jetstream_dispatcher *dispatcher)
+static void add_info(struct json_writer *w, struct jetstream_dispatcher *dispatcher)
 {
     json_object(w, NULL);
     jetstream_info_consumer(w, dispatcher, JETSTREAM_INFO_LISTED);
@@ -324,7 +324,7 @@ static bool are_counted(struct jetstream_dispatcher *dispatcher, size_t count)
 }
 
 static void add_page(struct jetstream_request *request, struct slice rest, size_t max,
-                     void (*add)(struct json_writer *, const struct jetstream_dispatcher *))
+                     void (*add)(struct json_writer *, struct jetstream_dispatcher *))
 {
     struct jetstream_request_page page;
     struct jetstream_api_error api_error;
@@ -390,20 +390,9 @@ static struct jetstream_dispatcher *dispatcher_to_use(struct jetstream_request *
     return dispatcher && may_use(request, dispatcher) ? dispatcher : NULL;
 }
 
-/* A push consumer checks its creator's rights when it runs, which it may not have done since they
- * changed or since the stream was loaded. */
-static struct jetstream_dispatcher *dispatcher_to_describe(struct jetstream_request *request,
-                                                           struct slice rest)
-{
-    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
-    if (dispatcher && jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.data)
-        jetstream_dispatcher_authorize(dispatcher);
-    return dispatcher;
-}
-
 void jetstream_api_consumer_info(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_to_describe(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
     if (dispatcher && jetstream_dispatcher_is_counted(dispatcher)) {
         jetstream_info_consumer(jetstream_api_begin(request), dispatcher, JETSTREAM_INFO_REQUESTED);
         jetstream_api_send(request);
@@ -415,11 +404,12 @@ void jetstream_api_consumer_info(struct jetstream_request *request, struct slice
 /* A Leat extension: explains what the consumer is waiting for. */
 void jetstream_api_consumer_why(struct jetstream_request *request, struct slice rest)
 {
-    struct jetstream_dispatcher *dispatcher = dispatcher_to_describe(request, rest);
+    struct jetstream_dispatcher *dispatcher = dispatcher_of(request, rest);
     struct jetstream_consumer_state state;
     struct text why;
     if (!dispatcher)
         return;
+    jetstream_dispatcher_review(dispatcher);
     int64_t now_ns = jetstream_state_now_ns(request->js);
     text_init(&why);
     jetstream_consumer_state(dispatcher->consumer, now_ns, &state);

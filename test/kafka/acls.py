@@ -325,10 +325,13 @@ class AclTest(case.ServerCase):
 
         def is_bound(name="push"):
             return admin.must(f"CONSUMER.INFO.news.{name}").get("push_bound", False)
-        for change, bound in ((self.admin.delete_acls, False), (self.admin.create_acls, True)):
-            change([right])  # no message makes the consumer run
-            self.assertTrue(case.eventually(lambda bound=bound: is_bound() == bound,
-                                            60 * case.SLOWER))
+
+        def is_listed_as_bound():
+            return admin.must("CONSUMER.LIST.news")["consumers"][0].get("push_bound", False)
+        for look in (is_listed_as_bound, is_bound):
+            for change, bound in ((self.admin.delete_acls, False), (self.admin.create_acls, True)):
+                change([right])  # no message makes the consumer run
+                case.eventually_equal(look, bound, 60 * case.SLOWER)
         alice.must("CONSUMER.CREATE.news.pull", {"stream_name": "news",
                                                  "config": {"durable_name": "pull"}})
         pulled = alice.ask("$JS.API.CONSUMER.MSG.NEXT.news.pull",
@@ -344,7 +347,7 @@ class AclTest(case.ServerCase):
         self.server.restart()
         admin, alice = self.jetstream("admin"), self.jetstream("alice")
         pushed = alice.subscribe("for.alice")
-        self.assertFalse(is_bound())
+        self.assertFalse(is_listed_as_bound())
         self.admin = self.connect(kafka.KafkaAdminClient, "admin")
         self.addCleanup(self.admin.close)
         self.admin.create_acls([right])

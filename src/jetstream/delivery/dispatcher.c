@@ -363,6 +363,15 @@ void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher)
                  (const char *)creator.data);
 }
 
+void jetstream_dispatcher_review(struct jetstream_dispatcher *dispatcher)
+{
+    bool was_denied = dispatcher->is_denied;
+    if (jetstream_consumer_config_of(dispatcher->consumer)->deliver_subject.data)
+        jetstream_dispatcher_authorize(dispatcher);
+    if (dispatcher->is_denied != was_denied)
+        jetstream_dispatcher_wake(dispatcher);
+}
+
 bool jetstream_dispatcher_is_counted(struct jetstream_dispatcher *dispatcher)
 {
     int64_t now_ns = jetstream_dispatcher_now_ns(dispatcher);

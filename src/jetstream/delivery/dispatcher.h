@@ -89,6 +89,9 @@ void jetstream_dispatcher_moved(struct jetstream_dispatcher *dispatcher);
 /* Rechecks authorization. After an ACL change, pending pull requests are expired so that clients
  * resend them, and a push consumer needs its creator's permission. Call it before a new request. */
 void jetstream_dispatcher_authorize(struct jetstream_dispatcher *dispatcher);
+/* Call it before describing a consumer. A push consumer checks its creator's rights when it runs,
+ * which it may not have done since they changed or since the stream was loaded. */
+void jetstream_dispatcher_review(struct jetstream_dispatcher *dispatcher);
 /* Returns the time for a call of the consumer, after moving its waits if the clock has jumped. */
 int64_t jetstream_dispatcher_now_ns(struct jetstream_dispatcher *dispatcher);
 /* Schedules the dispatcher, because steps may be due. */

@@ -95,11 +95,12 @@ static void add_nodes(struct json_writer *w, const struct jetstream_dispatcher *
     json_end(w);
 }
 
-void jetstream_info_consumer(struct json_writer *w, const struct jetstream_dispatcher *dispatcher,
+void jetstream_info_consumer(struct json_writer *w, struct jetstream_dispatcher *dispatcher,
                              enum jetstream_info kind)
 {
     struct jetstream_consumer_state state;
     int64_t now_ns = jetstream_state_now_ns(dispatcher->stream->js);
+    jetstream_dispatcher_review(dispatcher);
     jetstream_consumer_state(dispatcher->consumer, now_ns, &state);
     json_string(w, "stream_name", dispatcher->stream->config->name);
     json_string(w, "name", dispatcher->name);

@@ -21,6 +21,7 @@ void jetstream_info_state(struct json_writer *w, const char *key,
                           const struct jetstream_request_info *params);
 /* Writes the member "cluster", which names this server as the leader. */
 void jetstream_info_cluster(struct json_writer *w, const struct jetstream *js);
-/* Writes the members of the consumer's info, starting with "stream_name". */
-void jetstream_info_consumer(struct json_writer *w, const struct jetstream_dispatcher *dispatcher,
+/* Writes the members of the consumer's info, starting with "stream_name". It first checks the
+ * creator of a push consumer. */
+void jetstream_info_consumer(struct json_writer *w, struct jetstream_dispatcher *dispatcher,
                              enum jetstream_info kind);
