@@ -178,12 +178,12 @@ static enum err admit(struct jetstream_source *source, uint64_t seq,
         return ERR_TOO_LARGE;
     if (!budget_admits_write(stream->js->budget))
         return ERR_NO_MEMORY;
-    if (!jetstream_account_has_room(stream, size))
-        return ERR_DISK_FULL;
     size_t header_size =
         parts->header.size + jetstream_source_batch_header_size(source, seq, parts);
     uint32_t share =
         jetstream_stream_size(stream, parts->subject.size, header_size, parts->payload.size);
+    if (jetstream_account_claim(stream, size, stream->claimed + share) != JETSTREAM_ERROR_NONE)
+        return ERR_DISK_FULL;
     bool is_full = config->sealed || jetstream_limits_refuse(stream, parts->subject, share, false,
                                                              &(struct jetstream_staged){0}) != NULL;
     source->is_blocked |= is_full;
@@ -325,7 +325,7 @@ static void source_run(struct core *core, struct core_task *task)
     else if (list_empty(&source->wait.node) && !source->feed) /* otherwise a read is pending */
         source->failures = 0;
     kept_report(source);
-    jetstream_account_count(source->stream);
+    jetstream_publish_settle(source->stream);
     if (!jetstream_source_is_remote(source))
         source->polled_ns = jetstream_state_now_ns(source->stream->js);
 }

@@ -13,6 +13,7 @@
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/republish.h"
 #include "jetstream/retention/limits.h"
+#include "jetstream/stream/account.h"
 #include "jetstream/stream/read.h"
 #include "jetstream/stream/record_iter.h"
 
@@ -55,6 +56,7 @@ void jetstream_hook_appended(struct broker_hook *hook, const struct broker_appen
         take_batch(stream, append);
     stream->next_seq = (uint64_t)batch_last_offset(&append->store.header) + 2;
     jetstream_index_skip_to(stream->index, stream->next_seq);
+    jetstream_account_settle(stream);
 }
 
 void jetstream_hook_visible(struct broker_hook *hook, int64_t high_watermark)

@@ -83,6 +83,7 @@ void jetstream_lifecycle_opened(struct jetstream_stream *stream, enum err err)
         log_info(core_logger(js->core), "jetstream", "stream is online again stream=%.*s",
                  (int)stream->name.size, (const char *)stream->name.data);
     stream->lifecycle->failures = 0;
+    jetstream_account_count(stream);
     jetstream_scheduler_watch(stream);
     jetstream_publish_expire(stream);
     jetstream_damage_check(stream);
@@ -459,7 +460,7 @@ void jetstream_lifecycle_close(struct jetstream_stream *stream)
     jetstream_expiry_deinit(stream);
     jetstream_scheduler_stop(stream);
     jetstream_schedules_deinit(stream);
-    jetstream_account_count(stream);
+    jetstream_account_settle(stream);
     jetstream_claims_remove(stream);
     list_remove(&stream->lifecycle->unread);
     if (stream->is_listed)

@@ -276,6 +276,8 @@ static void batch_done(struct broker_call *call)
         batch_undo(batch);
     if (stream->store->confirmed && !call->err && batch->stored > 0)
         stream->store->confirmed(stream, batch->sent_ns);
+    if (stream->claimed > 0)
+        jetstream_publish_settle(stream);
     send_replies(batch);
     struct jetstream *js = stream->js;
     stream->appends_in_flight--;
@@ -320,8 +322,8 @@ void jetstream_batch_send(struct jetstream_batch *batch)
     broker_append(core, stream->topic, 0, &batch->append);
     buf_unref(batch->append.batch.buf);
     if (batch->first_seq > 0)
-        jetstream_account_count(stream);
-    else if (batch->append.call.err)
+        return;
+    if (batch->append.call.err)
         batch_undo(batch);
     else
         stream->publishing->queued = batch;

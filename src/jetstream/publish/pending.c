@@ -242,8 +242,8 @@ bool jetstream_pending_predict(struct jetstream_pending *pending,
     const struct jetstream_stream *stream = batch->stream;
     uint32_t size =
         jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size);
-    *out =
-        (struct jetstream_preceding){.count = batch->stored, .has_room = has_room(pending, size)};
+    *out = (struct jetstream_preceding){
+        .count = batch->stored, .size = batch->stored_size, .has_room = has_room(pending, size)};
     if (batch->stored == 0)
         return true;
     if (!jetstream_account_has_room(stream, batch->stored_size + size))

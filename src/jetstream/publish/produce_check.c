@@ -100,6 +100,15 @@ static enum err admit_records(struct jetstream_stream *stream, struct broker_app
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
+/* No callback reports a batch that the log rejects, so the task of publishes ends its claim. */
+static bool claim(struct jetstream_stream *stream, uint64_t size)
+{
+    bool has_room = jetstream_account_claim(stream, size, size) == JETSTREAM_ERROR_NONE;
+    if (stream->claimed > 0)
+        core_task_post(stream->js->core, &stream->publishing->task);
+    return has_room;
+}
+
 enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_append *append)
 {
     const struct jetstream_stream_config *config = stream->config;
@@ -125,7 +134,7 @@ enum err jetstream_produce_check(struct jetstream_stream *stream, struct broker_
         why = "the stream is sealed";
     else if (config->allow_counter)
         why = "the stream is a counter stream and accepts only increments from NATS clients";
-    else if (!jetstream_account_has_room(stream, append->store.batch.size))
+    else if (!claim(stream, append->store.batch.size))
         why = "the account's storage limit is exceeded";
     if (why) {
         diag_set(diag, "%s", why);

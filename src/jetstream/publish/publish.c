@@ -214,6 +214,14 @@ static void expire_ids(struct core *core, struct core_timer *timer)
         jetstream_publish_expire(stream);
 }
 
+void jetstream_publish_settle(struct jetstream_stream *stream)
+{
+    if (stream->publishing->queued)
+        jetstream_account_count(stream);
+    else
+        jetstream_account_settle(stream);
+}
+
 static void publish_run(struct core *core, struct core_task *task)
 {
     struct jetstream_stream *stream = CONTAINER_OF(task, struct jetstream_publishing, task)->stream;
@@ -238,7 +246,7 @@ static void publish_run(struct core *core, struct core_task *task)
     send_batch(&pending);
     if (stream->dedup.size > 0 && !core_timer_is_set(&stream->publishing->ids_timer))
         jetstream_publish_expire(stream);
-    jetstream_account_count(stream);
+    jetstream_publish_settle(stream);
     stream->publishing->inbox_count -= at;
     if (stream->publishing->inbox_count == 0) {
         jetstream_counters_trim(stream);

@@ -17,6 +17,8 @@ bool jetstream_publish_receive(struct bus_service *service, struct bus_message *
 bool jetstream_publish_take(struct jetstream_stream *stream, struct bus_message *message);
 /* Resumes pending publishes after the stream has opened or its log has room again. */
 void jetstream_publish_resume(struct jetstream_stream *stream);
+/* Counts the stream's size. Its claim of storage ends, unless a batch waits for the log. */
+void jetstream_publish_settle(struct jetstream_stream *stream);
 /* Stores a message from the server itself. text holds its subject, headers and payload, in that
  * order. Returns false if out of memory. */
 NODISCARD bool jetstream_publish_internal(struct jetstream_stream *stream, const struct text *text,

@@ -179,17 +179,19 @@ static bool check_size(const struct jetstream_stream_config *config,
     return true;
 }
 
-static bool check_room(const struct jetstream_stream *stream,
-                       const struct jetstream_batch_item *item,
+static bool check_room(struct jetstream_stream *stream, const struct jetstream_batch_item *item,
                        const struct jetstream_preceding *preceding,
                        struct jetstream_api_error *api_error)
 {
-    int64_t size = (int64_t)item->header_size + item->payload_size;
+    uint64_t size = preceding->size + item->header_size + item->payload_size;
+    uint32_t stored_size =
+        jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size);
+    uint64_t before = preceding->size > 0 ? preceding->size : preceding->staged.bytes;
     if (!budget_admits_write(stream->js->budget)) {
         jetstream_api_error_set(api_error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
         return false;
     }
-    enum jetstream_error error = jetstream_account_check_room(stream, (uint64_t)size);
+    enum jetstream_error error = jetstream_account_claim(stream, size, before + stored_size);
     if (error != JETSTREAM_ERROR_NONE) {
         jetstream_api_error_set(api_error, error);
         return false;
@@ -200,10 +202,8 @@ static bool check_room(const struct jetstream_stream *stream,
     }
     if (preceding->has_room)
         return true;
-    const char *why = jetstream_limits_refuse(
-        stream, item->subject,
-        jetstream_stream_size(stream, item->subject.size, item->header_size, item->payload_size),
-        item->headers.rollup.size > 0, &preceding->staged);
+    const char *why = jetstream_limits_refuse(stream, item->subject, stored_size,
+                                              item->headers.rollup.size > 0, &preceding->staged);
     if (why)
         jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, "%s", why);
     return !why;

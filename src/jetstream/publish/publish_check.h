@@ -8,6 +8,7 @@
 /* The messages that will precede a checked message but are not in the index yet. */
 struct jetstream_preceding {
     uint64_t count;
+    uint64_t size; /* their stored bytes; 0 in an atomic batch, which may pass a storage limit */
     struct jetstream_staged staged; /* unused if has_room */
     uint64_t subject_seq;           /* the value for Nats-Expected-Last-Subject-Sequence, */
     bool has_subject_seq;           /* unless the index has it */

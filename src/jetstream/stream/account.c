@@ -138,17 +138,19 @@ uint64_t jetstream_account_factor(const struct jetstream_account *account,
     return account->has_tiers ? 1 : (uint64_t)config->replicas;
 }
 
-void jetstream_account_count(struct jetstream_stream *stream)
+/* The size replaces the released part of the claim in one step, so that no core sees both. */
+static void count(struct jetstream_stream *stream, uint64_t released)
 {
     struct jetstream_index_state state = {.bytes = 0};
     enum jetstream_storage storage = stream->config->storage;
     if (stream->index && stream->stage != JETSTREAM_STAGE_CLOSED)
         jetstream_index_state(stream->index, &state);
     uint64_t more = state.bytes - stream->size; /* wraps around if the stream shrank */
-    if (more != 0) {
-        stream->account->counted->sizes[storage] += more;
-        stream->js->counted->sizes[storage] += more;
+    if (more != released) {
+        stream->account->counted->sizes[storage] += more - released;
+        stream->js->counted->sizes[storage] += more - released;
     }
+    stream->claimed -= released;
     stream->size = state.bytes;
     /* A stream that opens or closes here has only changed its leader. */
     stream->is_counted &= stream->stage == JETSTREAM_STAGE_OPEN;
@@ -157,6 +159,31 @@ void jetstream_account_count(struct jetstream_stream *stream)
     stream->js->home.used[storage] += (int64_t)more;
     stream->account->used[jetstream_account_slot(stream->account, stream->config)] +=
         (int64_t)(more * jetstream_account_factor(stream->account, stream->config));
+}
+
+void jetstream_account_count(struct jetstream_stream *stream)
+{
+    count(stream, 0);
+}
+
+void jetstream_account_settle(struct jetstream_stream *stream)
+{
+    count(stream, stream->claimed);
+}
+
+static int64_t account_max_of(const struct jetstream_stream *stream)
+{
+    const struct bus_account *limits =
+        jetstream_account_limits(stream->account, stream->config->replicas);
+    return stream->config->storage == JETSTREAM_STORAGE_MEMORY ? limits->memory_size_max
+                                                               : limits->storage_size_max;
+}
+
+static int64_t node_max_of(const struct jetstream_stream *stream)
+{
+    const struct jetstream_options *options = &stream->js->options;
+    return stream->config->storage == JETSTREAM_STORAGE_MEMORY ? options->memory_size_max
+                                                               : options->storage_size_max;
 }
 
 static bool is_within(uint64_t used, uint64_t more, int64_t max)
@@ -170,14 +197,11 @@ enum jetstream_error jetstream_account_check_room(const struct jetstream_stream 
     const struct jetstream_account *account = stream->account;
     const struct jetstream *js = stream->js;
     enum jetstream_storage storage = stream->config->storage;
-    bool is_memory = storage == JETSTREAM_STORAGE_MEMORY;
-    const struct bus_account *limits = jetstream_account_limits(account, stream->config->replicas);
-    int64_t account_max = is_memory ? limits->memory_size_max : limits->storage_size_max;
-    int64_t node_max = is_memory ? js->options.memory_size_max : js->options.storage_size_max;
+    int64_t account_max = account_max_of(stream), node_max = node_max_of(stream);
     if (account_max < 0 && node_max < 0)
         return JETSTREAM_ERROR_NONE; /* without reading the sums, which other cores change */
-    uint64_t of_account = account->counted->sizes[storage], factor = 1;
-    uint64_t of_node = js->counted->sizes[storage];
+    uint64_t of_account = account->counted->sizes[storage] - stream->claimed, factor = 1;
+    uint64_t of_node = js->counted->sizes[storage] - stream->claimed;
     if (js->role == JETSTREAM_ROLE_HOME) {
         int64_t used = account->used[jetstream_account_slot(account, stream->config)];
         of_account = (uint64_t)MAX(used, INT64_C(0));
@@ -188,6 +212,38 @@ enum jetstream_error jetstream_account_check_room(const struct jetstream_stream 
         return JETSTREAM_ERROR_ACCOUNT_RESOURCES_EXCEEDED;
     return is_within(of_node, size, node_max) ? JETSTREAM_ERROR_NONE
                                               : JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
+}
+
+/* Raises the stream's claim in the sum by more, if the rest of the sum leaves room for size. */
+static bool sum_claim(const struct jetstream_stream *stream, _Atomic uint64_t *sum, int64_t max,
+                      uint64_t size, uint64_t more)
+{
+    uint64_t used = *sum;
+    while (is_within(used - stream->claimed, size, max))
+        if (atomic_compare_exchange_weak(sum, &used, used + more))
+            return true;
+    return false;
+}
+
+enum jetstream_error jetstream_account_claim(struct jetstream_stream *stream, uint64_t size,
+                                             uint64_t total)
+{
+    int64_t account_max = account_max_of(stream), node_max = node_max_of(stream);
+    if (account_max < 0 && node_max < 0)
+        return JETSTREAM_ERROR_NONE;
+    if (!stream->js->spread || total <= stream->claimed)
+        return jetstream_account_check_room(stream, size);
+    _Atomic uint64_t *of_account = &stream->account->counted->sizes[stream->config->storage];
+    _Atomic uint64_t *of_node = &stream->js->counted->sizes[stream->config->storage];
+    uint64_t more = total - stream->claimed;
+    if (!sum_claim(stream, of_account, account_max, size, more))
+        return JETSTREAM_ERROR_ACCOUNT_RESOURCES_EXCEEDED;
+    if (!sum_claim(stream, of_node, node_max, size, more)) {
+        *of_account -= more;
+        return JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
+    }
+    stream->claimed = total;
+    return JETSTREAM_ERROR_NONE;
 }
 
 bool jetstream_account_has_room(const struct jetstream_stream *stream, uint64_t size)

@@ -39,6 +39,12 @@ uint64_t jetstream_account_factor(const struct jetstream_account *account,
                                   const struct jetstream_stream_config *config);
 /* Updates account->sizes with the stream's current size. */
 void jetstream_account_count(struct jetstream_stream *stream);
+/* The same, and gives up the stream's claim. Call it when the accepted messages are indexed. */
+void jetstream_account_settle(struct jetstream_stream *stream);
+/* Checks like jetstream_account_check_room(). On success, the streams of other cores see at least
+ * total bytes as used beyond this stream's size, until jetstream_account_settle(). */
+enum jetstream_error jetstream_account_claim(struct jetstream_stream *stream, uint64_t size,
+                                             uint64_t total);
 /* Whether both the account and the server have room for size more bytes. */
 bool jetstream_account_has_room(const struct jetstream_stream *stream, uint64_t size);
 /* The same as an error, which says whose limit would be exceeded. */

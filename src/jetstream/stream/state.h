@@ -73,6 +73,8 @@ struct jetstream_upcall_ops {
     /* Sends an error response and frees the request. */
     void (*api_refuse)(struct jetstream_request *request,
                        const struct jetstream_api_error *api_error);
+    /* Serves a request on the core of its stream, which cannot return to core 0: guests.h. */
+    void (*api_lend)(struct jetstream_request *request);
     /* These four are described in jetstream/restore.h. */
     bool (*restore_attach)(struct jetstream_stream *stream);
     int64_t (*restore_first_offset)(const struct jetstream_stream *stream);
@@ -207,6 +209,9 @@ struct jetstream_request {
     bool is_settled;                     /* jetstream_limits_settle() has finished, */
     enum err settle_err;                 /* with this result */
     bool needs_origins;        /* it adds a mirror or a source, whose origin must stay on core 0 */
+    bool is_lent;              /* core 0 has passed it to the core of its stream */
+    bool is_checked;           /* STREAM.UPDATE: that core has accepted the configuration, */
+    uint64_t checked_seq;      /* when this was the last durable sequence */
     bool is_done;              /* the operation is complete; only respond */
     struct text out;           /* the response */
     struct json_writer writer; /* appends to out */
@@ -267,6 +272,7 @@ struct jetstream_stream {
     unsigned pins;       /* long operations that keep it on its core */
     struct jetstream_stream **cached; /* a pointer to it that is cleared when it closes, or NULL */
     uint64_t size;                    /* its share of the account's sizes */
+    uint64_t claimed; /* also in those sizes, for accepted messages that are not indexed yet */
     int64_t created_ns;
     const struct broker_topic *topic; /* a reference */
 
