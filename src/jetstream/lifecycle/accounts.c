@@ -105,8 +105,10 @@ static enum err apply_accounts(struct jetstream *js)
 
 struct jetstream_account *jetstream_accounts_numbered(struct jetstream *js, uint32_t number)
 {
-    if (!list_empty(&js->account_task.node) && apply_accounts(js) == ERR_OK)
+    if (!list_empty(&js->account_task.node) && apply_accounts(js) == ERR_OK) {
         core_task_cancel(&js->account_task);
+        jetstream_copy_accounts_changed(js);
+    }
     struct jetstream_account *account = jetstream_account_after(js, NULL);
     while (account && account->number != number)
         account = jetstream_account_after(js, account);
