@@ -26,11 +26,12 @@ class RightsCase(case.ServerCase):
 
     users = ""
     authorizer = ""
+    placement = "cores: 1"
 
     @classmethod
     def setUpClass(cls):
         cls.port, cls.nats_port, cls.http_port = (leatd.free_port() for _ in range(3))
-        cls.config = f"""cores: 1
+        cls.config = f"""{cls.placement}
         listen: "127.0.0.1:{cls.nats_port}"
         http: "127.0.0.1:{cls.http_port}"
         jetstream {{ domain: hub }}
@@ -216,7 +217,7 @@ class AccountsTest(RightsCase):
                                  rights.REFUSALS[rights.TOPIC])
 
 
-class AclsTest(RightsCase):
+class AclsCase(RightsCase):
     users = """authorization { users: [{ user: admin, password: p }, { user: eve, password: p }] }
     accounts { BANK { jetstream: enabled,
                       users: [{ user: boss, password: p }, { user: ana, password: p }] } }"""
@@ -240,6 +241,35 @@ class AclsTest(RightsCase):
         self.assertNotIn("error", self.create(self.dial(admin), name, **config))
         return name
 
+
+class CoresTest(AclsCase):
+    """The clients take turns on two cores, so at least one is not on the core of the stream."""
+
+    placement = "cores: 3\ncore_placement: spread"
+
+    def test_a_delivery_that_another_core_refuses_is_taken_back(self):
+        for admin, user in self.PAIRS:
+            self.grant(admin, user, other=[rights.READ])
+            origin, sender = self.stream(admin), self.dial(admin)
+            sender.burst([(f"{origin}.x", body, ()) for body in "abc"])
+            readers = {"c": self.dial(user), "d": self.dial(user)}
+            for name, reader in readers.items():
+                reader.subscribe(f"to.{origin}.{name}")
+                reader.settle()
+                sender.must(f"CONSUMER.CREATE.{origin}.{name}", {"stream_name": origin, "config": {
+                    "name": name, "deliver_subject": f"to.{origin}.{name}", "ack_policy": "none"}})
+
+            def progress(sender=sender, origin=origin):
+                return [(info.get("push_bound", False), info["num_pending"])
+                        for info in sender.must(f"CONSUMER.LIST.{origin}")["consumers"]]
+            case.eventually_equal(progress, [(False, 3)] * 2, TIMEOUT_S)
+            for name, reader in readers.items():
+                sid = sender.subscribe(f"to.{origin}.{name}")
+                self.assertEqual([sender.next(sid).data for _ in range(3)], [b"a", b"b", b"c"])
+                self.assertEqual(reader.settle(), [])
+
+
+class AclsTest(AclsCase):
     def test_adoption_needs_every_right(self):
         for admin, user in self.PAIRS:
             name = self.topic(user=admin)

@@ -12,6 +12,7 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/creator.h"
 #include "lib/base/slice_prefix.h"
+#include "lib/bus/refusal.h"
 
 /* A tag has the id of the entry above the kind of the message. */
 #define KIND_BITS 2
@@ -46,6 +47,10 @@ static bool deliver(struct jetstream_spread_core *here, struct jetstream_spread_
         part->stream->cached = &part->stream;
     if (!part->stream)
         return false;
+    if (message->pass_tag == BUS_REFUSAL_TAG) {
+        jetstream_acks_receive_refusal(part->stream, message);
+        return true;
+    }
     return kind == JETSTREAM_FRAME_PUBLISH
                ? jetstream_publish_take(part->stream, message)
                : deliver_to_account(part->stream->account, kind, message);
@@ -115,6 +120,8 @@ static bool administer(struct jetstream_account *account, struct bus_message *me
 static void decline(struct jetstream_spread_core *here, enum jetstream_frame_kind kind,
                     struct bus_message *message)
 {
+    if (message->pass_tag == BUS_REFUSAL_TAG)
+        return;
     /* The stream has just been deleted, and every core has the error for that. */
     struct jetstream_account *account =
         kind == JETSTREAM_FRAME_API ? jetstream_accounts_numbered(here->js, message->account)
@@ -123,12 +130,27 @@ static void decline(struct jetstream_spread_core *here, enum jetstream_frame_kin
         jetstream_handoff_no_responders(here->js->bus, message);
 }
 
+/* The marks of a move follow the deliveries, so a notice arrives before the old core gives up its
+ * parked messages. */
+static void take_refusal(struct jetstream_spread_core *here, struct bus_message *message)
+{
+    struct slice name = jetstream_frame_names(JETSTREAM_FRAME_ACK, message->subject).stream;
+    struct jetstream_spread_part *part =
+        name.data ? jetstream_table_named(here, message->account, name) : NULL;
+    if (part)
+        (void)arrive(here, part, JETSTREAM_FRAME_ACK, message, message->pass_core);
+}
+
 bool jetstream_steer_passed(struct bus_service *service, struct bus_message *message)
 {
     struct jetstream_spread_core *here =
         CONTAINER_OF(service, struct jetstream_spread_core, receiver);
     uint64_t id = message->pass_tag >> KIND_BITS;
     enum jetstream_frame_kind kind = message->pass_tag & ((1u << KIND_BITS) - 1);
+    if (message->pass_tag == BUS_REFUSAL_TAG) {
+        take_refusal(here, message);
+        return true;
+    }
     if (id == ID_NONE) {
         struct jetstream_account *account = jetstream_accounts_numbered(here->js, message->account);
         if (!account || !administer(account, message))

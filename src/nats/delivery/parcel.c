@@ -22,6 +22,7 @@ struct parcel_entry {
             struct nats_message message; /* holds a reference of its buffer */
             struct slice group;          /* null: for plain subscriptions; its own memory */
             uint64_t pass_tag; /* unless 0, the message is only for the receiver of the bus */
+            bool is_sole;      /* nats_parcel_add_sole() */
         };
         struct nats_frames frames; /* holds a reference of its buffer */
         struct {
@@ -90,7 +91,10 @@ static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
         return;
     }
     if (!entry->group.data) {
-        if (nats_deliver_plain(home, &entry->message, match) == 0)
+        bool is_taken = nats_deliver_plain(home, &entry->message, match) > 0;
+        if (!is_taken && entry->is_sole)
+            nats_refusal_return(home, &entry->message, nats_parcel_from(home));
+        else if (!is_taken)
             nats_refusal_send(home, &entry->message);
     } else {
         if (!deliver_to_group(home, entry, interest_group(match, entry->group)))
@@ -302,11 +306,17 @@ static struct slice copy_group(struct slice group)
     return slice_make(copy, group.size);
 }
 
+/* For whom a message is meant on the other core: see struct parcel_entry. */
+struct addressee {
+    struct slice group;
+    uint64_t pass_tag;
+    bool is_sole;
+};
+
 static inline bool add_message(struct nats_core *home, uint32_t to,
-                               const struct nats_message *message, struct slice group,
-                               uint64_t pass_tag)
+                               const struct nats_message *message, struct addressee addressee)
 {
-    struct slice copy = copy_group(group);
+    struct slice copy = copy_group(addressee.group);
     struct nats_parcel *parcel = parcel_open(home, to, message, 1);
     if (!parcel || (!copy.data && copy.size > 0)) {
         free((void *)(uintptr_t)copy.data);
@@ -322,7 +332,8 @@ static inline bool add_message(struct nats_core *home, uint32_t to,
     entry->message.via |= NATS_VIA_PARCEL;
     entry->message.trace = nats_trace_fork(message->trace);
     entry->group = copy;
-    entry->pass_tag = pass_tag;
+    entry->pass_tag = addressee.pass_tag;
+    entry->is_sole = addressee.is_sole;
     buf_ref(message->payload.buf);
     if (parcel->count == NATS_PARCEL_ENTRIES) {
         nats_announce_flush(home);
@@ -334,13 +345,18 @@ static inline bool add_message(struct nats_core *home, uint32_t to,
 bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
                      struct slice group)
 {
-    return add_message(home, to, message, group, 0);
+    return add_message(home, to, message, (struct addressee){.group = group});
+}
+
+bool nats_parcel_add_sole(struct nats_core *home, uint32_t to, const struct nats_message *message)
+{
+    return add_message(home, to, message, (struct addressee){.is_sole = true});
 }
 
 bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
                             uint64_t tag)
 {
-    return add_message(home, to, message, SLICE_NULL, tag);
+    return add_message(home, to, message, (struct addressee){.pass_tag = tag});
 }
 
 /* Extends the entry if the frames follow its own in the same buffer. */

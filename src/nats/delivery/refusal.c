@@ -1,12 +1,13 @@
 // Sends and checks the notices about deliveries that no subscriber of a node took.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Only a subscriber's own node knows its rights. A consumer on another node therefore counts every
-// message that it sends there, and takes back those for which it gets a notice.
+// Only a subscriber's own core knows its rights. A consumer on another core or node therefore
+// counts every message that it sends there, and takes a message back if it gets a notice.
 #include "nats/delivery/refusal.h"
 
 #include "lib/bus/refusal.h"
 #include "nats/delivery/account_interest.h"
+#include "nats/delivery/account_reply.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
@@ -24,10 +25,50 @@ static const struct interest_match *match_of(struct nats_core *home, uint32_t ac
                : NULL;
 }
 
+static bool is_delivery(const struct nats_message *message)
+{
+    return message->to.data && message->reply.size > strlen(ACK_PREFIX) &&
+           memcmp(message->reply.data, ACK_PREFIX, strlen(ACK_PREFIX)) == 0;
+}
+
+static bool is_imported(struct nats_core *home, uint32_t account, struct slice subject)
+{
+    const struct nats_import_route *at = account ? nats_account_state_routes(home, account) : NULL;
+    for (; at; at = at->next)
+        if (nats_account_interest_matches(home, at, subject))
+            return true;
+    return false;
+}
+
+bool nats_refusal_find_core(struct nats_core *home, const struct nats_message *message,
+                            uint32_t *out_core)
+{
+    if (home->nats->core_count == 1 || !is_delivery(message))
+        return false;
+    const struct interest_match *match = match_of(home, message->account, message->to);
+    if (!match || match->plain_count + match->group_count > 0 || match->core_count != 1 ||
+        match->cores[0] >= home->nats->core_count)
+        return false;
+    uint32_t core = match->cores[0];
+    if (message->account != 0 && (nats_account_reply_is_own(home, message->to) ||
+                                  is_imported(home, message->account, message->to)))
+        return false;
+    *out_core = core;
+    return true;
+}
+
+void nats_refusal_return(struct nats_core *home, const struct nats_message *message, uint32_t to)
+{
+    const struct nats_message notice = {.account = message->account,
+                                        .subject = message->reply,
+                                        .reply = message->to,
+                                        .payload = {message->payload.buf, 0, 0}};
+    (void)nats_parcel_add_passed(home, to, &notice, BUS_REFUSAL_TAG);
+}
+
 void nats_refusal_send(struct nats_core *home, const struct nats_message *message)
 {
-    if (message->peer == 0 || !message->to.data || message->reply.size <= strlen(ACK_PREFIX) ||
-        memcmp(message->reply.data, ACK_PREFIX, strlen(ACK_PREFIX)) != 0)
+    if (message->peer == 0 || !is_delivery(message))
         return;
     const struct nats_link *link = home->peers->places[message->peer];
     const struct interest_match *match = match_of(home, message->account, message->to);
@@ -45,12 +86,8 @@ void nats_refusal_send(struct nats_core *home, const struct nats_message *messag
 bool nats_refusal_is_final(struct nats_core *home, uint32_t place, uint32_t account,
                            struct slice subject)
 {
-    const struct nats_import_route *at = account ? nats_account_state_routes(home, account) : NULL;
-    if (subject.size == 0)
+    if (subject.size == 0 || is_imported(home, account, subject))
         return false;
-    for (; at; at = at->next)
-        if (nats_account_interest_matches(home, at, subject))
-            return false;
     const struct interest_match *match = match_of(home, account, subject);
     return match && match->plain_count == 0 && match->group_count == 0 &&
            (match->core_count == 0 || (match->core_count == 1 && match->cores[0] == place));

@@ -10,3 +10,10 @@ void nats_refusal_send(struct nats_core *home, const struct nats_message *messag
 /* Returns whether messages on the subject go to no receiver except the peer at this place. */
 bool nats_refusal_is_final(struct nats_core *home, uint32_t place, uint32_t account,
                            struct slice subject);
+
+/* Returns whether the message is a consumer's delivery for which only one other core has
+ * subscribers, and that core. */
+bool nats_refusal_find_core(struct nats_core *home, const struct nats_message *message,
+                            uint32_t *out_core);
+/* Passes the notice about such a delivery back to the core from which it came. */
+void nats_refusal_return(struct nats_core *home, const struct nats_message *message, uint32_t to);

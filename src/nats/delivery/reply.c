@@ -5,6 +5,7 @@
 #include "lib/base/digits.h"
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/publish.h"
+#include "nats/delivery/refusal.h"
 
 #define BUFFER_SIZE 16384
 
@@ -106,6 +107,9 @@ bool nats_reply_publish(struct nats_reply_sender *sender,
     put(&at, outbound->payload);
     put(&at, SLICE_LITERAL("\r\n"));
     sender->used += (uint32_t)(at - start);
+    uint32_t core;
+    if (nats_refusal_find_core(sender->home, &message, &core))
+        return nats_parcel_add_sole(sender->home, core, &message);
     return message.account != 0 ? nats_account_import_publish(sender->home, &message)
                                 : nats_publish_spread(sender->home, &message);
 }
