@@ -10,6 +10,7 @@
 #include "jetstream/admit.h"
 #include "jetstream/api.h"
 #include "jetstream/config/request.h"
+#include "jetstream/guests.h"
 #include "jetstream/index/filter.h"
 #include "jetstream/lifecycle/admission.h"
 #include "jetstream/lifecycle/adopt.h"
@@ -380,14 +381,30 @@ void jetstream_api_stream_create_topic(struct jetstream_request *request, struct
         topic_create(change);
 }
 
+/* Only core 0 changes topics. It also runs all mirrors and sources, so a guest cannot get one. */
+static void update_return(struct jetstream_request *request, const struct jetstream_stream *stream,
+                          struct jetstream_stream_config *take_config)
+{
+    bool has_origins = take_config->mirror_count + take_config->source_count > 0;
+    jetstream_stream_config_free(take_config);
+    request->is_checked = true;
+    request->checked_seq = stream->durable_seq;
+    if (has_origins)
+        jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_OFFLINE);
+    else
+        jetstream_guests_return(request);
+}
+
 void jetstream_api_stream_update(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
     struct jetstream_api_error api_error;
+    bool is_away = stream && stream->is_placeholder && request->is_checked && !request->is_done;
     /* Startup repeats only the removals that follow from the newest configuration, so those made
      * under the old one must be durable before it is replaced. */
-    if (stream && (!jetstream_lifecycle_enter(stream, request) ||
-                   !jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_UPDATE)))
+    if (stream && !is_away &&
+        (!jetstream_lifecycle_enter(stream, request) ||
+         !jetstream_limits_settle(stream, request, JETSTREAM_ERROR_STREAM_UPDATE)))
         return;
     if (request->is_done && stream) {
         jetstream_advisory_stream(stream, JETSTREAM_ADVISORY_UPDATED);
@@ -405,21 +422,25 @@ void jetstream_api_stream_update(struct jetstream_request *request, struct slice
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     if (!is_ok || !jetstream_stream_config_may_change(stream->config, config, &api_error) ||
         !jetstream_admission_suits_consumers(stream, config, &api_error) ||
-        !fits(request, config, &api_error)) {
+        (!request->is_lent && !fits(request, config, &api_error))) {
         jetstream_stream_config_free(config);
         jetstream_api_refuse(request, &api_error);
+        return;
+    }
+    if (request->is_lent) {
+        update_return(request, stream, config);
         return;
     }
     if (waits_for_origin(request, config)) {
         jetstream_stream_config_free(config);
         return;
     }
+    uint64_t seq = is_away ? request->checked_seq : stream->durable_seq;
     if (config->allow_rollup)
         config->rollup_after_seq =
-            stream->config->allow_rollup ? stream->config->rollup_after_seq : stream->durable_seq;
+            stream->config->allow_rollup ? stream->config->rollup_after_seq : seq;
     if (config->allow_ttl)
-        config->ttl_after_seq =
-            stream->config->allow_ttl ? stream->config->ttl_after_seq : stream->durable_seq;
+        config->ttl_after_seq = stream->config->allow_ttl ? stream->config->ttl_after_seq : seq;
     struct change *change = change_new(request, config);
     if (change)
         topic_alter(change, stream->topic);

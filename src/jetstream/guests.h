@@ -1,4 +1,4 @@
-// Collects the state of an account's streams from the other cores, for a request on core 0.
+// Lets a request of core 0 use the streams on the other cores of a single server.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -20,3 +20,9 @@ void jetstream_guests_collect(struct jetstream_request *request, bool with_info,
 /* Returns the stream for which this one is the placeholder, or NULL. */
 const struct jetstream_guest *jetstream_guests_find(const struct map *guests,
                                                     const struct jetstream_stream *stream);
+
+/* Takes a request that has waited in vain for a stream to return to core 0. The stream's core then
+ * serves a creation, an update or a backup of that stream. Other requests get error 10118. */
+void jetstream_guests_lend(struct jetstream_request *request);
+/* Returns such a request to core 0, where its handler runs again. */
+void jetstream_guests_return(struct jetstream_request *request);

@@ -6,10 +6,13 @@
 
 #include "broker/cluster.h"
 #include "jetstream/address/address.h"
+#include "jetstream/address/frame.h"
 #include "jetstream/api.h"
 #include "jetstream/checkpoint/checkpoint.h"
+#include "jetstream/delivery/acks.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/feed/feed.h"
+#include "jetstream/guests.h"
 #include "jetstream/join.h"
 #include "jetstream/lifecycle/accounts.h"
 #include "jetstream/lifecycle/lifecycle.h"
@@ -31,6 +34,7 @@
 #include "jetstream/stream/stream.h"
 #include "jetstream/survey.h"
 #include "lib/bus/peers.h"
+#include "lib/bus/refusal.h"
 #include "lib/os/zones.h"
 
 #define LOAD_RETRY_NS UINT64_C(1000000000)
@@ -201,6 +205,7 @@ static const struct jetstream_upcall_ops upcalls = {
     .api_enqueue = jetstream_api_enqueue,
     .account_enable = jetstream_subscribe_enable,
     .api_refuse = jetstream_api_refuse,
+    .api_lend = jetstream_guests_lend,
     .restore_attach = jetstream_restore_attach,
     .restore_first_offset = jetstream_restore_first_offset,
     .restore_detach = jetstream_restore_detach,
@@ -244,6 +249,7 @@ static void instance_deinit(struct jetstream *js)
     jetstream_snapshot_close(js);
     jetstream_replica_close(js);
     js->bus->accounts_changed = NULL;
+    js->bus->receiver = NULL;
     jetstream_accounts_close(js);
     while ((node = list_first(&js->requests)))
         jetstream_api_drop(LIST_ENTRY(node, struct jetstream_request, node));
@@ -440,11 +446,34 @@ static void front_accounts_changed(void *arg)
     jetstream_account_changed(jetstream_node_home_at(arg, 0));
 }
 
+static void refusal_take(struct jetstream *js, const struct bus_message *message)
+{
+    struct slice name = jetstream_frame_names(JETSTREAM_FRAME_ACK, message->subject).stream;
+    const struct jetstream_account *account = jetstream_accounts_numbered(js, message->account);
+    if (account && name.data)
+        jetstream_acks_receive_refusal(jetstream_stream_find(account, name), message);
+}
+
+/* Another core of this node has refused a delivery of the home or, on core 0, of the front. */
+static bool refusal_arrives(struct bus_service *service, struct bus_message *message)
+{
+    struct jetstream *home = &CONTAINER_OF(service, struct jetstream_instance, refusals)->js;
+    CHECK(message->pass_tag == BUS_REFUSAL_TAG);
+    refusal_take(home, message);
+    if (core_id(home->core) == 0)
+        refusal_take(jetstream_node_main(home), message);
+    return true;
+}
+
 static enum err home_open(struct jetstream *js, unsigned core)
 {
     struct jetstream *home =
         home_new(js, JETSTREAM_ROLE_HOME, js->bus->ops->of_core(js->bus, core));
-    enum err err = home ? accounts_open(home, accounts_changed) : ERR_NO_MEMORY;
+    if (!home)
+        return ERR_NO_MEMORY;
+    home->bus->receiver = &jetstream_state_instance(home)->refusals;
+    home->bus->receiver->receive = refusal_arrives;
+    enum err err = accounts_open(home, accounts_changed);
     return err ? err : jetstream_replica_open(home);
 }
 

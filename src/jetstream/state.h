@@ -15,6 +15,7 @@ struct jetstream_instance {
     void (*handed_over)(void *arg); /* jetstream_hand_over() */
     void *handed_over_arg;
     size_t hand_overs_left;
+    struct bus_service refusals; /* of a home: the receiver of its bus */
 };
 
 /* The steps of startup and shutdown that differ between a single server and a cluster's node. */

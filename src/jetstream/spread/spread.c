@@ -75,15 +75,12 @@ void jetstream_spread_remove(struct jetstream_stream *stream)
     jetstream_table_remove_all(entry);
 }
 
-static void refuse_waiting(struct jetstream_spread_entry *entry)
+static void lend_waiting(struct jetstream_spread_entry *entry)
 {
     struct jetstream_stream *placeholder = jetstream_table_stream(entry->spread->cores[0], entry);
-    struct jetstream_api_error api_error;
     struct list *node;
-    jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_OFFLINE);
     while (placeholder && (node = list_pop_front(&placeholder->waiting)))
-        placeholder->js->upcalls->api_refuse(LIST_ENTRY(node, struct jetstream_request, node),
-                                             &api_error);
+        placeholder->js->upcalls->api_lend(LIST_ENTRY(node, struct jetstream_request, node));
 }
 
 void jetstream_spread_order_done(struct jetstream_spread_entry *entry, unsigned core, enum err err)
@@ -99,7 +96,7 @@ void jetstream_spread_order_done(struct jetstream_spread_entry *entry, unsigned 
     spread->away_count -= is_closed;
     entry->has_order = false;
     if (err && err != ERR_BUSY && entry->core != 0)
-        refuse_waiting(entry);
+        lend_waiting(entry);
     list_remove(&entry->due);
     if ((err || is_resting) && !entry->is_deleted && !entry->is_changed)
         review_later(entry);
