@@ -3,6 +3,8 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import re
+import resource
+import signal
 import typing
 import unittest
 import urllib.error
@@ -180,6 +182,50 @@ class Away(CoresCase):
         self.talk.must("STREAM.PURGE.A")
         self.assertEqual(self.talk.request("B", bytes(60_000)).json()["seq"], 1)
 
+    def test_simultaneous_publishes_stay_within_the_limit(self) -> None:
+        clients = {name: self.client() for name in "AB"}
+        for name in clients:
+            self.make(name)
+        self.wait_until_away(2)
+        stored_size = 30 + len("A") + 220
+        for _ in range(40):
+            self.server.process.send_signal(signal.SIGSTOP)  # so that both cores start at once
+            for name, client in clients.items():
+                client.send(client.encode(name, bytes(220)) * 230)
+            self.server.process.send_signal(signal.SIGCONT)
+            for name, client in clients.items():
+                client.request(name, bytes(220))
+            size = sum(self.state(name)["bytes"] for name in clients)
+            self.assertAlmostEqual(size, 100_000, delta=stored_size - 1)
+            self.assertLessEqual(size, 100_000 + stored_size - 220)
+            for name in clients:
+                self.talk.must(f"STREAM.PURGE.{name}")
+
+    def test_a_stream_counts_before_its_first_use(self) -> None:
+        self.make("A")
+        self.make("B")
+        self.assertEqual(self.talk.request("A", bytes(60_000)).json()["seq"], 1)
+        self.server.restart()
+        self.talk = self.client()
+        self.wait_until_away(2)
+        self.assertEqual(self.talk.request("B", bytes(60_000)).json()["error"]["err_code"], 10023)
+
+    def test_records_of_kafka_count_at_once(self) -> None:
+        self.make("A")
+        self.make("B")
+        self.wait_until_away(2)
+        records = batch.build([(None, bytes(60_000), ())], 1)
+        with raw.Client(self.server.port) as kafka:
+            self.assertEqual(kafka.produce("A", 0, records)[0], 0)
+            self.assertNotEqual(kafka.produce("B", 0, records)[0], 0)
+
+    def test_a_service_on_every_core_counts_once(self) -> None:
+        self.make("A", subjects=["a", "b"])
+        self.wait_until_away(1)
+        own = json.loads(self.page("connz")[1])["connections"]
+        subscriptions = json.loads(self.page("subsz")[1])["num_subscriptions"]
+        self.assertEqual(subscriptions - sum(client["subscriptions"] for client in own), 3 + 2)
+
     def test_kafka_changes_and_deletes_the_topic(self) -> None:
         self.make("K")
         self.consumer("K", "c", durable_name="c")
@@ -224,6 +270,46 @@ class Async(CoresCase):
             self.talk = self.client()
             self.assertEqual(self.talk.request(name, "after").json()["seq"], 3)
             self.assertEqual(len(self.talk.pull(name, "c", 1)[0]), 1)
+
+
+class Stranded(CoresCase):
+    """A stream cannot return to the first core, because its segment cannot be written."""
+
+    settings = "core_placement: spread"
+
+    def test_it_is_updated_and_backed_up_where_it_is(self) -> None:
+        config = self.make("S")
+        self.consumer("S", "c", durable_name="c", filter_subject="S")
+        self.wait_until_away(1)
+        self.talk.burst([("S", bytes(1 << 19), ())] * 20)
+        config = self.talk.must("STREAM.UPDATE.S", config)["config"]  # a move writes the segment
+        case.eventually_equal(lambda: self.metric("leat_streams_moved_total"), 3,
+                              jetstream.TIMEOUT_S)
+        pid = self.server.process.pid
+        limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (9 << 20, limits[1]))
+        self.addCleanup(resource.prlimit, pid, resource.RLIMIT_FSIZE, limits)
+        self.assertEqual(self.talk.request("S", "last").json()["seq"], 21)
+
+        self.assertEqual(self.talk.must("STREAM.CREATE.S", config)["state"]["last_seq"], 21)
+        self.make("other")
+        refused = self.talk.api("STREAM.UPDATE.S", {**config, "subjects": ["S", "other"]})
+        self.assertEqual(refused["error"]["err_code"], 10065)
+        updated = self.talk.must("STREAM.UPDATE.S", {**config, "subjects": ["S", "more"]})
+        self.assertEqual((updated["config"]["subjects"], updated["state"]["consumer_count"]),
+                         (["S", "more"], 1))
+        chunks = self.talk.subscribe("backup")
+        about = self.talk.must("STREAM.SNAPSHOT.S", {"deliver_subject": "backup"})
+        self.assertEqual(about["state"]["messages"], 21)
+        packed = b""
+        while (chunk := self.talk.next(chunks)).data:
+            packed += chunk.data
+            if chunk.reply:
+                self.talk.publish(chunk.reply)
+        self.assertEqual(chunk.status, "204")
+        self.assertIn(b"last", packed)
+        self.wait_until_away(2)
+        self.assertEqual(self.metric("leat_streams_moved_total"), 4, "S has moved")
 
 
 if __name__ == "__main__":

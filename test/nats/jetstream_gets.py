@@ -30,7 +30,10 @@ class Gets(unittest.TestCase):
     def file_reads(self, field="syscr"):
         """Returns the number of read calls so far, or with "rchar" their bytes."""
         text = pathlib.Path(f"/proc/{self.server.process.pid}/io").read_text()
-        return int(re.search(rf"{field}: (\d+)", text)[1])
+        counts = {name: int(count) for name, count in re.findall(r"(\w+): (\d+)", text)}
+        # One core wakes another by a write to an eventfd, which the other then reads.
+        wake_ups = counts["syscw"] if self.server.placement and field == "syscr" else 0
+        return counts[field] - wake_ups
 
     def get(self, seq):
         return self.talk.request("$JS.API.DIRECT.GET.G", json.dumps({"seq": seq}))

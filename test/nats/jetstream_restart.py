@@ -101,12 +101,14 @@ class Restart(jetstream.StreamCase):
             self.server.kill()
             if not has_checkpoint:
                 shutil.rmtree(self.server.data / "indexes")
+            # A start reads the journal too, which has pieces of each core that has written.
+            journal = sum(file.stat().st_size for file in (self.server.data / "journal").iterdir())
             self.server.start()
             client = self.client()
             self.assertEqual(client.must("STREAM.INFO.long")["state"]["messages"], 40_201)
             last = client.must("STREAM.MSG.GET.long", {"last_by_subj": "long.300"})["message"]
             self.assertEqual(last["seq"], 39_501)
-            read.append(self.bytes_read())
+            read.append(self.bytes_read() - journal)
         self.assertGreater(read[1] - read[0], 20_000_000, read)
         client.must("STREAM.DELETE.long")
 
