@@ -3,6 +3,7 @@
 #include <sys/epoll.h>
 
 #include "lib/base/units.h"
+#include "lib/reactor/conn_carry.h"
 #include "lib/reactor/conn_tls.h"
 
 static void conn_drain(struct conn *conn)
@@ -71,6 +72,10 @@ static void conn_arrive(struct core *core, struct core_message *message)
     conn->is_parked = false;
     bool attached = conn_attach(conn, core);
     metric_add(&core->metrics.moved_in, 1);
+    if (conn->out_size > 0) {
+        conn_update_events(conn);
+        conn_output_queue_flush(conn);
+    }
     if (conn->ops->on_move)
         conn->ops->on_move(conn, conn->moved_from);
     if (attached)
@@ -83,12 +88,9 @@ static void conn_arrive(struct core *core, struct core_message *message)
         conn_drain(conn);
 }
 
-bool conn_move(struct conn *conn, unsigned to)
+static void conn_depart(struct conn *conn, unsigned to)
 {
     struct core *core = conn->core;
-    conn->wish = 0;
-    if (to == core->id || !conn_can_move(conn))
-        return false;
     if (conn->ops->on_leave)
         conn->ops->on_leave(conn);
     conn_detach(conn);
@@ -97,7 +99,31 @@ bool conn_move(struct conn *conn, unsigned to)
     conn->core = NULL;
     conn->message.run = conn_arrive;
     core_send(core, to, &conn->message);
+}
+
+bool conn_move(struct conn *conn, unsigned to)
+{
+    conn->wish = 0;
+    if (to == conn->core->id || !conn_can_move(conn))
+        return false;
+    conn_depart(conn, to);
     return true;
+}
+
+bool conn_carry(struct conn *conn, unsigned to)
+{
+    CHECK(to != conn->core->id && conn->paused > 0 && conn->held == 0 && !conn->layer);
+    if (conn->phase != CONN_OPEN || conn->is_drained)
+        return false;
+    conn->wish = 0;
+    conn->is_starved = false; /* the next read finds out again */
+    conn_depart(conn, to);
+    return true;
+}
+
+void conn_carry_set_gauge(struct conn *conn, struct metric_counter *gauge)
+{
+    conn->out_gauge = gauge;
 }
 
 void conn_follow_wish(struct conn *conn)

@@ -101,6 +101,12 @@ static bool output_push(struct conn *conn, struct conn_layer *through, struct co
     return true;
 }
 
+static void output_report(struct conn *conn)
+{
+    if (conn->out_gauge)
+        metric_add(conn->out_gauge, conn->out_size - metric_get(conn->out_gauge));
+}
+
 void conn_output_queue_flush(struct conn *conn)
 {
     struct core *core = conn->core;
@@ -109,6 +115,8 @@ void conn_output_queue_flush(struct conn *conn)
     const struct conn_limits *limits = conn->limits;
     if (limits->output_size_max && conn->out_size > limits->output_size_max)
         conn->was_full = true;
+    if (conn->is_blocked)
+        output_report(conn);
     if (conn->is_blocked || !list_empty(&conn->flush_node))
         return;
     list_push_back(&core->conns.flush, &conn->flush_node);
@@ -397,6 +405,7 @@ static void conn_flush(struct conn *conn)
 static void conn_flushed(struct conn *conn)
 {
     size_t size_max = conn->limits->output_size_max;
+    output_report(conn);
     if (conn->out_size == 0) {
         conn->is_blocked = false;
         buf_unref(conn->out_own.buf);

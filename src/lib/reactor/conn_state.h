@@ -83,7 +83,7 @@ struct conn_tls;
 struct conn {
     struct core_watch watch;
     struct core *core;
-    struct listener *listener; /* NULL: an outgoing connection, which lives on one core */
+    struct listener *listener; /* NULL: an outgoing connection */
     const struct conn_limits *limits;
     const struct conn_ops *ops;
     void *state;
@@ -122,7 +122,8 @@ struct conn {
     struct conn_chunk *out_first;
     struct conn_chunk *out_last;
     size_t out_size;
-    struct core_fill out_own; /* while blocked or scattered */
+    struct metric_counter *out_gauge; /* NULL: none */
+    struct core_fill out_own;         /* while blocked or scattered */
     uint64_t sent_turn;
     size_t sent_in_turn;
 
