@@ -13,6 +13,7 @@
 #include "lib/security/staple.h"
 #include "lib/security/tls_alert.h"
 #include "lib/security/tls_keys.h"
+#include "lib/security/tls_pin.h"
 
 #define SESSION_ID ((const uint8_t *)"leat") /* sessions resume only within the same context */
 
@@ -35,18 +36,34 @@ struct security_tls {
 
 /* --- client certificates ---------------------------------------------------------------------- */
 
+static struct security_tls_pin pin_of(X509 *certificate)
+{
+    struct security_tls_pin pin = {0};
+    uint8_t *encoded = NULL;
+    int size = certificate ? i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &encoded) : 0;
+    pin.is_set =
+        size > 0 && EVP_Digest(encoded, (size_t)size, pin.digest, NULL, EVP_sha256(), NULL);
+    OPENSSL_free(encoded);
+    return pin;
+}
+
+struct security_tls_pin security_tls_pin_of(const struct ssl_st *ssl)
+{
+    return pin_of(SSL_get0_peer_certificate(ssl));
+}
+
+bool security_tls_pin_is_listed(const struct security_tls *tls, const struct security_tls_pin *pin)
+{
+    for (size_t i = 0; pin->is_set && i < tls->pin_count; i++)
+        if (memcmp(tls->pins[i], pin->digest, SECURITY_TLS_PIN_SIZE) == 0)
+            return true;
+    return false;
+}
+
 static bool is_pinned(const struct security_tls *tls, X509 *certificate)
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    uint8_t *encoded = NULL;
-    unsigned digest_size = 0;
-    bool is_known = false;
-    int size = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &encoded);
-    if (size > 0 && EVP_Digest(encoded, (size_t)size, digest, &digest_size, EVP_sha256(), NULL))
-        for (size_t i = 0; i < tls->pin_count && !is_known; i++)
-            is_known = memcmp(tls->pins[i], digest, SECURITY_TLS_PIN_SIZE) == 0;
-    OPENSSL_free(encoded);
-    return is_known;
+    struct security_tls_pin pin = pin_of(certificate);
+    return security_tls_pin_is_listed(tls, &pin);
 }
 
 static bool is_admitted(const struct security_tls *tls, X509 *certificate)
