@@ -81,8 +81,8 @@ void nats_routes_set_tls(struct nats *nats, bool is_outgoing, struct security_tl
 void nats_routes_subject(const struct nats *nats, struct slice id, struct text *out)
 {
     const struct nats_route *route = nats_route_find(nats->routes, id);
-    if (route && conn_tls(route->conn))
-        (void)security_certificate_name(conn_tls(route->conn), out);
+    if (route && route->is_secure && !route->subject.failed)
+        text_add(out, text_slice(&route->subject));
     else
         out->failed = true;
 }

@@ -1,8 +1,10 @@
 """Streams through a node that does not lead them: order, failures, rights and monitoring."""
 # SPDX-License-Identifier: Apache-2.0
+import itertools
 import json
 import os
 import re
+import time
 import unittest
 
 import placed
@@ -177,6 +179,27 @@ class MovingTest(Case):
         stored = [each.json()["seq"] for each in answers if each.status != "503"]
         self.assertEqual(stored, list(range(1, len(stored) + 1)))
         self.assertEqual(client.store("s.k"), len(stored) + 1)
+
+    def test_a_request_that_was_answered_after_its_route_moved_is_not_lost(self) -> None:
+        self.start(cores=3, placement="rotate")
+        self.cluster.lead(2, placed.REGISTRY)
+        node, client = self.cluster[3], self.client(3)
+        self.make(client)
+        answered = client.subscribe("done.>")
+        enough = self.moves(node) + 60
+        for number in itertools.takewhile(lambda _: self.moves(node) < enough, itertools.count()):
+            client.send(b"".join(client.encode("s.k", b"x", (), f"done.{number}.{each}")
+                                 for each in range(500)))
+            for _ in range(500):
+                client.next(answered)
+        self.cluster.freeze(1, fence=False)
+        lost = client.ask("s.lost")
+        client.settle()
+        self.cluster.kill(1, fence=False)
+        self.assert_error(client.next(lost).json(), placed.UNAVAILABLE)
+        enough = self.moves(node) + 6
+        trio.until(lambda: self.moves(node) >= enough)
+        self.assertEqual([each for each in client.settle() if each.sid == answered], [])
 
 
 class RightsTest(Case):
@@ -367,6 +390,33 @@ class FailureTest(Case):
         stored = [each.json()["seq"] for each in answers if each.status != "503"]
         self.assertEqual(stored, list(range(1, len(stored) + 1)))
         self.assertEqual(client.store("s.k"), len(stored) + 1)
+
+    def test_a_publish_that_meets_a_closing_route_waits_for_the_next_leader(self):
+        clients = [self.client(3) for _ in range(4)]  # some are not on the core of the route
+        sids = [client.subscribe(f"{client.inbox}.all.*") for client in clients]
+        for client in clients:
+            client.store("s.k")
+        self.cluster.freeze(3, fence=False)  # it then finds the publishes and the close together
+        self.cluster.kill(1, fence=False)
+        for client in clients:
+            client.send(b"".join(client.encode("s.k", b"", (), f"{client.inbox}.all.{number}")
+                                 for number in range(1000)))
+        started = time.monotonic()
+        self.cluster.thaw(3)
+        for client in clients:
+            early = client.settle()
+            client.others += early
+            if time.monotonic() - started < 4:
+                self.assertNotIn("503", [each.status for each in early])
+        self.cluster.controller.fence(1)
+        for client, sid in zip(clients, sids, strict=True):
+            answers = sorted((client.next(sid) for _ in range(1000)),
+                             key=lambda each: int(each.subject.rpartition(".")[2]))
+            seqs = [each.json()["seq"] for each in answers if each.status != "503"]
+            stored = [seq for seq in seqs if seq > 0]
+            self.assertEqual(stored, sorted(stored))
+            if time.monotonic() - started < 4:
+                self.assertEqual(len(seqs), 1000)
 
     def test_a_frozen_leader(self):
         client = self.front

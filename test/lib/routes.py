@@ -69,9 +69,10 @@ def meet(publisher, subscriber):
 class Node:
     """A leatd, or with is_leat false a nats-server. Both read the same configuration."""
 
-    def __init__(self, is_leat=True, cores=2):
+    def __init__(self, is_leat=True, cores=None, placement=None):
         self.name = f"n{next(serial)}"
-        self.is_leat, self.cores = is_leat, cores
+        self.placement = is_leat and (placement or os.environ.get("LEAT_TEST_PLACEMENT"))
+        self.is_leat, self.cores = is_leat, cores or (3 if self.placement else 2)
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="leat-test-"))
         self.port, self.route_port, self.http_port = (leatd.free_port() for _ in range(3))
         self.url = f"127.0.0.1:{self.port}"
@@ -80,6 +81,8 @@ class Node:
 
     def configure(self, seeds=(), config="", cluster="", login=""):
         routes = ", ".join(f'"nats://{login}127.0.0.1:{seed.route_port}"' for seed in seeds)
+        if self.placement:
+            config += f"\ncore_placement: {self.placement}"
         (self.folder / "nats.conf").write_text(
             f"server_name: {self.name}\nlisten: {self.url}\nhttp: 127.0.0.1:{self.http_port}\n"
             f"{config}\ncluster {{\nname: K\nlisten: 127.0.0.1:{self.route_port}\n"
@@ -113,6 +116,21 @@ class Node:
 
     def peers(self):
         return {route["remote_id"] for route in self.get("/routez")["routes"] or ()}
+
+    def route(self):
+        """Describes the only route."""
+        route, = self.get("/routez")["routes"]
+        return route
+
+    def await_route_moves(self, work=lambda: None):
+        """Repeats the work until the only route has been seen on every core."""
+        cores = set()
+
+        def has_moved():
+            work()
+            cores.add(self.route()["core"])
+            return len(cores) == self.cores
+        until(has_moved, "the route does not move")
 
     def log(self):
         return (self.folder / "log").read_text(encoding="utf-8", errors="replace")
@@ -148,9 +166,9 @@ class Case(unittest.TestCase):
         self.addCleanup(lambda: case.has_failed(self) and print(node.log(), file=sys.stderr))
         return node
 
-    def cluster(self, kinds, config="", **options):
+    def cluster(self, kinds, config="", placement=None, **options):
         """Starts a leatd for each L and a nats-server for each N. All name only the first."""
-        nodes = [self.node(is_leat=kind == "L") for kind in kinds]
+        nodes = [self.node(is_leat=kind == "L", placement=placement) for kind in kinds]
         for index, node in enumerate(nodes):
             node.configure(nodes[:1], config(index) if callable(config) else config, **options)
             node.start()

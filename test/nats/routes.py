@@ -239,7 +239,8 @@ class AccountLimit(routes.Case):
         until(lambda: self.attempt(three), "the dead node's connection counts")
 
     def test_only_the_surplus_is_closed_when_nodes_meet(self):
-        one, two = self.node(), self.node()
+        # Each core closes its own newest client, so these must share one.
+        one, two = self.node(placement="load"), self.node(placement="load")
         for node in (one, two):
             node.configure([node], self.CONFIG)
             node.start()
@@ -539,6 +540,52 @@ class Membership(routes.Case):
                 self.assertTrue(all(seen[key, each] for each in after), key)
 
 
+class Cores(routes.Case):
+    """The routes and the clients keep changing cores."""
+
+    def ask_while_moving(self, asking, serving, moving):
+        """Each request has its own subscription, which must reach every core before the reply."""
+        requester, service = self.client(asking), self.client(serving)
+        service.subscribe("echo")
+        meet(requester, service)
+
+        def ask():
+            sent = [(f"in.{number}", "", b"%d" % number * (1 if number % 50 else 2000))
+                    for number in itertools.islice(routes.serial, 200)]
+            requester.send(b"".join(
+                b"SUB %s %s\r\nUNSUB %s 1\r\nPUB echo %s %d\r\n%s\r\n"
+                % (*(inbox.encode(),) * 4, len(payload), payload) for inbox, _, payload in sent))
+            for _ in sent:
+                _, reply, payload = service.next()
+                service.publish(reply, payload)
+            self.assertEqual([requester.next() for _ in sent], sent)
+        for _ in range(3):
+            moving.await_route_moves(ask)
+
+    def test_requests_keep_their_order_and_find_their_reply_subjects(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        pki.Authority(folder).sign("node")
+        tls = (f'tls {{ cert_file: "{folder}/node.crt", key_file: "{folder}/node.key"\n'
+               f'ca_file: "{folder}/ca.crt", timeout: 60 }}\n')
+        for kinds, block in (("LL", ""), ("LL", tls), ("LN", "")):
+            one, two = self.cluster(kinds, placement="rotate", cluster=block)
+            rid = one.route()["rid"]
+            self.ask_while_moving(one, two, one)
+            self.ask_while_moving(two, one, one)
+            self.assertEqual(one.route()["rid"], rid)
+
+    def test_the_counts_of_a_route_are_current(self):
+        one, two = self.cluster("LL", placement="rotate")
+        inbox = meet(self.client(one), self.client(two))
+
+        def count():
+            before = one.route()["out_msgs"], two.route()["in_msgs"]
+            inbox()
+            self.assertEqual((one.route()["out_msgs"], two.route()["in_msgs"]),
+                             (before[0] + 1, before[1] + 1))
+        one.await_route_moves(count)
+
+
 class LeastLoaded(routes.Case):
     def test_a_silent_member_gets_little_and_returns(self):
         for kinds, at in (("L", 0), ("LL", 1)):
@@ -563,9 +610,11 @@ class LeastLoaded(routes.Case):
                 return shares
             started = time.monotonic()
             shares = run(200, [good])
-            self.assertLessEqual(shares[bad], 2 + time.monotonic() - started)
+            # Each core learns for itself, and anew about each core to which a member moves.
+            learners = nodes[0].cores ** 2 if nodes[0].placement == "rotate" else 1
+            self.assertLessEqual(shares[bad], (2 + time.monotonic() - started) * learners)
             until(lambda run=run, both=(good, bad): run(1, both)[both[1]], "no probe")
-            self.assertGreater(run(200, [good, bad])[bad], 50)
+            self.assertTrue(any(run(200, [good, bad])[bad] > 50 for _ in range(learners)))
 
 
 if __name__ == "__main__":

@@ -15,8 +15,8 @@ UNKNOWN = b"-ERR 'Unknown Protocol Operation'\r\n"
 
 
 class Wire(routes.Case):
-    def start(self, config=""):
-        self.server, = self.cluster("L", config)
+    def start(self, config="", placement=None):
+        self.server, = self.cluster("L", config, placement)
         self.user = self.client(self.server)
 
     def dial(self):
@@ -33,7 +33,14 @@ class Wire(routes.Case):
     def exchange(self, sender, sent, receiver, expected):
         sender.send(sent)
         own = sender.flush()
-        self.assertEqual(own if receiver is sender else receiver.flush(), expected, sent)
+        got = [own if receiver is sender else receiver.flush()]
+
+        def has_all():  # a PONG does not wait for the messages that pass to another core
+            if len(b"".join(got)) < len(expected):
+                got.append(receiver.flush())
+            return len(b"".join(got)) >= len(expected)
+        until(has_all, sent)
+        self.assertEqual(b"".join(got), expected, sent)
 
     def test_interest_and_messages(self):
         self.start()
@@ -65,6 +72,29 @@ class Wire(routes.Case):
                 (user, b"SUB a _leat_bound 7\r\n", user, b"-ERR 'Permissions Violation for "
                  b"Subscription to \"a\" using queue \"_leat_bound\"'\r\n")):
             self.exchange(sender, sent, receiver, expected)
+
+    def test_a_route_changes_cores_with_output_that_its_peer_does_not_read(self):
+        self.start(placement="rotate")
+        route = self.route()
+        self.exchange(route, b"RS+ $G a\r\n", route, b"")
+        payloads = [b"%030000d" % number for number in range(600)]
+        for payload in payloads:
+            self.user.publish("a", payload)
+        self.user.flush()
+        self.server.await_route_moves()
+        self.assertGreater(self.server.route()["pending_size"], 0)
+        self.assertEqual(route.flush(),
+                         b"".join(b"RMSG $G a 30000\r\n%s\r\n" % each for each in payloads))
+        until(lambda: self.server.route()["pending_size"] == 0, "output stays pending")
+
+    def test_a_route_on_another_core_reports_a_bad_frame(self):
+        self.start(placement="spread")
+        route = self.route()
+        until(lambda: self.server.route()["core"] != 0, "the route stays on core 0")
+        self.exchange(route, b"RS+ $G a..b\r\n", route, b"-ERR 'Invalid Subscription'\r\n")
+        route.send(b"BLAH x\r\n")
+        self.assertEqual(route.until_closed().replace(b"PING\r\n", b""), UNKNOWN)
+        until(lambda: not self.server.peers(), "the peer stays")
 
     def start_small(self, cluster=""):
         self.server = self.node(cores=1)

@@ -149,6 +149,12 @@ static void peer_changed(struct bus_peer_listener *listener, const struct bus_pe
     jetstream_subscribe_peers_changed(address);
 }
 
+static void route_moved(struct bus_peer_listener *listener, const struct bus_peer *peer)
+{
+    jetstream_unanswered_move(CONTAINER_OF(listener, struct jetstream_address, peer_listener),
+                              peer);
+}
+
 static void receive(struct bus_endpoint *endpoint, const struct bus_peer *from,
                     struct bus_addressed *addressed)
 {
@@ -265,7 +271,7 @@ static void core_open(struct jetstream_address **cores, struct jetstream *js, bo
         .peers = peers,
         .node_id = jetstream_node_id(js),
         .directory_listener = {.stream_changed = stream_changed, .nodes_changed = nodes_changed},
-        .peer_listener.changed = peer_changed,
+        .peer_listener = {.changed = peer_changed, .moved = route_moved},
         .endpoint = {.name = SLICE_LITERAL(JETSTREAM_ADDRESS_ENDPOINT), .receive = receive},
         .refusals = {.name = SLICE_LITERAL(BUS_REFUSAL_ENDPOINT), .receive = receive_refusal},
         .sync = {.name = JETSTREAM_ASK_SYNC, .serve = serve_sync, .needs_front = true},

@@ -14,7 +14,9 @@ struct entry {
     enum jetstream_handoff_action action;
     bool has_ref; /* holds a reference to its buffer; otherwise the previous entry has the same */
     bool is_led;  /* the result of a probe */
-    struct bus_sender *sender; /* held; NULL if there is none, or an earlier entry holds it */
+    bool is_returned;  /* its route has closed */
+    bool holds_sender; /* otherwise there is none, or an earlier entry holds it */
+    struct bus_sender *sender;
     struct bus_origin origin;
     struct jetstream_address_item item; /* without its sender, which belongs to the first core */
 };
@@ -108,7 +110,7 @@ static void batch_run(struct jetstream_handoff_batch *batch)
         else if (entry->action == JETSTREAM_HANDOFF_LOCAL)
             serve_locally(address, &item->message);
         else if (entry->action == JETSTREAM_HANDOFF_SEND)
-            jetstream_target_forward(address, item);
+            entry->is_returned = !jetstream_target_forward(address, item);
         else if (entry->action == JETSTREAM_HANDOFF_REFUSE || !deliver(home, stream, item))
             jetstream_handoff_no_responders(home->bus, &item->message);
         batch->met_full |= item->message.is_full;
@@ -119,6 +121,13 @@ static void batch_run(struct jetstream_handoff_batch *batch)
 
 static void batch_clear(struct jetstream_handoff_batch *batch)
 {
+    /* This comes first, because the entries share their buffers and holds. */
+    for (unsigned i = 0; i < batch->count; i++) {
+        struct entry *entry = &batch->entries[i];
+        entry->item.message.sender = entry->sender;
+        if (entry->action == JETSTREAM_HANDOFF_SEND)
+            jetstream_target_forwarded(&entry->item, entry->is_returned);
+    }
     for (unsigned i = 0; i < batch->count; i++) {
         const struct entry *entry = &batch->entries[i];
         struct jetstream_target *target =
@@ -127,7 +136,7 @@ static void batch_clear(struct jetstream_handoff_batch *batch)
                 : NULL;
         if (entry->has_ref)
             buf_unref(entry->item.message.payload.buf);
-        if (entry->sender)
+        if (entry->holds_sender)
             batch->address->js->bus->ops->sender_release(entry->sender, BUS_HOLD_PASSING);
         if (!target || !target->is_probed)
             continue;
@@ -203,7 +212,7 @@ static unsigned core_for(const struct jetstream_address *address,
     if (action < JETSTREAM_HANDOFF_FRONT)
         return core_id(jetstream_node_home(address->js, &item->frame.topic_id)->core);
     if (action == JETSTREAM_HANDOFF_SEND)
-        return address->peers->ops->find(address->peers, item->to)->core;
+        return item->core;
     return action == JETSTREAM_HANDOFF_REFUSE ? core_id(address->core) : 0;
 }
 
@@ -232,13 +241,15 @@ bool jetstream_handoff_add(struct jetstream_address *address, enum jetstream_han
     struct entry *entry = &batch->entries[batch->count++];
     entry->action = action;
     entry->is_led = false;
+    entry->is_returned = false;
     entry->item = *item;
     entry->item.message.is_full = false;
     entry->item.message.sender = NULL;
     /* Invariant 1: on another core, the client's next message could overtake this one. */
-    entry->sender = item->message.sender != batch->sender_last ? item->message.sender : NULL;
+    entry->sender = item->message.sender;
+    entry->holds_sender = entry->sender && entry->sender != batch->sender_last;
     batch->sender_last = item->message.sender;
-    if (entry->sender)
+    if (entry->holds_sender)
         address->js->bus->ops->sender_hold(entry->sender, BUS_HOLD_PASSING);
     entry->has_ref =
         batch->count == 1 || entry[-1].item.message.payload.buf != item->message.payload.buf;

@@ -21,6 +21,9 @@ struct jetstream_address_item {
     /* These are set when a peer has been chosen. */
     bool is_awaited; /* the core of the route remembers it until it is answered */
     int32_t to;
+    unsigned core; /* of the route */
+    uint64_t route_id;
+    struct jetstream_target *target; /* on the core that has chosen the peer */
 };
 
 /* The destination of messages: a stream's leader, or the meta leader. */
@@ -37,7 +40,11 @@ struct jetstream_target {
     bool is_probed;   /* that confirmation has been requested */
     struct list held; /* oldest first */
     struct list busy; /* in the list of targets that hold messages */
-    uint64_t lost_ns; /* since when messages find no leader; 0 if the last one did */
+    /* The messages that were handed to the core of a route, until their batches return. */
+    size_t away_count;
+    uint64_t away_route_id;
+    struct list returned; /* those that found the route closed; older than all in held */
+    uint64_t lost_ns;     /* since when messages find no leader; 0 if the last one did */
     struct jetstream_target_service *services; /* one for each subject */
     size_t service_count;
     struct jetstream_address_account *listed; /* whose streams have it by name, or NULL */
@@ -150,9 +157,11 @@ bool jetstream_target_is_reachable(const struct jetstream_target *target);
 void jetstream_target_send(struct jetstream_address *address, struct jetstream_target *target,
                            struct jetstream_address_item *item);
 /* On the core of the route to item->to, sends the message that another core has addressed, or
- * rejects it. */
-void jetstream_target_forward(struct jetstream_address *address,
+ * rejects it. Returns false, and does neither, if the route has closed. */
+bool jetstream_target_forward(struct jetstream_address *address,
                               struct jetstream_address_item *item);
+/* Ends the handoff of a message to the core of its route. One that is returned waits again. */
+void jetstream_target_forwarded(struct jetstream_address_item *item, bool is_returned);
 /* Examines the held messages soon. If a target is given, it is freed then unless it is in use. */
 void jetstream_target_retry(struct jetstream_address *address, struct jetstream_target *target);
 /* Copies a message into one new buffer, which the caller unrefs. Returns false if out of memory. */
@@ -195,5 +204,7 @@ bool jetstream_unanswered_is_imported_pull(const struct jetstream_address_item *
 /* Remembers a message that was sent to item->to. Its response must pass this core. */
 void jetstream_unanswered_add(struct jetstream_address *address,
                               const struct jetstream_address_item *item);
+/* Passes the requests that went to the peer to the new core of its route. */
+void jetstream_unanswered_move(struct jetstream_address *address, const struct bus_peer *peer);
 /* The route to the node has closed, or with BUS_NODE_NONE, a leader has changed. */
 void jetstream_unanswered_changed(struct jetstream_address *address, int32_t lost_node);

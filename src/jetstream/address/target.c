@@ -28,9 +28,9 @@
 //
 // Each core does all this for its own clients, from its own copy of the streams and their leaders.
 // A client stays on its core while that has any of its messages, so they keep their order. A
-// message for a peer goes to the core of the route, which also sees the response. That core sends
-// or rejects it, but never holds it or chooses another node: the client's later messages would
-// overtake it.
+// message for a peer goes to the core of the route, which also sees the response. That core never
+// holds it or chooses another node: the client's later messages would overtake it. If the route has
+// closed, the message returns to the client's core, which uses no other path until then.
 //
 // hop.c has the decisions as pure functions, and this file carries them out.
 #include <stdlib.h>
@@ -67,6 +67,7 @@ static void target_init(struct jetstream_target *target, struct jetstream_addres
     *target = (struct jetstream_target){.address = address, .leader = -1, .leader_epoch = -1};
     list_init(&target->held);
     list_init(&target->busy);
+    list_init(&target->returned);
 }
 
 struct jetstream_target *jetstream_target_find(struct jetstream_address *address,
@@ -173,14 +174,15 @@ static void refuse(struct jetstream_address *address, struct jetstream_address_i
 
 /* Runs on the core of the route. Returns false if the message has not left. */
 static bool write_to_route(struct jetstream_address *address, const struct bus_peer *peer,
-                           struct jetstream_address_item *item)
+                           struct jetstream_address_item *item, bool is_handed_over)
 {
     uint8_t memory[JETSTREAM_FRAME_SIZE];
     struct jetstream_frame frame = item->frame;
     frame.hops++;
     struct bus_addressed addressed = {.endpoint = SLICE_LITERAL(JETSTREAM_ADDRESS_ENDPOINT),
                                       .envelope = jetstream_frame_write(&frame, memory),
-                                      .message = item->message};
+                                      .message = item->message,
+                                      .is_handed_over = is_handed_over};
     enum bus_send_result result = address->peers->ops->send(address->peers, peer, &addressed);
     if (result == BUS_NOT_SENT)
         return false;
@@ -190,12 +192,15 @@ static bool write_to_route(struct jetstream_address *address, const struct bus_p
     return true;
 }
 
-void jetstream_target_forward(struct jetstream_address *address,
+bool jetstream_target_forward(struct jetstream_address *address,
                               struct jetstream_address_item *item)
 {
     const struct bus_peer *peer = address->peers->ops->find(address->peers, item->to);
-    if (!peer || !write_to_route(address, peer, item))
+    if (!peer || peer->route_id != item->route_id)
+        return false;
+    if (!write_to_route(address, peer, item, true))
         refuse(address, item);
+    return true;
 }
 
 /* Returns false if the message has to wait. */
@@ -211,9 +216,16 @@ static bool send_to_peer(struct jetstream_target *target, const struct bus_peer 
     out.frame.leader_epoch = target->leader_epoch;
     out.to = target->leader;
     out.is_awaited = is_awaited && !is_awaited_here;
-    bool is_sent = peer->core == core_id(address->core)
-                       ? write_to_route(address, peer, &out)
-                       : jetstream_handoff_add(address, JETSTREAM_HANDOFF_SEND, &out);
+    out.core = peer->core;
+    out.route_id = peer->route_id;
+    out.target = target;
+    bool is_here = out.core == core_id(address->core);
+    bool is_sent = is_here ? write_to_route(address, peer, &out, false)
+                           : jetstream_handoff_add(address, JETSTREAM_HANDOFF_SEND, &out);
+    if (is_sent && !is_here) {
+        target->away_count++;
+        target->away_route_id = out.route_id;
+    }
     if (is_sent && is_awaited_here)
         jetstream_unanswered_add(address, &out);
     item->message.is_full = out.message.is_full;
@@ -301,6 +313,10 @@ static bool try_send(struct jetstream_target *target, struct jetstream_address_i
      * messages go the same way, to keep their order. */
     if ((is_for_meta || item->message.is_imported) && !jetstream_state_is_core_0(target->address))
         return jetstream_handoff_add(target->address, JETSTREAM_HANDOFF_FRONT, item);
+    /* Invariant 1: the messages that are on their way to another route may still return. */
+    const struct bus_peer *peer = target->away_count > 0 ? route_to(target) : NULL;
+    if (target->away_count > 0 && (!peer || peer->route_id != target->away_route_id))
+        return false;
     return is_for_meta ? send_to_meta(target, item) : send_to_stream(target, item);
 }
 
@@ -331,7 +347,8 @@ bool jetstream_target_copy(struct bus_message *message)
 }
 
 /* Keeps a copy, because a reference would keep the whole input buffer of the client. */
-static bool hold(struct jetstream_target *target, struct jetstream_address_item *item)
+static bool hold(struct jetstream_target *target, struct jetstream_address_item *item,
+                 struct list *list)
 {
     struct jetstream_address *address = target->address;
     uint64_t now_ns = core_now_ns(address->core);
@@ -360,7 +377,7 @@ static bool hold(struct jetstream_target *target, struct jetstream_address_item 
     }
     if (item->message.sender)
         address->js->bus->ops->sender_hold(item->message.sender, BUS_HOLD_WAITING);
-    list_push_back(&target->held, &held->node);
+    list_push_back(list, &held->node);
     address->held_size += size;
     item->message.is_full |= address->held_size > HELD_FULL_SIZE;
     if (list_empty(&target->busy))
@@ -390,8 +407,23 @@ void jetstream_target_send(struct jetstream_address *address, struct jetstream_t
         return;
     if (target && list_empty(&target->held) && try_send(target, item))
         target->lost_ns = 0;
-    else if (!target || !hold(target, item))
+    else if (!target || !hold(target, item, &target->held))
         refuse(address, item);
+}
+
+void jetstream_target_forwarded(struct jetstream_address_item *item, bool is_returned)
+{
+    struct jetstream_target *target = item->target;
+    struct jetstream_address *address = target->address;
+    CHECK(target->away_count > 0);
+    if (is_returned && !address->is_draining && !hold(target, item, &target->returned))
+        refuse(address, item);
+    if (--target->away_count > 0 ||
+        (target->entry && list_empty(&target->returned) && list_empty(&target->held)))
+        return;
+    list_splice_back(&target->returned, &target->held);
+    list_splice_back(&target->held, &target->returned);
+    jetstream_target_retry(address, target);
 }
 
 /* Sends or rejects the held messages, until one has to wait or the leader is congested. Returns
@@ -449,7 +481,7 @@ static void retry(struct core *core, struct core_timer *timer)
         list_remove(node);
         if (!list_empty(&target->held))
             list_push_back(&waiting, node);
-        else if (!target->entry)
+        else if (!target->entry && target->away_count == 0)
             target_free(target);
     }
     list_splice_back(&address->busy, &waiting);

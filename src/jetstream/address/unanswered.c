@@ -55,12 +55,18 @@ static size_t size_of(struct slice subject, struct slice reply)
     return sizeof(struct request) + subject.size + reply.size;
 }
 
-static void request_free(struct jetstream_address *address, struct request *request)
+/* Frees a request that is in no map. */
+static void request_drop(struct jetstream_address *address, struct request *request)
 {
-    (void)map_remove(&address->unanswered.by_reply, request->reply);
     list_remove(&request->node);
     budget_release(address->js->budget, size_of(request->subject, request->reply));
     free(request);
+}
+
+static void request_free(struct jetstream_address *address, struct request *request)
+{
+    (void)map_remove(&address->unanswered.by_reply, request->reply);
+    request_drop(address, request);
 }
 
 static struct request *request_new(struct jetstream_address *address,
@@ -206,6 +212,74 @@ static void arrived(struct bus_observer *observer, uint32_t account, struct slic
         return;
     if (request->is_pull && !has_status ? --request->messages_left == 0 : --request->count == 0)
         request_free(address_of(unanswered), request);
+}
+
+/* --- routes that change cores ----------------------------------------------------------------- */
+
+struct transfer {
+    struct core_message message;
+    struct jetstream_address *to;
+    int32_t node;
+    uint64_t route_id;
+    struct list requests;
+};
+
+/* The new core may have sent further requests with the same reply subject already. */
+static void adopt(struct jetstream_address *address, struct request *request)
+{
+    struct jetstream_unanswered *unanswered = &address->unanswered;
+    struct request *later = map_get(&unanswered->by_reply, request->reply);
+    if (!later && map_put(&unanswered->by_reply, request->reply, request, NULL)) {
+        list_push_back(&unanswered->all, &request->node);
+        return;
+    }
+    if (later && later->account == request->account) {
+        later->is_lost |= request->is_lost;
+        later->count += request->count;
+        later->messages_left += request->messages_left;
+        later->forget_ns = MAX(later->forget_ns, request->forget_ns);
+    }
+    request_drop(address, request);
+}
+
+static void transfer_arrives(struct core *core, struct core_message *message)
+{
+    struct transfer *transfer = CONTAINER_OF(message, struct transfer, message);
+    struct jetstream_address *address = transfer->to;
+    const struct bus_peer *peer = address->peers->ops->find(address->peers, transfer->node);
+    for (struct list *node; (node = list_pop_front(&transfer->requests));) {
+        struct request *request = LIST_ENTRY(node, struct request, node);
+        request->is_lost |= !peer || peer->route_id != transfer->route_id;
+        adopt(address, request);
+    }
+    jetstream_unanswered_changed(address, BUS_NODE_NONE);
+    free(transfer);
+}
+
+void jetstream_unanswered_move(struct jetstream_address *address, const struct bus_peer *peer)
+{
+    struct transfer *transfer = malloc(sizeof(*transfer));
+    if (transfer) {
+        *transfer = (struct transfer){.message.run = transfer_arrives,
+                                      .to = address->cores[peer->core],
+                                      .node = peer->node_id,
+                                      .route_id = peer->route_id};
+        list_init(&transfer->requests);
+    }
+    list_for_each_safe (node, following, &address->unanswered.all) {
+        struct request *request = LIST_ENTRY(node, struct request, node);
+        if (request->leader != peer->node_id ||
+            (request->is_pull && slice_has_prefix(request->reply, SLICE_LITERAL("_R_."))))
+            continue; /* the responses to an imported pull request pass core 0 */
+        (void)map_remove(&address->unanswered.by_reply, request->reply);
+        list_remove(node);
+        if (transfer)
+            list_push_back(&transfer->requests, node);
+        else
+            request_drop(address, request); /* this core would not see the response */
+    }
+    if (transfer)
+        core_send(address->core, peer->core, &transfer->message);
 }
 
 /* --- responding in place of the leader -------------------------------------------------------- */

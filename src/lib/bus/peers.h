@@ -17,7 +17,8 @@ struct bus_peer {
     struct slice id;   /* server_id, which changes with each start */
     struct slice host; /* of its route listener: advertised, or else as seen from here */
     uint16_t port;
-    unsigned core;           /* that reads and writes its route; fixed while the route is open */
+    unsigned core;           /* of its route at the latest call of find or next */
+    uint64_t route_id;       /* each route has another */
     struct slice route_host; /* as written in the configured route that led to it; may be empty */
     struct slice local_host; /* this server's address on the route; for self, on the latest one */
     int32_t node_id;         /* its KRaft node id, or BUS_NODE_NONE */
@@ -33,10 +34,14 @@ enum bus_peer_event {
     BUS_PEER_DOWN,    /* messages that were sent to it may be lost; none is sent again */
 };
 
-/* The owner sets changed, which may call any operation except unlisten for another listener. */
+/* The owner sets changed and moved, which may call any operation except unlisten for another
+ * listener. */
 struct bus_peer_listener {
     void (*changed)(struct bus_peer_listener *listener, const struct bus_peer *peer,
                     enum bus_peer_event event);
+    /* The route leaves this core for peer->core. A message that this call sends to that core
+     * arrives before the route's input continues. May be NULL. */
+    void (*moved)(struct bus_peer_listener *listener, const struct bus_peer *peer);
     struct list node; /* owned by the bus */
 };
 
@@ -51,15 +56,20 @@ struct bus_addressed {
      * arrival all slices point into payload.buf, and the account has the receiver's number. A
      * message for an account that the receiver does not know is dropped. */
     struct bus_message message;
+    /* Another core has passed the message to this one as the core of the route, in a task that it
+     * posted when it chose this core. The message then precedes those that the other core sends
+     * later, even if the route moves. */
+    bool is_handed_over;
 };
 
 /* The receiver of addressed messages. The owner sets name and receive. */
 struct bus_endpoint {
     struct slice name;
-    /* Runs on from->core if that core has an endpoint of this name, and otherwise on core 0. It may
-     * call any operation of the bus. Every subscription that the sender knew when it sent the
-     * message is known here, and on any core to which receive passes the message. Setting
-     * message.is_full pauses the route briefly. */
+    /* Runs on the route's core if that has an endpoint of this name, and otherwise on core 0. A
+     * hold on message.sender keeps the route on its core. It may call any operation of the bus.
+     * Every subscription that the sender knew when it sent the message is known here, and on any
+     * core to which receive passes the message. Setting message.is_full pauses the route briefly.
+     */
     void (*receive)(struct bus_endpoint *endpoint, const struct bus_peer *from,
                     struct bus_addressed *addressed);
     struct list node; /* owned by the bus */

@@ -40,6 +40,7 @@ struct nats_announcement {
 static void announcement_apply(struct nats_core *home, const struct nats_announcement *got)
 {
     struct entry entry;
+    uint64_t added_count = 0;
     for (size_t at = 0; at < got->size;) {
         memcpy(&entry, got->entries + at, sizeof(entry));
         at += sizeof(entry);
@@ -53,6 +54,7 @@ static void announcement_apply(struct nats_core *home, const struct nats_announc
             home->nats->ops->interest_changed(
                 home, &(struct nats_route_change){entry.account, subject, queue, entry.audience,
                                                   entry.delta});
+            added_count += entry.delta > 0;
             continue;
         }
         uint32_t from = entry.peer != 0 ? entry.peer : got->from;
@@ -68,6 +70,8 @@ static void announcement_apply(struct nats_core *home, const struct nats_announc
                       "cannot store the subscriptions of core %u: %s", got->from, err_text(err));
         nats_bus_interest_changed(home, entry.account, subject);
     }
+    if (added_count > 0)
+        nats_peers_output_received(home->peers, got->from, added_count);
 }
 
 static void snapshot_is_there(struct nats_core *home)
@@ -119,7 +123,8 @@ static struct nats_announcement *announcement_open(struct nats_core *home, unsig
     return grown;
 }
 
-static void announce_to(struct nats_core *home, unsigned to, const struct entry *entry,
+/* Returns false if out of memory. */
+static bool announce_to(struct nats_core *home, unsigned to, const struct entry *entry,
                         const uint8_t *const texts[2])
 {
     size_t size = sizeof(*entry) + entry->subject_size + entry->queue_size;
@@ -127,7 +132,7 @@ static void announce_to(struct nats_core *home, unsigned to, const struct entry 
     if (!open) {
         log_error(home->nats->options.logger, "nats",
                   "cannot announce a subscription to core %u: %s", to, err_text(ERR_NO_MEMORY));
-        return;
+        return false;
     }
     uint8_t *at = open->entries + open->size;
     memcpy(at, entry, sizeof(*entry));
@@ -135,6 +140,7 @@ static void announce_to(struct nats_core *home, unsigned to, const struct entry 
     if (entry->queue_size > 0)
         memcpy(at + sizeof(*entry) + entry->subject_size, texts[1], entry->queue_size);
     open->size += size;
+    return true;
 }
 
 static struct entry entry_of(uint32_t account, uint32_t count, struct slice subject,
@@ -158,15 +164,16 @@ void nats_announce_for_routes(struct nats_core *home, const struct nats_route_ch
 {
     if (!home->nats->routes) /* they are closed before the services */
         return;
-    if (core_id(home->core) == 0) {
-        home->nats->ops->interest_changed(home, change);
-        return;
-    }
     struct entry entry = entry_of(change->account, 0, change->subject, change->queue);
     entry.audience = change->audience;
     entry.delta = change->delta;
-    announce_to(home, 0, &entry,
-                (const uint8_t *const[2]){change->subject.data, change->queue.data});
+    if (core_id(home->core) == 0)
+        home->nats->ops->interest_changed(home, change);
+    else if (!announce_to(home, 0, &entry,
+                          (const uint8_t *const[2]){change->subject.data, change->queue.data}))
+        return;
+    if (change->delta > 0)
+        nats_peers_output_reported(home->peers);
 }
 
 void nats_announce_client(const struct nats_sub *sub, int8_t delta)

@@ -21,10 +21,9 @@ static inline struct bus *nats_bus_first(const struct nats *nats)
     return &nats->cores[0].bus->bus;
 }
 
-/* A route never moves, so it needs no hold. */
 static inline struct bus_sender *nats_bus_sender(struct nats_conn *conn)
 {
-    return conn && !conn->is_route ? (struct bus_sender *)conn : NULL;
+    return (struct bus_sender *)conn;
 }
 
 /* Delivers a message to the service that owns the subscription. */

@@ -321,8 +321,8 @@ bool nats_parcel_add_sole(struct nats_core *home, uint32_t to, const struct nats
 /* nats_parcel_add() for the receiver of that core's bus: see bus_message.pass_tag. */
 bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,
                             uint64_t tag);
-/* Passes the parts of a frame to core 0. message is its cause, or NULL. False: out of memory. */
-bool nats_parcel_add_frames(struct nats_core *home, const struct nats_message *message,
+/* Passes the parts of a frame to a core. message is its cause, or NULL. False: out of memory. */
+bool nats_parcel_add_frames(struct nats_core *home, uint32_t to, const struct nats_message *message,
                             const struct nats_frames *parts, size_t count);
 /* Has another core call nats_queue_report(). */
 void nats_parcel_add_answer(struct nats_core *home, uint32_t to, uint32_t place, uint64_t ticket);

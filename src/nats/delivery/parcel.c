@@ -164,7 +164,7 @@ static void parcel_arrives(struct core *core, struct core_message *message)
     for (uint32_t i = 0; i < parcel->count; i++) {
         struct parcel_entry *entry = &parcel->entries[i];
         if (entry->kind == ENTRY_FRAMES) {
-            parcel->met_full |= nats_peers_write(home->peers->output, &entry->frames);
+            parcel->met_full |= nats_peers_output_write(home->peers, &entry->frames);
             buf_unref(entry->frames.range.buf);
             continue;
         }
@@ -362,22 +362,14 @@ bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct na
 /* Extends the entry if the frames follow its own in the same buffer. */
 static bool frames_join(struct parcel_entry *entry, const struct nats_frames *frames)
 {
-    struct nats_frames *own = &entry->frames;
-    if (entry->kind != ENTRY_FRAMES || own->route_id != frames->route_id ||
-        own->range.buf != frames->range.buf ||
-        own->range.offset + own->range.size != frames->range.offset)
-        return false;
-    own->range.size += frames->range.size;
-    own->messages += frames->messages;
-    own->bytes += frames->bytes;
-    return true;
+    return entry->kind == ENTRY_FRAMES && nats_peers_join(&entry->frames, frames);
 }
 
-bool nats_parcel_add_frames(struct nats_core *home, const struct nats_message *message,
+bool nats_parcel_add_frames(struct nats_core *home, uint32_t to, const struct nats_message *message,
                             const struct nats_frames *parts, size_t count)
 {
     /* The parts share a parcel, so that no other frame gets between them. */
-    struct nats_parcel *parcel = parcel_open(home, 0, message, count);
+    struct nats_parcel *parcel = parcel_open(home, to, message, count);
     for (size_t i = 0; parcel && i < count; i++) {
         if (parcel->count > 0 && frames_join(&parcel->entries[parcel->count - 1], &parts[i]))
             continue;

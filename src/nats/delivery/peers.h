@@ -46,7 +46,6 @@ struct nats_link {
     struct core_message message;
     enum bus_peer_event event;
     struct list node; /* in links, then in retired */
-    uint64_t route_id;
     uint32_t place;
     struct slice client_urls;
     struct slice websocket_urls;
@@ -59,6 +58,7 @@ struct nats_link {
 
     struct buf *out; /* frames are written here */
     uint32_t out_used;
+    bool stays_here; /* the frame that is being written was handed over to this core */
     /* The message that is being published. */
     bool is_target;
     struct nats_link *next_target;
@@ -66,12 +66,62 @@ struct nats_link {
     uint8_t texts[];
 };
 
-/* The connections to the peers, by place. All cores share this. */
+/* Frames that a core has written for a peer. */
+struct nats_frames {
+    uint32_t place;
+    uint32_t messages;
+    uint64_t route_id;
+    uint64_t bytes; /* of their payloads */
+    struct buf_range range;
+    bool is_control; /* core 0's lines about subscriptions and servers, which never wait */
+    bool is_rest;    /* the range begins inside a frame */
+};
+
+/* Frames that cannot be queued on their connection yet, oldest first. */
+struct nats_backlog {
+    struct nats_backlog_entry *entries;
+    size_t count;
+    size_t capacity;
+    size_t size;                   /* bytes */
+    enum conn_close_reason reason; /* if is_broken */
+    bool is_broken;                /* a frame did not fit, so the route must close */
+};
+
+/* The output of a route to a peer. It belongs to the core of the connection. */
+struct nats_outlet {
+    struct conn *conn;
+    uint64_t route_id; /* does not change, like place */
+    uint32_t place;
+    struct list node; /* in waiting_outlets while frames wait */
+    struct nats_backlog waiting;
+    struct nats_backlog early; /* belongs to the core that expects the connection */
+    bool is_leaving;
+    /* Every core may read these. */
+    struct metric_counter messages;
+    struct metric_counter bytes;
+    struct metric_counter pending_size;
+};
+
+/* The state of the routes that all cores share. The arrays are indexed by place. */
 struct nats_peers_output {
-    struct nats_conn *conns[INTEREST_CORES_MAX]; /* core 0; NULL where there is no peer */
-    /* 1 while the route to the peer is full. Every core may read these. */
-    struct metric_counter full[INTEREST_CORES_MAX];
+    /* The core that takes the frames for the peer. One store switches all cores, so the frames of a
+     * client that changes cores at the same time keep their order. */
+    _Atomic unsigned cores[INTEREST_CORES_MAX];
+    struct metric_counter full[INTEREST_CORES_MAX]; /* 1 while the route is full */
     size_t pending_size_max;
+    _Atomic uint64_t added_count; /* subscriptions that the cores have reported for the peers */
+};
+
+/* Asks core 0 to confirm that it has announced the subscriptions that were added so far. */
+struct nats_peers_sync {
+    struct core_message message;
+    bool is_out;
+    uint64_t asked_count;     /* added_count when it left */
+    uint64_t confirmed_count; /* of the last one that returned */
+    /* Core 0 uses these while it has the message. */
+    struct list node;
+    unsigned core;  /* whose reports it waits for */
+    uint64_t count; /* of them */
 };
 
 struct nats_peers {
@@ -89,20 +139,38 @@ struct nats_peers {
     /* No member with a lower node id is a peer, so this node sends the records of the cluster's
      * topics to queue groups and to servers that are not members. */
     bool is_first;
-    bool has_short;       /* some peer is short of memory */
-    uint32_t urls_serial; /* counts the changes of the addresses for clients */
-    /* Core 0: the frame that is being delivered. */
-    const struct wire_nats_route_frame *frame;
+    bool has_short;                            /* some peer is short of memory */
+    uint32_t urls_serial;                      /* counts the changes of the addresses for clients */
+    const struct wire_nats_route_frame *frame; /* that is being delivered */
+
+    /* peers_output.c */
+    struct nats_outlet *outlets[INTEREST_CORES_MAX];  /* the open routes on this core */
+    struct nats_outlet *expected[INTEREST_CORES_MAX]; /* those that are moving here */
+    struct list waiting_outlets;
+    struct nats_peers_sync sync;
+    struct metric_counter reported_count; /* new subscriptions, sent to core 0 */
+    uint64_t received_count;              /* core 0: those of them that have arrived */
+    struct list syncs;                    /* only on core 0: those that wait for reports */
 };
 
-/* Frames that a core has written for a peer. */
-struct nats_frames {
-    uint32_t place;
-    uint32_t messages;
-    uint64_t route_id;
-    uint64_t bytes; /* of their payloads */
-    struct buf_range range;
-};
+/* Returns the core that takes the frames for the peer. */
+static inline unsigned nats_peers_core(const struct nats_peers *peers, uint32_t place)
+{
+    return atomic_load_explicit(&peers->output->cores[place], memory_order_acquire);
+}
+
+/* Extends the frames if the next ones follow them in the same buffer. */
+static inline bool nats_peers_join(struct nats_frames *frames, const struct nats_frames *next)
+{
+    if (frames->route_id != next->route_id || frames->range.buf != next->range.buf ||
+        frames->range.offset + frames->range.size != next->range.offset ||
+        frames->is_control != next->is_control)
+        return false;
+    frames->range.size += next->range.size;
+    frames->messages += next->messages;
+    frames->bytes += next->bytes;
+    return true;
+}
 
 /* peers_send.c */
 /* Returns whether the peer may get the message, for a queue group or, if group is null, for its
@@ -117,7 +185,25 @@ enum bus_send_result nats_peers_send_addressed(struct bus_peers *bus, const stru
                                                const struct bus_addressed *addressed);
 /* Reports the answer to a request that a core of the peer has sent. */
 void nats_peers_send_answer(struct nats_core *home, uint32_t place, uint32_t core, uint64_t ticket);
-/* Core 0. Queues the frames on their route, if that is still open. Returns whether it is full. */
-bool nats_peers_write(struct nats_peers_output *output, const struct nats_frames *frames);
-/* Core 0. Updates output->full for a peer's place, and returns whether its route is full. */
-bool nats_peers_measure(struct nats_peers_output *output, uint32_t place);
+/* Sends complete lines to a peer that this core knows. Returns false if out of memory. */
+bool nats_peers_send_lines(struct nats_core *home, uint32_t place, struct slice lines,
+                           bool is_control);
+
+/* peers_output.c */
+/* Queues the frames on their route, if that is on this core or on its way here. Returns whether the
+ * route is full. */
+bool nats_peers_output_write(struct nats_peers *peers, const struct nats_frames *frames);
+/* Updates output->full for a route on this core, and returns whether it is full. */
+bool nats_peers_output_measure(struct nats_peers *peers, struct nats_outlet *outlet);
+/* This core has the connection from now on. The frames that have waited for it follow. */
+void nats_peers_output_open(struct nats_peers *peers, struct nats_outlet *outlet);
+/* This core no longer has the connection. The frames that wait stay in the outlet. */
+void nats_peers_output_leave(struct nats_peers *peers, struct nats_outlet *outlet);
+/* Closes the connection after all its frames, if it is open on this core. */
+void nats_peers_output_close(struct nats_peers *peers, uint32_t place);
+/* The connection that this core expects does not come. */
+void nats_peers_output_cancel(struct nats_peers *peers, struct nats_outlet *outlet);
+/* Call when this core has passed a new subscription on for the peers. */
+void nats_peers_output_reported(struct nats_peers *peers);
+/* Core 0. Call when it has announced so many new subscriptions of that core. */
+void nats_peers_output_received(struct nats_peers *peers, unsigned from, uint64_t count);

@@ -1,8 +1,8 @@
 // Decides which peers may get a message, and writes its frames on the publisher's core.
 // SPDX-License-Identifier: Apache-2.0
 //
-// Other cores pass finished frames to core 0 in their parcels, so core 0 only queues them. The
-// parcels keep the order with the core's announcements, and carry back-pressure to the publisher.
+// Finished frames go to the core of their route in parcels, which carry back-pressure to the
+// publisher. That core only queues them (peers_output.c).
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/peers.h"
@@ -12,30 +12,6 @@
 #define OUT_SIZE 32768
 
 /* --- frames ----------------------------------------------------------------------------------- */
-
-bool nats_peers_measure(struct nats_peers_output *output, uint32_t place)
-{
-    struct metric_counter *gauge = &output->full[place];
-    bool is_full = conn_output_full(output->conns[place]->conn);
-    if (is_full != metric_get(gauge))
-        metric_add(gauge, is_full ? 1 : (uint64_t)-1);
-    return is_full;
-}
-
-bool nats_peers_write(struct nats_peers_output *output, const struct nats_frames *frames)
-{
-    struct nats_conn *route = output->conns[frames->place];
-    if (!route || route->id != frames->route_id)
-        return false;
-    if (conn_output_size(route->conn) / NATS_ROUTE_PENDING_FACTOR > output->pending_size_max) {
-        conn_abort(route->conn, CONN_CLOSED_SLOW);
-        return true;
-    }
-    (void)conn_write_shared(route->conn, frames->range);
-    route->out_messages += frames->messages;
-    route->out_bytes += frames->bytes;
-    return nats_peers_measure(output, frames->place);
-}
 
 static uint8_t *reserve(struct nats_core *home, struct nats_link *link, size_t size)
 {
@@ -56,6 +32,38 @@ static struct buf_range take_written(struct nats_link *link, const uint8_t *end)
                               (uint32_t)(end - link->out->data) - link->out_used};
     link->out_used += range.size;
     return range;
+}
+
+/* Passes the parts of a frame to that core. */
+static enum bus_send_result send_parts(struct nats_core *home, unsigned core,
+                                       const struct nats_message *message,
+                                       const struct nats_frames *parts, size_t count)
+{
+    bool is_full = false;
+    if (home == &home->nats->cores[core]) {
+        for (size_t i = 0; i < count; i++)
+            is_full |= nats_peers_output_write(home->peers, &parts[i]);
+    } else if (nats_parcel_add_frames(home, core, message, parts, count)) {
+        is_full = metric_get(&home->peers->output->full[parts->place]);
+    } else {
+        return BUS_NOT_SENT;
+    }
+    return is_full ? BUS_SENT_FULL : BUS_SENT;
+}
+
+bool nats_peers_send_lines(struct nats_core *home, uint32_t place, struct slice lines,
+                           bool is_control)
+{
+    struct nats_link *link = home->peers->places[place];
+    uint8_t *at = reserve(home, link, lines.size);
+    if (!at)
+        return false;
+    const struct nats_frames frames = {.place = place,
+                                       .route_id = link->peer.route_id,
+                                       .range = take_written(link, slice_put(at, lines)),
+                                       .is_control = is_control};
+    core_task_post(home->core, &home->peers->task);
+    return send_parts(home, nats_peers_core(home->peers, place), NULL, &frames, 1) != BUS_NOT_SENT;
 }
 
 /* buf holds the payload; if it is NULL, the payload is copied whatever its size. message is the
@@ -85,20 +93,15 @@ static enum bus_send_result send_frame(struct nats_core *home, struct nats_link 
     parts[count - 1].range = take_written(link, wire_nats_route_put_tail(at, frame));
     for (size_t i = 0; i < count; i++) {
         parts[i].place = link->place;
-        parts[i].route_id = link->route_id;
+        parts[i].route_id = link->peer.route_id;
+        parts[i].is_control = false;
+        parts[i].is_rest = i > 0;
         parts[i].messages = i == 0 && frame->account.data;
         parts[i].bytes = i == 0 ? payload.size : 0;
     }
-    struct nats_peers_output *output = home->peers->output;
-    if (home != &home->nats->cores[0]) {
-        if (!nats_parcel_add_frames(home, message, parts, count))
-            return BUS_NOT_SENT;
-        return metric_get(&output->full[link->place]) ? BUS_SENT_FULL : BUS_SENT;
-    }
-    bool is_full = false;
-    for (size_t i = 0; i < count; i++)
-        is_full |= nats_peers_write(output, &parts[i]);
-    return is_full ? BUS_SENT_FULL : BUS_SENT;
+    unsigned core =
+        link->stays_here ? core_id(home->core) : nats_peers_core(home->peers, link->place);
+    return send_parts(home, core, message, parts, count);
 }
 
 static void set_origin(struct wire_nats_route_extension *extension, const struct bus_origin *origin)
@@ -131,10 +134,12 @@ enum bus_send_result nats_peers_send_addressed(struct bus_peers *bus, const stru
                       .envelope = addressed->envelope,
                       .run_as = message->run_as}};
     CHECK(addressed->endpoint.size > 0 && message->header_size <= frame.payload.size);
-    if (!link || link->route_id != known->route_id || !to->is_leat || !frame.account.data)
+    if (!link || link->peer.route_id != to->route_id || !to->is_leat || !frame.account.data)
         return BUS_NOT_SENT;
     set_origin(&frame.extension, message->origin);
+    link->stays_here = addressed->is_handed_over && peers->outlets[link->place];
     enum bus_send_result result = send_frame(home, link, &frame, message->payload.buf, NULL);
+    link->stays_here = false;
     if (home->parcels_open > 0)
         core_task_post(home->core, &peers->task);
     return result;
@@ -255,7 +260,7 @@ static enum bus_send_result send_traced(struct nats_core *home, struct nats_link
                                         const struct nats_message *message,
                                         struct wire_nats_route_frame *frame)
 {
-    struct nats_trace_route route = {link->route_id, link->peer.name, link->traces,
+    struct nats_trace_route route = {link->peer.route_id, link->peer.name, link->traces,
                                      message->account, frame->header_size};
     struct text payload = {0};
     enum bus_send_result result = BUS_SENT;

@@ -1,7 +1,6 @@
 // Describes the routes in /routez, /varz and the replies to $SYS.REQ.SERVER.PING.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/units.h"
-#include "nats/delivery/account_state.h"
 #include "nats/delivery/describe.h"
 #include "nats/report/parts.h"
 #include "nats/report/report.h"
@@ -23,9 +22,12 @@ static void add_route(const struct nats_route *route, bool has_subscriptions, st
 {
     struct core *core = route->routes->home->core;
     uint64_t age_ns = core_now_ns(core) - route->opened_ns;
-    uint64_t idle_ns = core_now_ns(core) - route->input_ns;
+    uint64_t input_ns = route->input_ns; /* by the clock of the route's core */
+    uint64_t idle_ns = core_now_ns(core) - MIN(input_ns, core_now_ns(core));
+    struct nats_traffic traffic = {0};
+    nats_route_count(route, &traffic);
     char ip[INET6_ADDRSTRLEN];
-    uint16_t port = nats_describe_address(conn_peer_address(route->conn), ip);
+    uint16_t port = nats_describe_address(&route->peer_address, ip);
     json_object(w, NULL);
     json_uint(w, "rid", route->id);
     json_string(w, "remote_id", route->info.peer.id);
@@ -41,11 +43,11 @@ static void add_route(const struct nats_route *route, bool has_subscriptions, st
         JSON_FORMAT(w, "rtt", "\"%lluµs\"", (unsigned long long)(route->rtt_ns / NS_PER_US));
     nats_report_duration(w, "uptime", age_ns / NS_PER_S);
     nats_report_duration(w, "idle", idle_ns / NS_PER_S);
-    json_uint(w, "pending_size", conn_output_size(route->conn));
-    json_uint(w, "in_msgs", route->client->in_messages);
-    json_uint(w, "out_msgs", route->client->out_messages);
-    json_uint(w, "in_bytes", route->client->in_bytes);
-    json_uint(w, "out_bytes", route->client->out_bytes);
+    json_uint(w, "pending_size", metric_get(&route->io.outlet.pending_size));
+    json_uint(w, "in_msgs", traffic.in_messages);
+    json_uint(w, "out_msgs", traffic.out_messages);
+    json_uint(w, "in_bytes", traffic.in_bytes);
+    json_uint(w, "out_bytes", traffic.out_bytes);
     json_uint(w, "subscriptions", route->interest.count);
     if (has_subscriptions) {
         json_array(w, "subscriptions_list");
@@ -53,6 +55,7 @@ static void add_route(const struct nats_route *route, bool has_subscriptions, st
         json_end(w);
     }
     json_text(w, "compression", "off");
+    json_uint(w, "core", nats_peers_core(route->routes->home->peers, route->place));
     json_end(w);
 }
 
@@ -109,12 +112,14 @@ void nats_route_report_stats(const struct nats *nats, struct json_writer *w)
         return;
     json_array(w, "routes");
     for (const struct nats_route *route = NULL; (route = next_route(nats, route));) {
+        struct nats_traffic traffic = {0};
+        nats_route_count(route, &traffic);
         json_object(w, NULL);
         json_uint(w, "rid", route->id);
         json_string(w, "name", route->info.peer.name);
-        nats_describe_traffic(w, "sent", route->client->out_messages, route->client->out_bytes);
-        nats_describe_traffic(w, "received", route->client->in_messages, route->client->in_bytes);
-        json_uint(w, "pending", conn_output_size(route->conn));
+        nats_describe_traffic(w, "sent", traffic.out_messages, traffic.out_bytes);
+        nats_describe_traffic(w, "received", traffic.in_messages, traffic.in_bytes);
+        json_uint(w, "pending", metric_get(&route->io.outlet.pending_size));
         json_end(w);
     }
     json_end(w);
@@ -132,7 +137,7 @@ struct nats_traffic nats_route_report_traffic(const struct nats *nats)
 {
     struct nats_traffic sum = nats->routes ? nats->routes->past : (struct nats_traffic){0};
     for (const struct nats_route *route = NULL; (route = next_route(nats, route));)
-        nats_account_state_count_conn(&sum, route->client);
+        nats_route_count(route, &sum);
     return sum;
 }
 

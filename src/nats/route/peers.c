@@ -99,6 +99,22 @@ void nats_peers_notify(struct nats_peers *peers, const struct bus_peer *peer,
     }
 }
 
+static const struct bus_peer *located(const struct nats_peers *peers, struct nats_link *link)
+{
+    link->peer.core = nats_peers_core(peers, link->place);
+    return &link->peer;
+}
+
+void nats_peers_notify_moved(struct nats_peers *peers, uint32_t place)
+{
+    const struct bus_peer *peer = located(peers, peers->places[place]);
+    list_for_each_safe (node, following, &peers->listeners) {
+        struct bus_peer_listener *listener = LIST_ENTRY(node, struct bus_peer_listener, node);
+        if (listener->moved)
+            listener->moved(listener, peer);
+    }
+}
+
 static void link_arrives(struct core *core, struct core_message *message)
 {
     struct nats_link *link = CONTAINER_OF(message, struct nats_link, message);
@@ -106,6 +122,9 @@ static void link_arrives(struct core *core, struct core_message *message)
     struct nats_peers *peers = home->peers;
     struct nats_link *before = peers->places[link->place];
     bool is_up = link->event != BUS_PEER_DOWN;
+    if (!is_up && peers->outlets[link->place] &&
+        peers->outlets[link->place]->route_id == link->peer.route_id)
+        nats_peers_output_close(peers, link->place);
     if (before) {
         list_remove(&before->node);
         list_push_back(&peers->retired, &before->node);
@@ -134,12 +153,11 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
     const struct nats_route_info *info = &route->info;
     int32_t own_id = route->routes->self.node_id;
     char local[INET6_ADDRSTRLEN];
-    (void)nats_describe_address(conn_local_address(route->conn), local);
+    (void)nats_describe_address(&route->local_address, local);
     struct nats_link head = {
         .peer = info->peer,
         .message.run = link_arrives,
         .event = event,
-        .route_id = route->id,
         .place = route->place,
         .client_urls = info->client_urls,
         .websocket_urls = info->websocket_urls,
@@ -149,6 +167,7 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
         .is_short = info->is_short,
         .is_member = own_id != BUS_NODE_NONE && info->peer.node_id != BUS_NODE_NONE,
     };
+    head.peer.route_id = route->id;
     head.precedes = head.is_member && info->peer.node_id < own_id;
     head.peer.route_host = nats_route_seed_host(route->routes, info->peer.id);
     head.peer.local_host = slice_text(local);
@@ -173,6 +192,7 @@ void nats_peers_publish(const struct nats_route *route, enum bus_peer_event even
 {
     struct nats_core *home = route->routes->home;
     nats_announce_flush(home); /* the interest of the place's previous peer ends first */
+    nats_parcel_flush(home);   /* and a route's last lines precede its close */
     for (unsigned to = 1; to < home->nats->core_count; to++)
         core_send(home->core, to, &link_new(route, event)->message);
     link_arrives(home->core, &link_new(route, event)->message);
@@ -184,9 +204,9 @@ static const struct bus_peer *next(struct bus_peers *bus, size_t *position)
 {
     const struct nats_peers *peers = peers_of(bus);
     while (*position < peers->place_end) {
-        const struct nats_link *link = peers->places[(*position)++];
+        struct nats_link *link = peers->places[(*position)++];
         if (link)
-            return &link->peer;
+            return located(peers, link);
     }
     return NULL;
 }
@@ -194,9 +214,9 @@ static const struct bus_peer *next(struct bus_peers *bus, size_t *position)
 static const struct bus_peer *find(struct bus_peers *bus, int32_t node_id)
 {
     list_for_each (node, &peers_of(bus)->links) {
-        const struct nats_link *link = LIST_ENTRY(node, struct nats_link, node);
+        struct nats_link *link = LIST_ENTRY(node, struct nats_link, node);
         if (link->peer.node_id == node_id && node_id != BUS_NODE_NONE)
-            return &link->peer;
+            return located(peers_of(bus), link);
     }
     return NULL;
 }
@@ -304,6 +324,8 @@ bool nats_peers_open(struct nats_core *home)
     list_init(&peers->retired);
     list_init(&peers->listeners);
     list_init(&peers->endpoints);
+    list_init(&peers->waiting_outlets);
+    list_init(&peers->syncs);
     if (core_id(home->core) == 0)
         list_push_back(&peers->endpoints, &routes->conns_endpoint.node);
     core_task_init(&peers->task, task_run);

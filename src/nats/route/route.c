@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/units.h"
-#include "nats/delivery/account_state.h"
+#include "lib/reactor/conn_carry.h"
 #include "nats/delivery/describe.h"
 #include "nats/delivery/peers.h"
 #include "nats/view/view.h"
@@ -25,7 +25,7 @@ static void log_route(const struct nats_route *route, enum log_level level, cons
                       const char *why)
 {
     char host[INET6_ADDRSTRLEN];
-    uint16_t port = nats_describe_address(conn_peer_address(route->conn), host);
+    uint16_t port = nats_describe_address(&route->peer_address, host);
     struct slice name = route->has_info ? route->info.peer.name : SLICE_LITERAL("a server");
     if (log_enabled(logger_of(route->routes), level))
         log_line(logger_of(route->routes), level, "nats", "route to %.*s at %s:%u %s%s rid=%llu",
@@ -68,10 +68,13 @@ void nats_route_join(struct nats_route *route)
         return;
     }
     routes->places[place] = route;
-    routes->output.conns[place] = route->client;
     routes->peer_count++;
     route->place = place;
     route->is_peer = true;
+    route->joined_config = nats_config_ref(routes->config);
+    route->io.outlet.place = place;
+    atomic_store(&routes->output.cores[place], 0);
+    nats_peers_output_open(routes->home->peers, &route->io.outlet);
     route->limits = (struct wire_nats_route_limits){.line_size_max = NATS_ROUTE_LINE_SIZE_MAX,
                                                     .body_size_max = NATS_ROUTE_BODY_SIZE_MAX,
                                                     .is_extended = route->info.peer.is_leat,
@@ -80,7 +83,6 @@ void nats_route_join(struct nats_route *route)
     set_timer(route, MIN(FIRST_PING_MS, ping_interval_ms(routes->config)));
     if (!route->is_solicited && route->info.peer.is_leat)
         nats_route_info_send(route);
-    (void)nats_peers_measure(&routes->output, place);
     nats_route_announce_all(route);
     nats_route_info_gossip(route);
     nats_peers_publish(route, BUS_PEER_UP);
@@ -94,7 +96,6 @@ static void leave(struct nats_route *route)
     if (!route->is_peer)
         return;
     route->is_peer = false;
-    route->routes->output.conns[route->place] = NULL;
     route->routes->peer_count--;
     nats_route_conns_leave(route);
     nats_peers_publish(route, BUS_PEER_DOWN);
@@ -108,7 +109,8 @@ void nats_route_end(struct nats_route *route, const char *why)
     bool is_repeated = route->seed && route->seed->failures > 0 && !route->rtt_ns;
     if (why)
         log_route(route, is_repeated ? LOG_DEBUG : LOG_WARN, "is closed: ", why);
-    conn_close(route->conn);
+    if (!route->is_peer) /* otherwise its core closes it when the peer is down */
+        conn_close(route->io.conn);
     leave(route);
 }
 
@@ -120,13 +122,37 @@ void nats_route_fail(struct nats_route *route, const char *error)
     nats_route_end(route, error);
 }
 
+void nats_route_starve(struct nats_route *route)
+{
+    route->is_starved = true;
+    set_timer(route, 0);
+}
+
+static void send_lines(struct nats_route *route, struct slice lines)
+{
+    struct nats_core *home = route->routes->home;
+    if (route->is_closing || route->is_starved)
+        return;
+    if (!route->is_peer || home->peers->outlets[route->place])
+        (void)conn_write(route->io.conn, lines);
+    else if (!nats_peers_send_lines(home, route->place, lines, true))
+        nats_route_starve(route);
+}
+
 void nats_route_send(struct nats_route *route, struct text *take_text)
 {
-    if (take_text->failed)
-        conn_abort(route->conn, CONN_CLOSED_MEMORY);
-    else
-        (void)conn_write(route->conn, text_slice(take_text));
+    if (take_text->failed && !route->is_closing)
+        nats_route_starve(route);
+    send_lines(route, text_slice(take_text));
     text_deinit(take_text);
+}
+
+void nats_route_count(const struct nats_route *route, struct nats_traffic *sum)
+{
+    sum->in_messages += metric_get(&route->in_messages);
+    sum->in_bytes += metric_get(&route->in_bytes);
+    sum->out_messages += metric_get(&route->io.outlet.messages);
+    sum->out_bytes += metric_get(&route->io.outlet.bytes);
 }
 
 /* --- pings ------------------------------------------------------------------------------------ */
@@ -134,7 +160,7 @@ void nats_route_send(struct nats_route *route, struct text *take_text)
 void nats_route_ping(struct nats_route *route)
 {
     route->ping_ns = core_now_ns(route->routes->home->core);
-    (void)conn_write(route->conn, SLICE_LITERAL("PING\r\n"));
+    send_lines(route, SLICE_LITERAL("PING\r\n"));
 }
 
 static void timer_run(struct core *core, struct core_timer *timer)
@@ -144,14 +170,16 @@ static void timer_run(struct core *core, struct core_timer *timer)
     unsigned ping_max = config->cluster.ping_max ? config->cluster.ping_max : config->ping_max;
     if (route->is_closing)
         return;
-    if (!route->is_peer) {
+    if (route->is_starved) {
+        nats_route_end(route, err_text(ERR_NO_MEMORY));
+    } else if (!route->is_peer) {
         nats_route_fail(route, "Authentication Timeout");
     } else if (route->pings_out++ >= ping_max) {
         route->routes->stale_count++;
         nats_route_fail(route, "Stale Connection");
     } else {
-        nats_route_ping(route);
         set_timer(route, ping_interval_ms(config));
+        nats_route_ping(route);
     }
 }
 
@@ -168,43 +196,6 @@ static void receive_error(struct nats_route *route, struct slice error)
     text_deinit(&why);
 }
 
-static void act(struct nats_route *route, const struct wire_nats_route_frame *frame,
-                struct buf *buf)
-{
-    bool is_data = frame->op >= WIRE_NATS_ROUTE_INTEREST;
-    if (is_data ? !route->is_peer
-                : !route->is_authenticated && frame->op != WIRE_NATS_ROUTE_CONNECT) {
-        nats_route_fail(route, "Authorization Violation");
-        return;
-    }
-    switch (frame->op) {
-    case WIRE_NATS_ROUTE_MESSAGE:
-    case WIRE_NATS_ROUTE_EXTENDED:
-        nats_route_receive(route, frame, buf);
-        break;
-    case WIRE_NATS_ROUTE_INTEREST:
-        nats_route_interest_receive(route, frame);
-        break;
-    case WIRE_NATS_ROUTE_CONNECT:
-        nats_route_handshake_connect(route, frame->args);
-        break;
-    case WIRE_NATS_ROUTE_INFO:
-        nats_route_handshake_info(route, frame->args);
-        break;
-    case WIRE_NATS_ROUTE_PING:
-        (void)conn_write(route->conn, SLICE_LITERAL("PONG\r\n"));
-        break;
-    case WIRE_NATS_ROUTE_PONG:
-        route->rtt_ns = route->ping_ns ? MAX(route->input_ns - route->ping_ns, (uint64_t)1) : 0;
-        break;
-    case WIRE_NATS_ROUTE_ERR:
-        receive_error(route, frame->args);
-        break;
-    default:
-        break;
-    }
-}
-
 static void refuse(struct nats_route *route, enum wire_nats_status status)
 {
     const char *error = wire_nats_parser_error_text(status);
@@ -214,12 +205,85 @@ static void refuse(struct nats_route *route, enum wire_nats_status status)
         nats_route_end(route, "it sent a malformed frame");
 }
 
+void nats_route_act(struct nats_route *route, enum wire_nats_status status,
+                    const struct wire_nats_route_frame *frame)
+{
+    if (status != WIRE_NATS_COMPLETE)
+        refuse(route, status);
+    else if (frame->op == WIRE_NATS_ROUTE_INTEREST)
+        nats_route_interest_receive(route, frame);
+    else if (frame->op == WIRE_NATS_ROUTE_CONNECT)
+        nats_route_handshake_connect(route, frame->args);
+    else if (frame->op == WIRE_NATS_ROUTE_INFO)
+        nats_route_handshake_info(route, frame->args);
+    else if (frame->op == WIRE_NATS_ROUTE_ERR)
+        receive_error(route, frame->args);
+}
+
+bool nats_route_is_open(const struct nats_route *route)
+{
+    if (!route->place)
+        return !route->is_closing;
+    return route->io.conn && route->io.client->home->peers->outlets[route->place];
+}
+
+/* The response follows the subscriptions that were made before it, like a message. */
+static void pong(struct nats_route *route)
+{
+    struct slice line = SLICE_LITERAL("PONG\r\n");
+    if (!route->place)
+        (void)conn_write(route->io.conn, line);
+    else if (!nats_peers_send_lines(route->io.client->home, route->place, line, false))
+        conn_abort(route->io.conn, CONN_CLOSED_MEMORY);
+}
+
+static void handle(struct nats_route *route, const struct wire_nats_route_frame *frame,
+                   struct buf *buf)
+{
+    if (!route->place && (frame->op >= WIRE_NATS_ROUTE_INTEREST ||
+                          (!route->is_authenticated && frame->op != WIRE_NATS_ROUTE_CONNECT))) {
+        nats_route_fail(route, "Authorization Violation");
+    } else if (frame->op >= WIRE_NATS_ROUTE_MESSAGE) {
+        nats_route_receive(route, frame, buf);
+    } else if (frame->op == WIRE_NATS_ROUTE_PING) {
+        pong(route);
+    } else if (frame->op == WIRE_NATS_ROUTE_PONG) {
+        uint64_t ping_ns = route->ping_ns; /* by core 0's clock, which may be ahead */
+        route->rtt_ns = ping_ns ? MAX(route->input_ns, ping_ns + 1) - ping_ns : 0;
+    } else if (frame->op != WIRE_NATS_ROUTE_OK) {
+        nats_route_act(route, WIRE_NATS_COMPLETE, frame);
+    }
+}
+
+static void count_input(struct nats_route *route, const struct wire_nats_route_frame *frame)
+{
+    if (frame->op < WIRE_NATS_ROUTE_MESSAGE || (frame->op == WIRE_NATS_ROUTE_EXTENDED &&
+                                                (frame->extension.flags & WIRE_NATS_ROUTE_ANSWER)))
+        return;
+    metric_add(&route->in_messages, 1);
+    metric_add(&route->in_bytes, frame->payload.size);
+}
+
+static void input_begins(struct nats_route *route)
+{
+    struct nats_conn *client = route->io.client;
+    struct nats_core *home = client->home;
+    atomic_store_explicit(&route->input_ns, core_now_ns(home->core), memory_order_relaxed);
+    /* A PONG may wait behind many messages. */
+    atomic_store_explicit(&route->pings_out, 0, memory_order_relaxed);
+    if (client->config != home->config) {
+        nats_config_unref(client->config);
+        client->config = nats_config_ref(home->config);
+    }
+    nats_conn_input_begins(client);
+}
+
 static void input_ends(struct nats_route *route, size_t size)
 {
-    struct nats_conn *client = route->client;
-    route->unstalled_size += size;
-    if (client->met_full && route->unstalled_size >= STALL_SIZE_MIN) {
-        route->unstalled_size = 0;
+    struct nats_conn *client = route->io.client;
+    route->io.unstalled_size += size;
+    if (client->met_full && route->io.unstalled_size >= STALL_SIZE_MIN) {
+        route->io.unstalled_size = 0;
         client->met_full = false;
         nats_stall_pause(client, NULL);
     }
@@ -230,30 +294,38 @@ static void input_ends(struct nats_route *route, size_t size)
 static struct conn_taken on_input(struct conn *conn, struct buf_range range)
 {
     struct nats_route *route = conn_state(conn);
-    struct slice rest = buf_range_slice(range);
+    const struct nats_conn *client = route->io.client;
+    bool is_away = client->home != route->routes->home;
+    struct buf_range rest = range;
     struct conn_taken taken = {0, 0};
     struct wire_nats_route_frame frame;
-    route->input_ns = core_now_ns(conn_core(conn));
-    route->pings_out = 0; /* a PONG may wait behind many messages */
-    nats_conn_input_begins(route->client);
-    for (unsigned count = 1; rest.size > 0 && !route->is_closing && !route->client->waits;
+    input_begins(route);
+    for (unsigned count = 1; rest.size > 0 && nats_route_is_open(route) && !client->waits;
          count++) {
-        enum wire_nats_status status = wire_nats_route_next(rest, &route->limits, &frame);
-        if (status != WIRE_NATS_COMPLETE) {
+        enum wire_nats_status status =
+            wire_nats_route_next(buf_range_slice(rest), &route->limits, &frame);
+        if (status == WIRE_NATS_INCOMPLETE) {
             taken.wanted = frame.wanted;
-            if (status != WIRE_NATS_INCOMPLETE)
-                refuse(route, status);
             break;
         }
-        rest = slice_make(rest.data + frame.consumed, rest.size - frame.consumed);
-        act(route, &frame, range.buf);
-        if (count % FRAMES_PER_CHECK == 0 && rest.size > 0 && !route->is_closing &&
+        enum nats_route_step step =
+            is_away ? nats_route_control_check(route, status, &frame, rest) : NATS_ROUTE_HANDLE;
+        if (status != WIRE_NATS_COMPLETE && !is_away)
+            refuse(route, status);
+        if (status != WIRE_NATS_COMPLETE || step == NATS_ROUTE_WAIT)
+            break;
+        rest.offset += (uint32_t)frame.consumed;
+        rest.size -= (uint32_t)frame.consumed;
+        count_input(route, &frame);
+        if (step == NATS_ROUTE_HANDLE)
+            handle(route, &frame, range.buf);
+        if (count % FRAMES_PER_CHECK == 0 && rest.size > 0 && nats_route_is_open(route) &&
             conn_time_is_up(conn))
             break;
     }
     taken.consumed = range.size - rest.size;
     input_ends(route, taken.consumed);
-    return route->is_closing ? (struct conn_taken){.consumed = range.size} : taken;
+    return nats_route_is_open(route) ? taken : (struct conn_taken){.consumed = range.size};
 }
 
 /* --- connections ------------------------------------------------------------------------------ */
@@ -268,6 +340,9 @@ static void route_free(struct nats_route *route)
     nats_route_conns_leave(route);
     nats_route_resolve_deinit(route);
     arena_deinit(&route->info.arena);
+    text_deinit(&route->subject);
+    nats_config_unref(route->joined_config);
+    free(route->io.posts);
     free(route);
 }
 
@@ -283,18 +358,18 @@ static void drop_run(struct core *core, struct core_task *task)
 static void client_init(struct nats_route *route)
 {
     struct nats_core *home = route->routes->home;
-    *route->client = (struct nats_conn){.conn = route->conn,
-                                        .home = home,
-                                        .acc = &home->global,
-                                        .config = nats_config_ref(home->config),
-                                        .kind = NATS_KIND_STANDARD,
-                                        .principal = &security_principal_anonymous,
-                                        .id = route->id,
-                                        .is_route = true};
-    route->principal = security_principal_anonymous;
-    list_init(&route->client->stalled);
-    list_init(&route->client->stalling);
-    core_timer_init(&route->client->stall_timer, nats_stall_run);
+    *route->io.client = (struct nats_conn){.conn = route->io.conn,
+                                           .home = home,
+                                           .acc = &home->global,
+                                           .config = nats_config_ref(home->config),
+                                           .kind = NATS_KIND_STANDARD,
+                                           .principal = &security_principal_anonymous,
+                                           .id = route->id,
+                                           .is_route = true};
+    route->io.principal = security_principal_anonymous;
+    list_init(&route->io.client->stalled);
+    list_init(&route->io.client->stalling);
+    core_timer_init(&route->io.client->stall_timer, nats_stall_run);
 }
 
 struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
@@ -310,20 +385,27 @@ struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
         return NULL;
     }
     route->routes = routes;
-    route->conn = conn;
-    route->client = client;
+    route->io.conn = conn;
+    route->io.client = client;
+    route->local_address = *conn_local_address(conn);
+    route->peer_address = *conn_peer_address(conn);
     route->seed = seed;
     route->is_solicited = route->is_authenticated = seed != NULL;
     route->id = ++home->nats->conn_id_last;
-    route->opened_ns = route->input_ns = core_now_ns(home->core);
+    route->opened_ns = core_now_ns(home->core);
+    route->input_ns = route->opened_ns;
     route->limits.line_size_max = NATS_ROUTE_GREETING_SIZE_MAX;
     client_init(route);
+    route->io.outlet = (struct nats_outlet){.conn = conn, .route_id = route->id};
+    list_init(&route->io.outlet.node);
+    conn_carry_set_gauge(conn, &route->io.outlet.pending_size);
     arena_init(&route->info.arena, 0);
     map_init(&route->interest, core_random(home->core));
     route->interest_overhead.budget = reactor_budget(core_reactor(home->core));
     map_init(&route->conn_counts, core_random(home->core));
     map_init(&route->fetches, core_random(home->core));
     core_timer_init(&route->timer, timer_run);
+    core_timer_init(&route->io.timer, NULL);
     core_task_init(&route->drop_task, drop_run);
     list_push_back(&routes->all, &route->node);
     conn_set_state(conn, route);
@@ -356,8 +438,42 @@ static void log_close(struct nats_route *route, enum conn_close_reason reason)
     route->routes->slow_count += reason == CONN_CLOSED_SLOW;
     if (why)
         log_route(route, LOG_WARN, "is closed: ", why);
-    else if (route->is_peer)
+    else if (route->is_peer && !conn_is_shutdown(core_reactor(route->routes->home->core)))
         log_route(route, LOG_INFO, "is closed", "");
+}
+
+/* Runs on core 0. */
+static void close_arrives(struct core *core, struct core_message *message)
+{
+    struct nats_route *route = CONTAINER_OF(message, struct nats_route, io.message);
+    if (!route->is_closing)
+        log_close(route, route->io.reason);
+    leave(route);
+    nats_route_handshake_forget(route);
+    nats_route_seed_closed(route);
+    nats_route_count(route, &route->routes->past);
+    security_tls_unref(route->tls);
+    core_timer_cancel(core, &route->timer);
+    drop_run(core, &route->drop_task);
+}
+
+static void report_close(struct nats_route *route, struct core *core)
+{
+    route->io.message.run = close_arrives;
+    if (core_id(core) == 0)
+        close_arrives(core, &route->io.message);
+    else
+        core_send(core, 0, &route->io.message);
+}
+
+void nats_route_continue(struct nats_route *route, struct core *core)
+{
+    CHECK(route->io.is_busy);
+    route->io.is_busy = false;
+    if (route->io.conn)
+        nats_conn_resume(route->io.client, NATS_WAIT_FENCE);
+    else
+        report_close(route, core);
 }
 
 static void on_close(struct conn *conn, enum conn_close_reason reason)
@@ -365,36 +481,38 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
     struct nats_route *route = conn_state(conn);
     if (!route)
         return;
-    struct nats_conn *client = route->client;
+    struct nats_route_io *io = &route->io;
+    struct nats_conn *client = io->client;
     struct core *core = client->home->core;
-    if (!route->is_closing)
-        log_close(route, reason);
-    leave(route);
-    nats_route_handshake_forget(route);
-    nats_route_seed_closed(route);
-    nats_account_state_count_conn(&route->routes->past, client);
-    security_tls_unref(route->tls);
-    core_timer_cancel(core, &route->timer);
+    if (route->place)
+        nats_peers_output_close(client->home->peers, route->place);
     core_timer_cancel(core, &client->stall_timer);
     nats_config_unref(client->config);
     client->principal = &security_principal_anonymous;
-    client->conn = route->conn = NULL;
+    client->conn = io->conn = NULL;
     nats_conn_unref(client);
-    route->client = NULL;
-    drop_run(core, &route->drop_task);
+    io->client = NULL;
+    io->reason = reason;
+    if (io->is_busy && core_timer_is_set(&io->timer)) /* a stopping server runs no timers */
+        io->timer.run(core, &io->timer);
+    else if (!io->is_busy)
+        report_close(route, core);
 }
 
 static void on_drain(struct conn *conn)
 {
     struct nats_route *route = conn_state(conn);
-    if (route->is_peer)
-        (void)nats_peers_measure(&route->routes->output, route->place);
+    if (route->place && nats_route_is_open(route))
+        (void)nats_peers_output_measure(route->io.client->home->peers, &route->io.outlet);
 }
 
 static void on_shutdown(struct conn *conn)
 {
-    if (conn_state(conn))
-        nats_route_end(conn_state(conn), NULL);
+    struct nats_route *route = conn_state(conn);
+    if (route && core_id(conn_core(conn)) == 0)
+        nats_route_end(route, NULL);
+    else if (route)
+        nats_peers_output_close(route->io.client->home->peers, route->place);
 }
 
 const struct conn_ops nats_route_ops = {
@@ -403,6 +521,9 @@ const struct conn_ops nats_route_ops = {
     .on_secure = on_secure,
     .on_drain = on_drain,
     .on_close = on_close,
+    .can_move = nats_route_move_is_free,
+    .on_wish = nats_route_move_begin,
+    .on_move = nats_route_move_arrive,
     .on_shutdown = on_shutdown,
 };
 
@@ -445,8 +566,6 @@ void nats_route_reload(struct nats_routes *routes)
         struct nats_route *route = LIST_ENTRY(node, struct nats_route, node);
         if (route->is_closing)
             continue;
-        nats_config_unref(route->client->config);
-        route->client->config = nats_config_ref(config);
         if (must_close)
             nats_route_end(route, "the cluster's authorization or permissions have changed");
         else

@@ -1,10 +1,11 @@
-// Routes: the connections to the other servers of a NATS cluster, which all live on core 0.
+// Routes: the connections to the other servers of a NATS cluster.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
 #include "lib/bus/peers.h"
 #include "lib/json/json.h"
 #include "lib/reactor/dns_cache.h"
+#include "lib/security/tls_pin.h"
 #include "lib/wire/nats_route.h"
 #include "nats/delivery/peers.h"
 
@@ -66,32 +67,81 @@ struct nats_seed {
     char host[];
 };
 
+/* A message of a route that passes one core, behind all that the sender has sent there. */
+struct nats_route_post {
+    struct core_message message;
+    struct core_task task;
+    struct nats_route *route;
+};
+
+/* The frames that another core has passed to core 0; see route_control.c. Core 0 owns this from the
+ * message until the posts. */
+struct nats_route_control {
+    struct core_message message;
+    struct core_task task;
+    struct buf_range frames; /* a reference */
+    unsigned core;           /* of the route */
+    bool concerns_all;       /* every core must know the outcome before the input continues */
+    bool is_deliverable;     /* the route's core can deliver this addressed message */
+    bool has_held;           /* core 0 holds addressed messages; see route_resolve.c */
+    enum { NATS_ROUTE_UNASKED, NATS_ROUTE_TAKEN, NATS_ROUTE_LEFT } verdict; /* on the next frame */
+    size_t seen_size; /* bytes of the input whose subscriptions core 0 has recorded */
+};
+
+/* The connection of a route, and the state of its input. This belongs to the core of the
+ * connection, which is core 0 until the route is a peer. */
+struct nats_route_io {
+    struct conn *conn; /* NULL once it is closed */
+    /* The publisher of the route's messages, an anonymous client that has no subscriptions. */
+    struct nats_conn *client;
+    struct security_principal principal; /* of that client in an account other than $G */
+    size_t unstalled_size;               /* bytes read since the last stall */
+    struct nats_outlet outlet;
+    struct nats_route_control control;
+
+    /* route_move.c */
+    struct nats_route_post *posts; /* one for each core; NULL before the first move */
+    unsigned posts_missing;
+    struct core_message message; /* prepares or cancels a move, and reports the close */
+    struct core_timer timer;     /* waits for the messages that are in flight */
+    uint64_t deadline_ns;        /* of that wait */
+    unsigned giver;
+    unsigned taker;
+    bool is_welcome; /* the taker expects the connection */
+    bool is_busy;    /* a move or core 0 has paused the input, and will use the route again */
+    enum conn_close_reason reason;
+};
+
+/* Core 0 owns a route, except for io. Other cores read the atomic fields, and those that do not
+ * change once it is a peer: id, place, limits and joined_config. */
 struct nats_route {
     struct list node; /* in routes->all */
     struct nats_routes *routes;
-    struct conn *conn; /* NULL once it is closed */
-    /* The publisher of the route's messages, an anonymous client that has no subscriptions. It
-     * counts the route's traffic. */
-    struct nats_conn *client;
-    struct security_principal principal; /* of that client in an account other than $G */
-    struct nats_seed *seed;              /* NULL if the other server has connected */
+    struct nats_route_io io;
+    struct sockaddr_storage local_address;
+    struct sockaddr_storage peer_address;
+    struct nats_seed *seed; /* NULL if the other server has connected */
     struct nats_route_info info;
     struct wire_nats_route_limits limits;
+    /* A reference, with the cluster's permissions. A change of these closes the route. */
+    struct nats_config *joined_config;
     struct nats_route_login *login;   /* a password is being checked */
     struct nats_route_lookup *lookup; /* the hosts in its certificate are being resolved */
     struct security_tls *tls;         /* held during the handshake */
-    struct core_timer timer;          /* the deadline of the handshake, then pings */
+    struct security_tls_pin pin;      /* of its certificate, like subject */
+    struct text subject;
+    struct core_timer timer; /* the deadline of the handshake, then pings */
     uint64_t id;
     uint32_t place; /* the peer's number among the cores and peers; 0 until it is a peer */
     bool is_peer;   /* false again once it is closing */
     bool is_solicited;
     bool is_authenticated;
     bool is_closing;
+    bool is_secure;
+    bool is_starved; /* a line was not sent for lack of memory, so the timer closes the route */
     bool has_info;
     bool has_sent_info;
-    unsigned pings_out;
-    size_t unstalled_size; /* bytes read since the last stall */
-    struct map interest;   /* the peer's; see route_interest.c */
+    struct map interest; /* the peer's; see route_interest.c */
     struct budget_overhead interest_overhead;
     uint64_t client_sub_count; /* entries of interest, without the subjects that servers use */
     uint64_t summarized_count; /* of its subscriptions for which a wildcard stands */
@@ -102,9 +152,12 @@ struct nats_route {
     size_t drop_position;
     struct core_task drop_task; /* removes the interest after the close, and frees the route */
     uint64_t opened_ns;
-    uint64_t input_ns;
-    uint64_t ping_ns;
-    uint64_t rtt_ns;
+    _Atomic uint64_t input_ns;
+    _Atomic uint64_t ping_ns;
+    _Atomic uint64_t rtt_ns;
+    _Atomic unsigned pings_out;
+    struct metric_counter in_messages;
+    struct metric_counter in_bytes;
 };
 
 struct nats_routes {
@@ -162,10 +215,21 @@ void nats_route_end(struct nats_route *route, const char *why);
 void nats_route_fail(struct nats_route *route, const char *error);
 /* Sends the text and frees it. */
 void nats_route_send(struct nats_route *route, struct text *take_text);
+/* Closes the route in a later turn, because something could not be sent. */
+void nats_route_starve(struct nats_route *route);
 /* Makes the server at the other end a peer. */
 void nats_route_join(struct nats_route *route);
 void nats_route_ping(struct nats_route *route);
 struct nats_route *nats_route_find(const struct nats_routes *routes, struct slice id);
+/* Adds the route's counts. */
+void nats_route_count(const struct nats_route *route, struct nats_traffic *sum);
+/* Core 0. Handles a frame that is neither a message, PING nor PONG, or the failure to parse one. */
+void nats_route_act(struct nats_route *route, enum wire_nats_status status,
+                    const struct wire_nats_route_frame *frame);
+/* On the route's core, returns whether its input is still read. */
+bool nats_route_is_open(const struct nats_route *route);
+/* On the route's core, clears io.is_busy. The input continues, or core 0 learns of the close. */
+void nats_route_continue(struct nats_route *route, struct core *core);
 /* Applies core 0's new configuration. */
 void nats_route_reload(struct nats_routes *routes);
 /* Tells the peers that this server is in lame duck mode. */
@@ -181,6 +245,8 @@ const struct bus_peer *nats_peers_self(struct nats_routes *routes);
 /* Calls the listeners of this core. */
 void nats_peers_notify(struct nats_peers *peers, const struct bus_peer *peer,
                        enum bus_peer_event event);
+/* Tells the listeners of this core that the peer's route leaves it. */
+void nats_peers_notify_moved(struct nats_peers *peers, uint32_t place);
 /* Returns whether clients get the addresses of the servers. */
 bool nats_peers_advertises(const struct nats_core *home);
 /* Appends the addresses of this server and its peers for a client, separated by blanks. local is
@@ -193,6 +259,20 @@ void nats_peers_add_own_url(const struct nats_core *home, enum nats_kind kind, c
 /* Appends "host:port", with brackets around an IPv6 address. */
 void nats_peers_add_address(struct text *out, struct slice host, uint16_t port);
 
+/* route_control.c: the frames that need core 0, for a route on another core */
+enum nats_route_step { NATS_ROUTE_HANDLE, NATS_ROUTE_SKIP, NATS_ROUTE_WAIT };
+/* Decides about the frame at the start of the input. After NATS_ROUTE_WAIT the input is paused, and
+ * the same frame must be presented again. */
+enum nats_route_step nats_route_control_check(struct nats_route *route,
+                                              enum wire_nats_status status,
+                                              const struct wire_nats_route_frame *frame,
+                                              struct buf_range input);
+
+/* route_move.c: these implement conn_ops */
+bool nats_route_move_is_free(struct conn *conn);
+void nats_route_move_begin(struct conn *conn, unsigned to);
+void nats_route_move_arrive(struct conn *conn, struct core *from);
+
 /* route_handshake.c */
 void nats_route_handshake_begin(struct nats_route *route);
 void nats_route_handshake_connect(struct nats_route *route, struct slice json);
@@ -200,6 +280,8 @@ void nats_route_handshake_info(struct nats_route *route, struct slice json);
 void nats_route_handshake_forget(struct nats_route *route);
 
 /* route_certificate.c */
+/* Copies what is needed later from the session, which may move to another core. */
+void nats_route_certificate_keep(struct nats_route *route);
 /* Closes the route and returns false if pinned_certs excludes the other server. */
 bool nats_route_certificate_check_pin(struct nats_route *route);
 /* Returns whether the subject or an alternative name of the other server is the cluster's user. */
@@ -267,7 +349,10 @@ void nats_route_conns_join(struct nats_route *route);
 void nats_route_conns_leave(struct nats_route *route);
 /* Follows the accounts and limits of core 0's configuration. */
 void nats_route_conns_reload(struct nats_routes *routes);
-/* Reads a message of a nats-server, which may report the connections of an account. */
+/* Any core. Returns whether a message of a nats-server reports the connections of an account. */
+bool nats_route_conns_is_report(const struct nats_core *home,
+                                const struct wire_nats_route_frame *frame);
+/* Reads such a message. */
 void nats_route_conns_observe(struct nats_route *route, const struct wire_nats_route_frame *frame);
 
 /* route_announce.c: this node's interest */
@@ -296,18 +381,26 @@ void nats_route_interest_deinit(struct nats_route *route);
 void nats_route_interest_list(const struct nats_route *route, struct json_writer *w);
 
 /* route_receive.c */
+/* On the route's core, delivers a message. */
 void nats_route_receive(struct nats_route *route, const struct wire_nats_route_frame *frame,
                         struct buf *buf);
 /* Finds the number of the account with this name. Returns false if there is no such account. */
 bool nats_route_receive_account(const struct nats_core *home, struct slice name, uint32_t *out);
-void nats_route_receive_addressed(struct nats_route *route,
+/* Returns this core's endpoint for an addressed message, or NULL. */
+struct bus_endpoint *nats_route_receive_endpoint(const struct nats_core *home,
+                                                 const struct wire_nats_route_frame *frame);
+/* Passes an addressed message to its endpoint on core 0 or on the route's core. */
+void nats_route_receive_addressed(struct nats_core *home, struct nats_route *route,
                                   const struct wire_nats_route_frame *frame, struct buf *buf,
                                   uint32_t account);
 
 /* route_resolve.c: accounts that a peer has and this node lacks */
 /* Asks the URL resolver for the account, if there is one. */
 void nats_route_resolve(struct nats_route *route, struct slice account);
-/* Delivers an addressed message when its account has been fetched, or responds with status 503. */
-void nats_route_resolve_hold(struct nats_route *route, const struct wire_nats_route_frame *frame,
-                             struct buf *buf);
+/* Returns whether an addressed message must wait behind earlier ones of its account. */
+bool nats_route_resolve_is_behind(const struct nats_route *route, struct slice account);
+/* Delivers an addressed message on core 0, now or when its account has been fetched, or responds
+ * with status 503. */
+void nats_route_resolve_deliver(struct nats_route *route, const struct wire_nats_route_frame *frame,
+                                struct buf *buf);
 void nats_route_resolve_deinit(struct nats_route *route);

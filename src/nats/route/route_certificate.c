@@ -26,8 +26,8 @@ static void report(const struct nats_route *route, enum log_level level, const c
     struct logger *logger = route->routes->home->nats->options.logger;
     char address[INET6_ADDRSTRLEN];
     struct text subject = {0};
-    (void)nats_describe_address(conn_peer_address(route->conn), address);
-    (void)security_certificate_name(conn_tls(route->conn), &subject);
+    (void)nats_describe_address(&route->peer_address, address);
+    (void)security_certificate_name(conn_tls(route->io.conn), &subject);
     if (log_enabled(logger, level))
         log_line(logger, level, "nats", "the certificate '%.256s' of a route from %s %s",
                  subject.data ? subject.data : "", address, verdict);
@@ -52,7 +52,7 @@ static bool is_loopback(const char *address)
 static bool is_source(const struct nats_route *route, const struct sockaddr_storage *address)
 {
     char source[INET6_ADDRSTRLEN], named[INET6_ADDRSTRLEN];
-    (void)nats_describe_address(conn_peer_address(route->conn), source);
+    (void)nats_describe_address(&route->peer_address, source);
     (void)nats_describe_address(address, named);
     return strcmp(source, named) == 0 || (is_loopback(source) && is_loopback(named));
 }
@@ -97,7 +97,7 @@ static void lookup_done(struct dns_cache_wait *wait, const struct sockaddr_stora
     } else {
         refuse(route, done);
     }
-    nats_conn_resume(route->client, NATS_WAIT_LOGIN);
+    nats_conn_resume(route->io.client, NATS_WAIT_LOGIN);
 }
 
 static bool lookup_start(struct nats_route *route, nats_route_certificate_fn done)
@@ -107,12 +107,12 @@ static bool lookup_start(struct nats_route *route, nats_route_certificate_fn don
         return false;
     *lookup = (struct nats_route_lookup){.wait.done = lookup_done, .route = route, .done = done};
     route->lookup = lookup;
-    security_certificate_hosts(conn_tls(route->conn), &lookup->hosts);
+    security_certificate_hosts(conn_tls(route->io.conn), &lookup->hosts);
     if (!lookup_next(lookup)) {
         lookup_free(lookup);
         return false;
     }
-    nats_conn_wait(route->client, NATS_WAIT_LOGIN);
+    nats_conn_wait(route->io.client, NATS_WAIT_LOGIN);
     return true;
 }
 
@@ -131,7 +131,7 @@ static bool names_seed(const struct nats_route *route, bool must_be_configured)
     list_for_each (node, &route->routes->seeds) {
         const struct nats_seed *seed = LIST_ENTRY(node, struct nats_seed, node);
         if ((seed->kind == NATS_SEED_CONFIGURED || !must_be_configured) &&
-            security_certificate_covers(conn_tls(route->conn), seed->host))
+            security_certificate_covers(conn_tls(route->io.conn), seed->host))
             return true;
     }
     return false;
@@ -140,7 +140,7 @@ static bool names_seed(const struct nats_route *route, bool must_be_configured)
 void nats_route_certificate_check(struct nats_route *route, nats_route_certificate_fn done)
 {
     const struct nats_config_cluster *cluster = &route->routes->config->cluster;
-    const struct ssl_st *ssl = conn_tls(route->conn);
+    const struct ssl_st *ssl = conn_tls(route->io.conn);
     bool needs_host = cluster->checks_known_urls || (!cluster->user.data && !cluster->has_pins);
     if (!ssl || !needs_host) {
         done(route, true);
@@ -163,7 +163,7 @@ static bool is_user(void *arg, struct slice name)
 
 bool nats_route_certificate_names_user(const struct nats_route *route)
 {
-    const struct ssl_st *ssl = conn_tls(route->conn);
+    const struct ssl_st *ssl = conn_tls(route->io.conn);
     struct slice user = route->routes->config->cluster.user;
     struct text subject = {0};
     bool is_named = ssl && (security_certificate_find(ssl, is_user, &user) ||
@@ -173,11 +173,21 @@ bool nats_route_certificate_names_user(const struct nats_route *route)
     return is_named;
 }
 
+void nats_route_certificate_keep(struct nats_route *route)
+{
+    const struct ssl_st *ssl = conn_tls(route->io.conn);
+    route->is_secure = ssl != NULL;
+    if (!ssl)
+        return;
+    route->pin = security_tls_pin_of(ssl);
+    (void)security_certificate_name(ssl, &route->subject);
+}
+
 bool nats_route_certificate_check_pin(struct nats_route *route)
 {
-    const struct ssl_st *ssl = conn_tls(route->conn);
     const struct security_tls *tls = route->routes->tls[0];
-    if (!ssl || !security_tls_has_pins(tls) || security_tls_is_pinned(tls, ssl))
+    if (!route->is_secure || !security_tls_has_pins(tls) ||
+        security_tls_pin_is_listed(tls, &route->pin))
         return true;
     nats_route_end(route, "its certificate is not in pinned_certs");
     return false;

@@ -53,7 +53,7 @@ static void tell(struct nats_route *route, const struct nats_account_shared *sha
     if (json.size <= BUS_ENVELOPE_SIZE_MAX &&
         (json.failed || nats_peers_send_addressed(&peers->bus, &peers->places[route->place]->peer,
                                                   &addressed) == BUS_NOT_SENT))
-        conn_abort(route->conn, CONN_CLOSED_MEMORY);
+        nats_route_starve(route);
     text_deinit(&json);
 }
 
@@ -193,12 +193,17 @@ static void receive(struct bus_endpoint *endpoint, const struct bus_peer *from,
         read_report(route, addressed->envelope);
 }
 
+bool nats_route_conns_is_report(const struct nats_core *home,
+                                const struct wire_nats_route_frame *frame)
+{
+    return slice_equal(frame->account, home->config->system_account) &&
+           subject_collide(frame->subject, SLICE_LITERAL(EVENTS));
+}
+
 void nats_route_conns_observe(struct nats_route *route, const struct wire_nats_route_frame *frame)
 {
-    if (slice_equal(frame->account, route->routes->home->config->system_account) &&
-        subject_collide(frame->subject, SLICE_LITERAL(EVENTS)))
-        read_report(route, slice_make(frame->payload.data + frame->header_size,
-                                      frame->payload.size - frame->header_size));
+    read_report(route, slice_make(frame->payload.data + frame->header_size,
+                                  frame->payload.size - frame->header_size));
 }
 
 /* --- peers and configurations ----------------------------------------------------------------- */

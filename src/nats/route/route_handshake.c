@@ -75,6 +75,7 @@ void nats_route_handshake_begin(struct nats_route *route)
 {
     const struct nats_config_cluster *cluster = &route->routes->config->cluster;
     bool needs_login = !route->is_solicited && cluster->user.data;
+    nats_route_certificate_keep(route);
     if (!nats_route_certificate_check_pin(route))
         return;
     set_deadline(route, needs_login ? cluster->auth_timeout_ms : NATS_ROUTE_HANDSHAKE_MS);
@@ -97,7 +98,7 @@ static void decide(struct nats_route *route, bool is_good)
 static void password_checked(struct nats_route *route, bool is_good)
 {
     struct nats_core *home = route->routes->home;
-    const struct security_throttle_login login = {.peer = conn_peer_address(route->conn),
+    const struct security_throttle_login login = {.peer = &route->peer_address,
                                                   .user = SLICE_LITERAL("\nroute"),
                                                   .is_correct = is_good,
                                                   .now_ns = core_now_ns(home->core),
@@ -106,7 +107,7 @@ static void password_checked(struct nats_route *route, bool is_good)
     if (!security_throttle_count(&home->throttle, &login, &delay_ms)) {
         nats_route_fail(route, "Authentication Timeout");
     } else if (delay_ms > 0) {
-        nats_conn_wait(route->client, NATS_WAIT_DELAY);
+        nats_conn_wait(route->io.client, NATS_WAIT_DELAY);
         set_deadline(route, delay_ms);
     } else if (is_good) {
         nats_route_certificate_check(route, decide);
@@ -129,7 +130,7 @@ static void login_done(struct core *core, struct core_work *work)
     if (route) {
         route->login = NULL;
         password_checked(route, login->is_good);
-        nats_conn_resume(route->client, NATS_WAIT_LOGIN);
+        nats_conn_resume(route->io.client, NATS_WAIT_LOGIN);
     }
     nats_config_unref(login->config);
     free(login);
@@ -169,7 +170,7 @@ static void log_in(struct nats_route *route, struct slice user, struct slice pas
     slice_put(login->password, password);
     route->login = login;
     set_deadline(route, NATS_ROUTE_HANDSHAKE_MS);
-    nats_conn_wait(route->client, NATS_WAIT_LOGIN);
+    nats_conn_wait(route->io.client, NATS_WAIT_LOGIN);
     core_work_submit(route->routes->home->core, CORE_LANE_BULK, &login->work);
 }
 
@@ -315,7 +316,6 @@ static void adopt(struct nats_route *route, struct nats_route_info *take_info)
     arena_deinit(&route->info.arena);
     route->info = *take_info;
     route->has_info = true;
-    route->client->connect.name = route->info.peer.name;
     if (!check(route))
         return;
     if (may_export_more)
@@ -336,7 +336,7 @@ void nats_route_handshake_info(struct nats_route *route, struct slice json)
 {
     char seen[INET6_ADDRSTRLEN];
     struct nats_route_info info;
-    (void)nats_describe_address(conn_peer_address(route->conn), seen);
+    (void)nats_describe_address(&route->peer_address, seen);
     if (!nats_route_info_parse(json, seen, &info)) {
         nats_route_end(route, "its INFO is malformed");
     } else if (!info.is_ignored &&

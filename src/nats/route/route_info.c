@@ -162,7 +162,7 @@ void nats_route_info_send(struct nats_route *route)
     const struct nats_config *config = routes->config;
     struct text json = {0};
     struct json_writer *w = JSON_WRITER(&json, JSON_PLAIN);
-    (void)nats_describe_address(conn_local_address(route->conn), routes->local_host);
+    (void)nats_describe_address(&route->local_address, routes->local_host);
     routes->self.local_host = slice_text(routes->local_host);
     add_server(w, &routes->self, routes->first_config->cluster.advertise_host.data != NULL);
     json_text(w, "version", NATS_VERSION);

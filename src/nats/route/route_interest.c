@@ -302,7 +302,9 @@ void nats_route_interest_receive(struct nats_route *route,
 {
     uint32_t account;
     if (!subject_is_filter(frame->subject) || frame->groups.size > NATS_CONFIG_CONTROL_LINE_MAX) {
-        (void)conn_write(route->conn, SLICE_LITERAL("-ERR 'Invalid Subscription'\r\n"));
+        struct text line = {0};
+        text_add_text(&line, "-ERR 'Invalid Subscription'\r\n");
+        nats_route_send(route, &line);
         return;
     }
     if (!security_permissions_subscribe(route->routes->config->cluster.permissions, frame->subject,

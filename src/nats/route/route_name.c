@@ -158,7 +158,7 @@ void nats_route_name_identified(struct nats_seed *seed)
     struct nats_routes *routes = seed->routes;
     struct nats_seed *configured = configured_of(seed);
     if (has_name(seed)) {
-        seed->name.family = conn_peer_address(seed->route->conn)->ss_family;
+        seed->name.family = seed->route->peer_address.ss_family;
         core_timer_set(routes->home->core, &seed->name.timer, 0);
     }
     if (!configured || configured->name.is_shared)

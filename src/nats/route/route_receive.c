@@ -50,11 +50,22 @@ static struct bus_origin origin_of(const struct wire_nats_route_extension *exten
                                .topic = extension->topic};
 }
 
-void nats_route_receive_addressed(struct nats_route *route,
+struct bus_endpoint *nats_route_receive_endpoint(const struct nats_core *home,
+                                                 const struct wire_nats_route_frame *frame)
+{
+    list_for_each (node, &home->peers->endpoints) {
+        struct bus_endpoint *endpoint = LIST_ENTRY(node, struct bus_endpoint, node);
+        if (slice_equal(endpoint->name, frame->extension.endpoint))
+            return endpoint;
+    }
+    return NULL;
+}
+
+void nats_route_receive_addressed(struct nats_core *home, struct nats_route *route,
                                   const struct wire_nats_route_frame *frame, struct buf *buf,
                                   uint32_t account)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_conn *client = home->peers->outlets[route->place] ? route->io.client : NULL;
     const struct wire_nats_route_extension *extension = &frame->extension;
     struct bus_origin origin = origin_of(extension);
     struct bus_addressed addressed = {
@@ -68,19 +79,17 @@ void nats_route_receive_addressed(struct nats_route *route,
                     .run_as = extension->run_as,
                     .payload = range_of(buf, frame->payload),
                     .is_forwarded = extension->flags & WIRE_NATS_ROUTE_FORWARDED,
-                    .origin = origin.is_set ? &origin : NULL}};
+                    .origin = origin.is_set ? &origin : NULL,
+                    .sender = nats_bus_sender(client)}};
     if (slice_equal_text(addressed.endpoint, BUS_REFUSAL_ENDPOINT) &&
         !nats_refusal_is_final(home, route->place, account, frame->reply))
         return;
     nats_announce_flush(home);
-    list_for_each (node, &home->peers->endpoints) {
-        struct bus_endpoint *endpoint = LIST_ENTRY(node, struct bus_endpoint, node);
-        if (!slice_equal(endpoint->name, addressed.endpoint))
-            continue;
+    struct bus_endpoint *endpoint = nats_route_receive_endpoint(home, frame);
+    if (endpoint)
         endpoint->receive(endpoint, &home->peers->places[route->place]->peer, &addressed);
-        route->client->met_full |= addressed.message.is_full;
-        return;
-    }
+    if (client)
+        client->met_full |= addressed.message.is_full;
 }
 
 /* --- messages for subscribers ----------------------------------------------------------------- */
@@ -135,7 +144,7 @@ static uint8_t read_groups(struct slice groups)
 static void read_message(const struct nats_route *route, const struct wire_nats_route_frame *frame,
                          struct buf *buf, struct nats_message *out)
 {
-    nats_conn_message_init(out, route->client, range_of(buf, frame->payload));
+    nats_conn_message_init(out, route->io.client, range_of(buf, frame->payload));
     out->subject = frame->subject;
     out->reply = frame->reply;
     out->size_text = frame->size_text;
@@ -145,7 +154,7 @@ static void read_message(const struct nats_route *route, const struct wire_nats_
     out->via = frame->groups.size > 0 ? read_groups(frame->groups) : 0;
     if (frame->op == WIRE_NATS_ROUTE_EXTENDED)
         read_extension(&frame->extension, out);
-    if (route->info.peer.is_leat)
+    if (route->limits.is_extended)
         return;
     out->via |= NATS_VIA_FOREIGN;
     if (slice_has_prefix_text(frame->reply, ACK_PREFIX))
@@ -166,7 +175,7 @@ static struct wire_nats_request request_of(const struct nats_message *message)
 
 static void spread(const struct nats_route *route, struct nats_message *message)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_core *home = route->io.client->home;
     if (message->account != 0)
         nats_account_import_receive(home, message, route->rtt_ns);
     else if (!nats_publish_spread(home, message))
@@ -176,19 +185,19 @@ static void spread(const struct nats_route *route, struct nats_message *message)
 /* The sender has chosen this node to store the message. */
 static void store(const struct nats_route *route, const struct nats_message *message)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_core *home = route->io.client->home;
     struct wire_nats_request request = request_of(message);
     const struct nats_bound *bound = nats_bound_find(&home->global, request.subject);
     if (bound && !bound->topic->stream_config &&
-        (!home->is_guarded || nats_authorizer_may_publish(route->client, request.subject)))
-        nats_view_publish_bound(route->client, &request, bound->topic);
+        (!home->is_guarded || nats_authorizer_may_publish(route->io.client, request.subject)))
+        nats_view_publish_bound(route->io.client, &request, bound->topic);
 }
 
 /* Services check the ACLs of a nats-server's clients as those of the anonymous user. */
 static void spread_anonymous(const struct nats_route *route, struct nats_message *message)
 {
     struct nats_message named;
-    if (!nats_account_import_add_run_as(route->client, message, &named))
+    if (!nats_account_import_add_run_as(route->io.client, message, &named))
         return;
     spread(route, &named);
     buf_unref(named.payload.buf);
@@ -196,9 +205,9 @@ static void spread_anonymous(const struct nats_route *route, struct nats_message
 
 static void deliver(const struct nats_route *route, struct nats_message *message)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_core *home = route->io.client->home;
     if (home->is_guarded && (message->via & NATS_VIA_FOREIGN) &&
-        (nats_account_import_needs_run_as(route->client) ||
+        (nats_account_import_needs_run_as(route->io.client) ||
          slice_has_prefix_text(message->subject, "$JS.")))
         spread_anonymous(route, message);
     else
@@ -210,38 +219,39 @@ static void deliver(const struct nats_route *route, struct nats_message *message
 
 static bool is_admitted(const struct nats_route *route, const struct nats_message *message)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_core *home = route->io.client->home;
     const struct nats_link *link = home->peers->places[route->place];
-    const struct security_permissions *permissions = route->routes->config->cluster.permissions;
+    const struct security_permissions *permissions = route->joined_config->cluster.permissions;
     struct slice to = nats_conn_address(message);
     if (to.size == 0 || (permissions && !security_permissions_publish(permissions, to)))
         return false;
     /* Below the prefix there are only records, which a member sends to queue groups. */
     if (message->account == 0 && nats_view_has(&home->global, to))
         return link->is_member && (message->via & NATS_VIA_GROUPS_ONLY);
-    if (!home->is_guarded || nats_authorizer_trusts(route->client, message, link))
+    if (!home->is_guarded || nats_authorizer_trusts(route->io.client, message, link))
         return true;
     struct wire_nats_request request = request_of(message);
     if (message->to.data)
         request.reply = SLICE_NULL; /* each subscriber is checked against the consumer's stream */
-    return nats_authorizer_may_publish(route->client, to) &&
-           !nats_authorizer_find_denied(route->client, &request).data;
+    return nats_authorizer_may_publish(route->io.client, to) &&
+           !nats_authorizer_find_denied(route->io.client, &request).data;
 }
 
 static void receive_message(struct nats_route *route, const struct wire_nats_route_frame *frame,
                             struct buf *buf)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_core *home = route->io.client->home;
     struct nats_message message;
     read_message(route, frame, buf, &message);
     if (!is_admitted(route, &message))
         return;
     bool is_traced = frame->op == WIRE_NATS_ROUTE_EXTENDED
                          ? frame->extension.flags & WIRE_NATS_ROUTE_TRACED
-                         : !route->info.peer.is_leat && has_header(frame, "Nats-Trace-Hop");
+                         : !route->limits.is_extended && has_header(frame, "Nats-Trace-Hop");
     if (is_traced) {
         struct wire_nats_request request = request_of(&message);
-        if (!nats_trace_begin(route->client, &request, &message.trace))
+        route->io.client->connect.name = home->peers->places[route->place]->peer.name;
+        if (!nats_trace_begin(route->io.client, &request, &message.trace))
             return;
     }
     struct bus_observer *observer = home->bus->bus.observer;
@@ -260,19 +270,19 @@ static void receive_message(struct nats_route *route, const struct wire_nats_rou
 /* Makes the route's client the anonymous user of the account. */
 static void enter_account(struct nats_route *route, uint32_t account)
 {
-    struct nats_core *home = route->routes->home;
-    route->client->account = account;
-    route->client->principal = &security_principal_anonymous;
+    struct nats_core *home = route->io.client->home;
+    route->io.client->account = account;
+    route->io.client->principal = &security_principal_anonymous;
     if (account == 0)
         return;
-    nats_authorizer_anonymous(home, account, &route->principal);
-    route->client->principal = &route->principal;
+    nats_authorizer_anonymous(home, account, &route->io.principal);
+    route->io.client->principal = &route->io.principal;
 }
 
 void nats_route_receive(struct nats_route *route, const struct wire_nats_route_frame *frame,
                         struct buf *buf)
 {
-    struct nats_core *home = route->routes->home;
+    struct nats_core *home = route->io.client->home;
     const struct wire_nats_route_extension *extension =
         frame->op == WIRE_NATS_ROUTE_EXTENDED ? &frame->extension : NULL;
     uint32_t account;
@@ -281,21 +291,20 @@ void nats_route_receive(struct nats_route *route, const struct wire_nats_route_f
             nats_queue_report(home, (uint32_t)extension->core, route->place, extension->ticket);
         return;
     }
-    route->client->in_messages++;
-    route->client->in_bytes += frame->payload.size;
-    bool is_known = nats_route_receive_account(home, frame->account, &account);
-    if (extension && extension->endpoint.data) {
-        /* The account arrives before its held messages are released, and none may overtake them. */
-        if (!is_known || (route->held_size > 0 && map_get(&route->fetches, frame->account)))
-            nats_route_resolve_hold(route, frame, buf);
-        else
-            nats_route_receive_addressed(route, frame, buf, account);
+    bool is_addressed = extension && extension->endpoint.data;
+    bool is_away = home != route->routes->home; /* core 0 has then seen what concerns it */
+    if (is_addressed && !is_away) {
+        nats_route_resolve_deliver(route, frame, buf);
         return;
     }
-    if (!route->info.peer.is_leat)
+    if (!route->limits.is_extended && !is_away && nats_route_conns_is_report(home, frame))
         nats_route_conns_observe(route, frame);
-    if (!is_known)
+    if (!nats_route_receive_account(home, frame->account, &account))
         return;
+    if (is_addressed) {
+        nats_route_receive_addressed(home, route, frame, buf, account);
+        return;
+    }
     enter_account(route, account);
     receive_message(route, frame, buf);
 }

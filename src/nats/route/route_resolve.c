@@ -43,7 +43,8 @@ static void refuse(struct nats_route *route, const struct wire_nats_route_frame 
         return;
     uint8_t *at = slice_put(wire_nats_route_put_head(start, &frame), frame.payload);
     at = wire_nats_route_put_tail(at, &frame);
-    (void)conn_write(route->conn, slice_make(start, (size_t)(at - start)));
+    (void)nats_peers_send_lines(route->routes->home, route->place,
+                                slice_make(start, (size_t)(at - start)), false);
     free(start);
 }
 
@@ -57,7 +58,8 @@ static void release(struct fetch *fetch)
     for (struct list *node; (node = list_pop_front(&fetch->held));) {
         struct held *held = LIST_ENTRY(node, struct held, node);
         if (route->is_peer && is_known)
-            nats_route_receive_addressed(route, &held->frame, held->buf, account);
+            nats_route_receive_addressed(route->routes->home, route, &held->frame, held->buf,
+                                         account);
         else if (route->is_peer)
             refuse(route, &held->frame);
         route->held_size -= held->size;
@@ -101,8 +103,8 @@ void nats_route_resolve(struct nats_route *route, struct slice account)
     (void)fetch_open(route, account);
 }
 
-void nats_route_resolve_hold(struct nats_route *route, const struct wire_nats_route_frame *frame,
-                             struct buf *buf)
+static void hold(struct nats_route *route, const struct wire_nats_route_frame *frame,
+                 struct buf *buf)
 {
     struct fetch *fetch = fetch_open(route, frame->account);
     struct held *held = fetch && route->held_size < HELD_SIZE_MAX ? malloc(sizeof(*held)) : NULL;
@@ -114,6 +116,24 @@ void nats_route_resolve_hold(struct nats_route *route, const struct wire_nats_ro
         .frame = *frame, .buf = buf_ref(buf), .size = sizeof(*held) + frame->consumed};
     list_push_back(&fetch->held, &held->node);
     route->held_size += held->size;
+}
+
+/* The account arrives before its held messages are released, and none may overtake them. */
+bool nats_route_resolve_is_behind(const struct nats_route *route, struct slice account)
+{
+    return route->held_size > 0 && map_get(&route->fetches, account);
+}
+
+void nats_route_resolve_deliver(struct nats_route *route, const struct wire_nats_route_frame *frame,
+                                struct buf *buf)
+{
+    struct nats_core *home = route->routes->home;
+    uint32_t account;
+    if (nats_route_receive_account(home, frame->account, &account) &&
+        !nats_route_resolve_is_behind(route, frame->account))
+        nats_route_receive_addressed(home, route, frame, buf, account);
+    else
+        hold(route, frame, buf);
 }
 
 void nats_route_resolve_deinit(struct nats_route *route)
