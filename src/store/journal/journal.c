@@ -267,6 +267,22 @@ static bool group_count(struct journal *journal, bool *out_control)
     return commit->head.entry_count > 0;
 }
 
+/* Disks take up to twice as much from one huge page as from small ones, so the first large group
+ * replaces the small buffer. Without any buffer, the group goes through the page cache. */
+static void buffer_prepare(struct journal *journal)
+{
+    struct journal_commit *commit = &journal->commit;
+    bool is_large = commit->has_direct || commit->body_size >= JOURNAL_UNCACHED_SIZE_MIN;
+    size_t size = is_large ? BUF_HUGE_SIZE : JOURNAL_UNCACHED_SIZE_MIN;
+    if (commit->buffer && commit->buffer->capacity >= size)
+        return;
+    struct buf *buffer = buf_pool_get(core_buffers(journal->options.core), size);
+    if (!buffer)
+        return;
+    buf_unref(commit->buffer);
+    commit->buffer = buffer;
+}
+
 static enum err group_prepare(struct journal *journal, bool is_control)
 {
     struct journal_commit *commit = &journal->commit;
@@ -274,9 +290,7 @@ static enum err group_prepare(struct journal *journal, bool is_control)
                                                      is_control && journal->is_full);
     if (!piece)
         return ERR_NO_MEMORY;
-    /* disks take up to twice as much from one huge page as from small ones */
-    if (!commit->buffer && (commit->has_direct || commit->body_size >= JOURNAL_UNCACHED_SIZE_MIN))
-        commit->buffer = buf_pool_get(core_buffers(journal->options.core), BUF_HUGE_SIZE);
+    buffer_prepare(journal);
     commit->piece = piece;
     commit->dir_fd = journal->dir_fd;
     commit->manifest_fd = journal->options.manifest ? journal->options.manifest->fd : -1;

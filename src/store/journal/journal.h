@@ -11,7 +11,7 @@ struct journal;
 struct journal_piece; /* one file of it, counted by what refers to it */
 
 #define JOURNAL_BLOCK_SIZE        4096
-#define JOURNAL_UNCACHED_SIZE_MIN (128u << 10) /* groups from here on go past the page cache */
+#define JOURNAL_UNCACHED_SIZE_MIN (128u << 10) /* larger groups always bypass the page cache */
 #define JOURNAL_ENTRY_HEAD_SIZE   40
 
 enum journal_type {

@@ -13,6 +13,13 @@ static enum err sync_once(int result)
     return result < 0 ? ERR_OFFLINE : ERR_OK;
 }
 
+/* Returns the offset in its piece at which the group ends. */
+static uint64_t group_end(const struct journal_commit *commit)
+{
+    uint64_t begin = commit->piece->used > 0 ? commit->piece->used : JOURNAL_BLOCK_SIZE;
+    return begin + journal_group_size(commit->body_size);
+}
+
 static bool is_known(const int *fds, unsigned count, int fd)
 {
     for (unsigned i = 0; i < count; i++) {
@@ -100,16 +107,19 @@ static enum err piece_open(struct journal_commit *commit, struct os *os)
 static void group_begin(struct journal_commit *commit, struct os *os)
 {
     struct journal_piece *piece = commit->piece;
+    bool is_large = commit->body_size >= JOURNAL_UNCACHED_SIZE_MIN;
     journal_writer_init(&commit->writer, os, piece->file.fd, piece->used);
-    /* smaller ones take less time and less work through it */
-    if (!commit->buffer || commit->body_size < JOURNAL_UNCACHED_SIZE_MIN)
+    /* A small group bypasses the page cache only where the file has its blocks already (ADR 22). */
+    if (!commit->buffer || (!is_large && group_end(commit) > piece->written))
         return;
     if (piece->uncached_fd == UNCACHED_FD_NONE)
         piece->uncached_fd = uncached_open(os, piece->path);
     if (piece->uncached_fd < 0)
         return;
     journal_writer_uncached(&commit->writer, piece->uncached_fd, commit->buffer);
-    commit->writer.uncached.speed = &commit->written;
+    /* The time of a small write is the disk's latency, and says nothing about its throughput. */
+    if (is_large)
+        commit->writer.uncached.speed = &commit->written;
 }
 
 /* Loads the start of the next entry's batch, and the entry after it. */
@@ -207,11 +217,8 @@ void journal_commit_run(struct core_work *work)
     if (err == ERR_OK)
         err = group_sync(commit, os, is_new);
     if (err == ERR_OK && commit->manifest_fd >= 0) {
-        const struct journal_piece *piece = commit->piece;
-        uint64_t begin = piece->used == 0 ? JOURNAL_BLOCK_SIZE : piece->used;
-        struct manifest_entry manifest_entry = {
-            commit->head.run, commit->head.sequence, piece->number,
-            begin + journal_group_size(commit->body_size), true};
+        struct manifest_entry manifest_entry = {commit->head.run, commit->head.sequence,
+                                                commit->piece->number, group_end(commit), true};
         journal_manifest_put(os, commit->manifest_fd, core_id(work->core), &manifest_entry);
     }
     commit->err = err;

@@ -114,8 +114,13 @@ void journal_piece_keep(struct journal_piece *piece)
 
 static void activate(struct journal *journal, struct journal_piece *piece)
 {
-    struct list *last = list_empty(&journal->pieces) ? NULL : journal->pieces.prev;
-    journal->number_before = last ? LIST_ENTRY(last, struct journal_piece, node)->number : 0;
+    struct journal_piece *last = journal_current(journal);
+    journal->number_before = last ? last->number : 0;
+    /* Only the piece that is being written needs its second descriptor. */
+    if (last && last->uncached_fd >= 0)
+        journal->os->ops->close(journal->os, last->uncached_fd);
+    if (last)
+        last->uncached_fd = UNCACHED_FD_NONE;
     /* Invariant 4: replay reads the files in the order of their numbers. */
     CHECK(piece->number > journal->number_before && piece->used == 0);
     list_push_back(&journal->pieces, &piece->node);

@@ -1,4 +1,4 @@
-// Tests of the recycling of journal pieces.
+// Tests of the recycling of journal pieces, and of the way in which groups are written to them.
 // SPDX-License-Identifier: Apache-2.0
 #include "store/journal/journal_fixture.h"
 
@@ -32,8 +32,68 @@ static void last_written_piece_stays(void **state)
     fixture_free(f);
 }
 
+/* Commits a small group, lets the background work end, and returns the group's piece. */
+static const struct journal_piece *commit_small(struct fixture *f)
+{
+    const struct fixture_entry *e = fixture_add(f, 0, 100, false, NULL);
+    fixture_turns(f, 20);
+    assert_int_equal(e->state, FIXTURE_ACKED);
+    return e->piece;
+}
+
+/* Cuts the power, checks that every acknowledged entry is found, and frees the fixture. */
+static void crash_and_free(struct fixture *f)
+{
+    os_fake_cut_power(f->fake, os_fake_operation_count(f->fake) + 1, false);
+    fixture_close(f);
+    os_fake_crash(f->fake, 1, OS_FAKE_CRASH_LOSE_ALL);
+    fixture_core_open(f);
+    assert_int_equal(fixture_replay(f), ERR_OK);
+    assert_int_equal(f->result.entry_count, f->lsn_next[0] - 1);
+    fixture_check_acked(f);
+    fixture_free(f);
+}
+
+static void small_groups_bypass_the_cache_in_filled_pieces(void **state)
+{
+    struct fixture *f = fixture_new(7);
+    assert_int_equal(fixture_open(f), ERR_OK);
+    assert_int_equal(commit_small(f)->uncached_fd, UNCACHED_FD_NONE); /* the first piece grows */
+    const struct journal_piece *filled = commit_small(f);
+    assert_true(filled->uncached_fd >= 0);
+    while (commit_small(f) == filled)
+        assert_true(filled->uncached_fd >= 0);
+    assert_int_equal(filled->uncached_fd, UNCACHED_FD_NONE);
+    assert_int_equal(journal_speed(f->journal)->bytes, 0);
+    crash_and_free(f);
+}
+
+/* A file system may refuse the descriptor, or only the write. */
+static void a_refused_bypass_goes_through_the_cache(void **state)
+{
+    static const enum os_fake_kind kinds[] = {OS_FAKE_OPEN, OS_FAKE_WRITE};
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        struct fixture *f = fixture_new(8);
+        assert_int_equal(fixture_open(f), ERR_OK);
+        const struct journal_piece *first = commit_small(f);
+        char name[32];
+        (void)snprintf(name, sizeof(name), "%016llx", (unsigned long long)first->number + 1);
+        struct os_fake_fault fault = {
+            .kind = kinds[i], .path_part = name, .count = 1, .error = EINVAL};
+        os_fake_fault_add(f->fake, &fault);
+        assert_int_equal(commit_small(f)->uncached_fd == UNCACHED_FD_REFUSED,
+                         kinds[i] == OS_FAKE_OPEN);
+        commit_small(f);
+        crash_and_free(f);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(last_written_piece_stays)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(last_written_piece_stays),
+        cmocka_unit_test(small_groups_bypass_the_cache_in_filled_pieces),
+        cmocka_unit_test(a_refused_bypass_goes_through_the_cache),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
