@@ -142,6 +142,7 @@ static void home_init(struct store *store, unsigned id)
     core_task_init(&home->finish_task, log_finish_task);
     log_turn_init(home);
     log_delay_init(home);
+    log_siblings_init(home);
     core_timer_init(&home->retry, retry_tick);
     core_timer_init(&home->idle, idle_tick);
     home->compaction = store->options.compaction;
@@ -244,6 +245,7 @@ static void store_free(struct store *store)
         core_timer_cancel(home->core, &home->retry);
         core_timer_cancel(home->core, &home->idle);
         core_timer_cancel(home->core, &home->delay_timer);
+        core_timer_cancel(home->core, &home->siblings.timer);
         scrub_stop(home);
         core_timer_cancel(home->core, &home->compact_timer);
         core_timer_cancel(home->core, &home->turn_timer);

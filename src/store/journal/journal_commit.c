@@ -117,7 +117,7 @@ static void group_begin(struct journal_commit *commit, struct os *os)
     if (piece->uncached_fd < 0)
         return;
     journal_writer_uncached(&commit->writer, piece->uncached_fd, commit->buffer);
-    /* The time of a small write is the disk's latency, and says nothing about its throughput. */
+    /* The time of a small write measures the disk's latency instead of its throughput. */
     if (is_large)
         commit->writer.uncached.speed = &commit->written;
 }

@@ -19,6 +19,7 @@
 #include "store/log/log_move.h"
 #include "store/log/log_pieces.h"
 #include "store/log/log_retain.h"
+#include "store/log/log_siblings.h"
 #include "store/log/log_wake.h"
 #include "store/log/options.h"
 #include "store/log/scrub.h"
@@ -147,6 +148,7 @@ struct log_core {
     struct core_timer idle;
     struct core_timer delay_timer; /* set while a log is delayed */
     uint64_t delay_due_ns;
+    struct log_siblings siblings;
     struct read_spans *spans; /* NULL: none yet */
     struct buf *arena;
     uint32_t arena_used;

@@ -340,6 +340,7 @@ static enum err add(struct store_log *log, struct store_append *append,
         log->next = before;
         return ERR_BUSY;
     }
+    log_siblings_add(log, (uint64_t)header->last_offset_delta + 1);
     entry->batch_count = 1;
     entry->size = header->size;
     entry->base_offset = batch.base_offset;

@@ -395,6 +395,8 @@ void log_flush_task(struct core *core, struct core_task *task)
     struct log_core *home = CONTAINER_OF(task, struct log_core, flush_task);
     if (home->store->is_closing || journal_pending(home->journal) > 0)
         return; /* comes again when the group is done */
+    if (log_siblings_wait(home))
+        return;
     gathers_run(home);
     log_delay_end(home);
     struct list dirty;
@@ -691,6 +693,7 @@ void log_finish_task(struct core *core, struct core_task *task)
     struct list finished;
     list_init(&finished);
     offline_spread(home);
+    log_siblings_committed(home);
     list_splice_back(&finished, &home->finished);
     struct list *node;
     while ((node = list_pop_front(&finished))) {

@@ -127,8 +127,8 @@ NODISCARD enum err store_log_append(struct store_log *log, struct store_append *
 NODISCARD enum err store_log_append_at(struct store_log *log, struct store_append *append);
 
 /* For callers that gather many small changes into one append: run is called once, on core, just
- * before core's journal takes the next group. That is at the end of this turn, or, while a commit
- * is in flight, when the commit has ended. Waiting for run delays no record. */
+ * before core's journal takes the next group. That is at the end of this turn, or when the next
+ * commit begins if one is in flight or waiting. Waiting for run delays no record. */
 struct store_gather {
     struct list node; /* the caller calls list_init() once; list_remove() cancels the call */
     void (*run)(struct store_gather *gather);
