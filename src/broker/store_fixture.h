@@ -7,6 +7,7 @@
 #include "lib/base/map.h"
 #include "store/index/producers.h"
 #include "store/index/transactions.h"
+#include "store/log/store_sync.h"
 #include "store/replica.h"
 
 struct fixture_fact {
@@ -632,6 +633,12 @@ void store_log_punch(struct store_log *log, const int64_t *offsets, size_t count
                      store_done_fn done, void *arg)
 {
     fixture_answer_later(log, done, arg);
+}
+
+enum err store_log_sync(struct store_log *log, struct store_sync *sync)
+{
+    CHECK(!"the store fixture does not sync logs on request");
+    return ERR_OK;
 }
 
 /* Only the followers of a cluster call these two; they keep the real store from being linked. */
