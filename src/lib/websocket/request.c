@@ -181,15 +181,24 @@ static bool ends_with(struct slice path, const char *end)
     return size >= strlen(end) && memcmp(path.data + size - strlen(end), end, strlen(end)) == 0;
 }
 
+static enum websocket_path path_of(const struct head *head)
+{
+    if (ends_with(head->path, "/mqtt"))
+        return WEBSOCKET_PATH_MQTT;
+    return ends_with(head->path, "/leafnode") ? WEBSOCKET_PATH_LEAFNODE : WEBSOCKET_PATH_OTHER;
+}
+
 static int validate(const struct head *head, const struct websocket_rules *rules, const char **why)
 {
+    enum websocket_path path = path_of(head);
+    bool is_off = !rules->serves[path];
     const struct {
         int status;
         bool is_wrong;
         const char *why;
     } checks[] = {
-        {404, ends_with(head->path, "/mqtt"), "mqtt websocket endpoint not enabled"},
-        {404, ends_with(head->path, "/leafnode"), "leaf nodes are not supported"},
+        {404, path == WEBSOCKET_PATH_MQTT && is_off, "mqtt websocket endpoint not enabled"},
+        {404, path == WEBSOCKET_PATH_LEAFNODE && is_off, "leafnode websocket endpoint not enabled"},
         {405, !slice_equal_text(head->method, "GET"), "request method must be GET"},
         {400, head->host.size == 0, "'Host' missing in request"},
         {400, !head->upgrades, "invalid value for header 'Upgrade'"},
@@ -238,6 +247,7 @@ bool websocket_request_read(struct slice input, const struct websocket_rules *ru
         return true;
     }
     out->status = validate(&head, rules, &out->why);
+    out->path = path_of(&head);
     out->key = head.key;
     out->address = is_address(head.address) ? head.address : SLICE_NULL;
     out->is_compressed = rules->compresses && head.has_compression;
@@ -279,6 +289,8 @@ void websocket_request_respond(const struct websocket_request *request,
     if (request->is_compressed)
         text_add_text(out, "Sec-WebSocket-Extensions: " COMPRESSION
                            "; server_no_context_takeover; client_no_context_takeover\r\n");
+    if (request->path == WEBSOCKET_PATH_MQTT)
+        text_add_text(out, "Sec-Websocket-Protocol: mqtt\r\n");
     if (request->is_unmasked)
         text_add_text(out, "Nats-No-Masking: true\r\n");
     if (rules->headers.size > 0)

@@ -16,12 +16,21 @@ enum websocket_cookie {
     WEBSOCKET_COOKIE_COUNT,
 };
 
+/* The services of a listener, which the end of the request's path selects. */
+enum websocket_path {
+    WEBSOCKET_PATH_OTHER,
+    WEBSOCKET_PATH_MQTT,     /* "/mqtt" */
+    WEBSOCKET_PATH_LEAFNODE, /* "/leafnode" */
+    WEBSOCKET_PATH_COUNT,
+};
+
 /* Must outlive the listener and its connections. */
 struct websocket_rules {
     bool same_origin; /* allow only pages of the same origin */
     bool is_secure;   /* the listener is reached by https */
     bool compresses;
-    const struct http_url *origins; /* allowed origins; if empty, any */
+    bool serves[WEBSOCKET_PATH_COUNT]; /* set by websocket_serve(); another path is always served */
+    const struct http_url *origins;    /* allowed origins; if empty, any */
     size_t origin_count;
     struct slice cookies[WEBSOCKET_COOKIE_COUNT]; /* cookie names; null if not configured */
     struct slice headers;                         /* extra header lines for the response */
@@ -32,6 +41,7 @@ struct websocket_request {
     size_t consumed;
     int status;      /* 101, or an error status */
     const char *why; /* why it was rejected; NULL if accepted */
+    enum websocket_path path;
     bool is_compressed;
     bool is_unmasked;
     struct slice key;

@@ -13,6 +13,11 @@
 
 struct websocket {
     struct websocket_options options;
+    struct websocket_rules rules; /* those of the options, with the paths that are served */
+    struct {
+        const struct conn_ops *ops;
+        void *arg;
+    } services[WEBSOCKET_PATH_COUNT];
     struct security_tls *tls;
     struct list handshakes; /* core 0: clients still in the handshake, oldest first */
     unsigned handshake_count;
@@ -290,13 +295,14 @@ static void upgrade(struct client *client, const struct websocket_request *reque
     client->layer.ops = &layer_ops;
     handshake_end(client);
     conn_layer_put(client->conn, &client->layer);
-    conn_hand_over(client->conn, options->ops, options->arg);
+    conn_hand_over(client->conn, client->websocket->services[request->path].ops,
+                   client->websocket->services[request->path].arg);
 }
 
 static struct conn_taken client_input(struct conn *conn, struct buf_range range)
 {
     struct client *client = conn_state(conn);
-    const struct websocket_rules *rules = client->websocket->options.rules;
+    const struct websocket_rules *rules = &client->websocket->rules;
     struct websocket_request request;
     struct text text;
     if (!websocket_request_read(buf_range_slice(range), rules, &request))
@@ -382,10 +388,20 @@ enum err websocket_open(const struct websocket_options *options, struct websocke
         return ERR_NO_MEMORY;
     websocket->options = *options;
     websocket->options.tls = NULL;
+    websocket->rules = *options->rules;
+    websocket_serve(websocket, WEBSOCKET_PATH_OTHER, options->ops, options->arg);
     list_init(&websocket->handshakes);
     websocket_set_tls(websocket, options->tls);
     *out = websocket;
     return ERR_OK;
+}
+
+void websocket_serve(struct websocket *websocket, enum websocket_path path,
+                     const struct conn_ops *ops, void *arg)
+{
+    websocket->rules.serves[path] = true;
+    websocket->services[path].ops = ops;
+    websocket->services[path].arg = arg;
 }
 
 void websocket_set_tls(struct websocket *websocket, struct security_tls *tls)

@@ -43,6 +43,9 @@ void websocket_close(struct websocket *websocket);
  * the limits. */
 NODISCARD enum err websocket_listen(struct websocket *websocket, struct listener_options *options,
                                     struct listener **out, struct diag *diag);
+/* Core 0. Gives the connections of a path to another room. Until then, that path has status 404. */
+void websocket_serve(struct websocket *websocket, enum websocket_path path,
+                     const struct conn_ops *ops, void *arg);
 /* Core 0. Sets the TLS context for new connections and takes a reference. */
 void websocket_set_tls(struct websocket *websocket, struct security_tls *tls);
 /* Returns NULL if conn is not a WebSocket connection. */
