@@ -140,7 +140,7 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
     if (options->config->websocket.is_on)
         nats->ws.config = nats_config_ref(options->config);
     if (nats_info_make_keys(nats, core_os(reactor_core(options->reactor, 0))) != ERR_OK ||
-        nats_websocket_add_view(nats, options->config) != ERR_OK || nats_bus_open(nats) != ERR_OK ||
+        nats_views_add(nats, options->config) != ERR_OK || nats_bus_open(nats) != ERR_OK ||
         nats_route_open(nats) != ERR_OK || nats_callout_open(nats) != ERR_OK ||
         nats_events_open(nats) != ERR_OK || nats_closed_init(nats) != ERR_OK) {
         nats_close(nats);

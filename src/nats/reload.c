@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "nats/client/client.h"
-#include "nats/client/websocket.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/conn.h"
@@ -71,8 +70,7 @@ enum err nats_reload(struct nats *nats, struct nats_config *config)
 
 enum err nats_reload_apply(struct nats *nats, struct nats_config *config)
 {
-    if (nats_account_state_attach(nats, config) != ERR_OK ||
-        nats_websocket_add_view(nats, config) != ERR_OK)
+    if (nats_account_state_attach(nats, config) != ERR_OK || nats_views_add(nats, config) != ERR_OK)
         return ERR_NO_MEMORY;
     uint64_t count = nats_conn_count(nats);
     uint64_t limit = (uint64_t)MAX(config->connections_max, 0);

@@ -213,10 +213,12 @@ static const char *check_hours(const struct json_node *rules, const struct nats_
 const char *nats_claims_check(const struct json_node *rules, const struct nats_credentials *given,
                               enum nats_kind kind, int64_t *out_until_ms)
 {
+    static const char *const names[NATS_KIND_COUNT] = {"STANDARD",    "WEBSOCKET", "LEAFNODE",
+                                                       "LEAFNODE_WS", "MQTT",      "MQTT_WS"};
     const struct json_node *types = json_get(rules, "allowed_connection_types");
     if (json_is(json_get(rules, "proxy_required"), JSON_TRUE))
         return NATS_LOGIN_NEEDS_PROXY;
-    if (!allows_type(types, kind == NATS_KIND_WEBSOCKET ? "WEBSOCKET" : "STANDARD"))
+    if (!allows_type(types, names[__builtin_ctz(kind)]))
         return "the connection type is not allowed";
     if (!security_jwt_allows_source(rules, (const char *)given->address.data))
         return "the client's address is not allowed";

@@ -31,7 +31,12 @@ struct nats_config *nats_config_new(void)
         .lame_duck_ms = 120000,
         .lame_duck_grace_ms = 10000,
         .tls = {.timeout_ms = 2000},
-        .websocket = {.tls = {.timeout_ms = 2000}, .handshake_timeout_ms = 5000},
+        .websocket = {.access.tls.timeout_ms = 2000, .handshake_timeout_ms = 5000},
+        .mqtt = {.access.tls.timeout_ms = 2000,
+                 .ack_wait_ms = 30000,
+                 .ack_pending_max = 1024,
+                 .api_timeout_ms = 5000,
+                 .queued_max = 10000},
     };
     arena_init(&config->arena, NATS_CONFIG_TREE_SIZE_MAX);
     map_init(&config->users, USERS_SEED);
@@ -53,7 +58,8 @@ struct nats_config *nats_config_copy(struct nats_config *origin)
         return NULL;
     CHECK(!origin->origin && origin->users.count == 0);
     copy_settings(config, origin);
-    config->websocket_view = NULL;
+    memset(config->views, 0, sizeof(config->views));
+    config->has_views = false;
     config->origin = nats_config_ref(origin);
     config->exports = NULL;
     config->resolver_tls = NULL;
@@ -63,17 +69,53 @@ struct nats_config *nats_config_copy(struct nats_config *origin)
     return config;
 }
 
-struct nats_config *nats_config_add_view(struct nats_config *config)
+/* Applies the credentials of a listener. Without any, the server-wide users apply. */
+static enum err override_users(struct nats_config *view, struct nats_config_access *own)
+{
+    if (!nats_config_has_logins(own))
+        return ERR_OK;
+    view->no_auth_user = nats_config_user(view, own->no_auth_name);
+    view->token = own->token;
+    if (!own->token.data && !own->user.name.data)
+        return ERR_OK;
+    nats_config_forget_users(view);
+    return own->user.name.data ? nats_config_add_user(view, &own->user) : ERR_OK;
+}
+
+static void view_free(struct nats_config *view)
+{
+    if (view && view->has_own_users)
+        map_deinit(&view->users);
+    free(view);
+}
+
+struct nats_config *nats_config_add_view(struct nats_config *config, enum nats_kind kind,
+                                         struct nats_config_access *access)
 {
     struct nats_config *view = malloc(sizeof(*view));
-    CHECK(!config->base && !config->websocket_view);
+    CHECK(!config->base && !nats_config_view(config, kind));
     if (!view)
         return NULL;
     copy_settings(view, config);
     view->base = config;
     view->origin = config->origin ? config->origin : config;
-    config->websocket_view = view;
+    view->kind = kind;
+    view->tls = access->tls;
+    if (access->auth_timeout_ms > 0)
+        view->auth_timeout_ms = access->auth_timeout_ms;
+    if (override_users(view, access) != ERR_OK) {
+        view_free(view);
+        return NULL;
+    }
+    config->views[__builtin_ctz(kind)] = view;
     return view;
+}
+
+const char *nats_config_client_type(enum nats_kind kind)
+{
+    if (nats_config_is_mqtt(kind))
+        return "mqtt";
+    return kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats";
 }
 
 void nats_config_forget_users(struct nats_config *view)
@@ -97,9 +139,8 @@ void nats_config_unref(struct nats_config *config)
     config = config && config->base ? config->base : config;
     if (!config || atomic_fetch_sub(&config->refs, 1) > 1)
         return;
-    if (config->websocket_view && config->websocket_view->has_own_users)
-        map_deinit(&config->websocket_view->users);
-    free(config->websocket_view);
+    for (size_t i = 0; i < NATS_KIND_COUNT; i++)
+        view_free(config->views[i]);
     while ((account = map_next(&config->accounts, &position)) != NULL)
         nats_claims_unref(account->claims);
     security_tls_unref(config->resolver_tls);

@@ -19,11 +19,21 @@ enum nats_config_limit {
     NATS_CONFIG_CONTROL_LINE_MAX = 1 << 20,
 };
 
-/* How clients come. */
+/* How clients come: the connection types of nats-server. */
 enum nats_kind {
     NATS_KIND_STANDARD = 1,
     NATS_KIND_WEBSOCKET = 2,
+    NATS_KIND_LEAF = 4,
+    NATS_KIND_LEAF_WS = 8,
+    NATS_KIND_MQTT = 16,
+    NATS_KIND_MQTT_WS = 32,
 };
+#define NATS_KIND_COUNT 6
+
+static inline bool nats_config_is_mqtt(enum nats_kind kind)
+{
+    return kind & (NATS_KIND_MQTT | NATS_KIND_MQTT_WS);
+}
 
 struct nats_user {
     struct slice name;                              /* for an NKey user: the public key */
@@ -145,18 +155,39 @@ struct nats_config_tls {
     bool maps;        /* the certificate names the user */
 };
 
+/* The logins of a listener other than the standard one; null or 0: as for other clients. */
+struct nats_config_access {
+    struct nats_config_tls tls;
+    unsigned auth_timeout_ms;
+    struct slice token;
+    struct nats_user user;
+    struct slice no_auth_name;
+};
+
 /* The block `websocket`; null or 0: as for other clients. */
 struct nats_config_websocket {
     bool is_on;
     struct websocket_rules rules;
     unsigned handshake_timeout_ms;
-    struct nats_config_tls tls;
     unsigned ping_interval_ms;
-    unsigned auth_timeout_ms;
-    struct slice token;
-    struct nats_user user;
-    struct slice no_auth_name;
+    struct nats_config_access access;
     struct slice advertise;
+};
+
+/* The block `mqtt`. */
+struct nats_config_mqtt {
+    bool is_on;
+    bool rejects_qos2;    /* reject_qos2_publish */
+    bool downgrades_qos2; /* downgrade_qos2_subscribe */
+    struct nats_config_access access;
+    struct slice domain; /* js_domain; null: none */
+    int64_t ack_wait_ms;
+    int64_t ack_pending_max;
+    int64_t api_timeout_ms;
+    int64_t replicas;         /* 0: the default */
+    int64_t inactive_ms;      /* after which a session of 3.1.1 expires; 0: never */
+    int64_t keep_alive_max_s; /* 0: no limit */
+    int64_t queued_max;       /* messages of one session */
 };
 
 /* An entry of `cluster.routes`. */
@@ -205,8 +236,9 @@ struct nats_config {
     _Atomic uint32_t refs;
     enum nats_kind kind;      /* of the clients that see it */
     struct nats_config *base; /* this one is a view of it, and lives as long; NULL: it is none */
-    struct nats_config *websocket_view; /* what WebSocket clients see; NULL: there are none */
-    bool has_own_users;                 /* a view */
+    struct nats_config *views[NATS_KIND_COUNT]; /* see nats_config_view() */
+    bool has_views;                             /* all of them exist */
+    bool has_own_users;                         /* a view */
     struct nats_config *origin; /* a reference: this one is the same with the accounts that the
                                    resolver has found; NULL: it comes from a file */
     struct arena arena;
@@ -237,6 +269,7 @@ struct nats_config {
 
     struct nats_config_tls tls;
     struct nats_config_websocket websocket;
+    struct nats_config_mqtt mqtt;
     struct nats_config_cluster cluster;
     struct slice client_advertise; /* "host" or "host:port" for clients; null: the listener's */
     bool is_least_loaded;          /* queue_groups.balance */
@@ -285,9 +318,22 @@ static inline bool nats_config_can_fetch(const struct nats_config *config)
 struct nats_config *nats_config_new(void);
 /* The same settings without accounts and users, and one reference; NULL: out of memory. */
 struct nats_config *nats_config_copy(struct nats_config *origin);
-/* A view of the same settings, users and accounts for clients that come by WebSocket; NULL: out of
- * memory. After the last change to config. */
-struct nats_config *nats_config_add_view(struct nats_config *config);
+/* A view of the same settings, users and accounts for one kind of clients, with the logins of their
+ * listener, which must outlive it; NULL: out of memory. After the last change to config. */
+struct nats_config *nats_config_add_view(struct nats_config *config, enum nats_kind kind,
+                                         struct nats_config_access *access);
+/* What that kind of clients sees; NULL: no listener admits them. */
+static inline struct nats_config *nats_config_view(struct nats_config *config, enum nats_kind kind)
+{
+    return kind == NATS_KIND_STANDARD ? config : config->views[__builtin_ctz(kind)];
+}
+/* Whether the listener has logins of its own. */
+static inline bool nats_config_has_logins(const struct nats_config_access *access)
+{
+    return access->token.data || access->user.name.data || access->no_auth_name.data;
+}
+/* The type of a client in monitoring pages, events and callouts. */
+const char *nats_config_client_type(enum nats_kind kind);
 /* The view has no users any more; config keeps them. */
 void nats_config_forget_users(struct nats_config *view);
 /* Whether the two differ in their accounts alone. */

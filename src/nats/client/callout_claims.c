@@ -52,7 +52,7 @@ static void add_client(const struct nats_conn *conn, struct slice name, struct j
     if (connect.sig.size > 0 && client->has_nonce)
         json_string_nonempty(w, "nonce", slice_make(client->nonce, sizeof(client->nonce)));
     json_text(w, "kind", "Client");
-    json_text(w, "type", conn->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
+    json_text(w, "type", nats_config_client_type(conn->kind));
     json_uint(w, "id", conn->id);
     json_end(w);
     json_object(w, "connect_opts");

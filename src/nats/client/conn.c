@@ -26,7 +26,9 @@ void nats_conn_fail(struct nats_conn *conn, enum nats_error error)
     enum nats_reason reason = nats_error_reason(error);
     if (!nats_conn_is_open(conn))
         return;
-    if (text) {
+    if (nats_client_of(conn)->protocol) {
+        nats_client_of(conn)->protocol->failed(conn, error);
+    } else if (text) {
         nats_conn_send(conn, "-ERR '");
         nats_conn_send(conn, text);
         nats_conn_send(conn, "'\r\n");
@@ -48,6 +50,10 @@ void nats_conn_pong(struct nats_conn *conn)
 {
     struct nats_client *client = nats_client_of(conn);
     bool is_first = conn->is_connected && !client->pong_sent;
+    if (client->protocol) {
+        client->protocol->fenced(conn);
+        return;
+    }
     nats_conn_send(conn, "PONG\r\n");
     if (!is_first)
         return;
@@ -219,27 +225,24 @@ void nats_conn_set_limits(struct nats_conn *conn)
         .control_line_max = (uint32_t)config->control_line_size_max,
         .payload_max = (uint32_t)nats_conn_payload_max(conn),
         .headers = conn->headers,
-        .connect_first = !conn->is_connected && nats_config_needs_login(config),
+        .connect_first =
+            !conn->is_connected && (client->protocol || nats_config_needs_login(config)),
     };
 }
 
-/* Returns NULL if the connection is refused. */
-static struct nats_conn *nats_conn_new(struct conn *conn)
+bool nats_client_open(struct nats_client *client, struct conn *conn, enum nats_kind kind,
+                      const struct nats_protocol *protocol)
 {
     struct nats_core *home = nats_state_of(conn_core(conn));
     struct nats *nats = home->nats;
-    struct nats_client *client = calloc(1, sizeof(*client));
-    if (!client) {
-        conn_abort(conn, CONN_CLOSED_MEMORY);
-        return NULL;
-    }
     struct nats_conn *state = &client->conn;
     int count_max = home->config->connections_max;
     bool is_full = count_max != 0 && (int64_t)nats_conn_count(nats) >= count_max;
     state->conn = conn;
     state->home = home;
-    state->kind = nats_websocket_kind(conn);
-    state->config = nats_config_ref(nats_websocket_config(home->config, state->kind));
+    state->kind = kind;
+    state->config = nats_config_ref(nats_config_view(home->config, kind));
+    client->protocol = protocol;
     client->config_serial = home->config_serial;
     state->acc = &home->global;
     state->principal = &security_principal_anonymous;
@@ -260,7 +263,19 @@ static struct nats_conn *nats_conn_new(struct conn *conn)
     metric_add(&home->counters.here, 1);
     conn_set_state(conn, state);
     nats_info_make_nonce(state);
-    if (!is_full)
+    return !is_full;
+}
+
+/* Returns NULL if the connection is refused. */
+static struct nats_conn *nats_conn_new(struct conn *conn)
+{
+    struct nats_client *client = calloc(1, sizeof(*client));
+    if (!client) {
+        conn_abort(conn, CONN_CLOSED_MEMORY);
+        return NULL;
+    }
+    struct nats_conn *state = &client->conn;
+    if (nats_client_open(client, conn, nats_websocket_kind(conn), NULL))
         return state;
     nats_info_send(state, false); /* without it clients take no error for one */
     nats_conn_fail(state, NATS_ERROR_MAX_CONNECTIONS);
@@ -323,7 +338,7 @@ static void conn_detach_all(struct nats_conn *conn)
     list_remove(&conn->node);
 }
 
-static void nats_conn_closed(struct conn *conn, enum conn_close_reason reason)
+void nats_client_closed(struct conn *conn, enum conn_close_reason reason)
 {
     struct nats_conn *state = conn_state(conn);
     if (!state)
@@ -354,7 +369,7 @@ static void nats_conn_closed(struct conn *conn, enum conn_close_reason reason)
     nats_conn_unref(state);
 }
 
-static void nats_conn_drained(struct conn *conn)
+void nats_client_drained(struct conn *conn)
 {
     nats_stall_release(conn_state(conn));
 }
@@ -369,7 +384,7 @@ static bool nats_conn_can_move(struct conn *conn)
            (state->move || !state->is_unsynced);
 }
 
-static void nats_conn_leaves(struct conn *conn)
+void nats_client_leaves(struct conn *conn)
 {
     struct nats_conn *state = conn_state(conn);
     struct nats_client *client = nats_client_of(state);
@@ -383,7 +398,7 @@ static void nats_conn_leaves(struct conn *conn)
     metric_add(&home->counters.here, (uint64_t)-1);
 }
 
-static void nats_conn_arrives(struct conn *conn, struct core *from)
+void nats_client_arrives(struct conn *conn, struct core *from)
 {
     struct nats_conn *state = conn_state(conn);
     struct nats_core *home = nats_state_of(conn_core(conn));
@@ -408,7 +423,7 @@ static void nats_conn_arrives(struct conn *conn, struct core *from)
         nats_info_catch_up_urls(state);
 }
 
-static void nats_conn_shutdown(struct conn *conn)
+void nats_client_shutdown(struct conn *conn)
 {
     struct nats_conn *state = conn_state(conn);
     if (state)
@@ -419,19 +434,19 @@ const struct conn_ops nats_conn_ops = {
     .on_open = nats_conn_opened,
     .on_input = nats_conn_input,
     .on_secure = nats_tls_done,
-    .on_drain = nats_conn_drained,
-    .on_close = nats_conn_closed,
+    .on_drain = nats_client_drained,
+    .on_close = nats_client_closed,
     .can_move = nats_conn_can_move,
     .on_wish = nats_move_on_wish,
-    .on_leave = nats_conn_leaves,
-    .on_move = nats_conn_arrives,
-    .on_shutdown = nats_conn_shutdown,
+    .on_leave = nats_client_leaves,
+    .on_move = nats_client_arrives,
+    .on_shutdown = nats_client_shutdown,
 };
 
 const struct conn_ops nats_internal_ops = {
     .on_open = nats_conn_opened_internal,
     .on_input = nats_conn_input,
-    .on_drain = nats_conn_drained,
-    .on_close = nats_conn_closed,
-    .on_shutdown = nats_conn_shutdown,
+    .on_drain = nats_client_drained,
+    .on_close = nats_client_closed,
+    .on_shutdown = nats_client_shutdown,
 };

@@ -183,6 +183,10 @@ static void connect_accept(struct nats_conn *conn, const struct security_princip
     }
     if (!connect_begin(conn, take_principal))
         return;
+    if (nats_client_of(conn)->protocol) {
+        nats_client_of(conn)->protocol->logged_in(conn);
+        return;
+    }
     if (conn->connect.protocol < 0 || conn->connect.protocol > 1) {
         nats_conn_fail(conn, NATS_ERROR_CLIENT_PROTOCOL);
         return;
@@ -541,4 +545,15 @@ void nats_connect_handle(struct nats_conn *conn, struct slice json)
     if (conn->is_connected)
         nats_subs_remove_all(conn);
     nats_connect_login(conn);
+}
+
+void nats_client_login(struct nats_conn *conn, const struct wire_nats_connect *given)
+{
+    struct wire_nats_connect connect = *given;
+    core_timer_cancel(conn->home->core, &nats_client_of(conn)->timer);
+    nats_websocket_add_cookies(conn, &connect);
+    if (keep_texts(conn, &connect))
+        nats_connect_login(conn);
+    else
+        nats_conn_end(conn, NATS_REASON_OUT_OF_MEMORY);
 }

@@ -374,10 +374,10 @@ static int64_t authorize(const struct query *query)
             .login = SECURITY_LOGIN_CALLOUT, .account = query->account, .name = run_as->name};
         return authorize_principal(authorize_token(home, &creator, run_as, value), query);
     }
-    return is_user(config, query) ||
-                   (config->websocket_view && is_user(config->websocket_view, query))
-               ? INT64_MAX
-               : 0;
+    for (size_t i = 0; i < NATS_KIND_COUNT; i++)
+        if (config->views[i] && is_user(config->views[i], query))
+            return INT64_MAX;
+    return is_user(config, query) ? INT64_MAX : 0;
 }
 
 int64_t nats_creator_authorized_until(struct nats_core *home, struct slice account,

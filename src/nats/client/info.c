@@ -157,7 +157,7 @@ void nats_info_catch_up_lame(struct nats_conn *conn)
     if (!conn->home->is_lame || client->knows_lame || !nats_conn_is_open(conn))
         return;
     client->knows_lame = true;
-    if (conn->connect.protocol >= 1 && conn->is_connected)
+    if (conn->connect.protocol >= 1 && conn->is_connected && !client->protocol)
         nats_info_send(conn, false);
 }
 

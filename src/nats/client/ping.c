@@ -16,6 +16,8 @@ void nats_ping_start(struct nats_conn *conn)
         set_timer(conn, config->auth_timeout_ms);
         return;
     }
+    if (nats_client_of(conn)->protocol)
+        return;
     uint64_t first_ms = MIN(config->ping_interval_ms, (unsigned)NATS_FIRST_PING_MS);
     /* Not all at the same time after a restart. */
     set_timer(conn, first_ms + core_random(conn->home->core) % (first_ms / 5 + 1));
@@ -69,6 +71,8 @@ void nats_ping_run(struct core *core, struct core_timer *timer)
         nats_conn_fail(conn, NATS_ERROR_AUTHORIZATION);
     else if (client->limits.connect_first)
         nats_conn_fail(conn, NATS_ERROR_AUTHENTICATION_TIMEOUT);
+    else if (client->protocol)
+        client->protocol->tick(conn);
     else
         ping(conn);
 }

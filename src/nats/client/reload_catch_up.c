@@ -3,7 +3,6 @@
 
 #include "nats/auth/login.h"
 #include "nats/client/client.h"
-#include "nats/client/websocket.h"
 
 /* Only accounts of others have come or changed. */
 static bool is_spared(const struct nats_conn *conn, const struct nats_config *config)
@@ -50,8 +49,9 @@ static void conn_change(struct nats_conn *conn, struct nats_config *config)
         if (nats_conn_is_open(conn) && !nats_client_of(conn)->login)
             nats_ping_start(conn);
     } else if (principal) {
+        const struct nats_protocol *protocol = nats_client_of(conn)->protocol;
         if (nats_connect_use(conn, principal))
-            nats_subscribe_recheck(conn);
+            (protocol ? protocol->renewed : nats_subscribe_recheck)(conn);
     } else if (has_moved) { /* it comes again, and into the other account */
         nats_conn_end(conn, NATS_REASON_CLIENT_CLOSED);
     } else {
@@ -69,7 +69,7 @@ void nats_reload_catch_up(struct nats_conn *conn)
     if (client->config_serial >= home->config_serial)
         return;
     client->config_serial = home->config_serial;
-    struct nats_config *config = nats_websocket_config(home->config, conn->kind);
+    struct nats_config *config = nats_config_view(home->config, conn->kind);
     if (is_spared(conn, config))
         conn_follow(conn, config);
     else

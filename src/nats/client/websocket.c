@@ -1,45 +1,8 @@
-// Applies the overrides of the WebSocket listener to the configuration and to its clients.
+// The cookies, the close frame and the INFO of the clients of the WebSocket listener.
 // SPDX-License-Identifier: Apache-2.0
 #include "nats/client/websocket.h"
 
 #include "lib/websocket/websocket.h"
-
-/* --- configuration view ----------------------------------------------------------------------- */
-
-/* Applies the credentials of the websocket block. Without any, the server-wide users apply. */
-static enum err override_users(struct nats_config *view, struct nats_config_websocket *own)
-{
-    if (!own->token.data && !own->user.name.data && !own->no_auth_name.data)
-        return ERR_OK;
-    view->no_auth_user = nats_config_user(view, own->no_auth_name);
-    view->token = own->token;
-    if (!own->token.data && !own->user.name.data)
-        return ERR_OK;
-    nats_config_forget_users(view);
-    return own->user.name.data ? nats_config_add_user(view, &own->user) : ERR_OK;
-}
-
-enum err nats_websocket_add_view(const struct nats *nats, struct nats_config *config)
-{
-    if (!nats->ws.config || config->websocket_view)
-        return ERR_OK;
-    struct nats_config_websocket *own = &nats->ws.config->websocket;
-    struct nats_config *view = nats_config_add_view(config);
-    if (!view)
-        return ERR_NO_MEMORY;
-    view->kind = NATS_KIND_WEBSOCKET;
-    view->tls = own->tls;
-    if (own->ping_interval_ms > 0)
-        view->ping_interval_ms = own->ping_interval_ms;
-    if (own->auth_timeout_ms > 0)
-        view->auth_timeout_ms = own->auth_timeout_ms;
-    return override_users(view, own);
-}
-
-struct nats_config *nats_websocket_config(struct nats_config *config, enum nats_kind kind)
-{
-    return kind == NATS_KIND_WEBSOCKET ? config->websocket_view : config;
-}
 
 /* --- clients ---------------------------------------------------------------------------------- */
 

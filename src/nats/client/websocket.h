@@ -5,11 +5,6 @@
 #include "lib/json/json.h"
 #include "nats/delivery/conn.h"
 
-/* Creates the view of the configuration for WebSocket clients. Call it before other cores see the
- * configuration. */
-NODISCARD enum err nats_websocket_add_view(const struct nats *nats, struct nats_config *config);
-/* Returns the configuration that applies to this kind of connection. */
-struct nats_config *nats_websocket_config(struct nats_config *config, enum nats_kind kind);
 /* Returns whether conn is a WebSocket or a standard connection. */
 enum nats_kind nats_websocket_kind(const struct conn *conn);
 /* Fills the empty credential fields of CONNECT from cookies. */

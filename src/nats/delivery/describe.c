@@ -159,7 +159,7 @@ void nats_describe_client_info(const struct nats_conn_facts *facts, bool has_rtt
 void nats_describe_client_kind(const struct nats_conn_facts *facts, struct json_writer *w)
 {
     json_text(w, "kind", "Client");
-    json_text(w, "client_type", facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
+    json_text(w, "client_type", nats_config_client_type(facts->kind));
 }
 
 void nats_describe_client(const struct nats_conn *conn, struct slice service, struct text *out)

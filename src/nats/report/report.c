@@ -280,7 +280,7 @@ static void add_conn(struct json_writer *w, const struct nats_conn_facts *facts,
     json_object(w, NULL);
     json_uint(w, "cid", facts->id);
     json_text(w, "kind", "Client");
-    json_text(w, "type", facts->kind == NATS_KIND_WEBSOCKET ? "websocket" : "nats");
+    json_text(w, "type", nats_config_client_type(facts->kind));
     json_text(w, "ip", facts->ip);
     json_uint(w, "port", facts->port);
     nats_describe_time(w, "start", facts->opened_ms);

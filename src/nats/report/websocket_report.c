@@ -11,7 +11,7 @@ void nats_websocket_report(const struct nats *nats, struct json_writer *w)
         json_text(w, "host", ws->host);
         json_uint(w, "port", ws->port);
         json_string_nonempty(w, "advertise", own->advertise);
-        json_string_nonempty(w, "no_auth_user", own->no_auth_name);
+        json_string_nonempty(w, "no_auth_user", own->access.no_auth_name);
         json_string_nonempty(w, "jwt_cookie", own->rules.cookies[WEBSOCKET_COOKIE_JWT]);
         json_uint(w, "handshake_timeout", own->handshake_timeout_ms * 1000000ull);
         json_flag(w, "no_tls", !ws->has_tls);

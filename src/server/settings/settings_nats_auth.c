@@ -234,17 +234,16 @@ static enum err read_permissions(struct auth *auth, const struct conf_value *val
     return err;
 }
 
-/* STANDARD is TCP. Kinds of connections that are not there have nobody to let in. */
+/* The names are in the order of enum nats_kind. No client is of the type in_process. */
 static enum err read_types(struct auth *auth, const struct conf_value *value,
                            unsigned *out_kept_out)
 {
     static const char *const types[] = {"standard", "websocket", "leafnode",  "leafnode_ws",
                                         "mqtt",     "mqtt_ws",   "in_process"};
-    static const unsigned kinds[] = {NATS_KIND_STANDARD, NATS_KIND_WEBSOCKET};
     if (value->type != CONF_ARRAY)
         return conf_complain(auth->diag, &value->place,
                              "allowed_connection_types must be an array");
-    *out_kept_out = value->items ? NATS_KIND_STANDARD | NATS_KIND_WEBSOCKET : 0;
+    *out_kept_out = value->items ? (1u << NATS_KIND_COUNT) - 1 : 0;
     for (const struct conf_item *item = value->items; item; item = item->next) {
         size_t which = 0;
         while (which < COUNT_OF(types) && !conf_key_equal(item->value.text, types[which]))
@@ -252,8 +251,7 @@ static enum err read_types(struct auth *auth, const struct conf_value *value,
         if (which == COUNT_OF(types))
             return conf_complain(auth->diag, &item->value.place, "invalid connection types \"%s\"",
                                  (const char *)item->value.text.data);
-        if (which < COUNT_OF(kinds))
-            *out_kept_out &= ~kinds[which];
+        *out_kept_out &= ~(1u << which);
     }
     return ERR_OK;
 }

@@ -419,7 +419,7 @@ enum err server_settings_nats_tls_websocket(struct server_settings *settings,
     if (value->type != CONF_MAP)
         return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
     enum err err = tls_new(settings, "websocket", &tls);
-    struct walk walk = {settings, tls, &settings->nats->websocket.tls, diag};
+    struct walk walk = {settings, tls, &settings->nats->websocket.access.tls, diag};
     for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         if (!pair->is_used)
             err = apply_field(&walk, pair->key, &pair->place, &pair->value);

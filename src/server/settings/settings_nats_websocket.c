@@ -209,15 +209,17 @@ static enum err apply_login_pair(struct walk *walk, const struct conf_pair *pair
         const char *name;
         struct slice *out;
     } texts[] = {
-        {"user", &walk->nats->user.name},     {"username", &walk->nats->user.name},
-        {"pass", &walk->nats->user.password}, {"password", &walk->nats->user.password},
-        {"token", &walk->nats->token},
+        {"user", &walk->nats->access.user.name},
+        {"username", &walk->nats->access.user.name},
+        {"pass", &walk->nats->access.user.password},
+        {"password", &walk->nats->access.user.password},
+        {"token", &walk->nats->access.token},
     };
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         if (conf_key_equal(pair->key, texts[i].name))
             return copy_text(walk, &pair->value, texts[i].out);
     if (conf_key_equal(pair->key, "timeout"))
-        return read_time(walk, &pair->value, "timeout", &walk->nats->auth_timeout_ms);
+        return read_time(walk, &pair->value, "timeout", &walk->nats->access.auth_timeout_ms);
     return conf_complain(walk->diag, &pair->place,
                          "'authorization' of websocket has no field '%.80s': it has user, "
                          "password, token and timeout",
@@ -233,9 +235,9 @@ static enum err apply_login(struct walk *walk, const struct conf_value *value,
     for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         if (!pair->is_used)
             err = apply_login_pair(walk, pair);
-    if (!err && walk->nats->user.name.data && walk->nats->token.data)
+    if (!err && walk->nats->access.user.name.data && walk->nats->access.token.data)
         err = conf_complain(walk->diag, &value->place, "specify either user or token, not both");
-    if (!err && walk->nats->user.password.data && walk->nats->user.name.size == 0)
+    if (!err && walk->nats->access.user.password.data && walk->nats->access.user.name.size == 0)
         err = conf_complain(walk->diag, &value->place, "a password needs a user");
     return err;
 }
@@ -263,7 +265,7 @@ static const struct field fields[] = {
     {{"user_cookie"}, apply_text, COOKIE(USER)},
     {{"pass_cookie"}, apply_text, COOKIE(PASS)},
     {{"token_cookie"}, apply_text, COOKIE(TOKEN)},
-    {{"no_auth_user"}, apply_text, FIELD(no_auth_name)},
+    {{"no_auth_user"}, apply_text, FIELD(access.no_auth_name)},
     {{"headers"}, apply_headers, 0},
     {{"ping_interval"}, apply_time, FIELD(ping_interval_ms)},
 };
@@ -311,7 +313,7 @@ enum err server_settings_nats_websocket_finish(struct server_settings *settings,
 {
     struct nats_config *config = settings->nats;
     struct nats_config_websocket *own = &config->websocket;
-    bool has_login = own->user.name.data || own->token.data;
+    bool has_login = own->access.user.name.data || own->access.token.data;
     const char *why = NULL;
     if (!own->is_on)
         return ERR_OK;
@@ -321,11 +323,11 @@ enum err server_settings_nats_websocket_finish(struct server_settings *settings,
         server_settings_nats_set_port(&settings->websocket.address, port);
     }
     own->rules.is_secure = settings->websocket.tls != NULL;
-    own->tls.verifies =
+    own->access.tls.verifies =
         own->rules.is_secure && settings->websocket.tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
     if (!settings->has_nats)
         why = "it needs a listener for NATS clients: set listen";
-    else if (own->no_auth_name.data && !nats_config_user(config, own->no_auth_name))
+    else if (own->access.no_auth_name.data && !nats_config_user(config, own->access.no_auth_name))
         why = "its no_auth_user is not one of the users";
     else if (has_login && config->user_count > 0 && !config->single_user)
         why = "its authorization cannot be combined with server-wide users";
