@@ -381,6 +381,7 @@ static void conn_flush(struct conn *conn)
         conn->sent_in_turn = 0;
     }
     conn_layer_seal(conn);
+    list_remove(&conn->flush_node); /* a layer that packs its output has queued another flush */
     while (output_can_leave(conn) && !conn->is_blocked) {
         if (conn->sent_in_turn >= CONN_OUTPUT_TURN_MAX) {
             list_push_back(&core->conns.flush_later, &conn->flush_node);
