@@ -23,6 +23,12 @@ void conn_hand_over(struct conn *conn, const struct conn_ops *ops, void *arg)
     ops->on_open(conn, arg);
 }
 
+void conn_layer_set_ops(struct conn *conn, const struct conn_ops *ops)
+{
+    conn->ops = ops;
+    conn->state = NULL;
+}
+
 ssize_t conn_layer_receive(struct conn *conn, uint8_t *data, size_t size)
 {
     struct os *os = conn->core->os;

@@ -45,6 +45,8 @@ void conn_layer_put(struct conn *conn, struct conn_layer *take_layer);
 struct conn_layer *conn_layer_get(const struct conn *conn, const struct conn_layer_ops *ops);
 /* Transfers the connection to another room and calls that room's on_open. Call from on_input. */
 void conn_hand_over(struct conn *conn, const struct conn_ops *ops, void *arg);
+/* The same for an outgoing connection, whose on_open is never called. */
+void conn_layer_set_ops(struct conn *conn, const struct conn_ops *ops);
 
 /* --- for layers ------------------------------------------------------------------------------- */
 

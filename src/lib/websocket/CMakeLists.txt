@@ -1,1 +1,1 @@
-leat_room(websocket LIBS z crypto)
+leat_room(websocket LIBS z ssl crypto)

@@ -255,11 +255,12 @@ bool websocket_request_read(struct slice input, const struct websocket_rules *ru
     return true;
 }
 
-static void add_accept(struct text *out, struct slice key)
+void websocket_request_add_accept(struct text *out, struct slice key)
 {
     uint8_t text[KEY_TEXT + sizeof(KEY_SUFFIX)];
     uint8_t digest[SHA1_SIZE];
     uint8_t accept[SHA1_TEXT];
+    CHECK(key.size == KEY_TEXT);
     memcpy(text, key.data, key.size);
     memcpy(text + key.size, KEY_SUFFIX, strlen(KEY_SUFFIX));
     if (EVP_Digest(text, key.size + strlen(KEY_SUFFIX), digest, NULL, EVP_sha1(), NULL) != 1) {
@@ -284,7 +285,7 @@ void websocket_request_respond(const struct websocket_request *request,
     }
     text_add_text(out, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
                        "Connection: Upgrade\r\nSec-WebSocket-Accept: ");
-    add_accept(out, request->key);
+    websocket_request_add_accept(out, request->key);
     text_add_text(out, "\r\n");
     if (request->is_compressed)
         text_add_text(out, "Sec-WebSocket-Extensions: " COMPRESSION

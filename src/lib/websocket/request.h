@@ -55,3 +55,5 @@ bool websocket_request_read(struct slice input, const struct websocket_rules *ru
 /* Appends the response that accepts or rejects the request. */
 void websocket_request_respond(const struct websocket_request *request,
                                const struct websocket_rules *rules, struct text *out);
+/* Appends the value of Sec-WebSocket-Accept for a key of 24 characters. */
+void websocket_request_add_accept(struct text *out, struct slice key);

@@ -63,6 +63,14 @@ size_t wire_websocket_head_write(const struct wire_websocket_head *head,
     return 10;
 }
 
+size_t wire_websocket_head_add_mask(uint8_t head[WIRE_WEBSOCKET_HEAD_MAX], size_t size,
+                                    const uint8_t mask[4])
+{
+    head[1] |= MASKED;
+    memcpy(head + size, mask, 4);
+    return size + 4;
+}
+
 void wire_websocket_mask(const uint8_t mask[4], uint64_t at, const uint8_t *in, uint8_t *out,
                          size_t size)
 {

@@ -36,6 +36,10 @@ void wire_websocket_head_read(const uint8_t *bytes, struct wire_websocket_head *
 /* Writes an unmasked header, as a server sends it. Returns its size. */
 size_t wire_websocket_head_write(const struct wire_websocket_head *head,
                                  uint8_t out[WIRE_WEBSOCKET_SERVER_HEAD_MAX]);
+/* Extends a written header of `size` bytes with the mask, as a client sends it. Returns its size.
+ */
+size_t wire_websocket_head_add_mask(uint8_t head[WIRE_WEBSOCKET_HEAD_MAX], size_t size,
+                                    const uint8_t mask[4]);
 static inline bool wire_websocket_is_control(enum wire_websocket_opcode opcode)
 {
     return (opcode & 8) != 0;
