@@ -157,6 +157,10 @@ void nats_connect_leave(struct nats_conn *conn);
 void nats_connect_trim(struct nats_core *home);
 
 /* subscribe.c */
+/* Checks and adds a subscription, whose sid may be any bytes. Returns ERR_ACCESS after reporting
+ * the denial, ERR_LIMIT, ERR_EXISTS if the sid is taken, ERR_INVALID or ERR_NO_MEMORY. */
+NODISCARD enum err nats_subscribe_try(struct nats_conn *conn,
+                                      const struct wire_nats_request *request);
 void nats_subscribe_add(struct nats_conn *conn, const struct wire_nats_request *request);
 void nats_subscribe_remove(struct nats_conn *conn, const struct wire_nats_request *request);
 /* Those that the user may no longer have. */

@@ -11,6 +11,7 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/bus.h"
+#include "nats/delivery/foreign.h"
 #include "nats/delivery/mapping.h"
 #include "nats/delivery/queue.h"
 #include "nats/delivery/trace.h"
@@ -39,7 +40,10 @@ static bool may_publish(struct nats_conn *conn, struct slice subject, struct sli
 void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struct slice reply)
 {
     const struct interest_match *match;
-    if (interest_match(nats_view_interest(conn->acc, reply), reply, &match) != ERR_OK)
+    if (conn->delivery && conn->delivery->unanswered)
+        conn->delivery->unanswered(conn, subject, reply);
+    if (conn->delivery ||
+        interest_match(nats_view_interest(conn->acc, reply), reply, &match) != ERR_OK)
         return;
     const struct nats_sub *sub = NULL;
     for (uint32_t i = 0; i < match->plain_count && !sub; i++) {

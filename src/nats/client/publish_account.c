@@ -30,6 +30,8 @@ static struct nats_message message_of(struct nats_conn *conn,
         .header_size = request->header_size,
         .trace = conn->home->trace,
         .account = conn->account,
+        .via = conn->via,
+        .leaf = conn->leaf,
         .payload = {buf, (uint32_t)(request->payload.data - buf->data),
                     (uint32_t)request->payload.size},
     };

@@ -11,7 +11,7 @@
 
 #define SUBSCRIBE_VIOLATION "Permissions Violation for Subscription to"
 
-static bool may_subscribe(struct nats_conn *conn, const struct wire_nats_request *request)
+static enum err check(struct nats_conn *conn, const struct wire_nats_request *request)
 {
     const struct security_permissions *permissions = conn->principal->permissions;
     bool is_system =
@@ -20,37 +20,40 @@ static bool may_subscribe(struct nats_conn *conn, const struct wire_nats_request
     if (is_system ||
         !security_permissions_subscribe(permissions, request->subject, request->queue)) {
         nats_conn_fail_subject(conn, SUBSCRIBE_VIOLATION, request->subject, request->queue, "");
-        return false;
+        return ERR_ACCESS;
     }
     unsigned tokens_max = conn->config->subscription_tokens_max;
     if (tokens_max > 0 && subject_token_count(request->subject) > tokens_max) {
         nats_conn_fail_subject(conn, SUBSCRIBE_VIOLATION, request->subject, SLICE_NULL,
                                ", too many tokens");
-        return false;
+        return ERR_ACCESS;
     }
     int64_t own = conn->principal->limits.subscriptions_max;
     unsigned count_max = conn->config->subscriptions_max;
-    if ((count_max > 0 && conn->subs.count >= count_max) ||
-        (own >= 0 && (int64_t)conn->subs.count >= own)) {
-        nats_conn_fail(conn, NATS_ERROR_MAX_SUBSCRIPTIONS);
-        return false;
-    }
-    return true;
+    bool is_full = (count_max > 0 && conn->subs.count >= count_max) ||
+                   (own >= 0 && (int64_t)conn->subs.count >= own);
+    return is_full ? ERR_LIMIT : ERR_OK;
+}
+
+enum err nats_subscribe_try(struct nats_conn *conn, const struct wire_nats_request *request)
+{
+    enum err err = check(conn, request);
+    if (!err)
+        err = nats_subs_insert(conn, request);
+    if (!err && nats_subs_is_fed(conn, request->subject))
+        nats_view_live_subscribe(conn, request->subject);
+    return err;
 }
 
 void nats_subscribe_add(struct nats_conn *conn, const struct wire_nats_request *request)
 {
-    if (!may_subscribe(conn, request))
-        return;
-    enum err err = nats_subs_insert(conn, request);
+    enum err err = nats_subscribe_try(conn, request);
     if (err == ERR_INVALID)
         nats_conn_fail(conn, NATS_ERROR_INVALID_SUBJECT);
-    else if (err == ERR_NO_MEMORY) /* clients know this error and keep their connection */
+    else if (err == ERR_NO_MEMORY || err == ERR_LIMIT) /* clients keep their connection */
         nats_conn_fail(conn, NATS_ERROR_MAX_SUBSCRIPTIONS);
-    else if (conn->connect.verbose)
+    else if (err != ERR_ACCESS && conn->connect.verbose)
         nats_conn_send(conn, "+OK\r\n");
-    if (!err && nats_subs_is_fed(conn, request->subject))
-        nats_view_live_subscribe(conn, request->subject);
 }
 
 void nats_subscribe_remove(struct nats_conn *conn, const struct wire_nats_request *request)

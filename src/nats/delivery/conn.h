@@ -17,6 +17,7 @@ struct nats_bound;
 struct nats_move;
 struct nats_trace;
 struct nats_frames;
+struct nats_delivery_ops;
 
 /* Why input waits; any number of them at a time. */
 enum nats_wait {
@@ -42,6 +43,8 @@ struct nats_conn {
     const struct nats_import_route *import_routes; /* of its account */
     struct nats_account_shared *shared;            /* that counts it; NULL: $G */
     struct nats_config *config;
+    const struct nats_delivery_ops *delivery; /* foreign.h; NULL: it speaks NATS */
+    struct nats_conn *next_ending;            /* in nats_core.endings */
     enum nats_kind kind;
     const struct security_principal *principal; /* anonymous until it has logged in */
     struct list node;
@@ -59,6 +62,11 @@ struct nats_conn {
     size_t append_size_out;          /* bytes that are not durable yet */
     unsigned appends_out;            /* and other things under way that know it */
 
+    /* Only a leaf connection has these. See nats_message for the first two. */
+    uint64_t leaf;
+    uint16_t via;
+    struct slice leaf_cluster;
+
     uint64_t id;
     unsigned waits; /* enum nats_wait */
     unsigned parcels_out;
@@ -71,6 +79,7 @@ struct nats_conn {
     bool is_route;     /* it stands for a route, whose messages it publishes (nats/route/route.h) */
     bool met_full;     /* a route: a receiver of its messages is slow */
     bool has_requests; /* least_loaded has given it a request */
+    bool is_ending;    /* it is in nats_core.endings */
     bool is_filtered;  /* a subscription has overlapped its denied subjects */
 
     uint64_t input_ns; /* last operation other than PONG */
@@ -148,6 +157,8 @@ enum nats_via {
     NATS_VIA_BOUND_GROUP = 32,    /* the peer has chosen this node to store it */
     NATS_VIA_SERVICE_IMPORT = 64, /* it is the copy for an account that exports a service */
     NATS_VIA_PARCEL = 128,        /* another core has matched it first */
+    NATS_VIA_LEAF = 256,          /* only the queue groups in nats_core.named_groups get it */
+    NATS_VIA_HUB = 512,           /* the hub sends it to each node, so no peer gets it */
 };
 
 /* A message on its way to subscribers of one core. */
@@ -172,8 +183,11 @@ struct nats_message {
     bool is_unchecked;        /* the server's own: no import makes a JetStream request of it */
     uint8_t hops;             /* cores whose members of the group had just left */
     uint16_t peer;            /* the place of the peer that has sent it; 0: none */
-    uint8_t via;              /* enum nats_via */
+    uint16_t via;             /* enum nats_via */
     uint32_t run_as_size;     /* of who publishes, behind the payload's "\r\n"; 0: nobody asks */
+    /* Identifies the cluster and the account of the leaf connection that has sent it, so that it
+     * does not return there; 0: none. */
+    uint64_t leaf;
     struct bus_origin origin;
 };
 
@@ -195,7 +209,8 @@ static inline void nats_conn_message_init(struct nats_message *message, struct n
     message->is_unchecked = false;
     message->hops = 0;
     message->peer = 0;
-    message->via = 0;
+    message->via = publisher->via;
+    message->leaf = publisher->leaf;
     message->run_as_size = 0;
     message->origin.is_set = false;
 }
@@ -246,10 +261,10 @@ void nats_subs_free(struct nats_sub *sub);
 void nats_subs_remove_finished(struct nats_core *home);
 
 /* deliver.c */
-/* Returns how many got it. */
 /* Room at home->fill_used of home->fill, to whose ranges any number of connections can refer; NULL:
  * out of memory. */
 uint8_t *nats_deliver_room(struct nats_core *home, size_t size);
+/* Returns how many got it. */
 size_t nats_deliver_plain(struct nats_core *home, struct nats_message *message,
                           const struct interest_match *match);
 bool nats_deliver_group(struct nats_core *home, struct nats_message *message,
@@ -259,6 +274,8 @@ bool nats_deliver_group(struct nats_core *home, struct nats_message *message,
 bool nats_deliver_group_last(struct nats_core *home, struct nats_message *message,
                              const struct interest_group *group);
 bool nats_deliver_one(struct nats_core *home, struct nats_message *message, struct nats_sub *sub);
+/* Call when home->endings is set, after all subscriptions of this core have got the message. */
+void nats_deliver_end(struct nats_core *home, const struct nats_message *message);
 void nats_deliver_deinit(struct nats_core *home);
 
 /* replies.c */
@@ -295,6 +312,8 @@ void nats_announce_peer(struct nats_core *home, unsigned to,
 /* Any core of a server with routes. The peers learn of the change before any later message from
  * this core. */
 void nats_announce_for_routes(struct nats_core *home, const struct nats_route_change *change);
+/* Any core of a server with leaf nodes. The same for the cores that serve those. */
+void nats_announce_for_leaves(struct nats_core *home, const struct nats_route_change *change);
 /* The same for a client's subscription. */
 void nats_announce_client(const struct nats_sub *sub, int8_t delta);
 /* The same for a service's subscription. */

@@ -3,6 +3,7 @@
 
 #include "nats/delivery/audit.h"
 #include "nats/delivery/conn.h"
+#include "nats/delivery/foreign.h"
 #include "nats/delivery/trace.h"
 
 /* As Go's %q writes it, bytes that are no printable ASCII as \x... */
@@ -34,7 +35,7 @@ static void add_named(struct text *text, const char *words, struct slice subject
 
 static void send_and_free(struct nats_conn *conn, struct text *text)
 {
-    if (!text->failed)
+    if (!text->failed && !conn->delivery)
         (void)conn_write(conn->conn, text_slice(text));
     text_deinit(text);
 }
@@ -56,11 +57,15 @@ void nats_conn_fail_subject(struct nats_conn *conn, const char *words, struct sl
         nats_trace_refuse(conn->home->trace, slice_make(text.data + start, text.size - start));
     text_add_text(&text, "'\r\n");
     send_and_free(conn, &text);
+    if (conn->delivery && conn->delivery->denied)
+        conn->delivery->denied(conn, &(struct nats_denial){words, subject, queue, more});
 }
 
 void nats_conn_fail_removed(struct nats_conn *conn, const struct nats_sub *sub)
 {
     struct text text;
+    if (conn->delivery && conn->delivery->revoked)
+        conn->delivery->revoked(conn, sub);
     text_init(&text);
     add_named(&text, "Permissions Violation for Subscription to", interest_subject(&sub->interest),
               interest_queue(&sub->interest));

@@ -9,6 +9,7 @@
 #include "lib/wire/nats_line.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/bus.h"
+#include "nats/delivery/foreign.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/trace.h"
 
@@ -161,6 +162,47 @@ static bool is_denied(const struct nats_sub *sub, const struct nats_message *mes
            (also.size > 0 && !security_permissions_deliver(permissions, also, queue));
 }
 
+static inline void note_delivery(struct nats_conn *taker, struct nats_message *message,
+                                 bool is_full)
+{
+    if (message->reply.data && taker->replies)
+        nats_replies_track(taker, message->reply);
+    if (is_full) {
+        message->met_full = true;
+        if (message->publisher && message->publisher != taker)
+            nats_stall_begin(message->publisher, taker);
+    }
+}
+
+static NOINLINE bool give_foreign(struct nats_sub *sub, struct nats_message *message, bool is_full)
+{
+    struct nats_conn *taker = sub->conn;
+    if (conn_output_size(taker->conn) + message->payload.size > taker->config->pending_size_max) {
+        nats_conn_cut(taker, NATS_REASON_SLOW_CONSUMER_PENDING);
+        return false;
+    }
+    if (!taker->delivery->deliver(taker, sub, message))
+        return false;
+    sub->delivered++;
+    if (taker->delivery->deliver_end && !taker->is_ending) {
+        taker->is_ending = true;
+        taker->next_ending = taker->home->endings;
+        taker->home->endings = taker;
+    }
+    note_delivery(taker, message, is_full);
+    return true;
+}
+
+void nats_deliver_end(struct nats_core *home, const struct nats_message *message)
+{
+    struct nats_conn *taker;
+    while ((taker = home->endings) != NULL) {
+        home->endings = taker->next_ending;
+        taker->is_ending = false;
+        taker->delivery->deliver_end(taker, message);
+    }
+}
+
 static bool give(struct delivery *delivery, struct nats_sub *sub)
 {
     struct nats_message *message = delivery->message;
@@ -171,6 +213,8 @@ static bool give(struct delivery *delivery, struct nats_sub *sub)
     bool is_full = conn_output_full(taker->conn);
     if (is_full && taker->config->no_stall)
         return false;
+    if (taker->delivery)
+        return give_foreign(sub, message, is_full);
     if (!count_delivery(delivery->home, sub))
         return false;
     if (!is_same_text(delivery, sub) && !make_text(delivery, sub)) {
@@ -186,13 +230,7 @@ static bool give(struct delivery *delivery, struct nats_sub *sub)
     write_message(delivery, taker->conn);
     taker->out_messages++;
     taker->out_bytes += body_of(delivery).size - 2;
-    if (message->reply.data && taker->replies)
-        nats_replies_track(taker, message->reply);
-    if (is_full) {
-        message->met_full = true;
-        if (message->publisher && message->publisher != taker)
-            nats_stall_begin(message->publisher, taker);
-    }
+    note_delivery(taker, message, is_full);
     return true;
 }
 

@@ -100,6 +100,8 @@ static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
         if (!deliver_to_group(home, entry, interest_group(match, entry->group)))
             metric_add(&home->counters.dropped, 1);
     }
+    if (home->endings)
+        nats_deliver_end(home, &entry->message);
     if (home->finished)
         nats_subs_remove_finished(home);
 }

@@ -38,5 +38,5 @@ bool nats_publish_to_match(struct nats_core *home, struct nats_message *message,
                            const struct interest_match *match);
 /* To all its takers on all cores; parcels are to be flushed then. False: nobody wants it. */
 bool nats_publish_spread(struct nats_core *home, struct nats_message *message);
-/* The match of a subject of $G with one subscriber, a connection of this core; else NULL. */
+/* The match of a subject of $G with one subscriber, a NATS client of this core; else NULL. */
 const struct interest_match *nats_publish_taker(struct nats_core *home, struct slice to);

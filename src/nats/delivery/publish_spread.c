@@ -42,6 +42,8 @@ static NOINLINE bool spread_by_rules(struct nats_core *home, struct nats_message
         is_taken |= nats_queue_spread(home, message, match);
     if (home->peers && home->peers->targets)
         nats_peers_send(home, message);
+    if (home->endings)
+        nats_deliver_end(home, message);
     if (home->finished)
         nats_subs_remove_finished(home);
     return is_taken;
@@ -57,6 +59,8 @@ bool nats_publish_to_match(struct nats_core *home, struct nats_message *message,
         is_taken |= nats_parcel_add(home, match->cores[i], message, SLICE_NULL);
     for (uint32_t i = 0; i < match->group_count; i++)
         is_taken |= publish_to_group(home, message, &match->groups[i]);
+    if (home->endings)
+        nats_deliver_end(home, message);
     if (home->finished)
         nats_subs_remove_finished(home);
     return is_taken;
@@ -82,5 +86,5 @@ const struct interest_match *nats_publish_taker(struct nats_core *home, struct s
     if (!acc || interest_match_series(nats_view_interest(acc, to), to, &match) != ERR_OK)
         return NULL;
     const struct nats_sub *sub = nats_publish_only_sub(match);
-    return sub && sub->conn && !sub->conn->move ? match : NULL;
+    return sub && sub->conn && !sub->conn->move && !sub->conn->delivery ? match : NULL;
 }

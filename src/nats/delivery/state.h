@@ -44,6 +44,7 @@ struct nats_peers;
 struct nats_loads;
 struct nats_route_change;
 struct nats_view_core;
+struct nats_conn;
 
 /* The events that a room of the family reports to a room above it. nats.c fills in the table. */
 struct nats_ops {
@@ -55,6 +56,8 @@ struct nats_ops {
     void (*topic_rebound)(struct nats *nats, const struct broker_topic *topic);
     /* Core 0. This node's subscriptions have changed, and it has routes. */
     void (*interest_changed)(struct nats_core *home, const struct nats_route_change *change);
+    /* A core that serves leaf nodes. The subscriptions of this node or of a peer have changed. */
+    void (*leaf_interest_changed)(struct nats_core *home, const struct nats_route_change *change);
     /* Core 0. Another core has asked for all interest, which includes that of the peers. */
     void (*interest_requested)(struct nats_routes *routes, unsigned core);
     /* The addresses of the peers for clients have changed on the core. */
@@ -93,6 +96,7 @@ struct nats {
     const struct nats_ops *ops;
     struct nats_core *cores; /* one a core */
     unsigned core_count;
+    unsigned leaf_core_count; /* the first cores serve leaf nodes; 0 without `leafnodes` */
     struct slice view_prefix; /* null: topics are not seen as subjects */
     uint8_t view_prefix_text[BROKER_SUBJECT_PREFIX_SIZE_MAX];
     char id[NATS_ID_SIZE + 1]; /* the public key of secret */
@@ -115,6 +119,7 @@ struct nats {
     struct nats_live *live;          /* core 0 */
     struct nats_resolver *resolver;  /* does not change */
     struct nats_routes *routes;      /* NULL without a cluster; does not change */
+    struct nats_leaves *leaves;      /* NULL without `leafnodes`; does not change */
     struct nats_closed_ring *closed; /* core 0 */
     struct nats_events *events;      /* core 0 */
     struct security_tls *tls;        /* core 0; NULL: none */
@@ -166,7 +171,7 @@ struct nats_core {
     struct map zones;             /* time zones of user JWTs: lib/os/zones.h */
     uint64_t config_serial;       /* of config */
     bool is_lame;
-    bool has_queue_rules;     /* peers or loads is set: queue.h chooses members */
+    bool has_queue_rules;     /* there are peers, loads or leaves: queue.h chooses members */
     struct nats_peers *peers; /* peers.h; NULL without a cluster */
     struct nats_loads *loads; /* queue_load.h; NULL unless queue groups are least_loaded */
 
@@ -175,6 +180,10 @@ struct nats_core {
     uint8_t *head; /* scratch of deliver.c */
     size_t head_capacity;
     struct nats_sub *finished; /* got their last message; removed after the publish */
+    struct nats_conn *endings; /* wait for nats_delivery_ops.deliver_end */
+    struct slice named_groups; /* by the leaf node whose message is being published */
+    uint64_t spread_serial; /* counts the messages that go to queue groups, if there are leaves */
+    bool is_spreading;      /* such a message is being published */
 
     bool is_listening; /* asked the others for their interest */
     unsigned snapshots_missing;
