@@ -324,7 +324,10 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     err = add_sql(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
-    if (!err && http->admin && console_is_available())
+    rest_init(&http->rest, pages->reactor, settings->nats->view_prefix);
+    if (http->admin && !settings->console_is_read_only)
+        admin_add(http->admin, &http->rest.pages);
+    if (!err && http->admin)
         err = add_console(http, pages->reactor, places, settings, diag);
     return err;
 }

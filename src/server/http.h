@@ -13,6 +13,7 @@
 #include "service/mask/mask.h"
 #include "service/monitor/pages.h"
 #include "service/monitor/tables.h"
+#include "service/rest/rest.h"
 
 struct server_http {
     struct admin *admin;       /* NULL without HTTP */
@@ -24,6 +25,7 @@ struct server_http {
     struct continuous *continuous; /* the queries also run without HTTP */
     struct monitor_tables tables;
     struct admin_sql sql;
+    struct rest rest;
     struct postgres *postgres; /* NULL without that listener */
     struct listener *postgres_listener;
     struct console *console; /* may be NULL */

@@ -75,6 +75,9 @@ class PagesTest(Case):
     def test_stream_processing(self):
         self.follow("stream-processing.md")
 
+    def test_http(self):
+        self.follow("http.md")
+
     def test_sizing(self):
         self.follow("sizing.md")
 

@@ -27,7 +27,6 @@ OPEN = {"/", "/healthz"}  # monitoring pages that reveal nothing about users
 CONSOLE = {
     "/api/v1/acls/why": "?user=secret&operation=read&kind=topic&name=secret-topic",
     "/api/v1/groups/why": "?group=secret-group&watch=0",
-    "/api/v1/publish": "?topic=secret-topic",
     "/api/v1/publish/nats": "?subject=secret.bound",
     "/api/v1/groups/offsets": "?group=secret-group&topic=secret-topic",
     "/api/v1/connections/disconnect": "?id=nats-1",
@@ -39,7 +38,8 @@ CONSOLE = {
     "/api/v1/jetstream/alter": "?api=STREAM.DELETE.secret",
 }
 # Routes that any user may call; test_relays and test_subscriptions check what they return.
-RELAYS = {"/api/v1/kafka/describe", "/api/v1/kafka/alter", "/api/v1/subscribe"}
+RELAYS = {"/api/v1/kafka/describe", "/api/v1/kafka/alter", "/api/v1/subscribe",
+          "/api/v1/events/nats"}
 SESSIONS = {"/api/v1/login", "/api/v1/logout"}  # they concern only the caller
 ABOUT = "/api/v1/console"  # reports the caller's identity and permissions
 

@@ -347,6 +347,7 @@ SERVERS = (
 # except SQL, exist only in builds with the console.
 HTTP = (
     ("/api/v1/sql", '{{"sql": "SELECT * FROM \\"{topic}\\""}}', topic(READ), 200),
+    ("/v3/clusters/c/topics/{topic}/records", "{{}}", topic(WRITE), 200),
     ("/api/v1/publish?topic={topic}", "x", topic(WRITE), 200),
     ("/api/v1/publish?topic={topic}&key=k&delete=1", "", topic(WRITE), 200),
     ("/api/v1/groups/offsets?group={group}&topic={topic}", "0 0", topic(READ), 200),

@@ -51,6 +51,7 @@ ROUTES = {
     "jetstream/describe": ("?api=STREAM.MSG.GET.{name}", '{{"seq": 1}}'),
     "jetstream/alter": ("?api=STREAM.SNAPSHOT.{name}", '{{"deliver_subject": "x"}}'),
     "subscribe": None,  # test_no_copy_reaches_a_masked_user reads from it
+    "events": None, "events/nats": None,  # scripts/routes.py reads from them
     "cluster/join": ("", ""), "cluster/join/announce": ("", ""), "cluster/join/move": ("", ""),
     "cluster/join/stream": ("", ""), "cluster/repair": ("", ""), "cluster/balance": ("", ""),
     "masks": ("", ""),

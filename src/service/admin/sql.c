@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "service/admin/events.h"
 #include "service/admin/state.h"
 #include "service/admin/statement.h"
 #include "service/query/json.h"
@@ -12,6 +13,7 @@
 #define BODY_SIZE_MAX ((size_t)1 << 20)
 /* Half of the port's connections, so that health checks and other requests still get one. */
 #define SUBSCRIPTIONS_MAX 128
+#define HEARTBEAT_NS      UINT64_C(15000000000)
 
 /* A running query and the HTTP call that receives its rows. */
 struct running_query {
@@ -19,6 +21,9 @@ struct running_query {
     struct query_call *query;   /* NULL before the start and after the end */
     size_t *subscription_count; /* NULL for a query */
     const char *content_type;
+    struct core *core;
+    struct core_timer heartbeat; /* of server-sent events */
+    bool has_events;
     bool is_csv;
     bool has_begun;  /* the response head has been sent */
     bool is_waiting; /* paused until the client reads */
@@ -56,11 +61,31 @@ static void begin(struct running_query *running_query)
     running_query->has_begun = true;
 }
 
+static bool write_rows(const struct running_query *running_query, struct slice rows)
+{
+    struct text events = {0};
+    if (!running_query->has_events)
+        return admin_write(running_query->call, rows);
+    admin_events_add(&events, rows);
+    bool is_written = !events.failed && admin_write(running_query->call, text_slice(&events));
+    text_deinit(&events);
+    return is_written;
+}
+
+static void on_heartbeat(struct core *core, struct core_timer *timer)
+{
+    const struct running_query *running_query =
+        CONTAINER_OF(timer, struct running_query, heartbeat);
+    if (running_query->has_begun && admin_output_size(running_query->call) == 0)
+        (void)admin_write(running_query->call, SLICE_LITERAL(ADMIN_EVENTS_HEARTBEAT));
+    core_timer_set(core, timer, core_now_ns(core) + HEARTBEAT_NS);
+}
+
 static void on_rows(void *arg, struct slice bytes)
 {
     struct running_query *running_query = arg;
     begin(running_query);
-    if (!admin_write(running_query->call, bytes))
+    if (!write_rows(running_query, bytes))
         query_cancel(running_query->query);
     else if (admin_is_full(running_query->call))
         running_query->is_waiting = true;
@@ -69,12 +94,12 @@ static void on_rows(void *arg, struct slice bytes)
 }
 
 /* Writes the final error line for a cancelled query, which does not write one itself. */
-static void end_with_error_line(struct admin_call *call, const char *message)
+static void end_with_error_line(const struct running_query *running_query, const char *message)
 {
     struct text text;
     text_init(&text);
     admin_call_add_error(&text, "@error", message, SIZE_MAX);
-    admin_end(call, !text.failed && admin_write(call, text_slice(&text)));
+    admin_end(running_query->call, !text.failed && write_rows(running_query, text_slice(&text)));
     text_deinit(&text);
 }
 
@@ -91,13 +116,14 @@ static void on_query_done(void *arg, const struct query_end *end)
     } else if (end->err && running_query->is_csv) {
         admin_end_failed(running_query->call, end->message); /* CSV cannot represent an error */
     } else if (end->err && !end->has_begun) {
-        end_with_error_line(running_query->call, end->message);
+        end_with_error_line(running_query, end->message);
     } else {
         begin(running_query);
         admin_end(running_query->call, true); /* the query wrote any error as its last line */
     }
     if (running_query->subscription_count)
         (*running_query->subscription_count)--;
+    core_timer_cancel(running_query->core, &running_query->heartbeat);
     free(running_query);
 }
 
@@ -205,6 +231,13 @@ static const char *parse_body(struct parsed *parsed, struct slice body)
     return error;
 }
 
+static const char *parse_events(struct parsed *parsed, const struct admin_call *call)
+{
+    const char *error = admin_events_statement(admin_request(call), &parsed->sql);
+    parsed->request.sql = text_slice(&parsed->sql);
+    return error;
+}
+
 void admin_sql_caller(const struct admin_actor *actor, struct broker_caller *out)
 {
     broker_authorizer_caller(actor->principal, actor->peer, out);
@@ -238,7 +271,12 @@ static void start(struct admin_sql *sql, struct parsed *parsed, struct admin_cal
     running_query->subscription_count = is_subscription ? &sql->subscription_count : NULL;
     sql->subscription_count += is_subscription;
     running_query->is_csv = parsed->request.format == QUERY_FORMAT_CSV;
-    running_query->content_type = running_query->is_csv ? ADMIN_SQL_CSV : ADMIN_SQL_JSON;
+    running_query->content_type = running_query->is_csv ? ADMIN_SQL_CSV : call->page->content_type;
+    running_query->has_events = admin_method(call) == ADMIN_GET;
+    running_query->core = reactor_core(call->admin->options.reactor, 0);
+    core_timer_init(&running_query->heartbeat, on_heartbeat);
+    if (running_query->has_events)
+        on_heartbeat(running_query->core, &running_query->heartbeat);
     admin_watch(call, &(struct admin_watch){on_disconnect, on_writable, running_query});
 }
 
@@ -248,7 +286,8 @@ static void serve(struct admin_sql *sql, struct admin_call *call)
     text_init(&parsed.sql);
     text_init(&parsed.time_zone);
     text_init(&parsed.scratch);
-    const char *error = parse_body(&parsed, admin_body(call));
+    const char *error = admin_method(call) == ADMIN_GET ? parse_events(&parsed, call)
+                                                        : parse_body(&parsed, admin_body(call));
     if (error)
         admin_refuse(call, 400, error);
     else if (parsed.sql.failed || parsed.time_zone.failed)
@@ -297,14 +336,21 @@ void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuou
         .query = query,
         .continuous = continuous,
         .is_read_only = is_read_only,
-        .page = {.path = "/api/v1/sql",
-                 .content_type = ADMIN_SQL_JSON,
-                 .fn = handle,
-                 .arg = sql,
-                 .methods = ADMIN_POST,
-                 .rules = ADMIN_KNOWN | ADMIN_LOCAL,
-                 .body_size_max = BODY_SIZE_MAX,
-                 .act = {.operation = "read", .resource = "query", .is_read = true}},
+        .page =
+            {{.path = "/api/v1/sql",
+              .content_type = ADMIN_SQL_JSON,
+              .fn = handle,
+              .arg = sql,
+              .methods = ADMIN_POST,
+              .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+              .body_size_max = BODY_SIZE_MAX,
+              .act = {.operation = "read", .resource = "query", .is_read = true}},
+             {.path = "/api/v1/events",
+              .content_type = ADMIN_EVENTS_TYPE,
+              .fn = handle,
+              .arg = sql,
+              .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+              .act = {.operation = "read", .resource = "topic", .name = "topic", .is_read = true}}},
     };
-    sql->pages = (struct admin_pages){.pages = &sql->page, .count = 1};
+    sql->pages = (struct admin_pages){.pages = sql->page, .count = COUNT_OF(sql->page)};
 }

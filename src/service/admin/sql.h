@@ -1,4 +1,4 @@
-// The /api/v1/sql endpoint: runs a query and streams its rows.
+// The endpoints /api/v1/sql and /api/v1/events, which run a query and stream its rows.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -14,11 +14,11 @@ struct admin_sql {
     struct continuous *continuous;
     size_t subscription_count;
     bool is_read_only; /* statements that change something are refused */
-    struct admin_page page;
+    struct admin_page page[2];
     struct admin_pages pages;
 };
 
-/* Sets up the page for admin_add(). All arguments must live as long as the admin server. */
+/* Sets up the pages for admin_add(). All arguments must live as long as the admin server. */
 void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuous *continuous,
                     bool is_read_only);
 /* Fills in the caller of a statement, without a reference to the principal. */

@@ -137,7 +137,6 @@ static void add_api_pages(struct console *console)
         {"/api/v1/console", console_about, {NULL}, 0},
         {"/api/v1/acls/why", console_acl_why, {NULL}, 0},
         {"/api/v1/groups/why", console_group_why, {NULL}, 0},
-        {"/api/v1/publish", console_publish, {"write", "topic", "topic"}, 0},
         {"/api/v1/publish/nats", console_nats_publish, {"write", "subject", "subject"}, 0},
         {"/api/v1/groups/offsets", console_offsets, {"alter", "group", "group", "topic"}, 0},
         {"/api/v1/connections/disconnect", console_disconnect, {"delete", "connection", "id"}, 0},
@@ -161,12 +160,16 @@ static void add_api_pages(struct console *console)
          {"alter", "stream", "api"},
          SMALL_BODY_SIZE_MAX},
         {"/api/v1/subscribe", console_nats_relay_subscribe, {NULL}, SMALL_BODY_SIZE_MAX},
+        {"/api/v1/events/nats", console_nats_relay_subscribe, {NULL}, 0},
     };
     for (size_t i = 0; i < COUNT_OF(all); i++) {
         bool is_of_topics = all[i].fn == console_topic_create || all[i].fn == console_topic_delete;
         const char *const *act = all[i].act;
         bool is_change = act[0];
-        if ((is_change && console->options.is_read_only) ||
+        bool is_for_scripts =
+            all[i].fn == console_nats_publish || all[i].fn == console_nats_relay_subscribe;
+        if ((!is_for_scripts && !console_is_available()) ||
+            (is_change && console->options.is_read_only) ||
             (is_of_topics && console->options.is_member && !console->options.has_cluster))
             continue;
         console->pages[console->set.count++] = (struct admin_page){

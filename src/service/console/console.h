@@ -37,7 +37,8 @@ struct console_options {
     bool is_read_only; /* endpoints that make changes are disabled */
 };
 
-/* Returns true if the build includes the console's files. */
+/* Returns true if the build includes the console's files. Without them, only the routes that
+ * publish and follow NATS messages are served. */
 bool console_is_available(void);
 /* The slices in options must live as long as the console. */
 NODISCARD enum err console_open(const struct console_options *options, struct console **out);

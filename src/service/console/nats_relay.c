@@ -6,11 +6,14 @@
 //   {"subject":…,"reply":…,"size":…,"header":BASE64,"data":BASE64}   a message, or its beginning
 //   {"skipped":N}   messages that were dropped since the last such line; also a heartbeat
 //   {"error":…}     the reason why the subscription has ended
+// /api/v1/events/nats?subject=S sends the messages as server-sent events (nats_event.c).
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
+#include "service/admin/events.h"
+#include "service/console/nats_event.h"
 #include "service/console/nats_line.h"
 #include "service/console/relay.h"
 
@@ -18,6 +21,9 @@
 #define SHOWN_SIZE_MAX   ((size_t)64 << 10) /* of a message in a subscription */
 #define BACKLOG_SIZE_MAX ((size_t)1 << 20)  /* unread output above which messages are skipped */
 #define RATE_MAX         1000               /* messages in a second; further ones are skipped */
+
+#define EVENTS_BACKLOG_SIZE_MAX ((size_t)8 << 20) /* a stream of events ends above it */
+
 /* Subscriptions must leave HTTP connections for other users and for health checks. */
 #define SUBSCRIPTIONS_MAX      128
 #define USER_SUBSCRIPTIONS_MAX 32
@@ -32,20 +38,13 @@ struct nats_relay {
     char publish[]; /* the PUB line of a request; empty for a subscription */
 };
 
-struct message {
-    struct slice subject;
-    struct slice reply;
-    struct slice header;
-    struct slice data; /* may be only the beginning */
-    uint64_t size;     /* of the whole data */
-};
-
 /* --- subscriptions ---------------------------------------------------------------------------- */
 
 static void stream_begin(struct console_relay *relay)
 {
-    static const struct admin_http_head head = {.status = 200,
-                                                .content_type = "application/x-ndjson"};
+    const struct admin_http_head head = {
+        .status = 200,
+        .content_type = relay->has_events ? ADMIN_EVENTS_TYPE : "application/x-ndjson"};
     if (!relay->has_begun)
         admin_begin(relay->call, &head);
     relay->has_begun = true;
@@ -63,7 +62,7 @@ static bool stream_write(struct console_relay *relay, struct json_writer *w)
 }
 
 /* A slow browser loses messages. It never delays a publisher. */
-static void stream_message(struct nats_relay *nats, const struct message *message)
+static void stream_message(struct nats_relay *nats, const struct console_nats_message *message)
 {
     if (nats->sent >= RATE_MAX || admin_output_size(nats->relay.call) > BACKLOG_SIZE_MAX) {
         nats->skipped++;
@@ -94,9 +93,34 @@ static void stream_tick(struct console_relay *relay)
         nats->skipped = nats->quiet_ticks = 0;
 }
 
+/* A client that cannot keep up is disconnected like a slow NATS client, so that it knows of the
+ * gap.
+ */
+static void events_message(struct console_relay *relay, const struct console_nats_message *message)
+{
+    struct text event = {0};
+    stream_begin(relay);
+    if (message->data.size == message->size)
+        console_nats_event_add(&event, message);
+    if (event.size == 0 || event.size > EVENTS_BACKLOG_SIZE_MAX)
+        console_relay_fail(relay, 503, "A message is too large for an event.");
+    else if (admin_output_size(relay->call) + event.size > EVENTS_BACKLOG_SIZE_MAX)
+        console_relay_fail(relay, 503, "The client reads too slowly.");
+    else if (event.failed || !admin_write(relay->call, text_slice(&event)))
+        console_relay_fail(relay, 503, err_text(ERR_NO_MEMORY));
+    text_deinit(&event);
+}
+
+static void events_tick(struct console_relay *relay)
+{
+    struct nats_relay *nats = CONTAINER_OF(relay, struct nats_relay, relay);
+    if (relay->has_begun && ++nats->quiet_ticks % HEARTBEAT_TICKS == 0)
+        (void)admin_write(relay->call, SLICE_LITERAL(ADMIN_EVENTS_HEARTBEAT));
+}
+
 /* --- replies ---------------------------------------------------------------------------------- */
 
-static void respond(struct console_relay *relay, const struct message *reply)
+static void respond(struct console_relay *relay, const struct console_nats_message *reply)
 {
     struct admin_http_head head = {.status = 200, .content_type = "application/json"};
     struct json_token error, code;
@@ -125,18 +149,22 @@ static struct conn_taken take_message(struct nats_relay *nats, struct slice line
         return (struct conn_taken){.consumed = bytes.size};
     }
     size_t start = line.size + 2;
-    size_t kept = MIN(head.size, nats->relay.tick ? SHOWN_SIZE_MAX : REPLY_SIZE_MAX);
+    size_t kept = MIN(head.size, nats->relay.has_events ? EVENTS_BACKLOG_SIZE_MAX
+                                 : nats->relay.tick     ? SHOWN_SIZE_MAX
+                                                        : REPLY_SIZE_MAX);
     if (bytes.size < start + kept)
         return (struct conn_taken){.wanted = start + kept};
     size_t header_kept = MIN(head.header_size, kept);
-    const struct message message = {
+    const struct console_nats_message message = {
         .subject = head.subject,
         .reply = head.reply,
         .header = slice_make(bytes.data + start, header_kept),
         .data = slice_make(bytes.data + start + header_kept, kept - header_kept),
         .size = head.size - head.header_size,
     };
-    if (nats->relay.tick)
+    if (nats->relay.has_events)
+        events_message(&nats->relay, &message);
+    else if (nats->relay.tick)
         stream_message(nats, &message);
     else
         respond(&nats->relay, &message);
@@ -209,7 +237,9 @@ static void start(struct console *console, struct admin_call *call, struct slice
     }
     struct console_relay *relay = &nats->relay;
     *relay = (struct console_relay){
-        .call = call, .input = on_input, .tick = publish.size == 0 ? stream_tick : NULL};
+        .call = call, .input = on_input, .has_events = admin_method(call) == ADMIN_GET};
+    if (publish.size == 0)
+        relay->tick = relay->has_events ? events_tick : stream_tick;
     memcpy(nats->publish, publish.data, publish.size);
     if (!console_relay_open(relay, console, &options->nats))
         return;
@@ -262,7 +292,7 @@ void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_ca
     if (has_room(arg, admin_principal(call)))
         start(arg, call, subject, SLICE_LITERAL(""));
     else
-        admin_refuse(call, 503, "The console has too many open subscriptions. Close one first.");
+        admin_refuse(call, 503, "There are too many open subscriptions. Close one first.");
 }
 
 /* The only requests that are relayed. A final dot means that names follow. */

@@ -27,9 +27,9 @@ void console_relay_fail(struct console_relay *relay, int status, const char *mes
         return;
     }
     struct text line = {0};
-    text_add_text(&line, "{\"error\":");
+    text_add_text(&line, relay->has_events ? "event: error\ndata: {\"error\":" : "{\"error\":");
     json_quote(&line, slice_text(message), JSON_PLAIN);
-    text_add_text(&line, "}\n");
+    text_add_text(&line, relay->has_events ? "}\n\n" : "}\n");
     admin_end(call, !line.failed && admin_write(call, text_slice(&line)));
     text_deinit(&line);
 }

@@ -13,6 +13,7 @@ struct console_relay {
     struct conn_taken (*input)(struct console_relay *relay, struct slice bytes);
     /* For a streamed response: called every second. If NULL, the request has a timeout. */
     void (*tick)(struct console_relay *relay);
+    bool has_events;  /* the streamed response consists of server-sent events */
     bool has_begun;   /* set after admin_begin() */
     struct list node; /* in console->subscriptions, if the response is streamed */
     struct conn *conn;

@@ -36,7 +36,6 @@ void console_files_close(struct console_file *file);
 void console_about(void *arg, struct slice query, struct admin_call *call);
 void console_acl_why(void *arg, struct slice query, struct admin_call *call);
 void console_group_why(void *arg, struct slice query, struct admin_call *call);
-void console_publish(void *arg, struct slice query, struct admin_call *call);
 void console_nats_publish(void *arg, struct slice query, struct admin_call *call);
 void console_offsets(void *arg, struct slice query, struct admin_call *call);
 void console_topic_create(void *arg, struct slice query, struct admin_call *call);

@@ -1,0 +1,262 @@
+// Serves the produce routes of the versions 2 and 3 of Confluent's REST Proxy.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/rest/proxy.h"
+
+#include "lib/base/date.h"
+#include "lib/http/head.h"
+#include "lib/json/json.h"
+#include "service/rest/body.h"
+#include "service/rest/writer.h"
+
+#define V2_TYPE "application/vnd.kafka.v2+json"
+#define V3_TYPE "application/json"
+
+#define NO_ROUTE     "Only the routes that produce records are supported."
+#define NO_PARTITION "The topic has no such partition."
+
+/* The memory of a record's part of the response, apart from the topic's name. */
+#define REPORT_SIZE_MAX 512
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+/* Takes the text before the next slash, and that slash. */
+static struct slice take_segment(struct slice *path)
+{
+    struct slice segment = *path;
+    if (!http_head_cut(path, "/", &segment))
+        *path = SLICE_NULL;
+    return segment;
+}
+
+static bool read_records(struct rest_writer *writer, enum rest_format format)
+{
+    struct slice input = admin_body(writer->call);
+    struct rest_body body;
+    const char *error = rest_body_open(input, format, &body);
+    if (error)
+        return rest_writer_refuse(writer, format == REST_ABSENT ? 400 : 422, error);
+    size_t record_size = sizeof(struct rest_record) + REPORT_SIZE_MAX + writer->name.size;
+    if (!rest_writer_charge(writer, input.size * REST_BODY_GROWTH + body.count * record_size))
+        return false;
+    writer->records = arena_alloc_array(&writer->arena, body.count, sizeof(*writer->records));
+    if (!writer->records)
+        return rest_writer_refuse(writer, 503, err_text(ERR_NO_MEMORY));
+    while (writer->count < body.count)
+        rest_body_next(&body, &writer->arena, &writer->records[writer->count++]);
+    return true;
+}
+
+static void add_error(struct json_writer *w, int code, const char *message)
+{
+    json_object(w, NULL);
+    json_int(w, "error_code", code);
+    json_text(w, "message", message);
+    json_end(w);
+    text_add_text(w->out, "\r\n");
+}
+
+static void respond_refused(const struct rest_writer *writer, const char *content_type)
+{
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    int code = writer->status;
+    if (code == 403)
+        code = 40301;
+    else if (code == 404 && strcmp(writer->error, NO_ROUTE) != 0)
+        code = writer->topic ? 40402 : 40401;
+    add_error(w, code, writer->error);
+    rest_writer_respond(writer, writer->status, content_type, w->out);
+}
+
+static void serve(const struct rest *rest, struct admin_call *call,
+                  bool (*read_request)(struct rest_writer *writer),
+                  void (*respond)(struct rest_writer *writer))
+{
+    struct rest_writer *writer = rest_writer_new(rest, call);
+    if (!writer) {
+        admin_refuse(call, 503, err_text(ERR_NO_MEMORY));
+        return;
+    }
+    writer->done = respond;
+    bool is_accepted = read_request(writer);
+    CHECK(is_accepted == (writer->status == 0));
+    rest_writer_finish(writer);
+}
+
+/* --- version 2 -------------------------------------------------------------------------------- */
+
+/* As in the REST Proxy, a request without a media type has binary data. */
+static enum rest_format format_of(const struct admin_call *call)
+{
+    struct slice rest = admin_http_field(admin_request(call), "content-type");
+    struct slice type = rest;
+    if (rest.data)
+        (void)http_head_cut(&rest, ";", &type);
+    type = http_head_trim(type);
+    if (http_head_equal(type, "application/vnd.kafka.json.v2+json"))
+        return REST_JSON;
+    return type.size == 0 || http_head_equal(type, "application/vnd.kafka.binary.v2+json")
+               ? REST_BINARY
+               : REST_ABSENT;
+}
+
+/* Reads /topics/TOPIC or /topics/TOPIC/partitions/N. One invalid record refuses all of them. */
+static bool read_v2(struct rest_writer *writer)
+{
+    struct slice path = admin_rest(writer->call);
+    struct slice name = take_segment(&path);
+    enum rest_format format = format_of(writer->call);
+    int64_t partition = -1;
+    if (path.size > 0 && (!slice_equal_text(take_segment(&path), "partitions") ||
+                          !text_parse_i64(take_segment(&path), &partition) || partition < 0))
+        return rest_writer_refuse(writer, 404, NO_ROUTE);
+    if (path.size > 0)
+        return rest_writer_refuse(writer, 404, NO_ROUTE);
+    if (format == REST_ABSENT)
+        return rest_writer_refuse(writer, 415,
+                                  "The Content-Type must be application/vnd.kafka.json.v2+json or "
+                                  "application/vnd.kafka.binary.v2+json.");
+    if (!rest_writer_open(writer, name) || !read_records(writer, format))
+        return false;
+    for (size_t i = 0; i < writer->count; i++) {
+        struct rest_record *record = &writer->records[i];
+        if (record->partition < 0)
+            record->partition = partition;
+        if (record->partition >= writer->topic->partition_count)
+            return rest_writer_refuse(writer, 404, NO_PARTITION);
+    }
+    const struct rest_record *invalid = rest_writer_check(writer);
+    return !invalid || rest_writer_refuse(writer, invalid->status, invalid->error);
+}
+
+static void respond_v2(struct rest_writer *writer)
+{
+    if (writer->status) {
+        respond_refused(writer, V2_TYPE);
+        return;
+    }
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_array(w, "offsets");
+    for (size_t i = 0; i < writer->count; i++) {
+        const struct rest_record *record = &writer->records[i];
+        json_object(w, NULL);
+        if (record->status) {
+            json_null(w, "partition");
+            json_null(w, "offset");
+            json_int(w, "error_code", record->status == 503 ? 50003 : 50002);
+            json_text(w, "error", record->error);
+        } else {
+            json_int(w, "partition", record->partition);
+            json_int(w, "offset", record->offset);
+            json_null(w, "error_code");
+            json_null(w, "error");
+        }
+        json_end(w);
+    }
+    json_end(w);
+    json_null(w, "key_schema_id");
+    json_null(w, "value_schema_id");
+    json_end(w);
+    rest_writer_respond(writer, 200, V2_TYPE, w->out);
+}
+
+void rest_proxy_v2(void *arg, struct slice query, struct admin_call *call)
+{
+    serve(arg, call, read_v2, respond_v2);
+}
+
+/* --- version 3 -------------------------------------------------------------------------------- */
+
+/* Reads /v3/clusters/ID/topics/TOPIC/records. Like the REST Proxy, it does not check the id. An
+ * invalid record gets its own report, but a denied one refuses the request for the audit log. */
+static bool read_v3(struct rest_writer *writer)
+{
+    struct slice path = admin_rest(writer->call), segments[5];
+    for (size_t i = 0; i < COUNT_OF(segments); i++)
+        segments[i] = take_segment(&path);
+    if (admin_method(writer->call) != ADMIN_POST || !slice_equal_text(segments[2], "topics") ||
+        !slice_equal_text(segments[4], "records") || path.size > 0)
+        return rest_writer_refuse(writer, 404, NO_ROUTE);
+    if (!rest_writer_open(writer, segments[3]) || !read_records(writer, REST_ABSENT))
+        return false;
+    (void)rest_writer_check(writer);
+    for (size_t i = 0; i < writer->count; i++)
+        if (writer->records[i].status == 403)
+            return rest_writer_refuse(writer, 403, writer->records[i].error);
+    return true;
+}
+
+static void add_data(struct json_writer *w, const char *key, enum rest_format format,
+                     struct slice bytes)
+{
+    static const char *const names[] = {
+        [REST_BINARY] = "BINARY", [REST_JSON] = "JSON", [REST_STRING] = "STRING"};
+    if (format == REST_ABSENT)
+        return;
+    json_object(w, key);
+    json_text(w, "type", names[format]);
+    json_uint(w, "size", bytes.size);
+    json_end(w);
+}
+
+static void add_report(struct json_writer *w, const struct rest_writer *writer,
+                       const struct rest_record *record)
+{
+    char time[DATE_TEXT_SIZE];
+    json_object(w, NULL);
+    json_int(w, "error_code", 200);
+    json_text(w, "cluster_id", broker_cluster_id(broker_of(writer->rest->core)));
+    json_string(w, "topic_name", writer->name);
+    json_int(w, "partition_id", record->partition);
+    json_int(w, "offset", record->offset);
+    json_text(w, "timestamp", date_format_ms(record->record.timestamp_ms, time));
+    add_data(w, "key", record->key_format, record->record.key);
+    add_data(w, "value", record->value_format, record->record.value);
+    json_end(w);
+    text_add_text(w->out, "\r\n");
+}
+
+static void respond_v3(struct rest_writer *writer)
+{
+    struct text body = {0}, line = {0};
+    if (writer->status) {
+        respond_refused(writer, V3_TYPE);
+        return;
+    }
+    for (size_t i = 0; i < writer->count && !line.failed; i++) {
+        const struct rest_record *record = &writer->records[i];
+        text_clear(&line);
+        if (record->status)
+            add_error(JSON_WRITER(&line, JSON_PLAIN), record->status, record->error);
+        else
+            add_report(JSON_WRITER(&line, JSON_PLAIN), writer, record);
+        text_add(&body, text_slice(&line));
+    }
+    body.failed |= line.failed;
+    text_deinit(&line);
+    rest_writer_respond(writer, 200, V3_TYPE, &body);
+}
+
+/* Scripts read the cluster id here before they produce. */
+static void list_clusters(const struct rest *rest, struct admin_call *call)
+{
+    struct json_writer *w = JSON_WRITER(&(struct text){0}, JSON_PLAIN);
+    json_object(w, NULL);
+    json_text(w, "kind", "KafkaClusterList");
+    json_array(w, "data");
+    json_object(w, NULL);
+    json_text(w, "kind", "KafkaCluster");
+    json_text(w, "cluster_id", broker_cluster_id(broker_of(rest->core)));
+    json_end(w);
+    json_end(w);
+    json_end(w);
+    rest_writer_respond(&(struct rest_writer){.call = call}, 200, V3_TYPE, w->out);
+}
+
+void rest_proxy_v3(void *arg, struct slice query, struct admin_call *call)
+{
+    if (admin_method(call) == ADMIN_GET && admin_rest(call).size <= 1)
+        list_clusters(arg, call);
+    else
+        serve(arg, call, read_v3, respond_v3);
+}

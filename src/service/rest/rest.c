@@ -1,0 +1,44 @@
+// Registers the routes that write records.
+// SPDX-License-Identifier: Apache-2.0
+#include "service/rest/rest.h"
+
+#include "service/rest/proxy.h"
+#include "service/rest/publish.h"
+
+/* Each topic also enforces its own limit on a record. */
+#define VALUE_SIZE_MAX ((size_t)64 << 20)
+/* A body is parsed in one turn of core 0. */
+#define PROXY_BODY_SIZE_MAX ((size_t)16 << 20)
+
+void rest_init(struct rest *rest, struct reactor *reactor, struct slice view_prefix)
+{
+    /* As for Kafka producers, the audit log gets only the refusals. */
+    const struct admin_act refusals = {.operation = "write", .resource = "topic", .is_read = true};
+    *rest = (struct rest){
+        .core = reactor_core(reactor, 0),
+        .view_prefix = view_prefix,
+        .page = {{.path = "/api/v1/publish",
+                  .content_type = "application/json",
+                  .fn = rest_publish,
+                  .arg = rest,
+                  .methods = ADMIN_POST,
+                  .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+                  .body_size_max = VALUE_SIZE_MAX,
+                  .act = {.operation = "write", .resource = "topic", .name = "topic"}},
+                 {.path = "/topics/",
+                  .fn = rest_proxy_v2,
+                  .arg = rest,
+                  .methods = ADMIN_POST,
+                  .rules = ADMIN_TREE | ADMIN_KNOWN | ADMIN_LOCAL,
+                  .body_size_max = PROXY_BODY_SIZE_MAX,
+                  .act = refusals},
+                 {.path = "/v3/clusters",
+                  .fn = rest_proxy_v3,
+                  .arg = rest,
+                  .methods = ADMIN_GET | ADMIN_POST,
+                  .rules = ADMIN_TREE | ADMIN_KNOWN | ADMIN_LOCAL,
+                  .body_size_max = PROXY_BODY_SIZE_MAX,
+                  .act = refusals}},
+        .pages = {.pages = rest->page, .count = COUNT_OF(rest->page)},
+    };
+}

@@ -1,0 +1,15 @@
+// The HTTP routes that write records.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "service/admin/admin.h"
+
+struct rest {
+    struct core *core;
+    struct slice view_prefix; /* first token of topic subjects: "kafka" */
+    struct admin_page page[3];
+    struct admin_pages pages; /* for admin_add() */
+};
+
+/* All arguments must live as long as the admin server. */
+void rest_init(struct rest *rest, struct reactor *reactor, struct slice view_prefix);
