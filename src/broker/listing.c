@@ -153,11 +153,13 @@ const struct broker_listing_node *broker_listing_coordinator(const struct broker
 static bool local_topic(const struct broker_topic *topic, struct broker_listing_topic *out)
 {
     if (topic)
-        *out = (struct broker_listing_topic){.name = topic->name,
-                                             .id = topic->id,
-                                             .partition_count = topic->partition_count,
-                                             .is_internal = topic->internal,
-                                             .local = topic};
+        *out = (struct broker_listing_topic){
+            .name = topic->name,
+            .id = topic->id,
+            .partition_count = topic->partition_count,
+            .is_internal = topic->internal,
+            .is_unlisted = topic->internal && broker_query_names_is_private(topic->name),
+            .local = topic};
     return topic != NULL;
 }
 
@@ -170,7 +172,7 @@ static bool cluster_topic(const struct broker_listing *listing, struct slice nam
         .id = *id,
         .is_internal = cluster_image_topic_is_internal(name) || broker_query_names_has(name) ||
                        slice_equal_text(name, BROKER_QUERY_NAMES_AUDIT),
-        .is_unlisted = slice_equal_text(name, BROKER_QUERY_NAMES_REGISTRY),
+        .is_unlisted = broker_query_names_is_private(name),
     };
     for (const struct cluster_entry *each = cluster_image_partition_first(listing->image, id); each;
          each = cluster_image_partition_next(each))

@@ -56,7 +56,7 @@ bool broker_tenant_has_topic(const struct security_principal *principal, struct 
     size_t start = sizeof(BROKER_TOPIC_NAME_HIDDEN) - 1;
     if (principal->login == SECURITY_LOGIN_INTERNAL)
         return true;
-    if (slice_equal_text(stored, BROKER_QUERY_NAMES_REGISTRY))
+    if (broker_query_names_is_private(stored))
         return false;
     if (!prefix.data || !broker_topic_name_is_hidden(stored))
         return !prefix.data && !broker_topic_name_is_hidden(stored);

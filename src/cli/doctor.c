@@ -185,6 +185,8 @@ static const struct {
     {"_schemas", "the registry serves the intact schemas and does not reuse the lost ids; register "
                  "each lost schema again with its former id in IMPORT mode (docs/schemas.md), or "
                  "restore the data directory from a backup"},
+    {"__mqtt", "MQTT sessions, queued messages or retained messages may be missing; the others are "
+               "served, and a backup may still have the lost ones"},
     {"__audit_log", "readers skip the lost audit events; a backup may still have them"},
 };
 

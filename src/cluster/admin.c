@@ -229,6 +229,14 @@ uint64_t cluster_admin_session_ms(const struct cluster *cluster)
     return cluster->options.session_ms;
 }
 
+bool cluster_admin_has_lease(const struct cluster *cluster)
+{
+    return cluster->lifecycle &&
+           core_now_ns(cluster->core) <
+               cluster_lease_until_ns(cluster_lifecycle_lease(cluster->lifecycle),
+                                      cluster_admin_fresh_ns(cluster));
+}
+
 bool cluster_admin_is_current(const struct cluster *cluster, uint64_t age_ms_max)
 {
     uint64_t fresh_ns = cluster_admin_fresh_ns(cluster);

@@ -75,3 +75,5 @@ bool cluster_admin_is_current(const struct cluster *cluster, uint64_t age_ms_max
 uint64_t cluster_admin_fresh_ns(const struct cluster *cluster);
 /* Returns the duration of this node's lease. */
 uint64_t cluster_admin_session_ms(const struct cluster *cluster);
+/* Whether this node's lease is valid now. Core 0 only. */
+bool cluster_admin_has_lease(const struct cluster *cluster);

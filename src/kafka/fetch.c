@@ -137,8 +137,7 @@ static int16_t part_judge_replica(const struct fetch *fetch, const struct broker
     if (!kafka_authorizer_allows_cluster(fetch->request, SECURITY_ACL_CLUSTER_ACTION))
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     if (topic && !fetch->request->is_of_node &&
-        (broker_topic_name_is_hidden(topic->name) ||
-         slice_equal_text(topic->name, BROKER_QUERY_NAMES_REGISTRY)))
+        (broker_topic_name_is_hidden(topic->name) || broker_query_names_is_private(topic->name)))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return kafka_core(fetch->request->core)->kafka->cluster ? KAFKA_NONE
                                                             : KAFKA_NOT_LEADER_OR_FOLLOWER;

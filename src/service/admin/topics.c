@@ -576,11 +576,11 @@ static void partition_count(struct report *report, const struct broker_topic *to
         totals->replicas_here += nodes.replicas[i] == node_id;
 }
 
-/* The totals omit the registry, which no client can list, so that they agree with the tools. */
+/* The totals omit the topics that no client can list, so that they agree with the tools. */
 static void topic_count(struct report *report, const struct broker_topic *topic)
 {
     struct arena arena;
-    if (slice_equal_text(topic->name, BROKER_QUERY_NAMES_REGISTRY))
+    if (broker_query_names_is_private(topic->name))
         return;
     arena_init(&arena, 0);
     report->totals.topics++;

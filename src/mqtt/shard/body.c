@@ -1,0 +1,135 @@
+// Stores each message once, keeps the recent ones in memory, and reads the others from the log.
+// SPDX-License-Identifier: Apache-2.0
+#include "mqtt/shard/state.h"
+
+struct mqtt_message *mqtt_body_message(struct mqtt_shard *shard, uint64_t number)
+{
+    struct mqtt_message *message = map_get_u64(&shard->by_message, number);
+    if (message || !(message = mqtt_shard_allocate(shard, sizeof(*message))))
+        return message;
+    message->number = number;
+    message->offset = -1;
+    list_init(&message->age);
+    list_init(&message->cached);
+    if (map_put_u64(&shard->by_message, number, message, NULL))
+        return message;
+    mqtt_shard_release(shard, message, sizeof(*message));
+    shard->has_failed = true;
+    return NULL;
+}
+
+void mqtt_body_describe(struct mqtt_shard *shard, struct mqtt_message *message,
+                        const struct mqtt_item *item, size_t size)
+{
+    if (message->account || !(message->account = mqtt_shard_account(shard, item->account)))
+        return;
+    message->size = (uint32_t)size;
+    message->qos = mqtt_item_message(item).qos;
+    message->expires_ms = (int64_t)item->time_ms;
+    message->account->message_bytes += size;
+    shard->stats.message_bytes += size;
+}
+
+static void body_set(struct mqtt_shard *shard, struct mqtt_message *message, const void *bytes)
+{
+    message->body = mqtt_shard_allocate(shard, message->size);
+    if (!message->body)
+        return;
+    memcpy(message->body, bytes, message->size);
+    shard->cache_size += message->size;
+}
+
+static void body_drop(struct mqtt_shard *shard, struct mqtt_message *message)
+{
+    if (message->body)
+        shard->cache_size -= message->size;
+    mqtt_shard_release(shard, message->body, message->size);
+    message->body = NULL;
+    list_remove(&message->cached);
+}
+
+struct mqtt_message *mqtt_body_store(struct mqtt_shard *shard, const struct mqtt_item *item)
+{
+    struct text *records = &shard->open.records;
+    size_t start = records->size;
+    mqtt_chunk_record(shard, item);
+    shard->has_failed |= records->failed;
+    struct mqtt_message *message = records->failed ? NULL : mqtt_body_message(shard, item->number);
+    if (!message)
+        return NULL;
+    message->refs = 1;
+    mqtt_body_describe(shard, message, item, records->size - start);
+    body_set(shard, message, records->data + start);
+    list_push_back(&shard->open.messages, &message->age);
+    return shard->has_failed ? NULL : message;
+}
+
+void mqtt_body_free(struct mqtt_shard *shard, struct mqtt_message *take_message)
+{
+    body_drop(shard, take_message);
+    if (take_message->account)
+        take_message->account->message_bytes -= take_message->size;
+    shard->stats.message_bytes -= take_message->size;
+    list_remove(&take_message->age);
+    map_remove_u64(&shard->by_message, take_message->number);
+    mqtt_shard_release(shard, take_message, sizeof(*take_message));
+}
+
+/* During the load, a later record may still name a message that has no references. */
+void mqtt_body_unref(struct mqtt_shard *shard, struct mqtt_message *message)
+{
+    CHECK(message->refs > 0);
+    if (--message->refs == 0 && shard->is_started)
+        mqtt_body_free(shard, message);
+}
+
+void mqtt_body_cache(struct mqtt_shard *shard, struct mqtt_message *message)
+{
+    if (message->body && list_empty(&message->cached))
+        list_push_back(&shard->cache, &message->cached);
+}
+
+/* The newest body stays, so that a message larger than the cache can be delivered. */
+void mqtt_body_evict(struct mqtt_shard *shard)
+{
+    while (shard->cache_size > shard->options.cache_size_max &&
+           shard->cache.next != shard->cache.prev)
+        body_drop(shard, LIST_ENTRY(shard->cache.next, struct mqtt_message, cached));
+}
+
+void mqtt_body_read(struct mqtt_shard *shard, struct mqtt_message *message)
+{
+    if (shard->reading)
+        return;
+    CHECK(!message->body && message->offset >= 0);
+    message->refs++;
+    shard->reading = message;
+    shard->options.ops->read(shard->options.arg, message->offset);
+}
+
+void mqtt_shard_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk)
+{
+    struct mqtt_item item;
+    for (const uint8_t *at = chunk.data; !mqtt_item_read(&chunk, &item); at = chunk.data) {
+        struct mqtt_message *message =
+            item.kind == MQTT_ITEM_MESSAGE ? map_get_u64(&shard->by_message, item.number) : NULL;
+        if (!message || message->body || message->size != (size_t)(chunk.data - at))
+            continue;
+        body_set(shard, message, at);
+        mqtt_body_cache(shard, message);
+    }
+}
+
+void mqtt_shard_filled(struct mqtt_shard *shard, int64_t offset_next)
+{
+    struct mqtt_message *message = shard->reading;
+    shard->reading = NULL;
+    if (message->body) { /* it must outlast its neighbours */
+        list_remove(&message->cached);
+        mqtt_body_cache(shard, message);
+    } else if (message->offset < offset_next && !shard->has_failed) {
+        message->is_lost = true;
+        shard->stats.lost++;
+    }
+    mqtt_body_unref(shard, message);
+}
