@@ -1,0 +1,388 @@
+// Tests of the shard's rules: matching, wills, expiry, limits, damage and the stored format.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+
+#include "lib/wire/mqtt_topic.h"
+#include "mqtt/shard/shard_fixture.h"
+
+#define NEVER UINT32_MAX
+#define LARGE ((size_t)1 << 30)
+#define ASK(f, ...) ask(f, (struct mqtt_item){__VA_ARGS__})
+
+static void ask(struct fixture *f, struct mqtt_item request)
+{
+    struct text bytes = {0};
+    mqtt_item_write(&bytes, &request);
+    mqtt_shard_input(f->shard, f->front, text_slice(&bytes), f->now_ms);
+    text_deinit(&bytes);
+    fixture_settle(f, 0);
+}
+
+/* Takes the events, and returns how many are of this kind and for this token. */
+static size_t take(struct fixture *f, enum mqtt_item_kind kind, uint64_t token,
+                   struct mqtt_item *out_last)
+{
+    struct slice rest = text_slice(&f->events);
+    struct mqtt_item event;
+    size_t count = 0;
+    while (!mqtt_item_read(&rest, &event))
+        if (event.kind == kind && event.token == token && ++count && out_last)
+            *out_last = event;
+    f->events.size = 0; /* the bytes stay for out_last */
+    return count;
+}
+
+/* The client's identifier is the last digit of its token. */
+static void join(struct fixture *f, uint64_t token, struct mqtt_item request)
+{
+    uint8_t name = (uint8_t)('0' + token % 10);
+    request.kind = MQTT_ITEM_CONNECT;
+    request.token = token;
+    request.name = slice_make(&name, 1);
+    request.window = request.window ? request.window : 1000;
+    ask(f, request);
+}
+#define JOIN(f, token, ...) join(f, token, (struct mqtt_item){__VA_ARGS__})
+
+static void subscribe(struct fixture *f, uint64_t token, const char *filter, uint64_t options)
+{
+    ASK(f, .kind = MQTT_ITEM_SUBSCRIBE, .token = token, .flags = options,
+        .topic = slice_text(filter));
+}
+
+static void publish(struct fixture *f, const char *topic, uint64_t flags, const char *payload)
+{
+    ASK(f, .kind = MQTT_ITEM_PUBLISH, .flags = flags | MQTT_ITEM_IS_ANONYMOUS, .expiry_s = 10,
+        .topic = slice_text(topic), .payload = slice_text(payload));
+}
+
+static void leave(struct fixture *f, uint64_t token)
+{
+    ASK(f, .kind = MQTT_ITEM_DISCONNECT, .token = token);
+}
+
+static void acknowledge(struct fixture *f, uint64_t token, uint64_t id)
+{
+    ASK(f, .kind = MQTT_ITEM_ACKNOWLEDGE, .token = token, .flags = WIRE_MQTT_PUBACK, .id = id);
+}
+
+static uint64_t reason_of(struct fixture *f, uint64_t token)
+{
+    struct mqtt_item result = {0};
+    assert_true(take(f, MQTT_ITEM_RESULT, token, &result) > 0);
+    return result.id;
+}
+
+/* Writes the path with this number, of up to three of the levels. False: there is none. */
+static bool path_make(char out[32], const char *const *levels, size_t count, size_t number)
+{
+    int size = 0, depth = 0;
+    for (number++; number > 0; number = (number - 1) / count, depth++)
+        size += snprintf(out + size, 8, depth ? "/%s" : "%s", levels[(number - 1) % count]);
+    return depth <= 3;
+}
+
+static void test_live_and_retained_matching_agree_with_the_standard(void **state)
+{
+    static const char *const levels[] = {"a", "", "a.b", "$", "*", "a!", "+", "#"};
+    struct fixture f;
+    char filter[32], topic[32];
+    fixture_init(&f, LARGE, LARGE);
+    for (size_t t = 0; path_make(topic, levels, 6, t); t++)
+        if (topic[0] && t % 5 != 3)
+            publish(&f, topic, MQTT_ITEM_RETAIN, "x");
+    for (size_t i = 0; path_make(filter, levels, 8, i); i++) {
+        const char *rest = strchr(filter, '#');
+        size_t retained = 0, live = 0;
+        if (!filter[0] || (rest && rest[1]))
+            continue;
+        JOIN(&f, 10 * i + 1, .flags = MQTT_ITEM_IS_CLEAN);
+        subscribe(&f, 10 * i + 1, filter, 1);
+        size_t copies = take(&f, MQTT_ITEM_DELIVER, 10 * i + 1, NULL);
+        for (size_t t = 0; path_make(topic, levels, 6, t); t++) {
+            bool matches = topic[0] && wire_mqtt_topic_matches(slice_text(filter), slice_text(topic));
+            retained += matches && t % 5 != 3;
+            live += matches;
+            if (topic[0] && (matches || (t + i) % 4 == 0))
+                publish(&f, topic, 1, "y");
+        }
+        if (copies != retained || take(&f, MQTT_ITEM_DELIVER, 10 * i + 1, NULL) != live)
+            fail_msg("filter %s", filter);
+    }
+    fixture_deinit(&f);
+}
+
+static void join_with_will(struct fixture *f, uint64_t expiry_s, uint64_t delay_s, const char *user)
+{
+    struct text will = {0};
+    mqtt_item_write(&will, &(struct mqtt_item){.kind = MQTT_ITEM_WILL,
+                                               .flags = 2,
+                                               .delay_s = delay_s,
+                                               .user = slice_text(user),
+                                               .topic = SLICE_LITERAL("w"),
+                                               .payload = SLICE_LITERAL("!")});
+    JOIN(f, 1, .expiry_s = expiry_s, .payload = text_slice(&will));
+    text_deinit(&will);
+}
+
+static void test_a_will_is_published_once_when_its_delay_or_its_session_ends(void **state)
+{
+    enum end { DROP, LOSE_FRONT, RESUME, CLEAN, GOODBYE };
+    static const struct {
+        uint32_t expiry_s, delay_s;
+        enum end end;
+        int due_ms; /* -1: never */
+    } cases[] = {
+        {0, 0, DROP, 0},     {0, 5, DROP, 0},      {9, 5, DROP, 5000},  {3, 5, DROP, 3000},
+        {9, 0, RESUME, 0},   {9, 5, RESUME, -1},   {0, 5, RESUME, 0},   {9, 5, CLEAN, 0},
+        {9, 0, GOODBYE, -1}, {9, 0, LOSE_FRONT, FIXTURE_GRACE_MS},
+    };
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        struct fixture f;
+        enum end end = cases[i / 2].end;
+        int due_ms = cases[i / 2].due_ms;
+        fixture_init(&f, LARGE, LARGE);
+        JOIN(&f, 2, .expiry_s = NEVER);
+        subscribe(&f, 2, "w", 2);
+        join_with_will(&f, cases[i / 2].expiry_s, cases[i / 2].delay_s, "");
+        if (end == RESUME || end == CLEAN)
+            JOIN(&f, 11, .flags = end == CLEAN ? MQTT_ITEM_IS_CLEAN : 0);
+        else if (end == LOSE_FRONT)
+            mqtt_shard_detach(f.shard, f.front, f.now_ms);
+        else
+            ASK(&f, .kind = MQTT_ITEM_DISCONNECT, .token = 1, .flags = end == GOODBYE);
+        assert_int_equal(take(&f, MQTT_ITEM_ENDED, 1, NULL), end == RESUME || end == CLEAN);
+        if (i % 2)
+            fixture_load(&f);
+        fixture_settle(&f, MAX(due_ms - 1, 0));
+        assert_int_equal(f.wills.size, due_ms == 0);
+        fixture_settle(&f, 1);
+        assert_int_equal(f.wills.size, due_ms >= 0);
+        fixture_load(&f);
+        fixture_settle(&f, 100000);
+        assert_int_equal(f.wills.size, due_ms >= 0);
+        assert_int_equal(mqtt_shard_stats(f.shard)->queued, due_ms >= 0);
+        fixture_deinit(&f);
+    }
+}
+
+static void test_a_will_needs_its_rights_and_a_session_its_user(void **state)
+{
+    struct fixture f;
+    struct mqtt_item event = {0};
+    fixture_init(&f, LARGE, LARGE);
+    join_with_will(&f, NEVER, 0, "denied");
+    subscribe(&f, 1, "t", 1);
+    leave(&f, 1);
+    publish(&f, "t", 1, "x");
+    JOIN(&f, 11, .account = SLICE_LITERAL("other"));
+    assert_int_equal(mqtt_shard_stats(f.shard)->queued, 1);
+    JOIN(&f, 21, .user = SLICE_LITERAL("eve"));
+    assert_int_equal(take(&f, MQTT_ITEM_CONNECTED, 21, &event), 1);
+    assert_int_equal(event.flags + f.wills.size + mqtt_shard_stats(f.shard)->queued, 0);
+    fixture_deinit(&f);
+}
+
+static void test_messages_and_sessions_expire_across_a_load(void **state)
+{
+    struct fixture f;
+    struct mqtt_item event = {0};
+    fixture_init(&f, 0, LARGE);
+    for (uint64_t token = 1; token <= 2; token++) {
+        JOIN(&f, token, .expiry_s = 60);
+        subscribe(&f, token, "t", 2);
+        leave(&f, token);
+    }
+    publish(&f, "t", 2 | MQTT_ITEM_EXPIRES | MQTT_ITEM_RETAIN, "x");
+    fixture_load(&f);
+    fixture_settle(&f, 4000);
+    JOIN(&f, 11, .expiry_s = NEVER);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 11, &event), 1);
+    assert_int_equal(event.expiry_s, 6);
+    fixture_settle(&f, 6001);
+    const struct mqtt_shard_stats *stats = mqtt_shard_stats(f.shard);
+    assert_true(stats->retained == 0 && stats->queued == 1 && stats->expired == 2);
+    JOIN(&f, 21, .expiry_s = NEVER); /* a message that has been sent does not expire */
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 21, &event), 1);
+    assert_true(event.flags & MQTT_ITEM_IS_DUPLICATE);
+    fixture_settle(&f, 49998);
+    assert_int_equal(stats->sessions, 2);
+    fixture_settle(&f, 1);
+    assert_int_equal(stats->sessions, 1);
+    fixture_deinit(&f);
+}
+
+static void test_a_full_queue_drops_its_oldest_waiting_message(void **state)
+{
+    struct fixture f;
+    struct mqtt_item event = {0};
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER, .window = 1, .queued_max = 2, .wait_ms = 500);
+    subscribe(&f, 1, "t", 1);
+    for (char payload[2] = "a"; payload[0] <= 'f'; payload[0]++)
+        publish(&f, "t", 1, payload);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 1, NULL), 1);
+    assert_true(mqtt_shard_stats(f.shard)->dropped == 3 && f.overflow_count == 1);
+    fixture_settle(&f, 500);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 1, NULL), 1); /* after ack_wait */
+    fixture_load(&f);
+    JOIN(&f, 11, .window = 1);
+    for (const char *expected = "aef"; *expected; expected++) {
+        assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 11, &event), 1);
+        assert_true(slice_equal(event.payload, slice_make(expected, 1)));
+        acknowledge(&f, 11, event.id);
+    }
+    fixture_deinit(&f);
+}
+
+static void test_an_identifier_in_flight_is_not_used_again(void **state)
+{
+    struct fixture f;
+    struct mqtt_item event = {0};
+    fixture_init(&f, LARGE, 100000);
+    JOIN(&f, 1, .window = 2);
+    subscribe(&f, 1, "t", 1);
+    for (uint64_t id = 1; id <= 65535; id++) {
+        publish(&f, "t", 1, "");
+        assert_true(take(&f, MQTT_ITEM_DELIVER, 1, &event) == 1 && event.id == id);
+        if (id > 1)
+            acknowledge(&f, 1, id);
+        if (id % 1000 == 0)
+            ASK(&f, .kind = MQTT_ITEM_CREDIT, .token = 1, .number = LARGE);
+        if (id % 1000 == 0)
+            ASK(&f, .kind = MQTT_ITEM_CONSUMED, .number = LARGE);
+    }
+    publish(&f, "t", 1, "");
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 1, NULL), 0);
+    acknowledge(&f, 1, 1);
+    assert_true(take(&f, MQTT_ITEM_DELIVER, 1, &event) == 1 && event.id == 1);
+    assert_true(mqtt_shard_stats(f.shard)->log_bytes < 200000);
+    fixture_deinit(&f);
+}
+
+static void test_lack_of_room_refuses_messages_and_keeps_the_queues(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER);
+    subscribe(&f, 1, "t", 1);
+    leave(&f, 1);
+    publish(&f, "t", 1, "kept");
+    JOIN(&f, 2, .flags = MQTT_ITEM_IS_V3);
+    for (int i = 0; i < 2; i++) { /* the second is refused although there is room again */
+        f.storage_max = i ? UINT64_MAX : 10;
+        ASK(&f, .kind = MQTT_ITEM_PUBLISH, .token = 2, .flags = 1, .topic = SLICE_LITERAL("t"));
+        assert_int_equal(reason_of(&f, 2), WIRE_MQTT_QUOTA);
+    }
+    f.budget.size_max = 1;
+    publish(&f, "t", 1, "refused");
+    assert_int_equal(reason_of(&f, 0), WIRE_MQTT_QUOTA);
+    JOIN(&f, 3, .expiry_s = NEVER);
+    assert_int_equal(take(&f, MQTT_ITEM_ENDED, 3, NULL), 1);
+    fixture_load(&f);
+    JOIN(&f, 11, .expiry_s = NEVER);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 11, NULL), 1);
+    fixture_deinit(&f);
+}
+
+static void test_an_unwanted_message_is_written_only_without_the_lease(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    for (int64_t count = 0; count < 2; count++) {
+        f.lacks_lease = count;
+        publish(&f, "t", 1, "x");
+        assert_int_equal(reason_of(&f, 0), WIRE_MQTT_NO_SUBSCRIBERS);
+        assert_int_equal(f.log_end, count);
+    }
+    fixture_deinit(&f);
+}
+
+static void test_a_group_waits_for_members_and_takes_messages_back(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .window = 2);
+    subscribe(&f, 1, "$share/g/t", 1);
+    JOIN(&f, 2, .expiry_s = NEVER);
+    subscribe(&f, 2, "$share/g/t", 1);
+    leave(&f, 2);
+    for (int i = 0; i < 5; i++)
+        publish(&f, "t", 1, "x");
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 1, NULL), 2);
+    leave(&f, 1);
+    fixture_settle(&f, 100);
+    fixture_load(&f);
+    JOIN(&f, 12, .expiry_s = 0);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 12, NULL), 5);
+    leave(&f, 12);
+    assert_int_equal(mqtt_shard_stats(f.shard)->queued + mqtt_shard_stats(f.shard)->subscriptions, 0);
+    fixture_deinit(&f);
+}
+
+static void test_damage_costs_only_its_own_messages(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, 0, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER);
+    subscribe(&f, 1, "t", 1);
+    leave(&f, 1);
+    for (int i = 0; i < 4; i++)
+        publish(&f, "t", 1, "x");
+    f.damaged = f.log_end - 3;
+    JOIN(&f, 11, .expiry_s = NEVER);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 11, NULL), 3);
+    assert_int_equal(mqtt_shard_stats(f.shard)->lost, 1);
+    fixture_deinit(&f);
+}
+
+static void test_the_documented_format_loads_and_an_unknown_one_does_not(void **state)
+{
+    static const uint8_t chunk[] = {
+        1,  40,                                                             /* MARK */
+        2,  1,  8, 0, 255, 255, 255, 255, 15, 5, 0, 0, 1, '1', 0,           /* SESSION */
+        3,  1,  0, 0, 0,   0,   1,   'w', 0,  1, '!',                       /* WILL */
+        2,  9,  0, 0, 0,   0,   0,   0,   1,  '9', 0, 4, 9,                 /* SESSION, END */
+        5,  1,  2, 7, 1,   't', 5,   1,   1,  0, 1, 'u', 6, 1, 1, 'u',      /* subscriptions */
+        7,  2,  6, 0, 0,   1,   't', 0,   2,  'h', 'i', 10, 2, 0, 0, 1, 't', /* MESSAGE, RETAINED */
+        8,  1,  3, 2, 1,   2,   7,   0,   8,  1, 4, 2, 2, 2, 7, 0,          /* ENTRY, ENTRY */
+        8,  1,  5, 2, 3,   2,   7,   0,   9,  1, 4, 3, 1, 1,                /* ENTRY, CURSOR */
+        11, 1,  6, 8, 1,                                                    /* INCOMING */
+    };
+    struct fixture f;
+    struct mqtt_item event = {0};
+    fixture_init(&f, LARGE, LARGE);
+    text_add(&f.writing, slice_make(chunk, sizeof(chunk)));
+    fixture_append(&f);
+    fixture_load(&f);
+    const struct mqtt_shard_stats *stats = mqtt_shard_stats(f.shard);
+    assert_true(stats->sessions == 1 && stats->subscriptions == 1 && stats->retained == 1);
+    JOIN(&f, 1, .expiry_s = NEVER);
+    assert_true(take(&f, MQTT_ITEM_DELIVER, 1, &event) == 1 && stats->queued == 2);
+    assert_true(event.id == 3 && event.subscription_id == 7 && slice_equal_text(event.payload, "hi"));
+    ASK(&f, .kind = MQTT_ITEM_PUBLISH, .token = 1, .flags = 2, .id = 6, .topic = SLICE_LITERAL("t"));
+    assert_true(take(&f, MQTT_ITEM_RESULT, 1, &event) == 1 && event.number == 8);
+    assert_int_equal(f.wills.size, 1);
+    struct mqtt_shard *other = mqtt_shard_new(&f.options);
+    assert_int_equal(mqtt_shard_load(other, 0, SLICE_LITERAL("\x0c")), ERR_UNSUPPORTED);
+    mqtt_shard_free(other);
+    fixture_deinit(&f);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_live_and_retained_matching_agree_with_the_standard),
+        cmocka_unit_test(test_a_will_is_published_once_when_its_delay_or_its_session_ends),
+        cmocka_unit_test(test_a_will_needs_its_rights_and_a_session_its_user),
+        cmocka_unit_test(test_messages_and_sessions_expire_across_a_load),
+        cmocka_unit_test(test_a_full_queue_drops_its_oldest_waiting_message),
+        cmocka_unit_test(test_an_identifier_in_flight_is_not_used_again),
+        cmocka_unit_test(test_lack_of_room_refuses_messages_and_keeps_the_queues),
+        cmocka_unit_test(test_an_unwanted_message_is_written_only_without_the_lease),
+        cmocka_unit_test(test_a_group_waits_for_members_and_takes_messages_back),
+        cmocka_unit_test(test_damage_costs_only_its_own_messages),
+        cmocka_unit_test(test_the_documented_format_loads_and_an_unknown_one_does_not),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
