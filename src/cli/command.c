@@ -21,6 +21,7 @@
 #include "cli/join.h"
 #include "cli/key.h"
 #include "cli/mask.h"
+#include "cli/mqtt.h"
 #include "cli/overview.h"
 #include "cli/produce.h"
 #include "cli/profile.h"

@@ -319,8 +319,12 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
         err = open_join(http, pages, diag);
     if (err || !(http->admin || http->postgres))
         return err;
-    if (http->admin)
+    http->mqtt = (struct monitor_mqtt){.core = core, .service = pages->mqtt, .is_read_only = settings->console_is_read_only};
+    monitor_mqtt_init(&http->mqtt);
+    if (http->admin) {
         admin_add(http->admin, &http->pages.set);
+        admin_add(http->admin, &http->mqtt.pages);
+    }
     err = add_sql(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
@@ -383,6 +387,7 @@ bool server_http_close(struct server_http *http)
     if (query_is_abandoned(http->query) || continuous_is_active(http->continuous))
         return false;
     server_schemas_http_close(&http->registry);
+    monitor_mqtt_deinit(&http->mqtt);
     if (http->admin)
         admin_close(http->admin);
     continuous_close(http->continuous);

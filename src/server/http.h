@@ -11,6 +11,7 @@
 #include "service/console/console.h"
 #include "service/join/join.h"
 #include "service/mask/mask.h"
+#include "service/monitor/mqtt.h"
 #include "service/monitor/pages.h"
 #include "service/monitor/tables.h"
 #include "service/rest/rest.h"
@@ -26,6 +27,7 @@ struct server_http {
     struct monitor_tables tables;
     struct admin_sql sql;
     struct rest rest;
+    struct monitor_mqtt mqtt;
     struct postgres *postgres; /* NULL without that listener */
     struct listener *postgres_listener;
     struct console *console; /* may be NULL */

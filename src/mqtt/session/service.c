@@ -9,12 +9,21 @@
 #define RETRY_MS 100
 #define CHECK_MS 500
 
+static const struct broker_topic *topic_of(const struct mqtt_service *service)
+{
+    return broker_topic_find(service->core, service->peers ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL,
+                          SLICE_LITERAL(BROKER_QUERY_NAMES_MQTT));
+}
+
+bool mqtt_service_is_on(const struct mqtt_service *service)
+{
+    return service && (service->options.is_wanted || (service->peers && topic_of(service)));
+}
+
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct mqtt_service *service = CONTAINER_OF(timer, struct mqtt_service, timer);
-    const struct broker_topic *topic =
-        broker_topic_find(core, service->peers ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL,
-                          SLICE_LITERAL(BROKER_QUERY_NAMES_MQTT));
+    const struct broker_topic *topic = topic_of(service);
     if (!topic && service->is_used && service->options.is_wanted && !service->is_stopping)
         mqtt_create_topic(service);
     bool is_waiting = mqtt_host_update(service, topic);

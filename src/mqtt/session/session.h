@@ -51,6 +51,9 @@ void mqtt_service_stop(struct mqtt_service *service);
  * mqtt_service_free(), which follows reactor_close(). NULL is allowed in both. */
 void mqtt_service_close(struct mqtt_service *service);
 void mqtt_service_free(struct mqtt_service *service);
+/* Whether this node has a listener, or its cluster has sessions. Core 0 only; the service may be
+ * NULL. */
+bool mqtt_service_is_on(const struct mqtt_service *service);
 /* Returns the shard's counters if this node serves it, and otherwise NULL. Core 0 only; the service
  * may be NULL. */
 const struct mqtt_shard_stats *mqtt_service_stats(const struct mqtt_service *service);

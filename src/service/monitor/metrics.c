@@ -12,6 +12,7 @@
 #include "nats/report/report.h"
 #include "service/continuous/report.h"
 #include "service/monitor/health.h"
+#include "service/monitor/mqtt.h"
 #include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
 #include "state/telemetry/telemetry.h"
@@ -191,6 +192,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
     if (pages->options.continuous)
         continuous_report_metrics(pages->options.continuous, out);
     postgres_report_metrics(pages->options.postgres, out);
+    monitor_mqtt_metrics(pages->options.mqtt, out);
     repair_report_metrics(pages->options.repair, out);
     text_add(out, text_slice(&metrics->sorted));
 }
