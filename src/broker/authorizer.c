@@ -366,17 +366,16 @@ bool broker_authorizer_is_node(const struct core *core, const struct broker_call
     return caller->may_be_node && (!set || is_broker(set, query));
 }
 
-/* The state of MQTT has the messages of all accounts, whatever the ACLs say. An ordinary topic of
- * that name, which an earlier release allowed, stays usable. */
-static bool is_for_mqtt(const struct core *core, const struct security_acl_query *query)
+/* An ordinary topic of that name, which an earlier release allowed, stays usable. */
+bool broker_authorizer_is_for_mqtt(const struct core *core, enum security_acl_resource resource,
+                                   enum security_acl_operation operation, struct slice name)
 {
-    if (query->resource != SECURITY_ACL_TOPIC ||
-        !slice_equal_text(query->name, BROKER_QUERY_NAMES_MQTT) ||
-        query->operation == SECURITY_ACL_DESCRIBE ||
-        query->operation == SECURITY_ACL_DESCRIBE_CONFIGS)
+    if (resource != SECURITY_ACL_TOPIC ||
+        !slice_equal(name, SLICE_LITERAL(BROKER_QUERY_NAMES_MQTT)) ||
+        operation == SECURITY_ACL_DESCRIBE || operation == SECURITY_ACL_DESCRIBE_CONFIGS)
         return false;
     const struct broker_topic *topic =
-        broker_topic_find((struct core *)core, BROKER_SCOPE_LOCAL, query->name);
+        broker_topic_find((struct core *)(uintptr_t)core, BROKER_SCOPE_LOCAL, name);
     return !topic || topic->internal || broker_core(core)->broker->cluster;
 }
 
@@ -401,7 +400,7 @@ bool broker_authorizer_grants(const struct core *core, const struct broker_calle
     if (caller->by_subjects &&
         !broker_authorizer_subject_allows(core, caller, resource, operation, stored))
         return false;
-    if (!account.data && is_for_mqtt(core, &query))
+    if (!account.data && broker_authorizer_is_for_mqtt(core, resource, operation, name))
         return broker_core(core)->broker->cluster && broker_authorizer_is_node(core, caller);
     if (set)
         return security_acl_allows(set, &query) &&

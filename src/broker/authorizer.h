@@ -62,6 +62,10 @@ uint64_t broker_authorizer_generation(const struct core *core);
 bool broker_authorizer_allows(const struct core *core, const struct broker_caller *caller,
                               enum security_acl_resource resource,
                               enum security_acl_operation operation, struct slice name);
+/* Whether the operation reads or changes the state of MQTT. That has the messages of all accounts,
+ * so no client may, whatever the ACLs say. */
+bool broker_authorizer_is_for_mqtt(const struct core *core, enum security_acl_resource resource,
+                                   enum security_acl_operation operation, struct slice name);
 /* Whether the caller is another node of the cluster, which reaches the resources of all accounts.
  */
 bool broker_authorizer_is_node(const struct core *core, const struct broker_caller *caller);

@@ -174,7 +174,8 @@ enum broker_mask_verdict broker_mask_judge(const struct core *core,
 {
     uint8_t memory[BROKER_ACCOUNT_PREFIX_SIZE_MAX];
     const struct grant *grant = grants_of(core, caller->principal);
-    if (!grant || !broker_authorizer_is_enabled(core))
+    if (!grant || !broker_authorizer_is_enabled(core) ||
+        broker_authorizer_is_for_mqtt(core, SECURITY_ACL_TOPIC, SECURITY_ACL_READ, topic))
         return BROKER_MASK_NONE;
     struct slice account = broker_account_prefix(caller->principal, memory);
     size_t count = 0;

@@ -7,9 +7,8 @@
 
 /* __cluster_metadata: the log of Kafka's controllers. */
 static const char *const internal_names[] = {
-    "__consumer_offsets", "__transaction_state", "__share_group_state",
-    "__cluster_metadata", "__jetstream",         "__audit_log",
-    "__queries"};
+    "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata",
+    "__jetstream",        "__audit_log",         "__queries",           "__mqtt"};
 
 bool broker_topic_name_is_internal(struct slice name)
 {

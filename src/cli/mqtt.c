@@ -46,12 +46,13 @@ static const struct json_node *first_of(const struct json_node *object, const ch
     return list ? list->first : NULL;
 }
 
-static struct cli_doc *number_add(struct cli *cli, struct cli_doc *row, const struct json_node *from,
-                                  const char *key, enum cli_doc_kind kind)
+static struct cli_doc *number_add(struct cli *cli, struct cli_doc *row,
+                                  const struct json_node *from, const char *key,
+                                  enum cli_doc_kind kind)
 {
     bool has = json_get(from, key) != NULL;
-    int64_t value = kind == CLI_DOC_BOOL ? json_is(json_get(from, key), JSON_TRUE)
-                                         : json_get_int(from, key);
+    int64_t value =
+        kind == CLI_DOC_BOOL ? json_is(json_get(from, key), JSON_TRUE) : json_get_int(from, key);
     return cli_doc_add(cli, row, key, has ? kind : CLI_DOC_NULL, value);
 }
 
@@ -110,7 +111,8 @@ enum cli_exit cli_mqtt_delete(struct cli *cli)
     enum cli_exit result = CLI_OK;
     const char *name = cli->arguments[0];
     struct json_node *response = NULL;
-    if (!cli_proceed(cli, cli_words(cli, "delete the MQTT session %s and its queue", name), &result))
+    if (!cli_proceed(cli, cli_words(cli, "delete the MQTT session %s and its queue", name),
+                     &result))
         return result;
     result = call(cli, DELETE, slice_text(name), &response);
     if (!result)

@@ -73,8 +73,9 @@ static bool allows(const struct kafka_request *request, const struct core *core,
 {
     if (!kafka_account_has(request, resource, name))
         return false;
-    return !request->caller.principal ||
-           broker_authorizer_allows(core, &request->caller, resource, operation, name);
+    if (!request->caller.principal)
+        return !broker_authorizer_is_for_mqtt(core, resource, operation, name);
+    return broker_authorizer_allows(core, &request->caller, resource, operation, name);
 }
 
 bool kafka_authorizer_describes_on(const struct kafka_request *request, const struct core *core,

@@ -75,6 +75,8 @@ static enum err subscribe(struct bus *to, struct slice filter, struct bus_servic
     }
     service->sub = sub;
     list_push_back(&bus->services, &service->node);
+    if (service->is_stream && !service->is_on_every_core)
+        atomic_fetch_add(&bus->home->nats->front_stream_count, 1);
     nats_announce_service(bus->home, sub, 1);
     if (service->is_on_every_core)
         nats_bus_interest_changed(bus->home, service->account, filter);
@@ -89,6 +91,8 @@ static void unsubscribe(struct bus *from, struct bus_service *service)
         return;
     interest_remove(interest_of(bus, service->account, interest_subject(&sub->interest)),
                     &sub->interest);
+    if (service->is_stream && !service->is_on_every_core)
+        atomic_fetch_sub(&bus->home->nats->front_stream_count, 1);
     nats_announce_service(bus->home, sub, -1);
     if (service->is_on_every_core)
         nats_bus_interest_changed(bus->home, service->account, interest_subject(&sub->interest));

@@ -319,7 +319,8 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
         err = open_join(http, pages, diag);
     if (err || !(http->admin || http->postgres))
         return err;
-    http->mqtt = (struct monitor_mqtt){.core = core, .service = pages->mqtt, .is_read_only = settings->console_is_read_only};
+    http->mqtt = (struct monitor_mqtt){
+        .core = core, .service = pages->mqtt, .is_read_only = settings->console_is_read_only};
     monitor_mqtt_init(&http->mqtt);
     if (http->admin) {
         admin_add(http->admin, &http->pages.set);

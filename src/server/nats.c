@@ -75,6 +75,11 @@ void server_nats_say(const struct server_options *options, const struct server_p
                     options->settings->websocket.tls ? "Listening for websocket clients on wss://"
                                                      : "Listening for websocket clients on ws://",
                     places->websocket);
+    if (places->mqtt)
+        say_address(options,
+                    options->settings->mqtt.tls ? "Listening for MQTT clients on tls://"
+                                                : "Listening for MQTT clients on mqtt://",
+                    places->mqtt);
     say_address(options, "Listening for client connections on ", places->nats);
     if (places->routes)
         say_address(options, "Listening for route connections on ", places->routes);

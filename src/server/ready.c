@@ -33,6 +33,10 @@ static void add_listeners(const struct server_settings *settings,
         text_add_text(line, between);
         add_address(line, places->websocket, "WebSocket on ");
     }
+    if (places->mqtt) {
+        text_add_text(line, between);
+        add_address(line, places->mqtt, "MQTT on ");
+    }
     if (places->routes) {
         text_add_text(line, between);
         add_address(line, places->routes, "routes on ");

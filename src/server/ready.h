@@ -11,6 +11,7 @@ struct server_places {
     size_t kafka_count;
     struct listener *nats;
     struct listener *websocket;
+    struct listener *mqtt;
     struct listener *routes;
     struct listener *http;
     struct listener *postgres;

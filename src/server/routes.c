@@ -93,8 +93,9 @@ static void shared_authority_report(const struct server_options *options)
     if (!settings->nats_route.tls || cluster->user.data || cluster->has_pins ||
         cluster->checks_known_urls)
         return;
-    bool is_shared =
-        signs_clients(options, settings->tls) || signs_clients(options, settings->websocket.tls);
+    bool is_shared = signs_clients(options, settings->tls) ||
+                     signs_clients(options, settings->websocket.tls) ||
+                     signs_clients(options, settings->mqtt.tls);
     for (size_t i = 0; i < server_settings_kafka_client_count(settings); i++)
         is_shared = is_shared || signs_clients(options, settings->kafka_listeners[i].tls);
     if (is_shared)

@@ -25,6 +25,8 @@ static void review_pins(struct server *server, const void *owner, struct securit
         listener = server->nats_listener;
     else if (owner == &server->websocket_listener)
         listener = server->websocket_listener;
+    else if (owner == &server->mqtt_listener)
+        listener = server->mqtt_listener;
     else if (owner == &server->routes.listener)
         listener = server->routes.listener;
     else if (owner == server->http.admin)
@@ -44,6 +46,8 @@ static void put_tls(void *arg, size_t door, struct security_tls *tls)
         nats_tls_set(server->nats, tls);
     else if (server->secured[door] == &server->websocket_listener)
         nats_websocket_set_tls(server->nats, tls);
+    else if (server->secured[door] == &server->mqtt_listener)
+        mqtt_set_tls(server->mqtt, tls);
     else if (server->secured[door] == &server->routes.listener ||
              server->secured[door] == &server->routes.peers)
         nats_routes_set_tls(server->nats, server->secured[door] == &server->routes.peers, tls);
@@ -80,7 +84,8 @@ static void configure_cache(struct server *server, const struct server_settings 
     struct security_ocsp_cache *cache = &server->secure.peers.cache;
     cache->is_on = !settings->skips_ocsp_cache;
     cache->is_needed = (settings->tls && settings->tls->peer.is_on) ||
-                       (settings->websocket.tls && settings->websocket.tls->peer.is_on);
+                       (settings->websocket.tls && settings->websocket.tls->peer.is_on) ||
+                       (settings->mqtt.tls && settings->mqtt.tls->peer.is_on);
 }
 
 enum err server_secure_open(struct server *server, struct diag *diag)

@@ -19,6 +19,7 @@
 #include "server/cluster.h"
 #include "server/http.h"
 #include "server/modules.h"
+#include "server/mqtt.h"
 #include "server/nats.h"
 #include "server/notify.h"
 #include "server/ready.h"
@@ -425,6 +426,7 @@ static struct server_places places_of(const struct server *server)
         .kafka_count = server->listener_count,
         .nats = server->nats_listener,
         .websocket = server->websocket_listener,
+        .mqtt = server->mqtt_listener,
         .routes = server->routes.listener,
         .http = server->http.listener,
         .registry = server->http.registry.listener,
@@ -447,6 +449,7 @@ static enum err open_pages(struct server *server, struct diag *diag)
         .jetstream = server->jetstream,
         .cluster = server->cluster,
         .repair = server->repair,
+        .mqtt = mqtt_service_of(server->mqtt),
         .draining = &server->sending_away,
         .starting = &server->is_waiting,
         .started_ns = server->options.started_ns,
@@ -476,6 +479,8 @@ static enum err listeners_each(struct server *server, enum err (*act)(struct lis
         err = act(server->nats_listener);
     if (!err && server->websocket_listener)
         err = act(server->websocket_listener);
+    if (!err && server->mqtt_listener)
+        err = act(server->mqtt_listener);
     if (!err && server->http.postgres_listener)
         err = act(server->http.postgres_listener);
     return err;
@@ -579,9 +584,9 @@ void server_reload(struct server *server, struct server_settings *take_settings)
 enum err server_open(const struct server_options *options, struct server **out, struct diag *diag)
 {
     static enum err (*const steps[])(struct server *, struct diag *) = {
-        open_reactor, open_signals, open_store,   open_backup, open_broker, server_secure_open,
-        open_kafka,   open_setup,   open_cluster, open_nats,   open_routes, open_jetstream,
-        open_http,    open_repair,  open_pages,   start_setup, open_doors,
+        open_reactor,     open_signals, open_store,   open_backup, open_broker, server_secure_open,
+        open_kafka,       open_setup,   open_cluster, open_nats,   open_routes, open_jetstream,
+        server_mqtt_open, open_http,    open_repair,  open_pages,  start_setup, open_doors,
     };
     struct server *server = calloc(1, sizeof(*server));
     if (!server) {
@@ -650,6 +655,7 @@ bool server_close(struct server *server)
         return false;
     server_routes_close(&server->routes);
     server_in_sync_close(&server->in_sync);
+    mqtt_close(server->mqtt);
     cluster_close(server->cluster);
     repair_close(server->repair);
     monitor_system_close(server->system);
@@ -672,6 +678,7 @@ bool server_close(struct server *server)
     }
     if (server->reactor)
         reactor_close(server->reactor);
+    mqtt_free(server->mqtt);
     server_setup_close(server->setup);
     server_reload_close(&server->loading);
     server_pins_close(&server->pins);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "mqtt/mqtt.h"
 #include "server/backup.h"
 #include "server/certs/keystore.h"
 #include "server/certs/pins.h"
@@ -42,6 +43,8 @@ struct server {
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */
     struct listener *websocket_listener;
+    struct mqtt *mqtt; /* NULL on a standalone server without a listener for it */
+    struct listener *mqtt_listener;
     struct server_routes routes;
     struct server_http http;
     struct monitor_system *system;

@@ -57,6 +57,7 @@ void server_stop_listeners(struct server *server)
     server->listener_count = 0;
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
+    close_one(&server->mqtt_listener);
     repair_stop(server->repair);
     close_one(&server->routes.listener);
     server_http_stop(&server->http);
@@ -68,6 +69,7 @@ static void clients_leave(void *arg)
 {
     struct server *server = arg;
     server_stop_listeners(server);
+    mqtt_stop(server->mqtt);
     if (server->jetstream)
         jetstream_notify_shutdown(server->jetstream);
     conn_shutdown_all(server->reactor, SERVER_DRAIN_MS, conns_are_closed, server);
@@ -111,6 +113,7 @@ static void enter_lame_duck(struct server *server)
     server->sending_away = server->is_lame = true;
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
+    close_one(&server->mqtt_listener);
     nats_lame_duck(server->nats, nats_is_gone, server);
 }
 

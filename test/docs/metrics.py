@@ -13,6 +13,7 @@ from tables import code
 from lib import exposition
 from lib import jetstream
 from lib import leatd
+from mqtt import device
 
 PAGES = {
     "/metrics": "Leat's own metrics, and those of nats-server's Prometheus exporter.",
@@ -83,12 +84,14 @@ def check_complete(page):
 
 
 def page():
-    port = leatd.free_port()
+    port, mqtt_port = leatd.free_port(), leatd.free_port()
     server = leatd.Server(nats=True, cores=1, config=(
-        f"http: 127.0.0.1:{port}\npostgres: 127.0.0.1:{leatd.free_port()}\n"))
+        f"http: 127.0.0.1:{port}\npostgres: 127.0.0.1:{leatd.free_port()}\n"
+        f"mqtt {{ listen: 127.0.0.1:{mqtt_port} }}\n"))
     with contextlib.closing(server):
         server.start()
         use(server, port)
+        device.Device(mqtt_port, "d").leave()
         text = INTRODUCTION + "".join(
             tables.table(path, introduction, ["metric", "type", "labels", "meaning"],
                          scrape(port, path)) for path, introduction in PAGES.items())

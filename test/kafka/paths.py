@@ -126,6 +126,13 @@ class PathsTest(case.ServerCase):
             for user in ("eve", "ann"):
                 self.refuses(user, "GET", path, statuses=(200,) if path in OPEN else (403,))
 
+    def test_mqtt_sessions(self):
+        for path in found("service/monitor/mqtt.c", r'\.path = "([^"]*)"'):
+            method = "POST" if path.endswith("delete") else "GET"
+            for user in ("eve", "ann"):
+                self.refuses(user, method, path, statuses=(403,))
+            self.refuses("admin", method, path, statuses=(404,))  # MQTT is not configured
+
     def test_console(self):
         if self.ask("admin", "GET", ABOUT)[0] == 404:
             self.skipTest("built without the console")

@@ -110,10 +110,12 @@ static enum err subscribe_subjects(struct jetstream_target *target,
         return ERR_NO_MEMORY;
     for (size_t i = 0; i < config->subject_count && !err; i++) {
         struct jetstream_target_service *own = &target->services[target->service_count++];
-        *own = (struct jetstream_target_service){
-            {.account = account->number, .receive = receive_publish, .handles_trace = true},
-            target,
-            account};
+        *own = (struct jetstream_target_service){{.account = account->number,
+                                                  .receive = receive_publish,
+                                                  .handles_trace = true,
+                                                  .is_stream = true},
+                                                 target,
+                                                 account};
         err = subscribe(target->address, config->subjects[i], &own->service, true);
     }
     return err;

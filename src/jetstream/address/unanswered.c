@@ -12,6 +12,7 @@
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 #include "lib/base/units.h"
+#include "lib/bus/receipt.h"
 #include "lib/bus/refusal.h"
 
 #define MS              NS_PER_MS
@@ -103,7 +104,7 @@ bool jetstream_unanswered_expects(const struct jetstream_target *target,
     if (item->frame.kind != JETSTREAM_FRAME_PUBLISH)
         return item->frame.kind != JETSTREAM_FRAME_FLOW;
     /* Most messages of a fast batch get no response, and its client detects a loss by itself. */
-    return !target->entry->config->no_ack &&
+    return bus_receipt_is_due(reply, target->entry->config->no_ack) &&
            !(reply.size > fast.size &&
              memcmp(reply.data + reply.size - fast.size, fast.data, fast.size) == 0);
 }

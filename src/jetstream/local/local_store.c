@@ -187,7 +187,7 @@ static enum err subscribe(struct jetstream_stream *stream)
         subject->stream = stream;
         subject->service.account = stream->account->number;
         subject->service.receive = jetstream_publish_receive;
-        subject->service.handles_trace = true;
+        subject->service.handles_trace = subject->service.is_stream = true;
         err = bus->ops->subscribe(bus, config->subjects[stream->lifecycle->subject_count],
                                   &subject->service);
     }

@@ -16,6 +16,7 @@
 #include "jetstream/stream/drain.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/digits.h"
+#include "lib/bus/receipt.h"
 
 #define ITEMS_MIN      16
 #define BUILD_SIZE_MAX ((size_t)1 << 20) /* largest buffer that is kept for the next batch */
@@ -107,7 +108,7 @@ static void send_puback(struct pubacks *pubacks, struct slice reply)
     struct bus_direct_writer *writer = &pubacks->writer;
     struct bus_direct_writer *found = &pubacks->found;
     struct slice payload = text_slice(&pubacks->text);
-    if (stream->config->no_ack || pubacks->text.failed)
+    if (!bus_receipt_is_due(reply, stream->config->no_ack) || pubacks->text.failed)
         return;
     if (pubacks->is_read) {
         jetstream_batch_reply(stream, reply, &pubacks->text);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "jetstream/publish/batch.h"
+#include "lib/bus/receipt.h"
 
 void jetstream_batch_begin_puback(const struct jetstream_stream *stream, struct text *out)
 {
@@ -17,7 +18,7 @@ void jetstream_batch_reply_now(struct jetstream_stream *stream, struct slice rep
     struct bus *bus = stream->js->bus;
     struct bus_outbound_message outbound = {
         .account = stream->account->number, .to = reply, .payload = text};
-    if (reply.data && !stream->config->no_ack)
+    if (bus_receipt_is_due(reply, stream->config->no_ack))
         (void)bus->ops->publish(bus, &outbound);
 }
 
@@ -73,7 +74,7 @@ static void send_error(struct jetstream_stream *stream, struct slice reply,
                        const struct jetstream_api_error *api_error, bool is_now)
 {
     struct text text;
-    if (!reply.data || stream->config->no_ack)
+    if (!bus_receipt_is_due(reply, stream->config->no_ack))
         return;
     text_init(&text);
     struct json_writer *w = JSON_WRITER(&text, JSON_GO);

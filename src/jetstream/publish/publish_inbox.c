@@ -15,6 +15,7 @@
 #include "jetstream/stream/stream.h"
 #include "lib/base/digits.h"
 #include "lib/base/units.h"
+#include "lib/bus/receipt.h"
 #include "lib/wire/nats_headers.h"
 
 #define INBOX_MIN 64
@@ -249,7 +250,7 @@ static void decline(const struct jetstream_stream *stream, const struct jetstrea
     text_add_text(&status, "\r\n\r\n");
     struct bus_outbound_message outbound = {
         .account = stream->account->number, .to = publish->reply, .header = text_slice(&status)};
-    if (publish->reply.data && !stream->config->no_ack && !status.failed)
+    if (bus_receipt_is_due(publish->reply, stream->config->no_ack) && !status.failed)
         (void)bus->ops->publish(bus, &outbound);
     text_deinit(&status);
 }

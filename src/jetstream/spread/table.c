@@ -208,6 +208,7 @@ static struct jetstream_spread_subjects *subjects_new(struct jetstream_spread_pa
             .service = {.account = part->entry->account_number,
                         .receive = jetstream_steer_publish,
                         .handles_trace = true,
+                        .is_stream = true,
                         .is_on_every_core = true},
             .here = table_of(part),
             .part = part,

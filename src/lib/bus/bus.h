@@ -88,6 +88,7 @@ struct bus_service {
      * not subscribe, unsubscribe or publish. Returns false to decline the message. */
     bool (*receive)(struct bus_service *service, struct bus_message *message);
     bool handles_trace; /* true: the service handles bus_message.trace itself */
+    bool is_stream;     /* it stores each message that it takes, and answers with a PubAck */
     /* The service subscribes to the same filter on every core. Each subscription gets only the
      * messages that are published on its core, or that arrive there on a route. Other subscriptions
      * get the messages of all cores. */

@@ -82,11 +82,16 @@ static bool is_plain_name(struct slice name)
     return name.size > 0 && (!is_ours || slice_equal_text(name, RECORD_SUBJECT_HEADER));
 }
 
+bool wire_nats_record_is_plain(struct slice name, struct slice value)
+{
+    return is_plain_name(name) && is_plain_value(value);
+}
+
 /* --- the message ------------------------------------------------------------------------------ */
 
 static void put_header(struct wire_writer *writer, const struct record_header *header)
 {
-    if (is_plain_name(header->key) && is_plain_value(header->value)) {
+    if (wire_nats_record_is_plain(header->key, header->value)) {
         put_line(writer, header->key, header->value);
         return;
     }

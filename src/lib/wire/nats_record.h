@@ -33,6 +33,8 @@ struct wire_nats_record_message {
     bool has_all;   /* includes key and headers */
 };
 
+/* Returns whether a header has a line under its own name, rather than a Leat-Header. */
+bool wire_nats_record_is_plain(struct slice name, struct slice value);
 /* Computes the message's size and the parts to leave out. */
 void wire_nats_record_measure(const struct wire_nats_record *record,
                               struct wire_nats_record_message *out);

@@ -11,8 +11,9 @@
 
 static const struct broker_topic *topic_of(const struct mqtt_service *service)
 {
-    return broker_topic_find(service->core, service->peers ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL,
-                          SLICE_LITERAL(BROKER_QUERY_NAMES_MQTT));
+    return broker_topic_find(service->core,
+                             service->peers ? BROKER_SCOPE_CLUSTER : BROKER_SCOPE_LOCAL,
+                             SLICE_LITERAL(BROKER_QUERY_NAMES_MQTT));
 }
 
 bool mqtt_service_is_on(const struct mqtt_service *service)

@@ -229,6 +229,12 @@ void mqtt_queue_load_cursor(struct mqtt_shard *shard, struct mqtt_client *client
 
 /* --- groups ----------------------------------------------------------------------------------- */
 
+/* A message of a group must not push one of the member's own out of its queue. */
+static bool has_room(const struct mqtt_client *client)
+{
+    return client->queue.count < MIN(client->window, client->queued_max);
+}
+
 /* Returns the next member that can send a message at once. The others leave the list until
  * mqtt_queue_wake(), so that a large group of busy members costs nothing. */
 static const struct mqtt_subscription *member_next(struct mqtt_client *group)
@@ -237,8 +243,7 @@ static const struct mqtt_subscription *member_next(struct mqtt_client *group)
     while ((node = list_pop_front(&group->attached))) {
         const struct mqtt_subscription *member = LIST_ENTRY(node, struct mqtt_subscription, member);
         const struct mqtt_client *client = member->client;
-        if (client->front && client->queue.count < client->window &&
-            client->owed_size < CLIENT_OWED_SIZE) {
+        if (client->front && has_room(client) && client->owed_size < CLIENT_OWED_SIZE) {
             list_push_back(&group->attached, node);
             return member;
         }
@@ -478,7 +483,7 @@ static unsigned client_run(struct mqtt_shard *shard, struct mqtt_client *client)
     }
     if (has_more)
         ready_add(shard, client);
-    else if (client->queue.count < client->window && list_empty(&client->ready) &&
+    else if (has_room(client) && list_empty(&client->ready) &&
              membership_at(client, client->subscriptions.next)) {
         mqtt_queue_wake(shard, client); /* entries may have gone without an acknowledgement */
         list_remove(&client->ready);

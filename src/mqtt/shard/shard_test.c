@@ -5,8 +5,8 @@
 #include "lib/wire/mqtt_topic.h"
 #include "mqtt/shard/shard_fixture.h"
 
-#define NEVER UINT32_MAX
-#define LARGE ((size_t)1 << 30)
+#define NEVER       UINT32_MAX
+#define LARGE       ((size_t)1 << 30)
 #define ASK(f, ...) ask(f, (struct mqtt_item){__VA_ARGS__})
 
 static void ask(struct fixture *f, struct mqtt_item request)
@@ -100,7 +100,8 @@ static void test_live_and_retained_matching_agree_with_the_standard(void **state
         subscribe(&f, 10 * i + 1, filter, 1);
         size_t copies = take(&f, MQTT_ITEM_DELIVER, 10 * i + 1, NULL);
         for (size_t t = 0; path_make(topic, levels, 6, t); t++) {
-            bool matches = topic[0] && wire_mqtt_topic_matches(slice_text(filter), slice_text(topic));
+            bool matches =
+                topic[0] && wire_mqtt_topic_matches(slice_text(filter), slice_text(topic));
             retained += matches && t % 5 != 3;
             live += matches;
             if (topic[0] && (matches || (t + i) % 4 == 0))
@@ -133,8 +134,10 @@ static void test_a_will_is_published_once_when_its_delay_or_its_session_ends(voi
         enum end end;
         int due_ms; /* -1: never */
     } cases[] = {
-        {0, 0, DROP, 0},     {0, 5, DROP, 0},      {9, 5, DROP, 5000},  {3, 5, DROP, 3000},
-        {9, 0, RESUME, 0},   {9, 5, RESUME, -1},   {0, 5, RESUME, 0},   {9, 5, CLEAN, 0},
+        {0, 0, DROP, 0},     {0, 5, DROP, 0},
+        {9, 5, DROP, 5000},  {3, 5, DROP, 3000},
+        {9, 0, RESUME, 0},   {9, 5, RESUME, -1},
+        {0, 5, RESUME, 0},   {9, 5, CLEAN, 0},
         {9, 0, GOODBYE, -1}, {9, 0, LOSE_FRONT, FIXTURE_GRACE_MS},
     };
     for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
@@ -316,7 +319,23 @@ static void test_a_group_waits_for_members_and_takes_messages_back(void **state)
     JOIN(&f, 12, .expiry_s = 0);
     assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 12, NULL), 5);
     leave(&f, 12);
-    assert_int_equal(mqtt_shard_stats(f.shard)->queued + mqtt_shard_stats(f.shard)->subscriptions, 0);
+    assert_int_equal(mqtt_shard_stats(f.shard)->queued + mqtt_shard_stats(f.shard)->subscriptions,
+                     0);
+    fixture_deinit(&f);
+}
+
+static void test_a_group_does_not_overfill_the_queue_of_a_member(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER, .queued_max = 1);
+    subscribe(&f, 1, "t", 1);
+    subscribe(&f, 1, "$share/g/t", 1);
+    leave(&f, 1);
+    publish(&f, "t", 1, "x");
+    JOIN(&f, 11, .expiry_s = NEVER, .queued_max = 1);
+    acknowledge(&f, 11, 1);
+    assert_int_equal(take(&f, MQTT_ITEM_DELIVER, 11, NULL), 2);
     fixture_deinit(&f);
 }
 
@@ -339,15 +358,16 @@ static void test_damage_costs_only_its_own_messages(void **state)
 static void test_the_documented_format_loads_and_an_unknown_one_does_not(void **state)
 {
     static const uint8_t chunk[] = {
-        1,  40,                                                             /* MARK */
-        2,  1,  8, 0, 255, 255, 255, 255, 15, 5, 0, 0, 1, '1', 0,           /* SESSION */
-        3,  1,  0, 0, 0,   0,   1,   'w', 0,  1, '!',                       /* WILL */
-        2,  9,  0, 0, 0,   0,   0,   0,   1,  '9', 0, 4, 9,                 /* SESSION, END */
-        5,  1,  2, 7, 1,   't', 5,   1,   1,  0, 1, 'u', 6, 1, 1, 'u',      /* subscriptions */
-        7,  2,  6, 0, 0,   1,   't', 0,   2,  'h', 'i', 10, 2, 0, 0, 1, 't', /* MESSAGE, RETAINED */
-        8,  1,  3, 2, 1,   2,   7,   0,   8,  1, 4, 2, 2, 2, 7, 0,          /* ENTRY, ENTRY */
-        8,  1,  5, 2, 3,   2,   7,   0,   9,  1, 4, 3, 1, 1,                /* ENTRY, CURSOR */
-        11, 1,  6, 8, 1,                                                    /* INCOMING */
+        1,   40,                                                              /* MARK */
+        2,   1,  8, 0, 255, 255, 255, 255, 15, 5,   0,   0,   1, '1', 0,      /* SESSION */
+        3,   1,  0, 0, 0,   0,   1,   'w', 0,  1,   '!',                      /* WILL */
+        2,   9,  0, 0, 0,   0,   0,   0,   1,  '9', 0,   4,   9,              /* SESSION, END */
+        5,   1,  2, 7, 1,   't', 5,   1,   1,  0,   1,   'u', 6, 1,   1, 'u', /* subscriptions */
+        7,   2,  6, 0, 0,   1,   't', 0,   2,  'h', 'i', 10,  2, 0,   0, 1,
+        't',                                                                /* MESSAGE, RETAINED */
+        8,   1,  3, 2, 1,   2,   7,   0,   8,  1,   4,   2,   2, 2,   7, 0, /* ENTRY, ENTRY */
+        8,   1,  5, 2, 3,   2,   7,   0,   9,  1,   4,   3,   1, 1,         /* ENTRY, CURSOR */
+        11,  1,  6, 8, 1,                                                   /* INCOMING */
     };
     struct fixture f;
     struct mqtt_item event = {0};
@@ -359,8 +379,10 @@ static void test_the_documented_format_loads_and_an_unknown_one_does_not(void **
     assert_true(stats->sessions == 1 && stats->subscriptions == 1 && stats->retained == 1);
     JOIN(&f, 1, .expiry_s = NEVER);
     assert_true(take(&f, MQTT_ITEM_DELIVER, 1, &event) == 1 && stats->queued == 2);
-    assert_true(event.id == 3 && event.subscription_id == 7 && slice_equal_text(event.payload, "hi"));
-    ASK(&f, .kind = MQTT_ITEM_PUBLISH, .token = 1, .flags = 2, .id = 6, .topic = SLICE_LITERAL("t"));
+    assert_true(event.id == 3 && event.subscription_id == 7 &&
+                slice_equal_text(event.payload, "hi"));
+    ASK(&f, .kind = MQTT_ITEM_PUBLISH, .token = 1, .flags = 2, .id = 6,
+        .topic = SLICE_LITERAL("t"));
     assert_true(take(&f, MQTT_ITEM_RESULT, 1, &event) == 1 && event.number == 8);
     assert_int_equal(f.wills.size, 1);
     struct mqtt_shard *other = mqtt_shard_new(&f.options);
@@ -381,6 +403,7 @@ int main(void)
         cmocka_unit_test(test_lack_of_room_refuses_messages_and_keeps_the_queues),
         cmocka_unit_test(test_an_unwanted_message_is_written_only_without_the_lease),
         cmocka_unit_test(test_a_group_waits_for_members_and_takes_messages_back),
+        cmocka_unit_test(test_a_group_does_not_overfill_the_queue_of_a_member),
         cmocka_unit_test(test_damage_costs_only_its_own_messages),
         cmocka_unit_test(test_the_documented_format_loads_and_an_unknown_one_does_not),
     };

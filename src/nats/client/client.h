@@ -169,6 +169,11 @@ void nats_subscribe_recheck(struct nats_conn *conn);
 /* publish.c */
 void nats_publish_handle(struct nats_conn *conn, const struct wire_nats_request *request,
                          struct buf *buf);
+/* Its two halves, for a protocol that acts between them and has applied the mappings itself. The
+ * first checks the permissions and ACLs, and uses up a permitted response. */
+bool nats_publish_admit(struct nats_conn *conn, const struct wire_nats_request *request);
+void nats_publish_admitted(struct nats_conn *conn, const struct wire_nats_request *request,
+                           struct buf *buf);
 /* Tells the publisher's subscription to the reply subject that nobody received the request. */
 void nats_publish_unanswered(struct nats_conn *conn, struct slice subject, struct slice reply);
 

@@ -302,6 +302,7 @@ struct query {
     struct nats_core *home;
     struct slice account;
     struct broker_run_as run_as;
+    struct slice token;   /* in the form of the table's values; null: that of the table applies */
     struct slice adopted; /* stored name of a topic that becomes a stream, or null */
 };
 
@@ -367,7 +368,8 @@ static int64_t authorize(const struct query *query)
         return INT64_MAX; /* there are no permissions to check */
     text_init(&key);
     add_key(&key, query->account, run_as->name);
-    struct slice value = key.failed ? SLICE_NULL : find_token(home, text_slice(&key));
+    struct slice value =
+        query->token.data || key.failed ? query->token : find_token(home, text_slice(&key));
     text_deinit(&key);
     if (value.data && (config->has_operator || config->callout)) {
         const struct security_principal creator = {
@@ -388,6 +390,40 @@ int64_t nats_creator_authorized_until(struct nats_core *home, struct slice accou
         return 0;
     /* Some stored identities have no subject to check. */
     return query.run_as.subject.data ? authorize(&query) : INT64_MAX;
+}
+
+/* The size of the run-as identity in four bytes, that identity, and the token if there is one. */
+void nats_creator_write_portable(struct nats_conn *conn, struct slice subject, struct text *out)
+{
+    struct broker_caller caller;
+    CHECK(out->size == 0);
+    text_add(out, SLICE_LITERAL("size"));
+    broker_authorizer_caller(conn->principal, conn_peer_address(conn->conn), &caller);
+    broker_run_as_format(&caller, subject, out);
+    if (!out->failed)
+        be32_put(out->data, (uint32_t)out->size - 4);
+    if (has_token(conn->principal))
+        add_value(out, conn->principal);
+}
+
+struct slice nats_creator_identity(struct slice portable)
+{
+    return portable.size >= 4 && be32_get(portable.data) <= portable.size - 4
+               ? slice_make(portable.data + 4, be32_get(portable.data))
+               : SLICE_NULL;
+}
+
+struct slice nats_creator_check_portable(struct nats_core *home, struct slice account,
+                                         struct slice portable)
+{
+    struct slice identity = nats_creator_identity(portable);
+    struct query query = {.home = home, .account = account};
+    if (!identity.data || !broker_run_as_parse(identity, &query.run_as) ||
+        !query.run_as.subject.data)
+        return SLICE_NULL;
+    if (portable.size > identity.size + 4)
+        query.token = slice_make(identity.data + identity.size, portable.size - identity.size - 4);
+    return authorize(&query) > core_wall_ms(home->core) ? identity : SLICE_NULL;
 }
 
 bool nats_creator_may_adopt(struct nats_core *home, struct slice account, struct slice run_as,

@@ -18,6 +18,14 @@ void nats_creator_renew(struct nats_conn *conn);
  * request subject, if nothing changes. Returns 0 if the creator is not authorized. */
 int64_t nats_creator_authorized_until(struct nats_core *home, struct slice account,
                                       struct slice run_as);
+/* Writes to an empty text an identity that contains the client's JWT, for an author of whom there
+ * are too many for the table. */
+void nats_creator_write_portable(struct nats_conn *conn, struct slice subject, struct text *out);
+/* Returns the run-as identity within such a text, or null if that is malformed. */
+struct slice nats_creator_identity(struct slice portable);
+/* Core 0. The same, but null unless its user may log in and publish to its subject now. */
+struct slice nats_creator_check_portable(struct nats_core *home, struct slice account,
+                                         struct slice portable);
 /* Core 0. Implements bus_ops.may_adopt. */
 bool nats_creator_may_adopt(struct nats_core *home, struct slice account, struct slice run_as,
                             struct slice topic);

@@ -133,21 +133,38 @@ static bool may_go_on(struct nats_conn *conn, const struct wire_nats_request *re
     return true;
 }
 
+static inline bool admit(struct nats_conn *conn, const struct wire_nats_request *request)
+{
+    bool has_reserved =
+        (nats_publish_is_special(request->subject) && nats_publish_is_reserved(request->subject)) ||
+        (nats_publish_is_special(request->reply) && is_reserved_reply(request->reply));
+    return !(nats_client_of(conn)->is_checked || has_reserved) || may_go_on(conn, request);
+}
+
+bool nats_publish_admit(struct nats_conn *conn, const struct wire_nats_request *request)
+{
+    return admit(conn, request);
+}
+
 /* Publishes under a subject that may be another one than the client's. */
 static void publish_as(struct nats_conn *conn, const struct wire_nats_request *request,
                        struct buf *buf)
 {
     struct nats_core *home = conn->home;
-    bool has_reserved =
-        (nats_publish_is_special(request->subject) && nats_publish_is_reserved(request->subject)) ||
-        (nats_publish_is_special(request->reply) && is_reserved_reply(request->reply));
-    if ((nats_client_of(conn)->is_checked || has_reserved) && !may_go_on(conn, request)) {
+    if (!admit(conn, request)) {
         /* Clients repeat a request after status 503, and this refusal is temporary. */
         if (request->reply.data && conn->connect.no_responders && home->is_guarded &&
             nats_authorizer_is_stale(conn))
             nats_publish_unanswered(conn, request->subject, request->reply);
         return;
     }
+    nats_publish_admitted(conn, request, buf);
+}
+
+void nats_publish_admitted(struct nats_conn *conn, const struct wire_nats_request *request,
+                           struct buf *buf)
+{
+    struct nats_core *home = conn->home;
     if (slice_has_prefix_text(request->subject, "$JS.API."))
         nats_audit_request(conn, request->subject);
     bool is_traced_only = home->trace && nats_trace_is_only(home->trace);

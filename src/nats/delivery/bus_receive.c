@@ -75,6 +75,9 @@ bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
         return false;
     if (service->is_on_every_core && (message->via & NATS_VIA_PARCEL))
         return false;
+    if (service->is_stream && (message->via & (NATS_VIA_STORED | NATS_VIA_IMPORT |
+                                               NATS_VIA_SERVICE_IMPORT)) == NATS_VIA_STORED)
+        return false;
     if (message->origin.is_set && !service->handles_trace)
         return false; /* only streams check whether their creator may read the origin */
     if (message->to.data && message->to.data[0] == '$' && !service->handles_trace)

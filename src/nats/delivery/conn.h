@@ -21,16 +21,17 @@ struct nats_delivery_ops;
 
 /* Why input waits; any number of them at a time. */
 enum nats_wait {
-    NATS_WAIT_LOGIN = 1,    /* a password is being checked */
-    NATS_WAIT_STALL = 2,    /* consumers are slow */
-    NATS_WAIT_PARCELS = 4,  /* other cores are slow */
-    NATS_WAIT_FENCE = 8,    /* other cores have not heard of all subscriptions yet */
-    NATS_WAIT_LOG = 32,     /* too much of what it published is not durable yet */
-    NATS_WAIT_VIEW = 128,   /* what it subscribed to is not watched yet */
-    NATS_WAIT_TOPIC = 64,   /* the topic that it published to is being made */
-    NATS_WAIT_DELAY = 256,  /* its login has failed, and the response is delayed */
-    NATS_WAIT_HOLDS = 512,  /* a PONG waits for messages that a service takes to another core */
-    NATS_WAIT_INTEREST = 16 /* this core has not heard of the others' subscriptions yet */
+    NATS_WAIT_LOGIN = 1,        /* a password is being checked */
+    NATS_WAIT_STALL = 2,        /* consumers are slow */
+    NATS_WAIT_PARCELS = 4,      /* other cores are slow */
+    NATS_WAIT_FENCE = 8,        /* other cores have not heard of all subscriptions yet */
+    NATS_WAIT_LOG = 32,         /* too much of what it published is not durable yet */
+    NATS_WAIT_VIEW = 128,       /* what it subscribed to is not watched yet */
+    NATS_WAIT_TOPIC = 64,       /* the topic that it published to is being made */
+    NATS_WAIT_DELAY = 256,      /* its login has failed, and the response is delayed */
+    NATS_WAIT_PROTOCOL = 65536, /* a reason of a protocol other than NATS */
+    NATS_WAIT_HOLDS = 512,      /* a PONG waits for messages that a service takes to another core */
+    NATS_WAIT_INTEREST = 16     /* this core has not heard of the others' subscriptions yet */
 };
 
 struct nats_conn {
@@ -111,7 +112,10 @@ struct nats_sub {
     };
     struct nats_sub *next_finished;
     uint64_t delivered;
-    uint64_t max; /* 0: none */
+    union {
+        uint64_t max; /* 0: none */
+        uint64_t tag; /* free for a connection with its own nats_conn.delivery */
+    };
     bool is_finished;
     uint8_t text[]; /* sid, subject, queue */
 };
@@ -156,6 +160,7 @@ enum nats_via {
     NATS_VIA_SERVICE_GROUP = 16,  /* the peer has chosen this node's service */
     NATS_VIA_BOUND_GROUP = 32,    /* the peer has chosen this node to store it */
     NATS_VIA_SERVICE_IMPORT = 64, /* it is the copy for an account that exports a service */
+    NATS_VIA_STORED = 32768,      /* the streams of its own account have it already */
     NATS_VIA_PARCEL = 128,        /* another core has matched it first */
     NATS_VIA_LEAF = 256,          /* only the queue groups in nats_core.named_groups get it */
     NATS_VIA_HUB = 512,           /* the hub sends it to each node, so no peer gets it */
@@ -345,6 +350,8 @@ bool nats_parcel_add_frames(struct nats_core *home, uint32_t to, const struct na
                             const struct nats_frames *parts, size_t count);
 /* Has another core call nats_queue_report(). */
 void nats_parcel_add_answer(struct nats_core *home, uint32_t to, uint32_t place, uint64_t ticket);
+/* A parcel of the publisher has been delivered. Frees the publisher if it waited for that. */
+void nats_parcel_returned(struct nats_conn *publisher, bool met_full);
 void nats_parcel_flush(struct nats_core *home);
 /* The core that the message being delivered was sent on. */
 uint32_t nats_parcel_from(const struct nats_core *home);

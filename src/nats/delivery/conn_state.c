@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "nats/delivery/conn.h"
+#include "nats/delivery/foreign.h"
 #include "nats/delivery/move.h"
 
 void nats_conn_end(struct nats_conn *conn, enum nats_reason reason)
@@ -10,6 +11,8 @@ void nats_conn_end(struct nats_conn *conn, enum nats_reason reason)
     if (!nats_conn_is_open(conn))
         return;
     conn->reason = reason;
+    if (conn->delivery && conn->delivery->ending)
+        conn->delivery->ending(conn, reason);
     conn_close(conn->conn);
 }
 

@@ -30,4 +30,6 @@ struct nats_delivery_ops {
     void (*revoked)(struct nats_conn *conn, const struct nats_sub *sub);
     /* Replaces status 503 for a request without subscribers, if `connect.no_responders` is set. */
     void (*unanswered)(struct nats_conn *conn, struct slice subject, struct slice reply);
+    /* The server is about to close the connection, which may still write why. */
+    void (*ending)(struct nats_conn *conn, enum nats_reason reason);
 };

@@ -106,7 +106,7 @@ static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
         nats_subs_remove_finished(home);
 }
 
-static void publisher_returned(struct nats_conn *publisher, bool met_full)
+void nats_parcel_returned(struct nats_conn *publisher, bool met_full)
 {
     publisher->parcels_out--;
     if (met_full && publisher->conn)
@@ -131,7 +131,7 @@ static void parcel_returns(struct core *core, struct core_message *message)
     struct nats_core *home = nats_state_of(core);
     struct nats_conn *publisher = parcel->publisher;
     if (publisher)
-        publisher_returned(publisher, parcel->met_full);
+        nats_parcel_returned(publisher, parcel->met_full);
     if (parcel->source)
         source_returned(parcel->source, parcel->met_full);
     if (home->parcels_free_count == NATS_PARCELS_FREE_MAX) {
@@ -212,7 +212,7 @@ void nats_parcel_unpark(struct nats_core *home, struct nats_parcel *parcel,
                         const struct nats_message *message)
 {
     if (!parcel && message->publisher)
-        publisher_returned(message->publisher, message->met_full);
+        nats_parcel_returned(message->publisher, message->met_full);
     else if (!parcel && message->source)
         source_returned(message->source, message->met_full);
     if (!parcel)

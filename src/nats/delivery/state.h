@@ -105,6 +105,8 @@ struct nats {
     uint8_t xkey_secret[SECURITY_NKEY_BYTES];
     char host[INET6_ADDRSTRLEN];
     uint16_t port;
+    char mqtt_host[INET6_ADDRSTRLEN];
+    uint16_t mqtt_port; /* 0: there is no such listener */
     int64_t opened_ms;
     int64_t configured_ms; /* core 0 */
     uint64_t opened_ns;
@@ -112,8 +114,9 @@ struct nats {
     struct nats_websocket ws;   /* does not change while connections are there */
     struct map shared_accounts; /* core 0: struct nats_account_shared, by the name of the account */
     uint32_t shared_count;
-    _Atomic uint64_t response_count; /* that name the server */
-    _Atomic uint64_t unpinned_count; /* logins that resolver_pinned_accounts has refused */
+    _Atomic uint32_t front_stream_count; /* subscriptions of streams that only core 0 has */
+    _Atomic uint64_t response_count;     /* that name the server */
+    _Atomic uint64_t unpinned_count;     /* logins that resolver_pinned_accounts has refused */
 
     /* The state of the rooms above, which declare these structs. */
     struct nats_live *live;          /* core 0 */

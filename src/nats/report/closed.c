@@ -12,7 +12,8 @@
 struct nats_sub_facts nats_closed_sub_facts(const struct nats_sub *sub)
 {
     return (struct nats_sub_facts){interest_subject(&sub->interest), interest_queue(&sub->interest),
-                                   nats_conn_sid(sub), sub->delivered, sub->max};
+                                   nats_conn_sid(sub), sub->delivered,
+                                   sub->conn->delivery ? 0 : sub->max};
 }
 
 /* --- core 0 ----------------------------------------------------------------------------------- */

@@ -32,6 +32,7 @@ void server_tls_reload_check(const struct server_settings *settings, struct os *
     }
     check_one(settings->tls, os, out);
     check_one(settings->websocket.tls, os, out);
+    check_one(settings->mqtt.tls, os, out);
     check_one(settings->nats_route.tls, os, out);
 }
 
@@ -258,6 +259,8 @@ static const struct server_tls *find(const struct server_settings *settings, con
         return settings->tls;
     if (settings->websocket.tls && strcmp(settings->websocket.tls->name, name) == 0)
         return settings->websocket.tls;
+    if (settings->mqtt.tls && strcmp(settings->mqtt.tls->name, name) == 0)
+        return settings->mqtt.tls;
     if (settings->nats_route.tls && strcmp(settings->nats_route.tls->name, name) == 0)
         return settings->nats_route.tls;
     if (settings->nats_route.tls && strcmp(settings->nats_route.tls_outgoing->name, name) == 0)

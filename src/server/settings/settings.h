@@ -227,7 +227,7 @@ struct server_settings {
         struct server_address address;
         struct server_tls *tls; /* NULL: none */
         bool no_tls;            /* it may have none */
-    } websocket;                /* the rest of that block is in nats */
+    } websocket, mqtt;          /* the rest of these blocks is in nats */
     struct {
         bool has_port;
         bool is_port; /* no host is named, so it is that of NATS */

@@ -39,6 +39,16 @@ static bool has_websocket_tls(const struct server_settings *a, const struct serv
     return a->websocket.tls && b->websocket.tls;
 }
 
+static bool has_mqtt(const struct server_settings *a, const struct server_settings *b)
+{
+    return a->nats->mqtt.is_on && b->nats->mqtt.is_on;
+}
+
+static bool has_mqtt_tls(const struct server_settings *a, const struct server_settings *b)
+{
+    return a->mqtt.tls && b->mqtt.tls;
+}
+
 static bool has_cluster(const struct server_settings *a, const struct server_settings *b)
 {
     const struct nats_config_cluster *one = &a->nats->cluster, *two = &b->nats->cluster;
@@ -350,6 +360,8 @@ const char *server_settings_changes_added_tls(const struct server_settings *star
 {
     if (started->nats->websocket.is_on && !started->websocket.tls && read->websocket.tls)
         return "websocket.tls";
+    if (started->nats->mqtt.is_on && !started->mqtt.tls && read->mqtt.tls)
+        return "mqtt.tls";
     if (started->nats->cluster.is_on && !started->nats_route.tls && read->nats_route.tls)
         return "cluster.tls";
     return NULL;

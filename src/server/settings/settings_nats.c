@@ -15,6 +15,7 @@
 #include "server/settings/settings_nats_callout.h"
 #include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_nats_mappings.h"
+#include "server/settings/settings_nats_mqtt.h"
 #include "server/settings/settings_nats_operator.h"
 #include "server/settings/settings_nats_tls.h"
 #include "server/settings/settings_nats_websocket.h"
@@ -452,6 +453,8 @@ enum err server_settings_nats_apply(struct server_settings *settings, const stru
         return server_settings_nats_tls_cache(settings, value);
     if (is_key(pair, "ocsp", NULL))
         return server_settings_nats_tls_staples(settings, value, diag);
+    if (is_key(pair, "mqtt", NULL))
+        return server_settings_nats_mqtt(settings, value, diag);
     if (is_key(pair, "websocket", "ws"))
         return server_settings_nats_websocket(settings, value, diag);
     err = server_settings_nats_cluster(settings, pair, diag);
@@ -502,6 +505,8 @@ enum err server_settings_nats_finish(struct server_settings *settings, struct di
         err = server_settings_nats_callout_finish(settings, diag);
     if (!err)
         err = server_settings_nats_websocket_finish(settings, diag);
+    if (!err)
+        err = server_settings_nats_mqtt_finish(settings, diag);
     if (err || !config->no_auth_name.data)
         return err;
     config->no_auth_user = nats_config_user(config, config->no_auth_name);

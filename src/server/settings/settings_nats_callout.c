@@ -51,7 +51,8 @@ static bool is_account(const struct nats_config *config, struct slice name)
 static bool is_user(const struct nats_config *config, struct slice name)
 {
     return name.size == 0 || nats_config_user(config, name) ||
-           slice_equal(name, config->websocket.access.user.name);
+           slice_equal(name, config->websocket.access.user.name) ||
+           slice_equal(name, config->mqtt.access.user.name);
 }
 
 /* A kind of name that must be defined in the configuration. */

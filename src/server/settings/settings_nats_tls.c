@@ -302,7 +302,7 @@ static enum err apply_peer(struct walk *walk, const struct conf_value *value)
     if (walk->tls->is_outgoing)
         return conf_complain(walk->diag, &value->place,
                              "'ocsp_peer' applies to client certificates: put it in the "
-                             "top-level tls block, or in that of websocket");
+                             "top-level tls block, or in that of websocket or mqtt");
     walk->tls->peer = SERVER_TLS_PEER;
     if (value->type != CONF_MAP)
         return read_bool(walk, value, &walk->tls->peer.is_on);
@@ -412,14 +412,15 @@ enum err server_settings_nats_tls(struct server_settings *settings, const struct
     return err ? err : check_block(&walk, value);
 }
 
-enum err server_settings_nats_tls_websocket(struct server_settings *settings,
-                                            const struct conf_value *value, struct diag *diag)
+enum err server_settings_nats_tls_listener(struct server_settings *settings,
+                                           const struct server_settings_nats_tls_owner *owner,
+                                           const struct conf_value *value, struct diag *diag)
 {
     struct server_tls *tls = NULL;
     if (value->type != CONF_MAP)
         return conf_complain(diag, &value->place, "'tls' must be a map: tls { cert_file: ... }");
-    enum err err = tls_new(settings, "websocket", &tls);
-    struct walk walk = {settings, tls, &settings->nats->websocket.access.tls, diag};
+    enum err err = tls_new(settings, owner->name, &tls);
+    struct walk walk = {settings, tls, owner->rules, diag};
     for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
         if (!pair->is_used)
             err = apply_field(&walk, pair->key, &pair->place, &pair->value);
@@ -429,7 +430,7 @@ enum err server_settings_nats_tls_websocket(struct server_settings *settings,
     if (is_for_all && (tls->pin_count > 0 || tls->peer.is_on))
         err = conf_complain(diag, &value->place, "%s in tls needs verify: true",
                             tls->pin_count > 0 ? "pinned_certs" : "ocsp_peer");
-    settings->websocket.tls = tls;
+    *owner->out = tls;
     return err;
 }
 
@@ -655,5 +656,6 @@ enum err server_settings_nats_tls_finish(struct server_settings *settings, struc
     }
     take_staples(settings, tls);
     take_staples(settings, settings->websocket.tls);
+    take_staples(settings, settings->mqtt.tls);
     return ERR_OK;
 }

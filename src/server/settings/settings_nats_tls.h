@@ -7,10 +7,17 @@
 /* On ERR_INVALID, diag has file, line and message. */
 NODISCARD enum err server_settings_nats_tls(struct server_settings *settings,
                                             const struct conf_value *value, struct diag *diag);
-/* Reads the same block inside `websocket`. */
-NODISCARD enum err server_settings_nats_tls_websocket(struct server_settings *settings,
-                                                      const struct conf_value *value,
-                                                      struct diag *diag);
+/* A listener for clients with a `tls` block of its own. */
+struct server_settings_nats_tls_owner {
+    const char *name; /* of its block; static */
+    struct nats_config_tls *rules;
+    struct server_tls **out;
+};
+/* Reads the same block inside that of such a listener. */
+NODISCARD enum err
+server_settings_nats_tls_listener(struct server_settings *settings,
+                                  const struct server_settings_nats_tls_owner *owner,
+                                  const struct conf_value *value, struct diag *diag);
 /* Reads the same block inside `cluster`. Both ends of a route verify the other's certificate. */
 NODISCARD enum err server_settings_nats_tls_cluster(struct server_settings *settings,
                                                     const struct conf_value *value,

@@ -112,7 +112,9 @@ static enum err apply_host(struct walk *walk, const struct conf_value *value,
 static enum err apply_tls(struct walk *walk, const struct conf_value *value,
                           const struct field *field)
 {
-    return server_settings_nats_tls_websocket(walk->settings, value, walk->diag);
+    const struct server_settings_nats_tls_owner owner = {"websocket", &walk->nats->access.tls,
+                                                         &walk->settings->websocket.tls};
+    return server_settings_nats_tls_listener(walk->settings, &owner, value, walk->diag);
 }
 
 static enum err apply_no_tls(struct walk *walk, const struct conf_value *value,
@@ -203,43 +205,67 @@ static enum err apply_headers(struct walk *walk, const struct conf_value *value,
 
 /* --- authentication --------------------------------------------------------------------------- */
 
-static enum err apply_login_pair(struct walk *walk, const struct conf_pair *pair)
+static enum err apply_login_pair(struct walk *walk, struct nats_config_access *own,
+                                 const struct conf_pair *pair)
 {
     const struct {
         const char *name;
         struct slice *out;
     } texts[] = {
-        {"user", &walk->nats->access.user.name},
-        {"username", &walk->nats->access.user.name},
-        {"pass", &walk->nats->access.user.password},
-        {"password", &walk->nats->access.user.password},
-        {"token", &walk->nats->access.token},
+        {"user", &own->user.name},     {"username", &own->user.name},
+        {"pass", &own->user.password}, {"password", &own->user.password},
+        {"token", &own->token},
     };
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         if (conf_key_equal(pair->key, texts[i].name))
             return copy_text(walk, &pair->value, texts[i].out);
     if (conf_key_equal(pair->key, "timeout"))
-        return read_time(walk, &pair->value, "timeout", &walk->nats->access.auth_timeout_ms);
+        return read_time(walk, &pair->value, "timeout", &own->auth_timeout_ms);
     return conf_complain(walk->diag, &pair->place,
-                         "'authorization' of websocket has no field '%.80s': it has user, "
+                         "'authorization' of this block has no field '%.80s': it has user, "
                          "password, token and timeout",
                          (const char *)pair->key.data);
+}
+
+enum err server_settings_nats_websocket_logins(struct server_settings *settings,
+                                               struct nats_config_access *own,
+                                               const struct conf_value *value, struct diag *diag)
+{
+    struct walk walk = {.settings = settings, .diag = diag};
+    enum err err = ERR_OK;
+    if (value->type != CONF_MAP)
+        return conf_complain(diag, &value->place, "'authorization' must be a map");
+    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
+        if (!pair->is_used)
+            err = apply_login_pair(&walk, own, pair);
+    if (!err && own->user.name.data && own->token.data)
+        err = conf_complain(diag, &value->place, "specify either user or token, not both");
+    if (!err && own->user.password.data && own->user.name.size == 0)
+        err = conf_complain(diag, &value->place, "a password needs a user");
+    return err;
 }
 
 static enum err apply_login(struct walk *walk, const struct conf_value *value,
                             const struct field *field)
 {
-    enum err err = ERR_OK;
-    if (value->type != CONF_MAP)
-        return conf_complain(walk->diag, &value->place, "'authorization' must be a map");
-    for (const struct conf_pair *pair = value->pairs; pair && !err; pair = pair->next)
-        if (!pair->is_used)
-            err = apply_login_pair(walk, pair);
-    if (!err && walk->nats->access.user.name.data && walk->nats->access.token.data)
-        err = conf_complain(walk->diag, &value->place, "specify either user or token, not both");
-    if (!err && walk->nats->access.user.password.data && walk->nats->access.user.name.size == 0)
-        err = conf_complain(walk->diag, &value->place, "a password needs a user");
-    return err;
+    return server_settings_nats_websocket_logins(walk->settings, &walk->nats->access, value,
+                                                 walk->diag);
+}
+
+const char *server_settings_nats_websocket_check(const struct server_settings *settings,
+                                                 const struct nats_config_access *own)
+{
+    const struct nats_config *config = settings->nats;
+    bool has_login = own->user.name.data || own->token.data;
+    if (!settings->has_nats)
+        return "it needs a listener for NATS clients: set listen";
+    if (own->no_auth_name.data && !nats_config_user(config, own->no_auth_name))
+        return "its no_auth_user is not one of the users";
+    if (has_login && config->user_count > 0 && !config->single_user)
+        return "its authorization cannot be combined with server-wide users";
+    return has_login && config->has_operator
+               ? "its authorization cannot be combined with an operator"
+               : NULL;
 }
 
 /* --- the block -------------------------------------------------------------------------------- */
@@ -313,8 +339,6 @@ enum err server_settings_nats_websocket_finish(struct server_settings *settings,
 {
     struct nats_config *config = settings->nats;
     struct nats_config_websocket *own = &config->websocket;
-    bool has_login = own->access.user.name.data || own->access.token.data;
-    const char *why = NULL;
     if (!own->is_on)
         return ERR_OK;
     if (settings->websocket.is_port) {
@@ -325,15 +349,8 @@ enum err server_settings_nats_websocket_finish(struct server_settings *settings,
     own->rules.is_secure = settings->websocket.tls != NULL;
     own->access.tls.verifies =
         own->rules.is_secure && settings->websocket.tls->clients == SECURITY_TLS_CLIENTS_REQUIRED;
-    if (!settings->has_nats)
-        why = "it needs a listener for NATS clients: set listen";
-    else if (own->access.no_auth_name.data && !nats_config_user(config, own->access.no_auth_name))
-        why = "its no_auth_user is not one of the users";
-    else if (has_login && config->user_count > 0 && !config->single_user)
-        why = "its authorization cannot be combined with server-wide users";
-    else if (has_login && config->has_operator)
-        why = "its authorization cannot be combined with an operator";
-    else if (own->rules.cookies[WEBSOCKET_COOKIE_JWT].data && !config->has_operator)
+    const char *why = server_settings_nats_websocket_check(settings, &own->access);
+    if (!why && own->rules.cookies[WEBSOCKET_COOKIE_JWT].data && !config->has_operator)
         why = "its jwt_cookie needs an operator";
     if (!why)
         return ERR_OK;

@@ -11,3 +11,14 @@ NODISCARD enum err server_settings_nats_websocket(struct server_settings *settin
 /* Call after all settings are read. Rejects inconsistent combinations. */
 NODISCARD enum err server_settings_nats_websocket_finish(struct server_settings *settings,
                                                          struct diag *diag);
+
+/* The blocks of other listeners have the same logins. */
+
+/* Reads such a block's `authorization`. */
+NODISCARD enum err server_settings_nats_websocket_logins(struct server_settings *settings,
+                                                         struct nats_config_access *own,
+                                                         const struct conf_value *value,
+                                                         struct diag *diag);
+/* After all settings are read: returns why the listener's logins cannot apply, or NULL. */
+const char *server_settings_nats_websocket_check(const struct server_settings *settings,
+                                                 const struct nats_config_access *own);

@@ -75,8 +75,10 @@ static void ask(struct monitor_mqtt *mqtt, struct slice query, struct admin_call
         admin_refuse(call, 400, "A % in the query lacks its two digits.");
         return;
     }
-    const struct mqtt_session_options options = {.ops = &ops, .owner = question, .account = account};
-    if (!question || !(question->session = mqtt_session_open(mqtt->service, mqtt->core, &options))) {
+    const struct mqtt_session_options options = {
+        .ops = &ops, .owner = question, .account = account};
+    if (!question ||
+        !(question->session = mqtt_session_open(mqtt->service, mqtt->core, &options))) {
         free(question);
         admin_refuse(call, 503, "The server is out of memory.");
         return;
@@ -147,12 +149,14 @@ void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out)
     exposition_counter(out, "leat_mqtt_queue_deliveries_total",
                        "Messages sent from the queues of MQTT sessions.", stats->delivered);
     exposition_counter(out, "leat_mqtt_queue_drops_total",
-                       "Messages dropped from queues that reached leat_max_queued.", stats->dropped);
+                       "Messages dropped from queues that reached leat_max_queued.",
+                       stats->dropped);
     exposition_counter(out, "leat_mqtt_expired_total", "Queued and retained messages that expired.",
                        stats->expired);
-    exposition_counter(out, "leat_mqtt_refused_total",
-                       "Sessions, subscriptions and messages refused for lack of memory or storage.",
-                       stats->refused);
+    exposition_counter(
+        out, "leat_mqtt_refused_total",
+        "Sessions, subscriptions and messages refused for lack of memory or storage.",
+        stats->refused);
     exposition_counter(out, "leat_mqtt_lost_total",
                        "MQTT messages and sessions whose records are damaged.", stats->lost);
     exposition_counter(out, "leat_mqtt_wills_total", "Wills published.", stats->wills);

@@ -1,0 +1,252 @@
+// Sends messages to a client: live ones from its NATS subscriptions, stored ones from its session.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "lib/wire/mqtt_headers.h"
+#include "lib/wire/mqtt_topic.h"
+#include "mqtt/state.h"
+#include "nats/delivery/authorizer.h"
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+/* Returns the packet up to its payload, or null if the connection has ended. */
+static struct slice encode(struct mqtt_conn *conn, const struct wire_mqtt_publish *publish)
+{
+    struct mqtt_core *here = mqtt_conn_core(conn);
+    size_t room = wire_mqtt_publish_room(publish);
+    if (room > here->head_capacity) {
+        uint8_t *head = realloc(here->head, 2 * room);
+        if (!head) {
+            nats_conn_cut(&conn->client.conn, NATS_REASON_OUT_OF_MEMORY);
+            return SLICE_NULL;
+        }
+        here->head = head;
+        here->head_capacity = 2 * room;
+    }
+    const uint8_t *end = wire_mqtt_put_publish(here->head, conn->version, publish);
+    return slice_make(here->head, (size_t)(end - here->head));
+}
+
+/* The first topics keep their aliases. Returns whether the alias is a new one. */
+static bool choose_alias(const struct mqtt_conn *conn, struct wire_mqtt_publish *publish)
+{
+    for (uint16_t i = 0; i < conn->alias_max; i++) {
+        struct slice known = conn->aliases_out ? conn->aliases_out->topics[i] : SLICE_NULL;
+        if (known.data && !slice_equal_short(known, publish->message.topic))
+            continue;
+        publish->alias = i + 1;
+        if (known.data)
+            publish->message.topic.size = 0;
+        return !known.data;
+    }
+    return false;
+}
+
+static void hold(struct mqtt_conn *conn, struct slice head, struct slice payload)
+{
+    struct nats_conn *client = &conn->client.conn;
+    size_t size = head.size + payload.size;
+    if (conn->held.size + size > client->config->pending_size_max) {
+        nats_conn_cut(client, NATS_REASON_SLOW_CONSUMER_PENDING);
+    } else if (mqtt_conn_charge(conn, size)) {
+        text_add(&conn->held, head);
+        text_add(&conn->held, payload);
+        if (conn->held.failed)
+            nats_conn_cut(client, NATS_REASON_OUT_OF_MEMORY);
+    }
+}
+
+static bool must_hold(const struct mqtt_conn *conn)
+{
+    return conn->subscribe_count > 0 || mqtt_session_is_catching_up(conn->session);
+}
+
+void mqtt_deliver_held(void *owner)
+{
+    struct mqtt_conn *conn = owner;
+    struct slice held = text_slice(&conn->held);
+    if (held.size == 0 || !mqtt_conn_is_open(conn) || must_hold(conn))
+        return;
+    mqtt_conn_send(conn, held.data, held.data + held.size);
+    mqtt_conn_release(conn, held.size);
+    text_deinit(&conn->held);
+    text_init(&conn->held);
+}
+
+/* live is the buffer of the payload of a live message, and NULL for a stored one. Returns false if
+ * the client does not accept a packet of this size, or has ended. */
+static bool send_publish(struct mqtt_conn *conn, const struct wire_mqtt_publish *publish,
+                         struct buf *live)
+{
+    struct nats_conn *client = &conn->client.conn;
+    struct slice payload = publish->message.payload;
+    struct wire_mqtt_publish aliased = *publish;
+    bool is_held = live && (conn->held.size > 0 || must_hold(conn));
+    bool is_new_alias = !is_held && choose_alias(conn, &aliased);
+    struct slice head = encode(conn, &aliased);
+    if (aliased.alias > 0 && head.size + payload.size > conn->packet_size_max) {
+        is_new_alias = false;
+        head = encode(conn, publish);
+    }
+    if (!head.data || head.size + payload.size > conn->packet_size_max ||
+        (is_new_alias &&
+         !mqtt_conn_set_alias(conn, &conn->aliases_out, aliased.alias, publish->message.topic)))
+        return false;
+    if (is_held)
+        hold(conn, head, payload);
+    else if (!conn_write(client->conn, head))
+        return false;
+    else if (live && payload.size > NATS_COPY_MAX)
+        (void)conn_write_shared(client->conn,
+                                (struct buf_range){live, (uint32_t)(payload.data - live->data),
+                                                   (uint32_t)payload.size});
+    else if (payload.size > 0)
+        (void)conn_write(client->conn, payload);
+    client->out_messages++;
+    client->out_bytes += payload.size;
+    return true;
+}
+
+/* --- live messages ---------------------------------------------------------------------------- */
+
+/* Returns whether the subscription's first token is a wildcard. */
+static bool begins_with_wildcard(const struct nats_sub *sub)
+{
+    struct slice filter = interest_subject(&sub->interest);
+    return (filter.data[0] == '*' || filter.data[0] == '>') &&
+           (filter.size == 1 || filter.data[1] == '.');
+}
+
+/* Returns the mark of a message that the sessions of this cluster have too, or null. */
+static struct slice mark_of(const struct mqtt_conn *conn, const struct nats_message *message,
+                            struct slice mark)
+{
+    bool is_copy = message->to.data || message->source || message->leaf;
+    return !is_copy && mqtt_message_is_marked(conn->mqtt, conn->client.conn.principal->account,
+                                              message->subject, mark)
+               ? mark
+               : SLICE_NULL;
+}
+
+static void add_response_topic(struct mqtt_core *here, struct slice reply)
+{
+    text_clear(&here->out_topic);
+    if (wire_mqtt_topic_from_subject(reply, &here->out_topic))
+        wire_mqtt_headers_add_property(&here->out_properties, WIRE_MQTT_RESPONSE_TOPIC,
+                                       text_slice(&here->out_topic));
+}
+
+bool mqtt_deliver_live(struct nats_conn *client, const struct nats_sub *sub,
+                       const struct nats_message *message)
+{
+    struct mqtt_conn *conn = mqtt_conn_of(client);
+    struct mqtt_core *here = mqtt_conn_core(conn);
+    struct slice subject = nats_conn_address(message), bytes = buf_range_slice(message->payload);
+    struct wire_mqtt_headers headers = {.mark = SLICE_NULL};
+    struct text *properties = conn->version == WIRE_MQTT_V5 ? &here->out_properties : NULL;
+    uint32_t id = (uint32_t)(sub->tag >> MQTT_SUBSCRIBE_ID_SHIFT);
+    if (conn->phase != MQTT_PHASE_CONNECTED ||
+        (subject.data[0] == '$' && begins_with_wildcard(sub)) ||
+        (message->publisher == client && (sub->tag & WIRE_MQTT_OPTION_NO_LOCAL)))
+        return false;
+    text_clear(&here->out_properties);
+    if (message->header_size > 0)
+        headers = wire_mqtt_headers_read(slice_make(bytes.data, message->header_size), properties);
+    struct slice mark = mark_of(conn, message, headers.mark);
+    if (mark.data && mark.data[0] != '0' && (sub->tag & WIRE_MQTT_OPTION_QOS))
+        return true; /* the session delivers it */
+    int64_t left_ms = headers.expires_ms - core_wall_ms(here->home->core);
+    if (headers.expires_ms > 0 && left_ms <= -1000) /* less than a second has not been waited */
+        return false;
+    if (properties && message->reply.data)
+        add_response_topic(here, message->reply);
+    text_clear(&here->out_topic);
+    if (!wire_mqtt_topic_from_subject(subject, &here->out_topic) || here->out_properties.failed) {
+        metric_add(&here->home->counters.dropped, 1);
+        return false;
+    }
+    const struct wire_mqtt_publish publish = {
+        .message = {.topic = text_slice(&here->out_topic),
+                    .properties = text_slice(&here->out_properties),
+                    .payload = slice_make(bytes.data + message->header_size,
+                                          bytes.size - message->header_size),
+                    .expiry_s = (uint32_t)MIN((left_ms + 999) / 1000, (int64_t)UINT32_MAX),
+                    .has_expiry = headers.expires_ms > 0,
+                    .is_retained = mark.data && mark.data[1] == '1' &&
+                                   (sub->tag & WIRE_MQTT_OPTION_KEEP_RETAIN)},
+        .subscription_ids = &id,
+        .subscription_id_count = id > 0,
+    };
+    return send_publish(conn, &publish, message->payload.buf);
+}
+
+/* --- stored messages -------------------------------------------------------------------------- */
+
+/* Permissions may allow a subject only in a queue group. */
+static bool is_permitted(const struct nats_conn *client, struct slice subject)
+{
+    const struct security_permissions *permissions = client->principal->permissions;
+    struct nats_sids_walk walk = {0};
+    const struct nats_sub *sub;
+    if (security_permissions_subscribe(permissions, subject, SLICE_NULL))
+        return true;
+    while ((sub = nats_sids_next(&client->subs, &walk)) != NULL) {
+        struct slice queue = interest_queue(&sub->interest);
+        if (queue.size > 0 && security_permissions_subscribe(permissions, subject, queue))
+            return true;
+    }
+    return false;
+}
+
+/* The rights are those of now, not those of the time when the message was queued. */
+static bool may_receive(struct mqtt_conn *conn, const struct wire_mqtt_message *message)
+{
+    struct nats_conn *client = &conn->client.conn;
+    struct text *subject = &mqtt_conn_core(conn)->out_topic;
+    if (!client->principal->permissions && !client->home->is_guarded)
+        return true;
+    text_clear(subject);
+    if (!wire_mqtt_topic_to_subject(message->topic, false, subject)) {
+        nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
+        return false;
+    }
+    const struct nats_message live = {.subject = text_slice(subject), .account = client->account};
+    if (!is_permitted(client, live.subject))
+        return false;
+    if (!client->home->is_guarded || nats_authorizer_may_deliver(client, &live))
+        return true;
+    if (nats_authorizer_is_stale(client)) /* the message stays in the session */
+        mqtt_conn_fail(conn, WIRE_MQTT_UNAVAILABLE, "the ACLs of this node are out of date");
+    return false;
+}
+
+static void allow_response(struct mqtt_conn *conn, struct slice properties)
+{
+    struct text *reply = &mqtt_conn_core(conn)->out_topic;
+    struct wire_mqtt_property property;
+    text_clear(reply);
+    while (wire_mqtt_property_next(&properties, &property))
+        if (property.id == WIRE_MQTT_RESPONSE_TOPIC &&
+            wire_mqtt_topic_to_subject(property.value, false, reply))
+            nats_replies_track(&conn->client.conn, text_slice(reply));
+}
+
+bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *publish)
+{
+    struct mqtt_conn *conn = owner;
+    struct nats_conn *client = &conn->client.conn;
+    bool is_sent = nats_conn_is_open(client) && may_receive(conn, &publish->message) &&
+                   send_publish(conn, publish, NULL);
+    if (!nats_conn_is_open(client))
+        return false;
+    if (!is_sent && publish->message.qos > 0)
+        mqtt_session_acknowledge(conn->session, WIRE_MQTT_PUBCOMP, publish->id);
+    if (is_sent && client->replies)
+        allow_response(conn, publish->message.properties);
+    if (is_sent && publish->message.is_retained) { /* others were counted as live messages */
+        metric_add(&client->home->counters.out_messages, 1);
+        metric_add(&client->home->counters.out_bytes, publish->message.payload.size);
+    }
+    conn->is_congested |= conn_output_full(client->conn);
+    return !conn->is_congested;
+}

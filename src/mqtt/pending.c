@@ -1,0 +1,100 @@
+// Sends the responses to a connection's requests in order, each when its work is complete.
+// SPDX-License-Identifier: Apache-2.0
+#include <stdlib.h>
+
+#include "mqtt/state.h"
+
+struct mqtt_pending *mqtt_pending_new(struct mqtt_conn *conn, enum wire_mqtt_type type, uint16_t id,
+                                      size_t extra_size)
+{
+    size_t size = sizeof(struct mqtt_pending) + extra_size;
+    if (!mqtt_conn_charge(conn, size))
+        return NULL;
+    struct mqtt_pending *pending = malloc(size);
+    if (!pending) {
+        nats_conn_end(&conn->client.conn, NATS_REASON_OUT_OF_MEMORY);
+        return NULL;
+    }
+    *pending =
+        (struct mqtt_pending){.conn = conn, .size = size, .waits = 1, .type = type, .id = id};
+    list_push_back(&conn->pendings, &pending->node);
+    conn->pending_count++;
+    return pending;
+}
+
+static void pending_free(struct mqtt_pending *pending)
+{
+    mqtt_receipt_cancel(pending);
+    list_remove(&pending->node);
+    pending->conn->pending_count--;
+    mqtt_conn_release(pending->conn, pending->size);
+    free(pending);
+}
+
+static void respond_to_filters(struct mqtt_conn *conn, const struct mqtt_pending *pending)
+{
+    bool is_old = conn->version == WIRE_MQTT_V3;
+    size_t count = is_old && pending->type == WIRE_MQTT_UNSUBACK ? 0 : pending->filters.count;
+    uint8_t head[WIRE_MQTT_FIXED_SIZE_MAX + 3] = {(uint8_t)(pending->type << 4)};
+    uint8_t *at = wire_mqtt_put_varint(head + 1, 2 + !is_old + count);
+    be16_put(at, pending->id);
+    mqtt_conn_send(conn, head, at + 2 + !is_old);
+    if (count > 0)
+        mqtt_conn_send(conn, pending->bytes, pending->bytes + count);
+    if (pending->type == WIRE_MQTT_SUBACK) {
+        conn->subscribe_count--;
+        mqtt_deliver_held(conn);
+    }
+}
+
+static void respond_to_message(struct mqtt_conn *conn, const struct mqtt_pending *pending)
+{
+    uint8_t bytes[WIRE_MQTT_ACK_SIZE_MAX];
+    uint8_t reason = pending->reason;
+    bool has_failed = reason >= WIRE_MQTT_UNSPECIFIED;
+    /* 3.1.1 has no negative acknowledgement. A client would repeat a denied message forever. */
+    if (has_failed && conn->version == WIRE_MQTT_V3 && pending->type != WIRE_MQTT_PUBCOMP &&
+        !pending->is_denied) {
+        mqtt_conn_fail(conn, WIRE_MQTT_UNSPECIFIED, "a message could not be stored");
+        return;
+    }
+    if (pending->type == WIRE_MQTT_PUBACK && !has_failed && !pending->is_wanted)
+        reason = WIRE_MQTT_NO_SUBSCRIBERS;
+    if (pending->type == WIRE_MQTT_PUBREC && !has_failed && !pending->is_denied)
+        mqtt_session_forwarded(conn->session, pending->id);
+    else if (pending->type == WIRE_MQTT_PUBREC && !pending->is_denied)
+        mqtt_session_release(conn->session, pending->id, 0); /* the client may reuse the id */
+    bool is_over =
+        pending->type == WIRE_MQTT_PUBACK || (pending->type == WIRE_MQTT_PUBREC) == has_failed;
+    if (is_over && conn->received_count > 0) /* PUBREL may belong to an earlier connection */
+        conn->received_count--;
+    mqtt_conn_send(conn, bytes,
+                   wire_mqtt_put_ack(bytes, conn->version, pending->type, pending->id, reason));
+}
+
+void mqtt_pending_finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason)
+{
+    struct mqtt_conn *conn = pending->conn;
+    struct list *node;
+    CHECK(pending->waits > 0);
+    pending->waits--;
+    if (pending->reason == WIRE_MQTT_OK && reason >= WIRE_MQTT_UNSPECIFIED)
+        pending->reason = (uint8_t)reason;
+    while (mqtt_conn_is_open(conn) && (node = list_first(&conn->pendings)) != NULL) {
+        struct mqtt_pending *first = LIST_ENTRY(node, struct mqtt_pending, node);
+        if (first->waits > 0)
+            break;
+        if (first->type == WIRE_MQTT_SUBACK || first->type == WIRE_MQTT_UNSUBACK)
+            respond_to_filters(conn, first);
+        else
+            respond_to_message(conn, first);
+        pending_free(first);
+    }
+    mqtt_conn_throttle(conn);
+}
+
+void mqtt_pending_drop_all(struct mqtt_conn *conn)
+{
+    list_for_each_safe (node, following, &conn->pendings)
+        pending_free(LIST_ENTRY(node, struct mqtt_pending, node));
+}

@@ -1,0 +1,223 @@
+// PUBLISH and PUBREL from a client.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A message has up to three destinations: its stream or topic, its NATS subscriptions (which
+// include those of MQTT clients), and the sessions. With QoS 1, it goes to all three at once. With
+// QoS 2, the session first records its packet identifier, and so recognizes a repetition.
+#include <stdio.h>
+
+#include "mqtt/state.h"
+#include "nats/client/store.h"
+#include "nats/delivery/account_interest.h"
+#include "nats/delivery/authorizer.h"
+#include "nats/delivery/queue.h"
+#include "nats/view/view.h"
+
+struct publishing {
+    struct mqtt_conn *conn;
+    struct mqtt_pending *pending; /* NULL with QoS 0 */
+    const struct wire_mqtt_message *original;
+    struct mqtt_message message;
+    struct slice id_line; /* for a stream, which then recognizes a repetition; may be null */
+};
+
+/* Returns false if out of memory. */
+static bool store(const struct publishing *publishing, enum nats_store where)
+{
+    struct mqtt_conn *conn = publishing->conn;
+    struct mqtt_message message = publishing->message;
+    struct wire_nats_request request;
+    uint8_t memory[MQTT_RECEIPT_SIZE_MAX];
+    if (where == NATS_STORE_NONE)
+        return true;
+    message.reply =
+        publishing->pending ? mqtt_receipt_await(publishing->pending, memory) : SLICE_NULL;
+    if (publishing->pending && !message.reply.data)
+        return false;
+    struct slice line = where == NATS_STORE_TOPIC ? SLICE_NULL : publishing->id_line;
+    struct buf *buf = mqtt_message_request(mqtt_conn_core(conn), &message, line, &request);
+    if (buf)
+        nats_store_append(&conn->client.conn, where, &request, buf, SLICE_NULL);
+    buf_unref(buf);
+    return buf != NULL;
+}
+
+static struct buf *request_of(const struct publishing *publishing, struct wire_nats_request *out)
+{
+    const struct mqtt_conn *conn = publishing->conn;
+    uint8_t memory[64];
+    struct slice mark =
+        mqtt_message_mark(conn->mqtt, conn->client.conn.principal->account,
+                          publishing->message.subject, publishing->original, memory);
+    return mqtt_message_request(mqtt_conn_core(conn), &publishing->message, mark, out);
+}
+
+/* Gives an admitted message to its stream or topic, and unless request is NULL to subscribers. */
+static void forward(const struct publishing *publishing, const struct wire_nats_request *request,
+                    struct buf *buf)
+{
+    struct nats_conn *client = &publishing->conn->client.conn;
+    struct slice subject = publishing->message.subject;
+    enum nats_store where = nats_store_find(client, subject);
+    if (publishing->pending && publishing->conn->version == WIRE_MQTT_V5)
+        publishing->pending->is_wanted |=
+            nats_account_interest_exists(client->home, client->account, subject);
+    if (!store(publishing, where))
+        nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
+    else if (request && where == NATS_STORE_NONE)
+        nats_publish_admitted(client, request, buf);
+    else if (request)
+        nats_store_spread(client, where, request, buf);
+}
+
+static void forward_second_step(struct mqtt_pending *pending,
+                                const struct mqtt_session_result *result)
+{
+    struct mqtt_conn *conn = pending->conn;
+    struct nats_conn *client = &conn->client.conn;
+    struct publishing publishing = {
+        .conn = conn, .pending = pending, .original = &pending->message};
+    struct wire_nats_request request;
+    char line[64];
+    (void)snprintf(line, sizeof(line), "Nats-Msg-Id: mqtt-%llu\r\n",
+                   (unsigned long long)result->number);
+    publishing.id_line = slice_text(line);
+    enum wire_mqtt_reason reason =
+        mqtt_message_convert(mqtt_conn_core(conn), NULL, &pending->message, &publishing.message);
+    struct buf *buf = reason == WIRE_MQTT_OK ? request_of(&publishing, &request) : NULL;
+    if (!buf) {
+        nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
+        return;
+    }
+    nats_conn_input_begins(client);
+    forward(&publishing, result->novelty == MQTT_SESSION_NEW ? &request : NULL, buf);
+    nats_view_publish_flush(client);
+    nats_conn_input_ends(client);
+    buf_unref(buf);
+}
+
+void mqtt_publish_done(struct mqtt_pending *pending, const struct mqtt_session_result *result)
+{
+    enum wire_mqtt_reason reason = result->reason;
+    if (pending->type == WIRE_MQTT_PUBREC && reason < WIRE_MQTT_UNSPECIFIED &&
+        result->novelty != MQTT_SESSION_FORWARDED)
+        forward_second_step(pending, result);
+    pending->is_wanted |= reason == WIRE_MQTT_OK;
+    /* PUBACK and PUBREC have no code for the size. */
+    mqtt_pending_finish(pending, reason == WIRE_MQTT_TOO_LARGE ? WIRE_MQTT_QUOTA : reason);
+}
+
+void mqtt_publish_release(struct mqtt_conn *conn, uint16_t id)
+{
+    struct mqtt_pending *pending = mqtt_pending_new(conn, WIRE_MQTT_PUBCOMP, id, 0);
+    if (!pending)
+        return;
+    mqtt_session_release(conn->session, id, (uintptr_t)pending);
+    mqtt_conn_throttle(conn);
+}
+
+/* A message with QoS 2 is kept until the session has seen it. */
+static struct mqtt_pending *pending_of(struct mqtt_conn *conn,
+                                       const struct wire_mqtt_publish *publish)
+{
+    const struct wire_mqtt_message *message = &publish->message;
+    if (message->qos == 1)
+        return mqtt_pending_new(conn, WIRE_MQTT_PUBACK, publish->id, 0);
+    size_t size = message->topic.size + message->properties.size + message->payload.size;
+    struct mqtt_pending *pending = mqtt_pending_new(conn, WIRE_MQTT_PUBREC, publish->id, size);
+    if (!pending)
+        return NULL;
+    struct wire_mqtt_message *copy = &pending->message;
+    struct slice *const parts[] = {&copy->topic, &copy->properties, &copy->payload};
+    uint8_t *at = pending->bytes;
+    *copy = *message;
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        at = slice_put(at, *parts[i]);
+        parts[i]->data = at - parts[i]->size;
+    }
+    return pending;
+}
+
+static void route(struct publishing *publishing, const struct wire_mqtt_publish *publish)
+{
+    struct mqtt_conn *conn = publishing->conn;
+    struct nats_conn *client = &conn->client.conn;
+    const struct wire_mqtt_message *message = &publish->message;
+    struct mqtt_pending *pending = publishing->pending;
+    struct wire_nats_request request;
+    bool is_dropped = publishing->message.subject.size == 0; /* by a mapping */
+    struct buf *buf = is_dropped ? NULL : request_of(publishing, &request);
+    if (!buf && !is_dropped) {
+        nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
+        return;
+    }
+    bool is_admitted = buf && nats_publish_admit(client, &request);
+    if (is_admitted && client->has_requests)
+        nats_queue_answer(client, request.subject);
+    if (is_admitted && (pending || message->is_retained))
+        mqtt_session_publish(conn->session, message, publish->id, (uintptr_t)pending);
+    if (is_admitted && !pending && !message->is_retained && !request.reply.data)
+        nats_publish_admitted(client, &request, buf); /* the store can take the same message */
+    else if (is_admitted && message->qos < 2)
+        forward(publishing, &request, buf);
+    buf_unref(buf);
+    if (is_admitted || !pending)
+        return;
+    /* The ACLs of a node that has lost its cluster deny only until it is back. */
+    bool is_passing = buf && client->home->is_guarded && nats_authorizer_is_stale(client);
+    pending->is_denied = !is_passing;
+    mqtt_pending_finish(pending, is_dropped   ? WIRE_MQTT_OK
+                                 : is_passing ? WIRE_MQTT_UNSPECIFIED
+                                              : WIRE_MQTT_NOT_AUTHORIZED);
+}
+
+/* Returns false if the connection has ended. */
+static bool resolve_alias(struct mqtt_conn *conn, struct wire_mqtt_publish *publish)
+{
+    struct slice *topic = &publish->message.topic;
+    if (publish->alias > MQTT_ALIASES_MAX) {
+        mqtt_conn_fail(conn, WIRE_MQTT_BAD_ALIAS, "the topic alias exceeds the maximum");
+        return false;
+    }
+    if (topic->size > 0)
+        return mqtt_conn_set_alias(conn, &conn->aliases_in, publish->alias, *topic);
+    *topic = conn->aliases_in ? conn->aliases_in->topics[publish->alias - 1] : SLICE_NULL;
+    if (!topic->data)
+        mqtt_conn_fail(conn, WIRE_MQTT_PROTOCOL_ERROR, "the topic alias has not been assigned");
+    return topic->data != NULL;
+}
+
+void mqtt_publish_handle(struct mqtt_conn *conn, struct wire_mqtt_publish *publish)
+{
+    struct nats_conn *client = &conn->client.conn;
+    struct wire_mqtt_message *message = &publish->message;
+    struct publishing publishing = {.conn = conn, .original = message};
+    if (publish->alias > 0 && !resolve_alias(conn, publish))
+        return;
+    enum wire_mqtt_reason reason =
+        mqtt_message_convert(mqtt_conn_core(conn), client, message, &publishing.message);
+    if (reason == WIRE_MQTT_QUOTA)
+        nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
+    else if (reason != WIRE_MQTT_OK)
+        mqtt_conn_fail(
+            conn, reason,
+            "the topic or response topic is empty, too long, reserved or has a wildcard");
+    else if (mqtt_message_size(&publishing.message) > conn->client.limits.payload_max)
+        mqtt_conn_fail(conn, WIRE_MQTT_TOO_LARGE, "the message exceeds max_payload");
+    else if (message->qos == 2 && client->config->mqtt.rejects_qos2)
+        mqtt_conn_fail(conn, WIRE_MQTT_BAD_QOS, "reject_qos2_publish is set");
+    else if (message->qos > 0 && ++conn->received_count > MQTT_RECEIVE_MAX &&
+             conn->version == WIRE_MQTT_V5)
+        mqtt_conn_fail(conn, WIRE_MQTT_RECEIVE_MAX, "the client has exceeded the receive maximum");
+    if (message->qos > 0 && nats_conn_is_open(client))
+        publishing.pending = pending_of(conn, publish);
+    if (!nats_conn_is_open(client))
+        return;
+    client->in_messages++;
+    client->in_bytes += message->payload.size;
+    metric_add(&client->home->counters.in_messages, 1);
+    metric_add(&client->home->counters.in_bytes, message->payload.size);
+    route(&publishing, publish);
+    if (message->qos > 0 || message->is_retained)
+        mqtt_conn_throttle(conn);
+}

@@ -1,0 +1,159 @@
+"""MQTT sessions, queues and retained messages across restarts, and at their limits."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import json
+import unittest
+import urllib.request
+
+from lib import api
+from lib import case
+from lib import command
+from lib import jetstream
+from lib import leatd
+from mqtt import device
+
+TOPIC_AUTHORIZATION_FAILED = 29
+
+
+class SessionsCase(unittest.TestCase):
+    def serve(self, settings="", config="", start=True, **options):
+        self.port, self.http_port = leatd.free_port(), leatd.free_port()
+        self.server = leatd.Server(nats=True, cores=2, **options, config=(
+            f"http: 127.0.0.1:{self.http_port}\n{config}\n"
+            f"mqtt {{\nlisten: 127.0.0.1:{self.port}\n{settings}\n}}"))
+        self.addCleanup(self.server.close)
+        if start:
+            self.server.start()
+
+    def connect(self, name, **options):
+        connection = device.Device(self.port, name, **options)
+        self.addCleanup(connection.close)
+        self.assertEqual(connection.connack.reason, 0)
+        return connection
+
+    def leat(self, *words):
+        return command.run(self.server.address, "mqtt", *words, "--http",
+                           f"127.0.0.1:{self.http_port}")
+
+    def table(self, *words):
+        return json.loads(self.leat(*words, "--format", "json").out)
+
+    def publish_many(self, topics, payload, retain=False):
+        sender = self.connect("sender")
+        for start in range(0, len(topics), 500):
+            part = topics[start:start + 500]
+            for index, topic in enumerate(part):
+                sender.send_message(topic, payload, 1, index + 1, retain)
+            self.assertLess(max(sender.expect(device.PUBACK).reason for _ in part), 0x80)
+
+
+class RestartTest(SessionsCase):
+    def test_queues_retained_messages_and_wills_survive_a_kill(self):
+        self.serve()
+        self.connect("old", version=4).subscribe("t/#", 1).leave()
+        sender = self.connect("sender", will=("t/will", b"gone", 0))
+        sender.publish("t/1", b"one", retain=True)
+        sender.publish("t/2", b"two", retain=True)
+        sender.publish("t/2", b"", retain=True)
+        self.server.restart(kill=True)
+        old = self.connect("old", version=4)
+        self.assertTrue(old.connack.is_present)
+        self.assertEqual([each.payload for each in old.take(4)], [b"one", b"two", b"", b"gone"])
+        new = self.connect("new").subscribe("t/+", 1)
+        self.assertEqual([(each.payload, each.is_retained) for each in new.take(1)],
+                         [(b"one", True)])
+        new.sync()
+
+    def test_each_step_of_qos_2_survives_a_kill(self):
+        self.serve()
+        reader = self.connect("reader").subscribe("t", 2)
+        self.connect("sender").publish("t", b"once", 2, 7)
+        first = reader.expect(device.PUBLISH)
+        self.server.restart(kill=True)
+        sender, reader = self.connect("sender"), self.connect("reader")
+        sender.publish("t", b"once", 2, 7)
+        self.assertEqual(reader.receive(), first._replace(is_duplicate=True))
+        reader.acknowledge(device.PUBREC, first.id)
+        reader.expect(device.PUBREL)
+        sender.acknowledge(device.PUBREL, 7)
+        self.assertEqual(sender.expect(device.PUBCOMP).reason, 0)
+        self.server.restart(kill=True)
+        reader = self.connect("reader")
+        self.assertEqual(reader.expect(device.PUBREL).id, first.id)
+        self.connect("sender").publish("t", b"next", 2, 7)
+        self.assertEqual(reader.expect(device.PUBLISH).payload, b"next")
+
+    def test_a_backlog_larger_than_the_memory_outlasts_the_cleaning_of_the_log(self):
+        self.serve(memory="64m")
+        payload = bytes(range(256)) * 400
+        self.connect("slow").subscribe("kept/+", 1).leave()
+        topics = [f"kept/{index}" for index in range(700)]
+        self.publish_many(topics, payload)
+        self.publish_many(["replaced"] * 1200, payload, retain=True)
+        self.server.restart(kill=True)
+        packets = self.connect("slow").take(len(topics))
+        self.assertEqual([each.topic for each in packets], topics)
+        self.assertEqual({each.payload for each in packets}, {payload})
+
+    def test_a_wildcard_gets_all_of_many_retained_messages(self):
+        self.serve("leat_max_queued: 10")
+        topics = [f"r/{index:05}" for index in range(10000)]
+        self.publish_many(topics, b"x" * 200, retain=True)
+        self.server.restart()
+        for qos in 0, 1:
+            packets = self.connect(f"reader{qos}").subscribe("r/#", qos).take(len(topics))
+            self.assertEqual([each.topic for each in packets], topics)
+
+
+class LimitsTest(SessionsCase):
+    def test_leat_lists_and_deletes_sessions_and_a_full_queue_is_reported(self):
+        self.serve("leat_max_queued: 3")
+        self.connect("a b&c").subscribe("t/+", 1).subscribe("$share/g/t/0", 1).leave()
+        self.publish_many([f"t/{index}" for index in range(5)], b"x")
+        self.assertEqual([(each["client_id"], each["connected"], each["queued"])
+                          for each in self.table("list")],
+                         [("a b&c", False, 3), ("sender", True, 0)])
+        self.assertEqual(self.table("groups"),
+                         [{"filter": "$share/g/t/0", "members": 1, "queued": 1}])
+        self.assertEqual(self.table("list", "--account", "other"), [])
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/metrics") as response:
+            self.assertIn("\nleat_mqtt_queue_drops_total 2\n", response.read().decode())
+        case.eventually(lambda: "reached leat_max_queued" in self.server.tail(), device.TIMEOUT_S)
+        back = self.connect("a b&c")
+        self.assertEqual([each.topic for each in back.take(4)], ["t/2", "t/3", "t/4", "t/0"])
+        self.assertEqual(self.leat("delete", "a b&c", "--yes").code, command.OK)
+        self.assertEqual(back.expect(device.DISCONNECT).reason, 0x98)
+        self.assertEqual(self.leat("delete", "a b&c", "--yes").code, command.NOT_FOUND)
+        self.server.restart(kill=True)
+        self.assertFalse(self.connect("a b&c").connack.is_present)
+
+    def test_accounts_have_their_own_state_and_storage_limit(self):
+        self.serve(config="kafka { anonymous: true }\njetstream {}\naccounts {\n"
+                   "A { users: [{user: a, password: a}], jetstream { max_file: 2500 } }\n"
+                   "B { users: [{user: b, password: b}] }\n}")
+        a, b = (self.connect("same", login=(name, name)) for name in "ab")
+        self.assertEqual([a.publish(f"t/{index}", b"x" * 1000, retain=True) >= 0x80
+                          for index in range(3)], [False, False, True])
+        b.subscribe("#", 1).sync()
+
+    def test_clients_cannot_read_the_topic(self):
+        self.serve(config="jetstream {}")
+        self.connect("sender").publish("t", b"secret", retain=True)
+        with contextlib.closing(jetstream.Client(self.server.nats_port)) as nats:
+            stream = nats.must("STREAM.CREATE.__mqtt", {"name": "__mqtt"})
+        self.assertEqual(stream["state"]["messages"], 0)
+        with contextlib.closing(api.Client(self.server.port)) as kafka:
+            self.assertEqual(kafka.ask("Metadata", topics=None)["topics"], [])
+            (topic,) = kafka.ask("Fetch", 11, replica_id=-1, max_bytes=1 << 20, topics=[
+                {"topic": "__mqtt", "partitions": [{"partition": 0, "fetch_offset": 0,
+                                                    "partition_max_bytes": 1 << 20}]}])["responses"]
+        self.assertEqual(topic["partitions"][0]["error_code"], TOPIC_AUTHORIZATION_FAILED)
+        for words in (("sql", 'SELECT * FROM "__mqtt"', "--http", f"127.0.0.1:{self.http_port}"),
+                      ("topic", "delete", "__mqtt", "--yes"),
+                      ("config", "set", "topic", "__mqtt", "retention.ms=1")):
+            self.assertIn(command.run(self.server.address, *words).code,
+                          (command.DENIED, command.NOT_FOUND), words)
+
+
+if __name__ == "__main__":
+    unittest.main()
