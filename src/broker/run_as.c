@@ -6,18 +6,24 @@
 
 #include "broker/mask.h"
 
+void broker_run_as_write(const struct broker_run_as *run_as, struct text *out)
+{
+    text_add(out, run_as->address);
+    if (run_as->subject.data) {
+        text_add_text(out, "|");
+        text_add(out, run_as->subject);
+    }
+    text_add_text(out, " ");
+    text_add(out, run_as->name);
+}
+
 void broker_run_as_format(const struct broker_caller *caller, struct slice subject,
                           struct text *out)
 {
     char address[INET6_ADDRSTRLEN] = "::";
     (void)inet_ntop(AF_INET6, caller->address, address, sizeof(address));
-    text_add_text(out, address);
-    if (subject.data) {
-        text_add_text(out, "|");
-        text_add(out, subject);
-    }
-    text_add_text(out, " ");
-    text_add(out, caller->principal->name);
+    broker_run_as_write(
+        &(struct broker_run_as){slice_text(address), subject, caller->principal->name}, out);
 }
 
 bool broker_run_as_parse(struct slice text, struct broker_run_as *out)

@@ -17,6 +17,8 @@ struct broker_run_as {
  * current address. subject may be null if it will not be needed. */
 void broker_run_as_format(const struct broker_caller *caller, struct slice subject,
                           struct text *out);
+/* Appends the run-as string with these parts. */
+void broker_run_as_write(const struct broker_run_as *run_as, struct text *out);
 /* Parses a run-as string. Returns false if it is malformed. */
 NODISCARD bool broker_run_as_parse(struct slice text, struct broker_run_as *out);
 /* Whether the account's user may still read the topic with this stored name. A null run-as string

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/api.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/verdict.h"
@@ -170,8 +171,14 @@ void jetstream_api_confirm_read(struct jetstream_request *request,
 static void send_now(struct jetstream_request *request)
 {
     struct bus *bus = request->js->bus;
+    char header[64];
+    int size = request->identity[0] ? snprintf(header, sizeof(header),
+                                               "NATS/1.0\r\nNats-Stream-Identity: %.*s\r\n\r\n",
+                                               (int)sizeof(request->identity), request->identity)
+                                    : 0;
     struct bus_outbound_message outbound = {.account = request->account->number,
                                             .to = request->reply,
+                                            .header = slice_make(header, (size_t)size),
                                             .payload = text_slice(&request->out),
                                             .is_last = true,
                                             .origin = request->origin};
@@ -213,6 +220,7 @@ void jetstream_api_refuse(struct jetstream_request *request,
                     strcmp(request->type, "stream_info_response") == 0;
     request->account->counted->error_count++;
     request->origin.is_set = false;
+    request->identity[0] = 0;
     struct json_writer *w = jetstream_api_begin(request);
     jetstream_api_error_write(w, "error", api_error);
     if (is_paged)

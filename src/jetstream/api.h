@@ -74,6 +74,7 @@ void jetstream_restore_handle(struct jetstream_request *request, struct slice re
 void jetstream_api_list_names(struct jetstream_request *request, struct slice rest);
 void jetstream_api_list_streams(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_info(struct jetstream_request *request, struct slice rest);
+void jetstream_api_why_stream(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_delete(struct jetstream_request *request, struct slice rest);
 void jetstream_api_stream_purge(struct jetstream_request *request, struct slice rest);
 void jetstream_api_confirm(struct jetstream_request *request, struct slice rest);

@@ -2,9 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/run_as.h"
 #include "jetstream/api.h"
 #include "jetstream/config/overlap.h"
 #include "jetstream/config/request.h"
+#include "jetstream/copy/source_consumer.h"
 #include "jetstream/delivery/consumer_match.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/delivery/dispatcher_record.h"
@@ -19,11 +21,13 @@
 #include "jetstream/stream/mask.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
+#include "lib/wire/nats_headers.h"
 
 #define NAMES_MAX 1024
 #define LIST_MAX  256
 
-#define OTHER_MASK "a masked user may use only the consumers that were created with the same mask"
+#define IDENTITY_HEADER "Nats-Stream-Identity"
+#define OTHER_MASK      "a masked user may use only the consumers that were created with the same mask"
 
 /* Ends a pull request with a status. */
 static void refuse_pull(struct jetstream_request *request, struct slice header)
@@ -92,15 +96,18 @@ static bool filters_collide(const struct jetstream_consumer_config *a,
            jetstream_overlap_between(a->filters, a->filter_count, b->filters, b->filter_count);
 }
 
-/* The consumers of a work queue must not have overlapping filters. */
+/* The consumers of a work queue must not have overlapping filters. Those of mirrors and sources
+ * are exempt; a message then stays until each has acknowledged it. */
 static bool is_unique(const struct jetstream_stream *stream,
                       const struct jetstream_consumer_config *config)
 {
-    if (!jetstream_consumer_match_may_overlap(stream, config))
+    if (config->is_sourcing ||
+        (config->filter_count > 0 && !jetstream_consumer_match_may_overlap(stream, config)))
         return true;
     const struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_after(stream, SLICE_NULL);
     for (; dispatcher; dispatcher = jetstream_dispatcher_after(stream, dispatcher->name))
         if (!slice_equal(dispatcher->name, config->name) &&
+            !jetstream_consumer_config_of(dispatcher->consumer)->is_sourcing &&
             filters_collide(jetstream_consumer_config_of(dispatcher->consumer), config))
             return false;
     return true;
@@ -125,12 +132,11 @@ static bool fits(const struct jetstream_stream *stream,
     else if (is_queue && config->ack != JETSTREAM_ACK_EXPLICIT &&
              config->ack != JETSTREAM_ACK_FLOW_CONTROL)
         error = JETSTREAM_ERROR_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK;
-    else if (is_queue && config->deliver != JETSTREAM_DELIVER_ALL)
+    else if (is_queue && config->deliver != JETSTREAM_DELIVER_ALL && !config->is_sourcing)
         error = JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL;
-    else if (is_queue && count > 0 && config->filter_count == 0)
-        error = JETSTREAM_ERROR_CONSUMER_WQ_MULTIPLE_UNFILTERED;
     else if (is_queue && count > 0 && !is_unique(stream, config))
-        error = JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE;
+        error = config->filter_count == 0 ? JETSTREAM_ERROR_CONSUMER_WQ_MULTIPLE_UNFILTERED
+                                          : JETSTREAM_ERROR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE;
     if (error != JETSTREAM_ERROR_NONE)
         jetstream_api_error_set(api_error, error);
     return error == JETSTREAM_ERROR_NONE;
@@ -174,6 +180,12 @@ static void update_consumer(struct jetstream_request *request,
         return;
     }
     jetstream_dispatcher_configured(dispatcher);
+    /* The source has lost what it had not acknowledged. */
+    if (jetstream_consumer_config_of(dispatcher->consumer)->is_sourcing &&
+        !jetstream_consumer_reset(dispatcher->consumer, 0, &request->reset_seq, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
+        return;
+    }
     if (may_want_less && stream->config->retention == JETSTREAM_RETENTION_INTEREST)
         jetstream_retention_scan_start(stream);
     send_created(request, dispatcher);
@@ -200,6 +212,7 @@ static void create_consumer(struct jetstream_request *request, struct jetstream_
         .index = stream->index,
         .budget = js->budget,
         .account = stream->account->name,
+        .domain = js->options.domain,
         .has_interest = jetstream_dispatcher_has_interest,
         .interest_arg = stream,
         .random = core_random(js->core),
@@ -226,6 +239,32 @@ static bool settle(struct jetstream_stream *stream, struct jetstream_request *re
     return stream->config->retention == JETSTREAM_RETENTION_LIMITS ||
            stream->config->storage == JETSTREAM_STORAGE_MEMORY ||
            jetstream_limits_settle(stream, request, JETSTREAM_ERROR_CONSUMER_STORE_FAILED);
+}
+
+/* Checks the request of a mirror or source of another server, and adds the stream's identity to the
+ * response. Returns false after rejecting the request. */
+static bool may_copy(struct jetstream_request *request, const struct jetstream_stream *stream,
+                     const struct jetstream_consumer_config *config)
+{
+    struct jetstream_api_error api_error;
+    struct slice wanted;
+    if (!config->is_direct && !config->is_sourcing)
+        return true;
+    jetstream_source_position_identify(stream, request->identity);
+    if (config->is_sourcing && !broker_run_as_may_read(request->js->core, request->run_as,
+                                                       stream->account->name, stream->topic->name))
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CONSUMER_CREATE,
+                                   "a masked user cannot create a sourcing consumer; create a "
+                                   "durable consumer, and name it in the source");
+    else if (request->header.size > 0 &&
+             wire_nats_headers_find(request->header, IDENTITY_HEADER, &wanted) && wanted.size > 0 &&
+             !slice_equal(wanted, slice_make(request->identity, sizeof(request->identity))))
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_CONSUMER_STREAM_IDENTITY_MISMATCH,
+                                   "%.*s", (int)sizeof(request->identity), request->identity);
+    else
+        return true;
+    jetstream_api_refuse(request, &api_error);
+    return false;
 }
 
 static void create(struct jetstream_request *request, struct jetstream_consumer_subject *subject)
@@ -263,6 +302,10 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
     }
     if (!config) {
         jetstream_api_refuse(request, &api_error);
+        return;
+    }
+    if (!may_copy(request, stream, config)) {
+        jetstream_consumer_config_free(config);
         return;
     }
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_find(stream, config->name);
@@ -537,6 +580,10 @@ void jetstream_api_consumer_reset(struct jetstream_request *request, struct slic
         jetstream_stream_request_retry(request);
         return;
     }
+    struct slice wanted;
+    if (request->header.size > 0 &&
+        wire_nats_headers_find(request->header, IDENTITY_HEADER, &wanted))
+        jetstream_source_consumer_identify(dispatcher, request->identity);
     struct json_writer *w = jetstream_api_begin(request);
     jetstream_info_consumer(w, dispatcher, JETSTREAM_INFO_CREATED);
     /* Skipped messages may now be removed. nats-server omits this scan if no message is left. */

@@ -88,7 +88,7 @@ static const struct jetstream_json_field fields[] = {
     FIELD("num_replicas", INT, "int", AT(config.replicas)),
     FIELD("mem_storage", BOOL, "bool", AT(config.mem_storage), OMITS_ZERO),
     FIELD("direct", BOOL, "bool", AT(config.is_direct), OMITS_ZERO),
-    FIELD("sourcing", BOOL, "bool", AT(is_sourcing), OMITS_ZERO),
+    FIELD("sourcing", BOOL, "bool", AT(config.is_sourcing), OMITS_ZERO),
     FIELD("metadata", PAIRS, "map[string]string", AT(config.metadata), MORE(config.metadata_count),
           OMITS_ZERO),
     FIELD("pause_until", TIME, NULL, AT(config.pause_until_ns), MORE(has_pause), OMITS_ZERO),
@@ -210,6 +210,31 @@ static bool finish(struct jetstream_consumer_draft *draft)
     return config->filters;
 }
 
+/* A mirror or source always asks for the same name. If its stream removes messages that are not
+ * needed, the consumer becomes durable; otherwise each request gets a new one. Returns false if out
+ * of memory. */
+static bool adapt_sourcing(struct jetstream_consumer_config *config,
+                           const struct jetstream_stream_config *stream, uint64_t random)
+{
+    if (!config->is_sourcing || !config->is_direct || config->name.size == 0)
+        return true;
+    if (stream->retention != JETSTREAM_RETENTION_LIMITS) {
+        config->is_direct = false;
+        config->is_durable = true;
+        config->ack = JETSTREAM_ACK_FLOW_CONTROL;
+        config->ack_wait_ns = config->max_deliver = config->inactive_ns = 0;
+        return true;
+    }
+    size_t size = config->name.size + 1 + GENERATED_NAME_SIZE;
+    uint8_t *name = arena_alloc(&config->arena, size);
+    if (!name)
+        return false;
+    *slice_put(name, config->name) = '-';
+    base62_put((char *)name + config->name.size + 1, GENERATED_NAME_SIZE, random);
+    config->name = slice_make(name, size);
+    return true;
+}
+
 /* Copies or generates the name, which must outlive the request. */
 static bool set_name(struct jetstream_consumer_config *config, uint64_t random)
 {
@@ -250,7 +275,7 @@ jetstream_consumer_config_read(struct slice json, const struct jetstream_consume
     enum jetstream_error error = check_names(draft, subject);
     if (!error && !stream)
         error = JETSTREAM_ERROR_STREAM_NOT_FOUND;
-    if (!error && !finish(draft))
+    if (!error && !(finish(draft) && adapt_sourcing(&draft->config, stream, subject->random)))
         error = JETSTREAM_ERROR_INSUFFICIENT_RESOURCES;
     if (error)
         jetstream_api_error_set(api_error, error);

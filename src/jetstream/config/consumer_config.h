@@ -67,6 +67,7 @@ struct jetstream_consumer_config {
     bool may_lag;        /* likewise; see jetstream_consumer_resume() */
     bool mem_storage;
     bool is_direct;
+    bool is_sourcing;       /* a mirror or source of another server has created it */
     int64_t pause_until_ns; /* since the Unix epoch; 0: not paused */
     struct slice *priority_groups;
     size_t priority_group_count;
@@ -122,8 +123,9 @@ bool jetstream_consumer_config_filters_equal(const struct jetstream_consumer_con
  * pause_until. */
 bool jetstream_consumer_config_equal(const struct jetstream_consumer_config *a,
                                      const struct jetstream_consumer_config *b);
-/* Returns true if `after` may replace `before`, and copies the pause from `before` into it. The
- * caller must check that a deliver subject has no subscriber before it is replaced. */
+/* Returns true if `after` may replace `before`, and copies the pause from `before` into it, and
+ * the start of a sourcing consumer. The caller must check that a deliver subject has no subscriber
+ * before it is replaced. */
 NODISCARD bool jetstream_consumer_config_may_change(const struct jetstream_consumer_config *before,
                                                     struct jetstream_consumer_config *after,
                                                     struct jetstream_api_error *api_error);

@@ -118,9 +118,6 @@ static bool check_names(const struct jetstream_consumer_draft *draft,
                         struct jetstream_api_error *api_error)
 {
     const struct jetstream_consumer_config *config = &draft->config;
-    if (draft->is_sourcing)
-        return refuse_with(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
-                           "this server does not support sourcing yet");
     if (config->name.size > 0 && !jetstream_stream_config_is_name(config->name))
         return refuse_with(api_error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
                            "consumer name can not contain '.', '*', '>', '\\', '/'");
@@ -418,6 +415,13 @@ bool jetstream_consumer_config_may_change(const struct jetstream_consumer_config
 {
     bool was_push = before->deliver_subject.data;
     bool is_push = after->deliver_subject.data;
+    /* A source names its position in each request, but its consumer continues after the last
+     * acknowledgement. */
+    if (before->is_sourcing && after->is_sourcing && after->is_durable) {
+        after->deliver = before->deliver;
+        after->start_seq = before->start_seq;
+        after->start_time_ns = before->start_time_ns;
+    }
     const struct {
         bool differs;
         const char *description;
@@ -425,6 +429,7 @@ bool jetstream_consumer_config_may_change(const struct jetstream_consumer_config
         {before->deliver != after->deliver, "deliver policy can not be updated"},
         {before->mem_storage != after->mem_storage, "storage type can not be updated"},
         {before->is_direct != after->is_direct, "direct can not be updated"},
+        {before->is_sourcing != after->is_sourcing, "sourcing can not be updated"},
         {before->start_seq != after->start_seq, "start sequence can not be updated"},
         {before->start_time_ns != after->start_time_ns, "start time can not be updated"},
         {before->ack != after->ack, "ack policy can not be updated"},

@@ -17,7 +17,6 @@ struct jetstream_consumer_draft {
     struct slice *filter_list; /* filter_subjects */
     size_t filter_list_count;
     enum { JETSTREAM_REPLAY_INSTANT, JETSTREAM_REPLAY_ORIGINAL } replay;
-    bool is_sourcing;
     int64_t ack_pending_max;   /* account or server limit; 0 and -1: no limit */
     int64_t request_batch_max; /* server limit; 0: no limit */
     struct slice generated_name;

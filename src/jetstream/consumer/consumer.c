@@ -91,6 +91,7 @@ struct jetstream_consumer *jetstream_consumer_new(const struct jetstream_consume
                                             .index = options->index,
                                             .budget = options->budget,
                                             .account = options->account,
+                                            .domain = options->domain,
                                             .has_interest = options->has_interest,
                                             .interest_arg = options->interest_arg,
                                             .random = options->random,

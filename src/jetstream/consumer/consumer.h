@@ -28,6 +28,7 @@ struct jetstream_consumer_options {
     struct jetstream_index *index; /* must outlive the consumer */
     struct budget *budget;
     struct slice account; /* for advisories; may be null; outlives the consumer */
+    struct slice domain;  /* of JetStream; may be null; outlives the consumer */
     jetstream_consumer_interest_fn has_interest; /* NULL: always true */
     void *interest_arg;
     uint64_t random; /* for pin ids and flow control subjects */

@@ -100,6 +100,7 @@ struct jetstream_consumer {
     struct jetstream_filter *filter;
     struct budget *budget;
     struct slice account;
+    struct slice domain;
     jetstream_consumer_interest_fn has_interest;
     void *interest_arg;
     jetstream_consumer_read_fn read; /* NULL: every message can be sent */

@@ -12,6 +12,7 @@
 #include "jetstream/index/filter.h"
 #include "jetstream/publish/publish.h"
 #include "jetstream/publish/state.h"
+#include "jetstream/remote/remote.h"
 #include "jetstream/retention/limits.h"
 #include "jetstream/retention/retention_scan.h"
 #include "jetstream/source/source.h"
@@ -30,6 +31,12 @@
 static struct jetstream_source *source_at(struct list *node)
 {
     return LIST_ENTRY(node, struct jetstream_source, node);
+}
+
+static const struct jetstream_source_ops *ops_of(const struct jetstream_source *source)
+{
+    return jetstream_source_is_foreign(source) ? &jetstream_remote_ops
+                                               : source->account->js->feed_ops;
 }
 
 /* --- retention in the origin stream ----------------------------------------------------------- */
@@ -62,8 +69,9 @@ void jetstream_copy_release(struct jetstream_source *source)
 static void kept_report(struct jetstream_source *source)
 {
     jetstream_copy_release(source);
-    if (source->feed && source->next_seq > 0 && (source->is_blocked || source->err))
-        source->account->js->feed_ops->report(source);
+    if (source->session ||
+        (source->feed && source->next_seq > 0 && (source->is_blocked || source->err)))
+        ops_of(source)->report(source);
 }
 
 /* --- copying ---------------------------------------------------------------------------------- */
@@ -101,7 +109,7 @@ static enum err begin_mirror(struct jetstream_source *source,
 {
     struct jetstream_stream *stream = source->stream;
     struct jetstream_source_position *position =
-        jetstream_source_position_get(stream, SLICE_LITERAL("*mirror"));
+        jetstream_source_position_get(stream, SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_MIRROR));
     if (!position)
         return ERR_NO_MEMORY;
     if (is_new(start, position->identity))
@@ -122,9 +130,8 @@ static enum err begin_mirror(struct jetstream_source *source,
 static enum err begin(struct jetstream_source *source)
 {
     struct jetstream_source_start start;
-    enum err err = jetstream_source_is_remote(source)
-                       ? source->account->js->feed_ops->start(source, &start)
-                       : jetstream_copy_describe(source, &start);
+    enum err err = jetstream_source_is_remote(source) ? ops_of(source)->start(source, &start)
+                                                      : jetstream_copy_describe(source, &start);
     if (err || source->is_mirror)
         return err ? err : begin_mirror(source, &start);
     struct jetstream_source_position *position =
@@ -138,6 +145,7 @@ static enum err begin(struct jetstream_source *source)
             "the source stream was recreated; copying it from the start source=%.*s stream=%.*s",
             (int)source->config->name.size, (const char *)source->config->name.data,
             (int)source->stream->name.size, (const char *)source->stream->name.data);
+        source->is_recreated = true;
         position->seq = 0;
         position->copy_count = 0;
     }
@@ -187,6 +195,7 @@ static enum err admit(struct jetstream_source *source, uint64_t seq,
     bool is_full = config->sealed || jetstream_limits_refuse(stream, parts->subject, share, false,
                                                              &(struct jetstream_staged){0}) != NULL;
     source->is_blocked |= is_full;
+    source->is_full = is_full;
     return is_full ? ERR_AGAIN : ERR_OK;
 }
 
@@ -225,13 +234,14 @@ static enum err copy_one(struct jetstream_source *source, struct jetstream_sourc
     }
     uint64_t seq = 0;
     err = jetstream_source_is_remote(source)
-              ? source->account->js->feed_ops->next(source, &seq, &found)
+              ? ops_of(source)->next(source, &seq, &found)
               : jetstream_copy_read(source, source->next_seq, &seq, &found);
     if (err == ERR_FENCED) {
         (void)send_batch(source, batch);
         source->next_seq = 0;
         return begin(source);
     }
+    source->is_full = false;
     if (!err)
         err = admit(source, seq, &found);
     bool is_first = !*batch;
@@ -248,13 +258,14 @@ static enum err copy_one(struct jetstream_source *source, struct jetstream_sourc
 }
 
 /* The stream's creator must still be allowed to read the origin and to write to the stream. For an
- * origin in another account, the export is the permission to read. */
+ * origin in another account, the export is the permission to read. A foreign origin needs the right
+ * with which a client receives its deliveries. */
 static bool may_copy(const struct jetstream_source *source)
 {
     struct jetstream_stream *stream = source->stream;
     struct slice run_as = stream->config->run_as;
     struct slice origin = source->config->name;
-    if ((source->origin_account != source->account ||
+    if (((source->origin_account && source->origin_account != source->account) ||
          jetstream_creator_may_read_stream(stream, origin)) &&
         (run_as.size == 0 || jetstream_creator_is_authorized(stream, run_as, &stream->creator)) &&
         (run_as.size == 0 || broker_run_as_may_write(stream->js->core, run_as,
@@ -393,8 +404,8 @@ static void detach(struct jetstream_source *source)
     list_remove(&source->wait.node);
     core_task_cancel(&source->task);
     core_timer_cancel(source->account->js->core, &source->retry);
-    if (source->feed && source->stream)
-        source->account->js->feed_ops->stop(source);
+    if (source->session || (source->feed && source->stream))
+        ops_of(source)->stop(source);
     jetstream_filter_free(source->filter);
     source->filter = NULL;
     source->next_seq = 0;
@@ -459,6 +470,8 @@ static bool build_transforms(struct jetstream_source *source)
 void jetstream_copy_free(struct jetstream_source *source, bool is_deleted)
 {
     struct jetstream_stream *origin = source->origin;
+    if (is_deleted && jetstream_source_is_foreign(source))
+        jetstream_remote_removed(source);
     detach(source);
     list_remove(&source->node);
     list_remove(&source->copier);

@@ -47,3 +47,9 @@ struct jetstream_stream *jetstream_copy_find_mirror(const struct jetstream_accou
                                                     struct slice name);
 /* Writes the member "mirror" or "sources" of STREAM.INFO, if the stream has any. */
 void jetstream_copy_info_write(struct json_writer *w, const struct jetstream_stream *stream);
+/* Returns the time since the last contact with the origin, or -1 if there was none. */
+int64_t jetstream_copy_idle_ns(const struct jetstream_source *source);
+/* Whether this server or cluster should have the origin, but has no such stream. */
+bool jetstream_copy_is_missing(const struct jetstream_source *source);
+/* Writes the member "sources" of STREAM.WHY. */
+void jetstream_copy_why_write(struct json_writer *w, const struct jetstream_stream *stream);

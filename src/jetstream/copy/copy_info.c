@@ -2,15 +2,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/copy/copy.h"
 #include "jetstream/copy/source_consumer.h"
+#include "jetstream/remote/remote.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/stream.h"
 #include "lib/base/units.h"
 
 #define LAG_SMALL 10 /* a mirror with less lag may respond for its origin */
 
-/* Returns the time since the last contact with the origin, or -1 if there was none. A connected
- * origin is reported as if it sent a heartbeat every second. */
-static int64_t idle_ns(const struct jetstream_source *source)
+bool jetstream_copy_is_missing(const struct jetstream_source *source)
+{
+    return jetstream_source_is_remote(source) ? source->err == ERR_NOT_FOUND : !source->origin;
+}
+
+/* A connected origin of this server or cluster is reported as if it sent a heartbeat every second.
+ */
+int64_t jetstream_copy_idle_ns(const struct jetstream_source *source)
 {
     if (source->polled_ns == 0)
         return -1;
@@ -36,8 +42,8 @@ static void add_source(struct json_writer *w, const char *key,
                        const struct jetstream_source *source)
 {
     struct jetstream_api_error api_error;
-    bool is_missing =
-        jetstream_source_is_remote(source) ? source->err == ERR_NOT_FOUND : !source->origin;
+    struct jetstream_source_cause cause;
+    bool is_missing = jetstream_copy_is_missing(source);
     json_object(w, key);
     json_string(w, "name", source->config->name);
     if (source->config->has_external) {
@@ -48,7 +54,7 @@ static void add_source(struct json_writer *w, const char *key,
     }
     json_uint(w, "lag", jetstream_copy_lag(source));
     json_uint_nonzero(w, "seq", source->position ? source->position->seq : 0);
-    json_int(w, "active", idle_ns(source));
+    json_int(w, "active", jetstream_copy_idle_ns(source));
     if (is_missing)
         jetstream_api_error_set(&api_error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     /* the destination is a counter stream, but the origin is not */
@@ -64,6 +70,9 @@ static void add_source(struct json_writer *w, const char *key,
     /* ERR_MOVED: the origin is changing its leader. */
     if (is_missing || (source->err && source->err != ERR_MOVED))
         jetstream_api_error_write(w, "error", &api_error);
+    else if (jetstream_source_is_foreign(source) && jetstream_remote_explain(source, &cause) &&
+             cause.error.error != JETSTREAM_ERROR_NONE)
+        jetstream_api_error_write(w, "error", &cause.error);
     json_string_nonempty(w, "filter_subject", source->config->filter);
     if (source->config->mapping_count > 0)
         add_mappings(w, source->config);

@@ -47,6 +47,20 @@ static bool is_behind(const struct jetstream_source *source, struct jetstream_co
     return first > 0 && first <= source->skipped_seq;
 }
 
+void jetstream_source_consumer_identify(const struct jetstream_dispatcher *dispatcher,
+                                        char out[JETSTREAM_IDENTITY_SIZE])
+{
+    jetstream_source_position_identify(dispatcher->stream, out);
+    if (dispatcher->stream->config->retention != JETSTREAM_RETENTION_WORKQUEUE)
+        return;
+    /* A new consumer of a work queue counts as a new origin. Its filters may match messages below
+     * the position of the copy, which would otherwise be acknowledged without being copied.
+     * So does a restored consumer, because a restored queue uses its later sequences again. */
+    uint64_t created_ms = (uint64_t)(dispatcher->created_ns / NS_PER_MS_SIGNED);
+    for (size_t i = 0; i < JETSTREAM_IDENTITY_SIZE; i++, created_ms /= BASE62_COUNT)
+        out[i] = base62_digit((uint8_t)out[i] + created_ms);
+}
+
 enum err jetstream_source_consumer_describe(const struct jetstream_source *source,
                                             struct jetstream_source_start *out)
 {
@@ -55,15 +69,8 @@ enum err jetstream_source_consumer_describe(const struct jetstream_source *sourc
     if (err)
         return err;
     out->first_seq = MAX(out->first_seq, jetstream_consumer_floor_seq(dispatcher->consumer) + 1);
-    if (source->origin->config->retention != JETSTREAM_RETENTION_WORKQUEUE)
-        return ERR_OK;
-    /* A new consumer of a work queue counts as a new origin. Its filters may match messages below
-     * the position of the copy, which would otherwise be acknowledged without being copied.
-     * So does a restored consumer, because a restored queue uses its later sequences again. */
-    out->is_restored = false;
-    uint64_t created_ms = (uint64_t)(dispatcher->created_ns / NS_PER_MS_SIGNED);
-    for (size_t i = 0; i < JETSTREAM_IDENTITY_SIZE; i++, created_ms /= BASE62_COUNT)
-        out->identity[i] = base62_digit((uint8_t)out->identity[i] + created_ms);
+    out->is_restored &= source->origin->config->retention != JETSTREAM_RETENTION_WORKQUEUE;
+    jetstream_source_consumer_identify(dispatcher, out->identity);
     return ERR_OK;
 }
 

@@ -15,6 +15,9 @@
 #define JETSTREAM_SOURCE_RESTRICTED    ERR_UNVERIFIED /* it may not deliver whole messages */
 #define JETSTREAM_SOURCE_BEHIND        ERR_SEQUENCE   /* it needs messages that a mirror skips */
 
+/* Computes the identity that the origin has for a source that names this consumer. */
+void jetstream_source_consumer_identify(const struct jetstream_dispatcher *dispatcher,
+                                        char out[JETSTREAM_IDENTITY_SIZE]);
 /* Completes the description of the origin. Errors: the reasons above. */
 NODISCARD enum err jetstream_source_consumer_describe(const struct jetstream_source *source,
                                                       struct jetstream_source_start *out);

@@ -186,7 +186,9 @@ bool jetstream_acks_receive_flow(struct bus_service *service, struct bus_message
     const struct jetstream_account *account = CONTAINER_OF(service, struct jetstream_account, flow);
     struct slice tokens[TOKENS_MAX];
     size_t count = split(message->subject, tokens);
-    if (count != 5 && count != 7)
+    struct slice domain = account->js->options.domain;
+    if ((count != 5 && count != 7) ||
+        (count == 7 && domain.size > 0 && !slice_equal(tokens[2], domain)))
         return false;
     struct jetstream_dispatcher *dispatcher = dispatcher_of(account, &tokens[count - 3]);
     if (!dispatcher)

@@ -115,8 +115,6 @@ static enum err poll_send(struct poller *poller, const struct jetstream_source *
     const struct jetstream_stream *stream = source->stream;
     struct text key = {0};
     CHECK(!poller->is_away); /* invariant 4 */
-    if (!source->origin_account)
-        return ERR_NOT_FOUND;
     text_deinit(&poller->answer);
     text_init(&poller->answer);
     text_clear(&poller->origin);

@@ -7,6 +7,7 @@
 #include "jetstream/stream/state.h"
 
 struct jetstream_filter;
+struct jetstream_remote_session;
 
 /* The facts about an origin that a source needs before it copies. */
 struct jetstream_source_start {
@@ -15,12 +16,20 @@ struct jetstream_source_start {
     uint64_t first_seq; /* where to begin if nothing has been copied yet */
 };
 
+/* Why a source has the lag that it has. */
+struct jetstream_source_cause {
+    const char *code; /* a stable word for programs */
+    char why[256];
+    const char *fix;                  /* NULL if there is nothing to do */
+    struct jetstream_api_error error; /* for STREAM.INFO; JETSTREAM_ERROR_NONE if there is none */
+};
+
 /* The runtime state of a stream's mirror, or of one of its sources.
  *
  * In a cluster, the two streams may have different leaders and cores, so there are two such structs
  * (jetstream/feed). The destination's has no origin and reads through js->feed_ops. The origin's
  * has no destination; it keeps messages from being removed, and its task runs when there are new
- * ones. */
+ * ones. A source whose origin is on another server has no origin either (jetstream/remote). */
 struct jetstream_source {
     struct list node;                         /* among the stream's own sources */
     struct list copier;                       /* among the origin's copiers, or in js->orphans */
@@ -29,7 +38,8 @@ struct jetstream_source {
     struct jetstream_account *origin_account; /* NULL if no import leads to the origin */
     struct jetstream_stream *stream;          /* the destination */
     bool is_mirror;
-    void *feed;           /* the state of jetstream/feed, or NULL */
+    void *feed;                               /* the state of jetstream/feed, or NULL */
+    struct jetstream_remote_session *session; /* the state of jetstream/remote, or NULL */
     struct slice run_as;  /* at the origin in a cluster: the destination's creator */
     uint64_t skipped_seq; /* a mirror will never copy the messages up to here */
     uint64_t kept_seq;    /* at the origin: the last sequence of which a copy is committed */
@@ -44,13 +54,17 @@ struct jetstream_source {
     struct core_task task;
     struct core_timer retry;
     struct jetstream_source_position *position; /* for a source, once it has started */
-    uint64_t next_seq;     /* next origin sequence to copy; 0 if not known yet */
-    uint64_t released_seq; /* the origin was notified that copies up to here are durable */
-    uint64_t lag;          /* last known lag */
-    int64_t polled_ns;     /* when the origin was last polled; 0 if never */
-    bool is_blocked;       /* the destination accepts no messages for now */
-    unsigned failures;     /* consecutive runs that ended with an error */
-    enum err err;          /* the last error */
+    uint64_t next_seq;         /* next origin sequence to copy; 0 if not known yet */
+    uint64_t released_seq;     /* the origin was notified that copies up to here are durable */
+    uint64_t lag;              /* last known lag */
+    int64_t polled_ns;         /* when the origin was last polled; 0 if never */
+    bool is_blocked;           /* the destination accepts no messages for now */
+    bool is_full;              /* the reason is its limits, or that it is sealed */
+    bool is_recreated;         /* it has found that the origin was created again */
+    uint64_t missed_first_seq; /* the last range that a foreign origin removed before the copy, */
+    uint64_t missed_seq;       /* up to and including this sequence; 0 if none */
+    unsigned failures;         /* consecutive runs that ended with an error */
+    enum err err;              /* the last error */
 };
 
 /* A stream's place among mirrors and sources. */
@@ -68,7 +82,7 @@ static inline struct jetstream_source *jetstream_source_copier_at(const struct l
     return LIST_ENTRY((struct list *)(uintptr_t)node, struct jetstream_source, copier);
 }
 
-/* How a cluster stream reaches its origins. After ERR_AGAIN, source->wait.ready is called. */
+/* How a stream reaches an origin that is not on its core. After ERR_AGAIN, the source is woken. */
 struct jetstream_source_ops {
     /* Errors: ERR_AGAIN, ERR_NOT_FOUND (there is no such stream), and those of the network. */
     enum err (*start)(struct jetstream_source *source, struct jetstream_source_start *out);
@@ -78,14 +92,21 @@ struct jetstream_source_ops {
                      struct jetstream_read_result *out);
     /* Tells the origin which copies are committed. A source that reads does that anyway. */
     void (*report)(struct jetstream_source *source);
-    /* Frees source->feed. */
+    /* Frees source->feed or source->session. */
     void (*stop)(struct jetstream_source *source);
 };
 
-/* Whether the source reads its origin through js->feed_ops. */
+/* Whether the origin is outside this server or cluster. */
+static inline bool jetstream_source_is_foreign(const struct jetstream_source *source)
+{
+    return source->stream && !source->origin_account;
+}
+
+/* Whether the source reads its origin through a struct jetstream_source_ops. */
 static inline bool jetstream_source_is_remote(const struct jetstream_source *source)
 {
-    return source->stream && source->stream->js->role == JETSTREAM_ROLE_HOME;
+    return jetstream_source_is_foreign(source) ||
+           (source->stream && source->stream->js->role == JETSTREAM_ROLE_HOME);
 }
 
 void jetstream_source_init_all(struct jetstream_sources *sources);

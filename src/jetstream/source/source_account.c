@@ -29,12 +29,24 @@ static void request_write(const struct jetstream_source *source, struct slice pr
     text_add(out, filter);
 }
 
+static bool is_own_domain(const struct jetstream *js, struct slice api)
+{
+    struct slice domain = js->options.domain;
+    struct text own = {0};
+    text_add_text(&own, "$JS.");
+    text_add(&own, domain);
+    text_add_text(&own, ".API");
+    bool is_own = domain.size > 0 && slice_equal(api, text_slice(&own));
+    text_deinit(&own);
+    return is_own;
+}
+
 struct jetstream_account *jetstream_source_account_of(const struct jetstream_source *source)
 {
     const struct jetstream_source_config *config = source->config;
     struct jetstream *js = source->account->js;
     struct text request = {0}, exported = {0}, deliver = {0};
-    if (config->external_api.size == 0)
+    if (config->external_api.size == 0 || is_own_domain(js, config->external_api))
         return source->account;
     request_write(source, config->external_api, &request);
     request_write(source, SLICE_LITERAL("$JS.API"), &exported);

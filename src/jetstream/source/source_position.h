@@ -12,6 +12,7 @@
 #include "jetstream/stream/state_store.h"
 
 #define JETSTREAM_SOURCE_POSITION_RECORD "*sources" /* not a valid consumer name */
+#define JETSTREAM_SOURCE_POSITION_MIRROR "*mirror"  /* the key of a mirror's position */
 
 #define JETSTREAM_IDENTITY_SIZE 8
 #define JETSTREAM_COPIES_MAX    32

@@ -194,6 +194,7 @@ struct jetstream_request {
     const char *type;         /* response type; empty if the response is not JSON */
     uint64_t omitted_seq; /* a get of the next message has skipped the messages up to this one */
     uint64_t reset_seq;   /* CONSUMER.RESET has moved the consumer to this sequence */
+    char identity[8];     /* of the stream, for a header of the response; empty if not wanted */
     bool is_counted;
     bool is_cluster;                     /* it is not for the local streams of a cluster member */
     bool is_unavailable;                 /* there is no leader for it */
