@@ -31,6 +31,7 @@
 #include "cli/replicas.h"
 #include "cli/schema.h"
 #include "cli/sql.h"
+#include "cli/stream.h"
 #include "cli/term/stamp.h"
 #include "cli/token.h"
 #include "cli/topic.h"

@@ -298,8 +298,9 @@ void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_ca
 /* The only requests that are relayed. A final dot means that names follow. */
 static bool is_relayed(struct slice api, bool is_change)
 {
-    static const char *const reads[] = {"STREAM.LIST",    "STREAM.INFO.",   "STREAM.MSG.GET.",
-                                        "CONSUMER.LIST.", "CONSUMER.INFO.", NULL};
+    static const char *const reads[] = {
+        "STREAM.LIST",    "STREAM.INFO.",   "STREAM.WHY.", "STREAM.MSG.GET.",
+        "CONSUMER.LIST.", "CONSUMER.INFO.", NULL};
     static const char *const changes[] = {
         "STREAM.CREATE.",     "STREAM.UPDATE.",   "STREAM.PURGE.",    "STREAM.DELETE.",
         "STREAM.MSG.DELETE.", "CONSUMER.CREATE.", "CONSUMER.DELETE.", NULL};

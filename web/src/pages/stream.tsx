@@ -14,6 +14,7 @@ import { Facts, Loaded, PageHead, Table } from '../table'
 import { count, fullTime, moment, plural, size, zone } from '../words'
 import { Consumers } from './consumers'
 import { Question } from './messages'
+import { Origins } from './origins'
 import { streamFields } from './streams'
 
 type Message = { seq: number; subject: string; time: string; hdrs?: string; data?: string }
@@ -252,6 +253,7 @@ export function Stream({ name }: { name: string }) {
               ['Consumers', count(info.state.consumer_count)],
             ]}
           />
+          {!!(info.config.mirror ?? info.config.sources) && <Origins stream={name} />}
           <nav class="tabs" aria-label={`Stream ${name}`}>
             {tabs.map(([path, label]) => (
               <a
