@@ -10,6 +10,7 @@
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/direct_writer.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/reply.h"
 #include "nats/delivery/streams.h"
@@ -218,7 +219,7 @@ static bool has_member(const void *arg, struct interest *interest, struct slice 
     if (queue->size == 0)
         return match->plain_count > 0 || match->core_count > 0;
     for (uint32_t i = 0; i < match->group_count; i++)
-        if (slice_equal(match->groups[i].name, *queue))
+        if (slice_equal(nats_leaves_group_name(match->groups[i].name), *queue))
             return true;
     return false;
 }

@@ -20,6 +20,7 @@
 #include "nats/delivery/streams.h"
 #include "nats/evict.h"
 #include "nats/lame.h"
+#include "nats/leaf/leaf.h"
 #include "nats/reload.h"
 #include "nats/report/closed.h"
 #include "nats/report/events.h"
@@ -27,13 +28,20 @@
 #include "nats/route/route.h"
 #include "nats/view/view_live.h"
 
+static void urls_changed(struct nats_core *home)
+{
+    nats_info_update_urls(home);
+    nats_leaf_update_urls(home);
+}
+
 static const struct nats_ops ops = {
     .interest_complete = nats_view_reader_listening,
     .view_unsubscribed = nats_view_live_recheck,
     .topic_rebound = nats_view_live_rebound,
     .interest_changed = nats_route_announce,
     .interest_requested = nats_route_interest_tell,
-    .urls_changed = nats_info_update_urls,
+    .leaf_interest_changed = nats_leaf_interest_change,
+    .urls_changed = urls_changed,
     .limit_exceeded = nats_connect_trim,
     .config_resolved = nats_reload_apply,
 };
@@ -82,7 +90,7 @@ static bool core_open(struct nats *nats, struct core *core)
         return false;
     if (home->config->is_least_loaded)
         home->loads = nats_queue_load_new(interest.budget, core_random(core));
-    home->has_queue_rules = home->peers || home->loads;
+    home->has_queue_rules = home->peers || home->loads || nats->leaves;
     home->streams = home->is_guarded ? nats_streams_new(home) : NULL;
     return nats_bound_open(home) == ERR_OK && (home->streams || !home->is_guarded) &&
            home->global.interest && home->view_interest && home->listeners && home->announcements &&
@@ -141,8 +149,9 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
         nats->ws.config = nats_config_ref(options->config);
     if (nats_info_make_keys(nats, core_os(reactor_core(options->reactor, 0))) != ERR_OK ||
         nats_views_add(nats, options->config) != ERR_OK || nats_bus_open(nats) != ERR_OK ||
-        nats_route_open(nats) != ERR_OK || nats_callout_open(nats) != ERR_OK ||
-        nats_events_open(nats) != ERR_OK || nats_closed_init(nats) != ERR_OK) {
+        nats_leaf_open(nats) != ERR_OK || nats_route_open(nats) != ERR_OK ||
+        nats_callout_open(nats) != ERR_OK || nats_events_open(nats) != ERR_OK ||
+        nats_closed_init(nats) != ERR_OK) {
         nats_close(nats);
         return ERR_NO_MEMORY;
     }
@@ -171,6 +180,7 @@ enum err nats_open(const struct nats_options *options, struct nats **out)
 
 void nats_close(struct nats *nats)
 {
+    nats_leaf_close(nats);
     nats_evict_close(nats);
     nats_resolver_stop(nats->resolver);
     nats_route_close(nats);

@@ -8,6 +8,7 @@
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/conn.h"
+#include "nats/leaf/leaf.h"
 #include "nats/nats.h"
 #include "nats/resolver/resolver.h"
 #include "nats/route/route.h"
@@ -50,6 +51,7 @@ static void change_arrives(struct core *core, struct core_message *message)
     excess_close(home, change->excess);
     if (home->config->accounts.count > 0)
         nats_connect_trim(home);
+    nats_leaf_reload(home);
     nats_bus_accounts_changed(home);
     free(change);
 }

@@ -80,6 +80,8 @@ void server_nats_say(const struct server_options *options, const struct server_p
                     options->settings->mqtt.tls ? "Listening for MQTT clients on tls://"
                                                 : "Listening for MQTT clients on mqtt://",
                     places->mqtt);
+    if (places->leaves)
+        say_address(options, "Listening for leafnode connections on ", places->leaves);
     say_address(options, "Listening for client connections on ", places->nats);
     if (places->routes)
         say_address(options, "Listening for route connections on ", places->routes);
@@ -136,6 +138,8 @@ static enum err write_ports(const struct server_options *options,
     struct json_writer *w = JSON_WRITER(&content, JSON_PLAIN);
     json_object(w, NULL);
     add_url(w, "nats", "nats", places->nats);
+    if (places->leaves)
+        add_url(w, "leafnodes", "nats", places->leaves);
     if (places->routes)
         add_url(w, "cluster", "nats", places->routes);
     if (places->http)

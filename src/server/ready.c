@@ -37,6 +37,11 @@ static void add_listeners(const struct server_settings *settings,
         text_add_text(line, between);
         add_address(line, places->mqtt, "MQTT on ");
     }
+    if (places->leaves) {
+        text_add_text(line, between);
+        add_address(line, places->leaves, "leaf nodes on ");
+        between = "; ";
+    }
     if (places->routes) {
         text_add_text(line, between);
         add_address(line, places->routes, "routes on ");

@@ -13,6 +13,7 @@ struct server_places {
     struct listener *websocket;
     struct listener *mqtt;
     struct listener *routes;
+    struct listener *leaves;
     struct listener *http;
     struct listener *postgres;
     struct listener *registry; /* the schema registry's own port */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/secure.h"
 
+#include "nats/leaf/leaf.h"
 #include "server/setup/setup.h"
 
 /* A node that runs its controller has its replication listener last. */
@@ -27,6 +28,8 @@ static void review_pins(struct server *server, const void *owner, struct securit
         listener = server->websocket_listener;
     else if (owner == &server->mqtt_listener)
         listener = server->mqtt_listener;
+    else if (owner == &server->leaf_listener)
+        listener = server->leaf_listener;
     else if (owner == &server->routes.listener)
         listener = server->routes.listener;
     else if (owner == server->http.admin)
@@ -48,6 +51,8 @@ static void put_tls(void *arg, size_t door, struct security_tls *tls)
         nats_websocket_set_tls(server->nats, tls);
     else if (server->secured[door] == &server->mqtt_listener)
         mqtt_set_tls(server->mqtt, tls);
+    else if (server->secured[door] == &server->leaf_listener)
+        nats_leaf_set_tls(server->nats, tls);
     else if (server->secured[door] == &server->routes.listener ||
              server->secured[door] == &server->routes.peers)
         nats_routes_set_tls(server->nats, server->secured[door] == &server->routes.peers, tls);
@@ -85,7 +90,8 @@ static void configure_cache(struct server *server, const struct server_settings 
     cache->is_on = !settings->skips_ocsp_cache;
     cache->is_needed = (settings->tls && settings->tls->peer.is_on) ||
                        (settings->websocket.tls && settings->websocket.tls->peer.is_on) ||
-                       (settings->mqtt.tls && settings->mqtt.tls->peer.is_on);
+                       (settings->mqtt.tls && settings->mqtt.tls->peer.is_on) ||
+                       (settings->leaf.tls && settings->leaf.tls->peer.is_on);
 }
 
 enum err server_secure_open(struct server *server, struct diag *diag)

@@ -11,6 +11,7 @@
 #include "kafka/kafka.h"
 #include "lib/base/text.h"
 #include "lib/reactor/balance.h"
+#include "nats/leaf/leaf.h"
 #include "nats/nats.h"
 #include "server/backup.h"
 #include "server/certs/keystore.h"
@@ -18,6 +19,7 @@
 #include "server/certs/tls_reload.h"
 #include "server/cluster.h"
 #include "server/http.h"
+#include "server/leaves.h"
 #include "server/modules.h"
 #include "server/mqtt.h"
 #include "server/nats.h"
@@ -428,6 +430,7 @@ static struct server_places places_of(const struct server *server)
         .websocket = server->websocket_listener,
         .mqtt = server->mqtt_listener,
         .routes = server->routes.listener,
+        .leaves = server->leaf_listener,
         .http = server->http.listener,
         .registry = server->http.registry.listener,
         .postgres = server->http.postgres_listener,
@@ -481,6 +484,8 @@ static enum err listeners_each(struct server *server, enum err (*act)(struct lis
         err = act(server->websocket_listener);
     if (!err && server->mqtt_listener)
         err = act(server->mqtt_listener);
+    if (!err && server->leaf_listener)
+        err = act(server->leaf_listener);
     if (!err && server->http.postgres_listener)
         err = act(server->http.postgres_listener);
     return err;
@@ -501,6 +506,8 @@ static enum err let_in(struct server *server, struct diag *diag)
             diag_set(diag, "cannot start: %s", err_text(err));
     }
     server->is_waiting = false;
+    if (!err)
+        nats_leaf_start(server->nats);
     return err;
 }
 
@@ -584,9 +591,10 @@ void server_reload(struct server *server, struct server_settings *take_settings)
 enum err server_open(const struct server_options *options, struct server **out, struct diag *diag)
 {
     static enum err (*const steps[])(struct server *, struct diag *) = {
-        open_reactor,     open_signals, open_store,   open_backup, open_broker, server_secure_open,
-        open_kafka,       open_setup,   open_cluster, open_nats,   open_routes, open_jetstream,
-        server_mqtt_open, open_http,    open_repair,  open_pages,  start_setup, open_doors,
+        open_reactor,       open_signals, open_store,     open_backup,      open_broker,
+        server_secure_open, open_kafka,   open_setup,     open_cluster,     open_nats,
+        server_leaves_open, open_routes,  open_jetstream, server_mqtt_open, open_http,
+        open_repair,        open_pages,   start_setup,    open_doors,
     };
     struct server *server = calloc(1, sizeof(*server));
     if (!server) {

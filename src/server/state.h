@@ -45,6 +45,7 @@ struct server {
     struct listener *websocket_listener;
     struct mqtt *mqtt; /* NULL on a standalone server without a listener for it */
     struct listener *mqtt_listener;
+    struct listener *leaf_listener;
     struct server_routes routes;
     struct server_http http;
     struct monitor_system *system;

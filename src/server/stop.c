@@ -4,6 +4,7 @@
 
 #include <signal.h>
 
+#include "nats/leaf/leaf.h"
 #include "server/cluster.h"
 #include "server/notify.h"
 #include "server/state.h"
@@ -58,6 +59,9 @@ void server_stop_listeners(struct server *server)
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
     close_one(&server->mqtt_listener);
+    close_one(&server->leaf_listener);
+    if (server->nats)
+        nats_leaf_stop(server->nats);
     repair_stop(server->repair);
     close_one(&server->routes.listener);
     server_http_stop(&server->http);
@@ -114,6 +118,8 @@ static void enter_lame_duck(struct server *server)
     close_one(&server->nats_listener);
     close_one(&server->websocket_listener);
     close_one(&server->mqtt_listener);
+    close_one(&server->leaf_listener);
+    nats_leaf_stop(server->nats);
     nats_lame_duck(server->nats, nats_is_gone, server);
 }
 

@@ -336,7 +336,7 @@ class NatsServer(unittest.TestCase):
         self.addCleanup(shutil.rmtree, folder)
         path = os.path.join(folder, "nats.conf")
         for text in ("gateway { port: 1 }", "accounts: {A: {teleport: a}}",
-                     "leafnodes { port: 1 }", "mqtt { port: 1 }"):
+                     "mqtt { port: 1 }"):
             pathlib.Path(path).write_text(text, encoding="utf-8")
             code, said = leatd.run(["nats-server", "-c", path])
             self.assertEqual(code, 1, said)

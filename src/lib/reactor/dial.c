@@ -116,6 +116,12 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
 static const struct conn_ops handshake_ops = {
     .on_input = on_input, .on_secure = on_secure, .on_close = on_close};
 
+void dial_secure(struct conn *conn, const struct dial_options *options, struct diag *why)
+{
+    conn_secure(conn, options->take_context, options->timeout_ms);
+    (void)conn_tls_connect(conn, options->host, why); /* on failure, on_close is called */
+}
+
 static uint64_t left_ms(const struct dial *dial)
 {
     uint64_t now_ns = dial->core->now_ns;

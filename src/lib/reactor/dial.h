@@ -26,5 +26,9 @@ struct dial_options {
 
 /* Returns NULL if out of memory. Never falls back from TLS to plaintext. */
 struct dial *dial_start(struct core *core, const struct dial_options *options);
+/* Starts TLS as the client on a connection that was opened without it, and that has no unconsumed
+ * input. Only host, take_context and timeout_ms apply. on_secure or on_close follows. A failure is
+ * described in why, which must live as long. */
+void dial_secure(struct conn *conn, const struct dial_options *options, struct diag *why);
 /* Cancels an attempt whose done has not been called yet; done will not be called. */
 void dial_cancel(struct dial *dial);

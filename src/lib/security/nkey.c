@@ -41,11 +41,11 @@ void security_nkey_encode(enum security_nkey_kind kind, const uint8_t bytes[SECU
     }
 }
 
-static bool decode_raw(struct slice text, uint8_t raw[RAW_SIZE])
+static bool decode_raw(struct slice text, uint8_t *raw, size_t raw_size)
 {
     uint32_t bits = 0;
     unsigned count = 0;
-    if (text.size != SECURITY_NKEY_TEXT_SIZE)
+    if (text.size != (raw_size * 8 + 4) / 5)
         return false;
     for (size_t i = 0; i < text.size; i++) {
         const char *letter = text.data[i] ? strchr(letters, text.data[i]) : NULL;
@@ -61,11 +61,23 @@ static bool decode_raw(struct slice text, uint8_t raw[RAW_SIZE])
     return true;
 }
 
+bool security_nkey_seed_decode(struct slice text, uint8_t out[SECURITY_NKEY_BYTES])
+{
+    uint8_t raw[RAW_SIZE + 1]; /* the prefix has two bytes */
+    bool is_valid = decode_raw(text, raw, sizeof(raw)) && text.data[0] == 'S' &&
+                    text.data[1] == 'U' &&
+                    crc16(raw, RAW_SIZE - 1) == (raw[RAW_SIZE - 1] | raw[RAW_SIZE] << 8);
+    if (is_valid)
+        memcpy(out, raw + 2, SECURITY_NKEY_BYTES);
+    sodium_memzero(raw, sizeof(raw));
+    return is_valid;
+}
+
 bool security_nkey_decode(struct slice text, enum security_nkey_kind kind,
                           uint8_t out[SECURITY_NKEY_BYTES])
 {
     uint8_t raw[RAW_SIZE];
-    if (!decode_raw(text, raw) || raw[0] != kind)
+    if (!decode_raw(text, raw, sizeof(raw)) || raw[0] != kind)
         return false;
     uint16_t crc = crc16(raw, RAW_SIZE - 2);
     if (raw[RAW_SIZE - 2] != (uint8_t)crc || raw[RAW_SIZE - 1] != (uint8_t)(crc >> 8))

@@ -24,6 +24,9 @@ enum security_nkey_kind {
 /* Returns false if text is not a public key of that kind. */
 NODISCARD bool security_nkey_decode(struct slice text, enum security_nkey_kind kind,
                                     uint8_t out[SECURITY_NKEY_BYTES]);
+/* Decodes the seed of a user ("SU..."), which is its secret key. Returns false for any other text.
+ */
+NODISCARD bool security_nkey_seed_decode(struct slice text, uint8_t out[SECURITY_NKEY_BYTES]);
 /* The output is not NUL-terminated. */
 void security_nkey_encode(enum security_nkey_kind kind, const uint8_t bytes[SECURITY_NKEY_BYTES],
                           char out[SECURITY_NKEY_TEXT_SIZE]);

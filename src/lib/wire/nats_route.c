@@ -1,4 +1,4 @@
-// Parses and writes the frames of a route.
+// Parses and writes the frames of a route, and parses those of a leaf connection.
 // SPDX-License-Identifier: Apache-2.0
 //
 // All frames but one are nats-server's. The exception is
@@ -7,8 +7,9 @@
 //     size>\r\n<prefix><payload>\r\n<run-as>
 //
 // The prefix has the numbers of NUMBERS, the sizes of STRINGS (0 for a null slice, or else the size
-// plus 1), all as unsigned varints, then the 16 bytes of the topic if the flag ORIGIN is set, and
-// then the strings. A reader ignores further bytes, so that a later release can add fields.
+// plus 1), all as unsigned varints, then the 16 bytes of the topic if the flag ORIGIN is set, then
+// the strings, and then a varint if the flag LEAF is set. A reader ignores further bytes, so that a
+// later release can add fields.
 #include "lib/wire/nats_route.h"
 
 #include "lib/base/digits.h"
@@ -41,6 +42,7 @@ struct verb {
     bool has_leaf;
     bool has_headers;
     bool removes;
+    bool lacks_account;
 };
 
 static const struct verb VERBS[] = {
@@ -52,6 +54,20 @@ static const struct verb VERBS[] = {
     {.text = "LMSG", .op = WIRE_NATS_ROUTE_MESSAGE, .has_leaf = true, .has_headers = true},
     {.text = "LS+", .op = WIRE_NATS_ROUTE_INTEREST, .has_leaf = true},
     {.text = "LS-", .op = WIRE_NATS_ROUTE_INTEREST, .has_leaf = true, .removes = true},
+    {.text = "PING", .op = WIRE_NATS_ROUTE_PING},
+    {.text = "PONG", .op = WIRE_NATS_ROUTE_PONG},
+    {.text = "INFO", .op = WIRE_NATS_ROUTE_INFO},
+    {.text = "CONNECT", .op = WIRE_NATS_ROUTE_CONNECT},
+    {.text = "+OK", .op = WIRE_NATS_ROUTE_OK},
+    {.text = "-ERR", .op = WIRE_NATS_ROUTE_ERR},
+};
+
+static const struct verb LEAF_VERBS[] = {
+    {.text = "LMSG", .op = WIRE_NATS_ROUTE_MESSAGE, .lacks_account = true},
+    {.text = "HMSG", .op = WIRE_NATS_ROUTE_MESSAGE, .lacks_account = true, .has_headers = true},
+    {.text = "LS+", .op = WIRE_NATS_ROUTE_INTEREST, .lacks_account = true},
+    {.text = "LS-", .op = WIRE_NATS_ROUTE_INTEREST, .lacks_account = true, .removes = true},
+    {.text = "RMSG", .op = WIRE_NATS_ROUTE_MESSAGE, .lacks_account = true},
     {.text = "PING", .op = WIRE_NATS_ROUTE_PING},
     {.text = "PONG", .op = WIRE_NATS_ROUTE_PONG},
     {.text = "INFO", .op = WIRE_NATS_ROUTE_INFO},
@@ -116,13 +132,14 @@ static enum wire_nats_status parse_interest(struct slice args, const struct verb
                                             bool names_leaf, struct wire_nats_route_frame *out)
 {
     struct slice text;
-    out->leaf = SLICE_NULL;
+    out->leaf = out->account = SLICE_NULL;
     out->weight = !verb->removes;
     if (verb->has_leaf && (names_leaf || !verb->removes) && !take_first(&args, &out->leaf))
         return WIRE_NATS_CLOSE;
     if (verb->has_leaf && !names_leaf)
         out->leaf = SLICE_LITERAL("_");
-    if (!take_first(&args, &out->account) || !take_first(&args, &out->subject))
+    if (!(verb->lacks_account || take_first(&args, &out->account)) ||
+        !take_first(&args, &out->subject))
         return WIRE_NATS_CLOSE;
     if (take_first(&args, &out->groups) && !verb->removes && !take_last(&args, &text, &out->weight))
         return WIRE_NATS_CLOSE;
@@ -167,10 +184,12 @@ static bool parse_line(struct slice args, const struct verb *verb, struct body *
         (!take_last(&args, &out->header_text, &out->header_size) ||
          out->header_size > body->payload_size))
         return false;
+    out->leaf = out->account = SLICE_NULL;
     if (is_extended)
         return take_last(&args, &text, &body->run_as_size) &&
                take_last(&args, &text, &body->prefix_size) && !take_first(&args, &text);
-    return (!verb->has_leaf || take_first(&args, &text)) && take_first(&args, &out->account) &&
+    return (!verb->has_leaf || take_first(&args, &out->leaf)) &&
+           (verb->lacks_account || take_first(&args, &out->account)) &&
            take_first(&args, &out->subject) && parse_middle(args, out);
 }
 
@@ -212,7 +231,9 @@ static bool parse_prefix(struct slice rest, struct wire_nats_route_frame *out)
         if (sizes[i] > 0 && !take_bytes(&rest, sizes[i] - 1, text))
             return false;
     }
-    return true;
+    out->extension.leaf = 0;
+    return !(out->extension.flags & WIRE_NATS_ROUTE_LEAF) ||
+           take_varint(&rest, &out->extension.leaf);
 }
 
 static enum wire_nats_status parse_body(struct slice input, const struct body *body,
@@ -240,10 +261,11 @@ static enum wire_nats_status parse_body(struct slice input, const struct body *b
 }
 
 /* Returns the verb with which the line begins, in any case, and removes it from the line. */
-static const struct verb *take_verb(struct slice *line)
+static const struct verb *take_verb(struct slice *line, bool is_leaf)
 {
-    for (size_t i = 0; i < COUNT_OF(VERBS); i++) {
-        const char *text = VERBS[i].text;
+    const struct verb *verbs = is_leaf ? LEAF_VERBS : VERBS;
+    for (size_t i = 0; i < (is_leaf ? COUNT_OF(LEAF_VERBS) : COUNT_OF(VERBS)); i++) {
+        const char *text = verbs[i].text;
         size_t size = 0;
         while (text[size] && size < line->size &&
                (line->data[size] == text[size] ||
@@ -252,7 +274,7 @@ static const struct verb *take_verb(struct slice *line)
         if (text[size] || (size < line->size && line->data[size] > ' ' && line->data[size] != '{'))
             continue;
         *line = slice_make(line->data + size, line->size - size);
-        return &VERBS[i];
+        return &verbs[i];
     }
     return NULL;
 }
@@ -267,7 +289,7 @@ enum wire_nats_status wire_nats_route_next(struct slice input,
     out->wanted = 0;
     if (!end && input.size <= VERB_SIZE_MAX)
         return WIRE_NATS_INCOMPLETE;
-    const struct verb *verb = take_verb(&line);
+    const struct verb *verb = take_verb(&line, limits->is_leaf);
     if (!verb || (verb->op == WIRE_NATS_ROUTE_EXTENDED && !limits->is_extended))
         return WIRE_NATS_UNKNOWN;
     if (!end)
@@ -293,8 +315,8 @@ size_t wire_nats_route_framing_size(const struct wire_nats_route_frame *frame)
 {
     if (frame->op != WIRE_NATS_ROUTE_EXTENDED)
         return LINE_SIZE_FIXED + frame->account.size + frame->subject.size + frame->reply.size +
-               frame->groups.size;
-    size_t size = LINE_SIZE_FIXED + (COUNT_OF(NUMBERS) + COUNT_OF(STRINGS)) * VARINT_SIZE_MAX +
+               frame->groups.size + frame->leaf.size;
+    size_t size = LINE_SIZE_FIXED + (COUNT_OF(NUMBERS) + COUNT_OF(STRINGS) + 1) * VARINT_SIZE_MAX +
                   sizeof(struct uuid) + frame->extension.run_as.size;
     for (size_t i = 0; i < COUNT_OF(STRINGS); i++)
         size += AT(const struct slice, frame, STRINGS[i])->size;
@@ -322,7 +344,11 @@ static uint8_t *put_extended(uint8_t *at, const struct wire_nats_route_frame *fr
 {
     uint8_t fixed[(COUNT_OF(NUMBERS) + COUNT_OF(STRINGS)) * VARINT_SIZE_MAX + sizeof(struct uuid)];
     uint8_t *end = fixed;
-    size_t texts_size = 0;
+    uint8_t leaf[VARINT_SIZE_MAX];
+    size_t leaf_size = frame->extension.flags & WIRE_NATS_ROUTE_LEAF
+                           ? varint_u64_put(leaf, frame->extension.leaf)
+                           : 0;
+    size_t texts_size = leaf_size;
     for (size_t i = 0; i < COUNT_OF(NUMBERS); i++)
         end += varint_u64_put(end, *AT(const uint64_t, frame, NUMBERS[i]));
     for (size_t i = 0; i < COUNT_OF(STRINGS); i++) {
@@ -338,14 +364,17 @@ static uint8_t *put_extended(uint8_t *at, const struct wire_nats_route_frame *fr
     at = slice_put(at, slice_make(fixed, (size_t)(end - fixed)));
     for (size_t i = 0; i < COUNT_OF(STRINGS); i++)
         at = slice_put(at, *AT(const struct slice, frame, STRINGS[i]));
-    return at;
+    return slice_put(at, slice_make(leaf, leaf_size));
 }
 
 uint8_t *wire_nats_route_put_head(uint8_t *at, const struct wire_nats_route_frame *frame)
 {
     if (frame->op == WIRE_NATS_ROUTE_EXTENDED)
         return put_extended(at, frame);
-    at = slice_put(at, frame->header_size > 0 ? SLICE_LITERAL("HMSG") : SLICE_LITERAL("RMSG"));
+    if (frame->leaf.data)
+        at = put_word(slice_put(at, SLICE_LITERAL("LMSG")), frame->leaf);
+    else
+        at = slice_put(at, frame->header_size > 0 ? SLICE_LITERAL("HMSG") : SLICE_LITERAL("RMSG"));
     at = put_word(put_word(at, frame->account), frame->subject);
     if (frame->groups.size > 0)
         at = put_word(at, frame->reply.data ? SLICE_LITERAL("+") : SLICE_LITERAL("|"));
@@ -353,7 +382,7 @@ uint8_t *wire_nats_route_put_head(uint8_t *at, const struct wire_nats_route_fram
         at = put_word(at, frame->reply);
     if (frame->groups.size > 0)
         at = put_word(at, frame->groups);
-    if (frame->header_size > 0)
+    if (frame->header_size > 0 || frame->leaf.data)
         at = put_number(at, frame->header_size);
     return put_line_end(put_number(at, frame->payload.size));
 }

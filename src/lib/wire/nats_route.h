@@ -1,4 +1,4 @@
-// The protocol between the servers of a NATS cluster: parses and writes one frame at a time.
+// The protocol of routes and leaf connections: parses and writes one frame at a time.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -27,6 +27,7 @@ enum wire_nats_route_flag {
     WIRE_NATS_ROUTE_ORIGIN = 1 << 6,  /* mask and topic are set */
     WIRE_NATS_ROUTE_TRACKED = 1 << 7, /* the sender's core wants a report of the answer */
     WIRE_NATS_ROUTE_ANSWER = 1 << 8, /* no message: reports that the request `ticket` is answered */
+    WIRE_NATS_ROUTE_LEAF = 1 << 9,   /* leaf is set */
 };
 
 /* The fields that only XMSG has. */
@@ -36,6 +37,7 @@ struct wire_nats_route_extension {
     uint64_t core;
     uint64_t ticket;
     uint64_t mask;
+    uint64_t leaf; /* identifies the leaf cluster from which the message has come */
     struct uuid topic;
     struct slice also;  /* another name of the message; in the input it follows the subject */
     struct slice shown; /* the subject that subscribers see */
@@ -53,9 +55,9 @@ struct wire_nats_route_frame {
     struct slice account;
     struct slice subject; /* not validated */
     struct slice groups;  /* names of queue groups, separated by blanks; interest has at most one */
+    struct slice leaf;    /* on a route, the leaf cluster from which it has come; not in XMSG */
     /* Only interest. */
-    struct slice leaf; /* the cluster of the leaf node that has the subscriptions */
-    uint32_t weight;   /* members of the group, or 1; 0 removes the interest */
+    uint32_t weight; /* members of the group, or 1; 0 removes the interest */
     /* Only messages. The digits are not used for writing. */
     uint32_t header_size;
     struct slice reply;
@@ -72,6 +74,7 @@ struct wire_nats_route_limits {
     uint32_t line_size_max;
     uint32_t body_size_max; /* of all that follows a message's line */
     bool is_extended;       /* XMSG is allowed */
+    bool is_leaf;           /* a leaf connection, whose frames name no account and no cluster */
     bool names_leaf;        /* LS- names the leaf's cluster; if not, that of LS+ is left out too */
 };
 

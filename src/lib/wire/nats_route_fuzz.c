@@ -11,10 +11,11 @@ static void check_same(const struct wire_nats_route_frame *a, const struct wire_
     CHECK(a->op == b->op && a->header_size == b->header_size);
     CHECK(slice_equal(a->account, b->account) && slice_equal(a->subject, b->subject));
     CHECK(slice_equal(a->reply, b->reply) && slice_equal(a->payload, b->payload));
+    CHECK(slice_equal(a->leaf, b->leaf));
     if (a->op != WIRE_NATS_ROUTE_EXTENDED)
         return;
     const struct wire_nats_route_extension *one = &a->extension, *two = &b->extension;
-    CHECK(one->flags == two->flags && one->mask == two->mask &&
+    CHECK(one->flags == two->flags && one->mask == two->mask && one->leaf == two->leaf &&
           uuid_equal(&one->topic, &two->topic));
     CHECK(slice_equal(one->run_as, two->run_as) && slice_equal(one->client, two->client));
     CHECK(slice_equal(one->envelope, two->envelope) && slice_equal(a->groups, b->groups));
@@ -22,7 +23,8 @@ static void check_same(const struct wire_nats_route_frame *a, const struct wire_
 
 static void write_again(const struct wire_nats_route_frame *frame)
 {
-    const struct wire_nats_route_limits limits = {UINT32_MAX, UINT32_MAX, true, true};
+    const struct wire_nats_route_limits limits = {
+        .line_size_max = UINT32_MAX, .body_size_max = UINT32_MAX, .is_extended = true};
     struct wire_nats_route_frame again;
     size_t size_max = wire_nats_route_framing_size(frame) + frame->payload.size;
     uint8_t *start = malloc(size_max);
@@ -38,7 +40,10 @@ static void write_again(const struct wire_nats_route_frame *frame)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct wire_nats_route_limits limits = {256, 4096, true, size % 2 == 0};
+    const struct wire_nats_route_limits limits = {.line_size_max = 256,
+                                                  .body_size_max = 4096,
+                                                  .is_extended = true,
+                                                  .names_leaf = size % 2 == 0};
     struct slice rest = slice_make(data, size);
     struct wire_nats_route_frame frame, cut;
     while (wire_nats_route_next(rest, &limits, &frame) == WIRE_NATS_COMPLETE) {

@@ -6,6 +6,7 @@
 
 #include "lib/security/tls.h"
 #include "nats/auth/claims.h"
+#include "nats/auth/leaf_config.h"
 
 /* Names of users come from the configuration alone: nobody outside can make them collide. */
 #define USERS_SEED UINT64_C(0x6c6561745f6e6174)
@@ -144,6 +145,10 @@ void nats_config_unref(struct nats_config *config)
     while ((account = map_next(&config->accounts, &position)) != NULL)
         nats_claims_unref(account->claims);
     security_tls_unref(config->resolver_tls);
+    for (struct nats_config_remote *at = config->leaf && !config->origin ? config->leaf->remotes
+                                                                         : NULL;
+         at; at = at->next)
+        security_tls_unref(at->tls);
     nats_config_unref(config->origin);
     map_deinit(&config->users);
     map_deinit(&config->accounts);

@@ -35,6 +35,11 @@ static inline bool nats_config_is_mqtt(enum nats_kind kind)
     return kind & (NATS_KIND_MQTT | NATS_KIND_MQTT_WS);
 }
 
+static inline bool nats_config_is_leaf(enum nats_kind kind)
+{
+    return kind & (NATS_KIND_LEAF | NATS_KIND_LEAF_WS);
+}
+
 struct nats_user {
     struct slice name;                              /* for an NKey user: the public key */
     struct slice password;                          /* plain or a bcrypt hash */
@@ -134,6 +139,8 @@ struct nats_account {
     struct nats_mapping *mappings;
     struct nats_claims *claims; /* operator mode: a reference; NULL: of the file */
     int64_t connections_max;    /* INT64_MAX: no limit */
+    int64_t leaves_max;         /* leaf connections of one server, if limits_leaves */
+    bool limits_leaves;
     const struct security_permissions *default_permissions; /* of users without permissions */
     struct security_limits limits;                          /* of each connection */
     struct bus_account jetstream; /* whether it has that, and how much of it */
@@ -271,6 +278,7 @@ struct nats_config {
     struct nats_config_websocket websocket;
     struct nats_config_mqtt mqtt;
     struct nats_config_cluster cluster;
+    struct nats_config_leaf *leaf; /* leaf_config.h; NULL: there is no block `leafnodes` */
     struct slice client_advertise; /* "host" or "host:port" for clients; null: the listener's */
     bool is_least_loaded;          /* queue_groups.balance */
 

@@ -190,6 +190,22 @@ const struct security_principal *nats_login_no_auth_user(struct nats_config *con
                                                     : NULL;
 }
 
+const struct security_principal *nats_login_local(struct nats_config *config, struct slice account,
+                                                  struct slice name)
+{
+    config = config->base ? config->base : config;
+    const struct nats_user *user = nats_config_user(config, name);
+    const struct nats_user anonymous = {.name = security_principal_anonymous.name,
+                                        .account = nats_config_account(config, account)};
+    if (name.data)
+        return user && user->account == anonymous.account ? admit(config, user, SECURITY_LOGIN_NONE)
+                                                          : NULL;
+    if (anonymous.account)
+        return admit(config, &anonymous, SECURITY_LOGIN_NONE);
+    return slice_equal_text(account, SECURITY_ACCOUNT_GLOBAL) ? &security_principal_anonymous
+                                                              : NULL;
+}
+
 bool nats_login_has_moved(const struct security_principal *principal,
                           const struct nats_config *config)
 {

@@ -65,3 +65,7 @@ bool nats_login_has_moved(const struct security_principal *principal,
 const struct security_principal *nats_login_renew(const struct security_principal *principal,
                                                   const struct nats_config *old,
                                                   struct nats_config *config);
+/* Returns the principal of a connection that this server opens: the named user, or with a null name
+ * the anonymous user of the account. Returns NULL if the account does not have that user. */
+const struct security_principal *nats_login_local(struct nats_config *config, struct slice account,
+                                                  struct slice name);

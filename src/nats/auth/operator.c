@@ -193,6 +193,8 @@ enum err nats_operator_add(struct nats_config *config, struct nats_claims *claim
     account->name = jwt->subject;
     account->claims = claims;
     account->connections_max = conn_max < 0 ? INT64_MAX : conn_max;
+    account->leaves_max = nats_claims_limit(limits, "leaf");
+    account->limits_leaves = account->leaves_max >= 0;
     account->default_permissions = claims->default_permissions;
     account->limits =
         (struct security_limits){.subscriptions_max = nats_claims_limit(limits, "subs"),

@@ -31,6 +31,9 @@ struct nats_protocol {
     void (*tick)(struct nats_conn *conn);
     /* A reload has replaced the principal; the subscriptions must be checked again. */
     void (*renewed)(struct nats_conn *conn);
+    /* Returns the principal under a new configuration, or NULL to close the connection. It is set
+     * only for a connection that this server has opened, and that has therefore no login. */
+    const struct security_principal *(*renew)(struct nats_conn *conn, struct nats_config *config);
 };
 
 /* The connections in nats_core.conns are of this kind. */

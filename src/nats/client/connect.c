@@ -77,7 +77,8 @@ static enum nats_reason enter_account(struct nats_conn *conn)
     struct nats_account_state *acc = nats_account_state_open(conn->home, number);
     if (!acc)
         return NATS_REASON_OUT_OF_MEMORY;
-    if (shared != conn->shared) {
+    if (shared != conn->shared &&
+        !nats_config_is_leaf(conn->kind)) { /* leaves have their own limit */
         nats_connect_leave(conn);
         if (shared && !count_in(shared, account->connections_max))
             return NATS_REASON_MAX_ACCOUNT_CONNECTIONS;

@@ -14,6 +14,7 @@
 #include "broker/run_as.h"
 #include "broker/subject.h"
 #include "broker/table.h"
+#include "nats/auth/leaf_config.h"
 #include "nats/client/callout.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/state.h"
@@ -376,6 +377,9 @@ static int64_t authorize(const struct query *query)
             .login = SECURITY_LOGIN_CALLOUT, .account = query->account, .name = run_as->name};
         return authorize_principal(authorize_token(home, &creator, run_as, value), query);
     }
+    if (slice_equal(run_as->name, security_principal_anonymous.name) &&
+        nats_config_leaf_has_anonymous(config, query->account))
+        return INT64_MAX;
     for (size_t i = 0; i < NATS_KIND_COUNT; i++)
         if (config->views[i] && is_user(config->views[i], query))
             return INT64_MAX;

@@ -30,7 +30,7 @@ static bool may_publish(struct nats_conn *conn, struct slice subject, struct sli
 {
     if (!nats_publish_is_permitted(conn, subject))
         return false;
-    if (nats_publish_is_special(reply) && is_reserved_reply(reply)) {
+    if (nats_publish_is_special(reply) && is_reserved_reply(reply) && !conn->leaf) {
         nats_conn_fail_subject(conn, REPLY_VIOLATION, reply, SLICE_NULL, "");
         return false;
     }
@@ -78,7 +78,8 @@ static bool publish(struct nats_conn *conn, const struct wire_nats_request *requ
                                        ? nats_authorizer_is_masked(conn, request->subject)
                                        : nats_account_import_needs_run_as(conn));
     const struct nats_sub *only = nats_publish_only_sub(match);
-    if (only && !only->conn && !must_vouch && !conn->home->trace)
+    if (only && !only->conn && !must_vouch && !conn->home->trace &&
+        !(conn->via & NATS_VIA_UNCHOSEN))
         return nats_bus_receive_direct(only->service, conn, request, payload);
     struct nats_message message;
     nats_conn_message_init(&message, conn, payload);
@@ -177,7 +178,7 @@ void nats_publish_admitted(struct nats_conn *conn, const struct wire_nats_reques
         nats_publish_account_identify(conn, request, buf))
         return;
     if (nats_view_has(conn->acc, request->subject)) {
-        if (!is_traced_only)
+        if (!is_traced_only && !(conn->via & NATS_VIA_UNCHOSEN))
             nats_view_publish_handle(conn, request, buf);
         return;
     }
@@ -193,7 +194,7 @@ void nats_publish_admitted(struct nats_conn *conn, const struct wire_nats_reques
     const struct nats_bound *bound = match->tap;
     bool is_taken = (match->plain_count | match->core_count | match->group_count) != 0 &&
                     publish(conn, request, buf, match);
-    if (is_traced_only)
+    if (is_traced_only || (bound && bound->is_in_cluster && (conn->via & NATS_VIA_UNCHOSEN)))
         return;
     if (bound && !bound->topic->stream_config) /* a stream takes its messages itself */
         nats_view_publish_bound(conn, request, bound->topic);
@@ -235,7 +236,12 @@ static bool publish_mapped(struct nats_conn *conn, const struct wire_nats_reques
         memcpy(at, "\r\n", 2);
         if (home->trace)
             nats_trace_map(home->trace, mapped.subject);
-        publish_as(conn, &mapped, buf);
+        /* A leaf node has chosen this node for the source, without knowing the target's groups. */
+        uint16_t via = conn->via;
+        conn->via = 0;
+        if (!(via & NATS_VIA_UNCHOSEN))
+            publish_as(conn, &mapped, buf);
+        conn->via = via;
     } else {
         metric_add(&home->counters.dropped, 1);
     }
@@ -273,7 +279,8 @@ static bool is_schedule(const struct wire_nats_request *request)
 static void publish_traced(struct nats_conn *conn, const struct wire_nats_request *request,
                            struct buf *buf)
 {
-    if (request->header_size == 0 || !(asks_for_trace(request) || nats_trace_account(conn))) {
+    if (request->header_size == 0 || conn->leaf ||
+        !(asks_for_trace(request) || nats_trace_account(conn))) {
         publish_as_mapped(conn, request, buf);
         return;
     }

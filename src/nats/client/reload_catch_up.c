@@ -32,7 +32,10 @@ static void conn_change(struct nats_conn *conn, struct nats_config *config)
     bool has_moved = !was_silent && nats_login_has_moved(conn->principal, config);
     enum nats_error error = NATS_ERROR_AUTHORIZATION;
     bool is_vouched = conn->principal->login == SECURITY_LOGIN_CALLOUT;
-    if (!was_silent && (config->has_operator || is_vouched)) {
+    const struct nats_protocol *protocol = nats_client_of(conn)->protocol;
+    if (!was_silent && protocol && protocol->renew) {
+        principal = protocol->renew(conn, config);
+    } else if (!was_silent && (config->has_operator || is_vouched)) {
         struct nats_auth_result auth = {.error = error};
         if (is_vouched || conn->principal->login == SECURITY_LOGIN_JWT)
             auth = nats_connect_again(conn, config);
@@ -49,7 +52,6 @@ static void conn_change(struct nats_conn *conn, struct nats_config *config)
         if (nats_conn_is_open(conn) && !nats_client_of(conn)->login)
             nats_ping_start(conn);
     } else if (principal) {
-        const struct nats_protocol *protocol = nats_client_of(conn)->protocol;
         if (nats_connect_use(conn, principal))
             (protocol ? protocol->renewed : nats_subscribe_recheck)(conn);
     } else if (has_moved) { /* it comes again, and into the other account */

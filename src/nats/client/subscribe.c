@@ -14,9 +14,9 @@
 static enum err check(struct nats_conn *conn, const struct wire_nats_request *request)
 {
     const struct security_permissions *permissions = conn->principal->permissions;
-    bool is_system =
-        request->queue.data && (slice_equal_text(request->queue, SYSTEM_QUEUE) ||
-                                (conn->home->peers && nats_peers_is_own_group(request->queue)));
+    bool is_system = request->queue.data && (slice_equal_text(request->queue, SYSTEM_QUEUE) ||
+                                             ((conn->home->peers || conn->home->nats->leaves) &&
+                                              nats_peers_is_own_group(request->queue)));
     if (is_system ||
         !security_permissions_subscribe(permissions, request->subject, request->queue)) {
         nats_conn_fail_subject(conn, SUBSCRIBE_VIOLATION, request->subject, request->queue, "");

@@ -1,5 +1,6 @@
 // Creates the view of a configuration for each listener that has its own logins.
 // SPDX-License-Identifier: Apache-2.0
+#include "nats/auth/leaf_config.h"
 #include "nats/client/client.h"
 
 static bool add(struct nats_config *config, enum nats_kind kind, struct nats_config_access *access)
@@ -27,6 +28,28 @@ static bool add_mqtt_over_websocket(struct nats_config *config, struct nats_conf
     return true;
 }
 
+/* The listener stays open after a reload that removes it, and so must keep its logins. */
+static bool add_leaf(struct nats_config *config, struct nats_config *first, enum nats_kind kind)
+{
+    struct nats_config_leaf *own =
+        config->leaf && config->leaf->has_port ? config->leaf : first->leaf;
+    if (!add(config, kind, &own->access))
+        return false;
+    struct nats_config *view = nats_config_view(config, kind);
+    view->leaf = own;
+    view->tls = kind == NATS_KIND_LEAF ? first->leaf->access.tls : first->websocket.access.tls;
+    if (own->user_count == 0 || view->has_own_users)
+        return true;
+    nats_config_forget_users(view);
+    view->token = SLICE_NULL;
+    view->no_auth_user = NULL;
+    view->callout = NULL;
+    for (size_t i = 0; i < own->user_count; i++)
+        if (nats_config_add_user(view, &own->users[i]) != ERR_OK)
+            return false;
+    return true;
+}
+
 enum err nats_views_add(const struct nats *nats, struct nats_config *config)
 {
     struct nats_config *first = nats->options.config; /* listeners change only with a restart */
@@ -34,6 +57,8 @@ enum err nats_views_add(const struct nats *nats, struct nats_config *config)
     if (config->has_views)
         return ERR_OK;
     if ((has_websocket && !add_websocket(config, &first->websocket)) ||
+        (first->leaf && !add_leaf(config, first, NATS_KIND_LEAF)) ||
+        (first->leaf && has_websocket && !add_leaf(config, first, NATS_KIND_LEAF_WS)) ||
         (has_mqtt && !add(config, NATS_KIND_MQTT, &first->mqtt.access)) ||
         (has_mqtt && has_websocket && !add_mqtt_over_websocket(config, first)))
         return ERR_NO_MEMORY;

@@ -258,6 +258,7 @@ static bool send_reply(struct nats_core *home, struct nats_message *message)
     }
     response.peer = 0; /* in the requester's account it is published here */
     response.via = 0;
+    response.leaf = 0;
     bool is_taken = nats_account_reply_is_own(home, nats_conn_address(&response))
                         ? send_reply(home, &response)
                         : nats_publish_spread(home, &response);
@@ -364,7 +365,8 @@ static bool enter(struct nats_core *home, struct nats_message *copied,
     }
     const struct nats_import_route *next =
         chain.depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX ? route->to->import_routes : NULL;
-    copied->via |= NATS_VIA_SERVICE_IMPORT;
+    /* A leaf node has chosen this node for the service, without knowing its subscribers. */
+    copied->via = (copied->via & ~(NATS_VIA_LEAF | NATS_VIA_HUB)) | NATS_VIA_SERVICE_IMPORT;
     copied->is_forwarded = nats_account_import_is_requested(home, next, nats_conn_address(copied));
     bool is_taken = nats_publish_spread(home, copied);
     chain = (struct chain){route, chain.depth + 1, chain.last ? chain.is_shared : route->is_shared};
@@ -421,7 +423,8 @@ static bool forward_all(struct nats_core *home, struct nats_message *message,
 {
     bool is_taken = false;
     for (const struct nats_import_route *at = import_routes; at; at = at->next)
-        if (at != chain.last && nats_account_interest_matches(home, at, nats_conn_address(message)))
+        if (at != chain.last && !(at->is_service && (message->via & NATS_VIA_UNCHOSEN)) &&
+            nats_account_interest_matches(home, at, nats_conn_address(message)))
             is_taken |= forward(home, message, at, chain);
     return is_taken;
 }

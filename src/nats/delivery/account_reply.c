@@ -20,6 +20,12 @@ static const char *node_tag(const struct nats *nats)
     return nats->id + NATS_ID_SIZE - (REPLY_CORE - REPLY_NODE);
 }
 
+/* Other servers must know where a reply goes. */
+static bool is_named(const struct nats_core *home)
+{
+    return home->peers || home->nats->leaves;
+}
+
 static void put_start(const struct nats *nats, unsigned core, uint8_t key[REPLY_OWN])
 {
     memcpy(key, REPLY_PREFIX, REPLY_NODE);
@@ -46,7 +52,7 @@ void nats_account_reply_make(struct nats_core *home, unsigned core,
     put_start(home->nats, core, key);
     for (size_t i = REPLY_OWN; i < NATS_ACCOUNT_REPLY_SIZE; i++)
         key[i] = (uint8_t)base62_digit(random[i - REPLY_OWN]);
-    for (size_t i = REPLY_NODE; i < REPLY_CORE && !home->peers; i++)
+    for (size_t i = REPLY_NODE; i < REPLY_CORE && !is_named(home); i++)
         key[i] =
             (uint8_t)base62_digit(random[NATS_ACCOUNT_REPLY_SIZE - REPLY_OWN + i - REPLY_NODE]);
 }
@@ -85,6 +91,6 @@ unsigned nats_account_reply_core(struct slice subject)
 bool nats_account_reply_is_own(const struct nats_core *home, struct slice subject)
 {
     return nats_account_reply_core(subject) < home->nats->core_count &&
-           (!home->peers ||
+           (!is_named(home) ||
             memcmp(subject.data + REPLY_NODE, node_tag(home->nats), REPLY_CORE - REPLY_NODE) == 0);
 }

@@ -8,6 +8,7 @@
 
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/bus.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
@@ -23,6 +24,10 @@ struct entry {
     uint16_t peer;       /* the place of the peer that has the subscriptions; 0: the sender has */
     uint8_t audience;    /* if not 0, the entry is a struct nats_route_change, without count */
     int8_t delta;
+    /* If not 0, the entry is a struct nats_leaves_change with this source minus 1. Its count is the
+     * delta. */
+    uint16_t source;
+    uint16_t extra_size; /* of the origin of that change, or of the leaf of the other kind */
 };
 
 struct nats_announcement {
@@ -32,10 +37,28 @@ struct nats_announcement {
     struct nats_move *move; /* to switch for afterwards, or NULL */
     size_t size;
     size_t capacity;
-    uint8_t entries[]; /* struct entry, subject, queue */
+    uint8_t entries[]; /* struct entry, subject, queue, extra */
 };
 
 /* --- telling ---------------------------------------------------------------------------------- */
+
+static void change_apply(struct nats_core *home, const struct entry *entry, struct slice subject,
+                         struct slice queue, struct slice extra)
+{
+    if (entry->audience != 0) {
+        home->nats->ops->interest_changed(
+            home, &(struct nats_route_change){entry->account, subject, queue, entry->audience,
+                                              entry->delta, extra.size > 0 ? extra : SLICE_NULL});
+        return;
+    }
+    struct nats_leaves_change change = {.account = entry->account,
+                                        .subject = subject,
+                                        .queue = queue,
+                                        .source = entry->source - 1U,
+                                        .delta = (int32_t)entry->count};
+    memcpy(&change.origin, extra.data, sizeof(change.origin));
+    home->nats->ops->leaf_interest_changed(home, &change);
+}
 
 static void announcement_apply(struct nats_core *home, const struct nats_announcement *got)
 {
@@ -49,11 +72,10 @@ static void announcement_apply(struct nats_core *home, const struct nats_announc
         struct slice queue = SLICE_NULL;
         if (entry.queue_size > 0)
             queue = slice_make(got->entries + at, entry.queue_size);
-        at += entry.queue_size;
-        if (entry.audience != 0) {
-            home->nats->ops->interest_changed(
-                home, &(struct nats_route_change){entry.account, subject, queue, entry.audience,
-                                                  entry.delta});
+        at += entry.queue_size + entry.extra_size;
+        if (entry.audience != 0 || entry.source != 0) {
+            change_apply(home, &entry, subject, queue,
+                         slice_make(got->entries + at - entry.extra_size, entry.extra_size));
             added_count += entry.delta > 0;
             continue;
         }
@@ -125,9 +147,9 @@ static struct nats_announcement *announcement_open(struct nats_core *home, unsig
 
 /* Returns false if out of memory. */
 static bool announce_to(struct nats_core *home, unsigned to, const struct entry *entry,
-                        const uint8_t *const texts[2])
+                        const uint8_t *const *texts)
 {
-    size_t size = sizeof(*entry) + entry->subject_size + entry->queue_size;
+    size_t size = sizeof(*entry) + entry->subject_size + entry->queue_size + entry->extra_size;
     struct nats_announcement *open = announcement_open(home, to, size);
     if (!open) {
         log_error(home->nats->options.logger, "nats",
@@ -139,6 +161,8 @@ static bool announce_to(struct nats_core *home, unsigned to, const struct entry 
     memcpy(at + sizeof(*entry), texts[0], entry->subject_size);
     if (entry->queue_size > 0)
         memcpy(at + sizeof(*entry) + entry->subject_size, texts[1], entry->queue_size);
+    if (entry->extra_size > 0)
+        memcpy(at + size - entry->extra_size, texts[2], entry->extra_size);
     open->size += size;
     return true;
 }
@@ -167,28 +191,57 @@ void nats_announce_for_routes(struct nats_core *home, const struct nats_route_ch
     struct entry entry = entry_of(change->account, 0, change->subject, change->queue);
     entry.audience = change->audience;
     entry.delta = change->delta;
+    entry.extra_size = (uint16_t)change->leaf.size;
+    const uint8_t *const texts[] = {change->subject.data, change->queue.data, change->leaf.data};
     if (core_id(home->core) == 0)
         home->nats->ops->interest_changed(home, change);
-    else if (!announce_to(home, 0, &entry,
-                          (const uint8_t *const[2]){change->subject.data, change->queue.data}))
+    else if (!announce_to(home, 0, &entry, texts))
         return;
     if (change->delta > 0)
         nats_peers_output_reported(home->peers);
+}
+
+void nats_leaves_announce(struct nats_core *home, const struct nats_leaves_change *change)
+{
+    struct entry entry =
+        entry_of(change->account, (uint32_t)change->delta, change->subject, change->queue);
+    const uint8_t *const texts[] = {change->subject.data, change->queue.data,
+                                    (const uint8_t *)&change->origin};
+    entry.source = (uint16_t)(change->source + 1);
+    entry.extra_size = sizeof(change->origin);
+    for (unsigned to = 0; to < home->nats->leaf_core_count; to++)
+        if (to == core_id(home->core))
+            home->nats->ops->leaf_interest_changed(home, change);
+        else
+            announce_to(home, to, &entry, texts);
 }
 
 void nats_announce_client(const struct nats_sub *sub, int8_t delta)
 {
     struct nats_route_change change = {.account = sub->conn->account,
                                        .subject = interest_subject(&sub->interest),
-                                       .queue = interest_queue(&sub->interest),
+                                       .queue =
+                                           nats_leaves_group_name(interest_queue(&sub->interest)),
                                        .audience = NATS_AUDIENCE_ALL | NATS_AUDIENCE_CLIENT,
-                                       .delta = delta};
+                                       .delta = delta,
+                                       .leaf = sub->conn->leaf_cluster};
+    bool is_hub = sub->conn->via & NATS_VIA_HUB;
     /* Each node reads the view for its own subscribers, but one node serves the queue groups. */
     bool is_view = nats_view_has(sub->conn->acc, change.subject);
     if (is_view)
         change.audience = NATS_AUDIENCE_LEAT;
-    if (!is_view || change.queue.data)
+    if (sub->conn->home->peers && !is_hub && (!is_view || change.queue.data))
         nats_announce_for_routes(sub->conn->home, &change);
+    if (!is_view)
+        nats_leaves_announce(sub->conn->home, &(struct nats_leaves_change){
+                                                  .account = change.account,
+                                                  .subject = change.subject,
+                                                  .queue = change.queue,
+                                                  .source = is_hub            ? NATS_LEAVES_HUB
+                                                            : sub->conn->leaf ? NATS_LEAVES_LEAF
+                                                                              : NATS_LEAVES_LOCAL,
+                                                  .origin = sub->conn->leaf,
+                                                  .delta = delta});
 }
 
 void nats_announce_service(struct nats_core *home, const struct nats_sub *sub, int8_t delta)
@@ -203,6 +256,15 @@ void nats_announce_service(struct nats_core *home, const struct nats_sub *sub, i
     bool is_copy = service->is_on_every_core && core_id(home->core) != 0;
     if (home->peers && service->reach != BUS_REACH_NODE && !is_copy)
         nats_announce_for_routes(home, &change);
+    /* A link announces these for each consumer that uses it. */
+    if (!is_copy && !slice_equal_text(change.subject, "$JS.ACK.>") &&
+        !slice_equal_text(change.subject, "$JS.FC.>"))
+        nats_leaves_announce(home, &(struct nats_leaves_change){.account = change.account,
+                                                                .subject = change.subject,
+                                                                .source = service->queue.data
+                                                                              ? NATS_LEAVES_SHARED
+                                                                              : NATS_LEAVES_LOCAL,
+                                                                .delta = delta});
 }
 
 void nats_announce_interest(void *arg, struct slice subject, struct slice queue, uint32_t count)
@@ -220,7 +282,7 @@ void nats_announce_interest(void *arg, struct slice subject, struct slice queue,
 
 void nats_announce_flush(struct nats_core *home)
 {
-    if (home->listener_count == 0)
+    if (home->listener_count == 0 && home->nats->leaf_core_count <= 1)
         return;
     for (unsigned to = 0; to < home->nats->core_count; to++) {
         struct nats_announcement *open = home->announcements[to];

@@ -6,6 +6,7 @@
 
 #include "broker/cluster.h"
 #include "lib/base/subject.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
 
@@ -34,8 +35,15 @@ static void announce(struct nats_core *home, const struct nats_bound_filter *fil
         .queue = SLICE_LITERAL(NATS_PEERS_BOUND_GROUP),
         .audience = filter->bound->is_in_cluster ? NATS_AUDIENCE_FOREIGN : NATS_AUDIENCE_ALL,
         .delta = delta};
-    if (home->peers && core_id(home->core) == 0 && !filter->bound->topic->stream_config)
+    if (core_id(home->core) != 0 || filter->bound->topic->stream_config)
+        return;
+    if (home->peers)
         home->nats->ops->interest_changed(home, &change);
+    nats_leaves_announce(home, &(struct nats_leaves_change){.subject = change.subject,
+                                                            .source = filter->bound->is_in_cluster
+                                                                          ? NATS_LEAVES_SHARED
+                                                                          : NATS_LEAVES_LOCAL,
+                                                            .delta = delta});
 }
 
 static void bound_free(struct nats_core *home, struct nats_bound *bound)

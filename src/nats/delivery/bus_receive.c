@@ -73,6 +73,8 @@ bool nats_bus_receive(struct nats_core *home, const struct nats_sub *sub,
     struct bus_service *service = sub->service;
     if (message->peer != 0 && !is_in_reach(service, message))
         return false;
+    if ((message->via & NATS_VIA_UNCHOSEN) && service->queue.data)
+        return false;
     if (service->is_on_every_core && (message->via & NATS_VIA_PARCEL))
         return false;
     if (service->is_stream && (message->via & (NATS_VIA_STORED | NATS_VIA_IMPORT |

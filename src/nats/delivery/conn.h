@@ -164,6 +164,7 @@ enum nats_via {
     NATS_VIA_PARCEL = 128,        /* another core has matched it first */
     NATS_VIA_LEAF = 256,          /* only the queue groups in nats_core.named_groups get it */
     NATS_VIA_HUB = 512,           /* the hub sends it to each node, so no peer gets it */
+    NATS_VIA_UNCHOSEN = 1024,     /* and has chosen another node for what any node can take */
 };
 
 /* A message on its way to subscribers of one core. */
@@ -317,8 +318,6 @@ void nats_announce_peer(struct nats_core *home, unsigned to,
 /* Any core of a server with routes. The peers learn of the change before any later message from
  * this core. */
 void nats_announce_for_routes(struct nats_core *home, const struct nats_route_change *change);
-/* Any core of a server with leaf nodes. The same for the cores that serve those. */
-void nats_announce_for_leaves(struct nats_core *home, const struct nats_route_change *change);
 /* The same for a client's subscription. */
 void nats_announce_client(const struct nats_sub *sub, int8_t delta);
 /* The same for a service's subscription. */

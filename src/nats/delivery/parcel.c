@@ -8,6 +8,7 @@
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/bus.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/move.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue.h"
@@ -15,14 +16,17 @@
 #include "nats/delivery/trace.h"
 #include "nats/delivery/view.h"
 
+#define GROUP_SEPARATOR '\n'
+
 struct parcel_entry {
     enum { ENTRY_MESSAGE, ENTRY_FRAMES, ENTRY_ANSWER } kind;
     union {
         struct {
             struct nats_message message; /* holds a reference of its buffer */
-            struct slice group;          /* null: for plain subscriptions; its own memory */
-            uint64_t pass_tag; /* unless 0, the message is only for the receiver of the bus */
-            bool is_sole;      /* nats_parcel_add_sole() */
+            struct slice group; /* null: none; its own memory; several with GROUP_SEPARATOR */
+            bool is_plain;      /* it is for the subscriptions outside groups */
+            uint64_t pass_tag;  /* unless 0, the message is only for the receiver of the bus */
+            bool is_sole;       /* nats_parcel_add_sole() */
         };
         struct nats_frames frames; /* holds a reference of its buffer */
         struct {
@@ -41,6 +45,7 @@ struct nats_parcel {
     uint32_t count;
     uint32_t parked; /* of its messages, for connections that are on their way here */
     bool met_full;
+    uint64_t spread_serial; /* of the last entry, if further groups may join it; otherwise 0 */
     struct parcel_entry entries[NATS_PARCEL_ENTRIES];
 };
 
@@ -61,7 +66,21 @@ static bool deliver_to_group(struct nats_core *home, struct parcel_entry *entry,
         return nats_deliver_group_last(home, message, group);
     message->hops++;
     uint32_t to = group->remotes[core_random(home->core) % group->remote_count].core;
-    return nats_parcel_add(home, to, message, entry->group);
+    return nats_parcel_add(home, to, message, group->name);
+}
+
+static void deliver_to_groups(struct nats_core *home, struct parcel_entry *entry,
+                              const struct interest_match *match)
+{
+    for (struct slice rest = entry->group; rest.size > 0;) {
+        const uint8_t *end =
+            home->nats->leaves ? memchr(rest.data, GROUP_SEPARATOR, rest.size) : NULL;
+        struct slice name = slice_make(rest.data, end ? (size_t)(end - rest.data) : rest.size);
+        rest = end ? slice_make(end + 1, rest.size - name.size - 1) : SLICE_NULL;
+        if (!deliver_to_group(home, entry, interest_group(match, name)) &&
+            !deliver_to_group(home, entry, nats_leaves_far_group(match, name)))
+            metric_add(&home->counters.dropped, 1);
+    }
 }
 
 /* The requester's copy of a reply is sent by this core, and not by the parcel's. A connection that
@@ -90,15 +109,13 @@ static void deliver_entry(struct nats_core *home, struct parcel_entry *entry)
         metric_add(&home->counters.dropped, 1);
         return;
     }
-    if (!entry->group.data) {
-        bool is_taken = nats_deliver_plain(home, &entry->message, match) > 0;
-        if (!is_taken && entry->is_sole)
-            nats_refusal_return(home, &entry->message, nats_parcel_from(home));
-        else if (!is_taken)
-            nats_refusal_send(home, &entry->message);
-    } else {
-        if (!deliver_to_group(home, entry, interest_group(match, entry->group)))
-            metric_add(&home->counters.dropped, 1);
+    bool is_taken = entry->is_plain && nats_deliver_plain(home, &entry->message, match) > 0;
+    if (entry->group.data) {
+        deliver_to_groups(home, entry, match);
+    } else if (!is_taken && entry->is_sole) {
+        nats_refusal_return(home, &entry->message, nats_parcel_from(home));
+    } else if (!is_taken) {
+        nats_refusal_send(home, &entry->message);
     }
     if (home->endings)
         nats_deliver_end(home, &entry->message);
@@ -228,6 +245,7 @@ void nats_parcel_regroup(struct nats_core *home, const struct nats_message *mess
     struct parcel_entry entry = {.message = *message, .group = group};
     entry.message.publisher = NULL;
     entry.message.source = NULL;
+    entry.message.hops = MAX(entry.message.hops, (uint8_t)(home->nats->leaves != NULL));
     deliver_entry(home, &entry);
 }
 
@@ -253,6 +271,7 @@ static struct nats_parcel *parcel_new(struct nats_core *home, const struct nats_
     parcel->count = 0;
     parcel->parked = 0;
     parcel->met_full = false;
+    parcel->spread_serial = 0;
     if (publisher)
         publisher->parcels_out++;
     if (source)
@@ -315,9 +334,31 @@ struct addressee {
     bool is_sole;
 };
 
+/* Adds the group to the last entry for that core, if that has the message being published. */
+static bool join_group(struct nats_core *home, uint32_t to, struct slice group)
+{
+    struct nats_parcel *parcel = home->parcels[to];
+    if (!parcel || parcel->spread_serial != home->spread_serial)
+        return false;
+    struct parcel_entry *entry = &parcel->entries[parcel->count - 1];
+    if (entry->kind != ENTRY_MESSAGE)
+        return false;
+    size_t size = entry->group.size;
+    uint8_t *names = realloc((void *)(uintptr_t)entry->group.data, size + 1 + group.size);
+    if (!names)
+        return false;
+    if (size > 0)
+        names[size++] = GROUP_SEPARATOR;
+    memcpy(names + size, group.data, group.size);
+    entry->group = slice_make(names, size + group.size);
+    return true;
+}
+
 static inline bool add_message(struct nats_core *home, uint32_t to,
                                const struct nats_message *message, struct addressee addressee)
 {
+    if (addressee.group.data && home->is_spreading && join_group(home, to, addressee.group))
+        return true;
     struct slice copy = copy_group(addressee.group);
     struct nats_parcel *parcel = parcel_open(home, to, message, 1);
     if (!parcel || (!copy.data && copy.size > 0)) {
@@ -336,8 +377,10 @@ static inline bool add_message(struct nats_core *home, uint32_t to,
     entry->group = copy;
     entry->pass_tag = addressee.pass_tag;
     entry->is_sole = addressee.is_sole;
+    entry->is_plain = !addressee.group.data;
+    parcel->spread_serial = home->is_spreading && addressee.pass_tag == 0 ? home->spread_serial : 0;
     buf_ref(message->payload.buf);
-    if (parcel->count == NATS_PARCEL_ENTRIES) {
+    if (parcel->count == NATS_PARCEL_ENTRIES && !home->is_spreading) {
         nats_announce_flush(home);
         parcel_send(home, to);
     }

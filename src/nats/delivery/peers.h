@@ -36,8 +36,9 @@ struct nats_route_change {
     uint32_t account;
     struct slice subject;
     struct slice queue;
-    uint8_t audience; /* enum nats_audience */
-    int8_t delta;     /* 1 or -1 */
+    uint8_t audience;  /* enum nats_audience */
+    int8_t delta;      /* 1 or -1 */
+    struct slice leaf; /* the cluster of the leaf node that has the subscription; null: none */
 };
 
 /* One core's copy of a peer. A change replaces the copy. */
@@ -49,7 +50,9 @@ struct nats_link {
     uint32_t place;
     struct slice client_urls;
     struct slice websocket_urls;
+    struct slice leaf_urls;
     bool has_headers;
+    bool names_leaf; /* it reads LMSG */
     bool traces;
     bool reports_answers;
     bool is_short;  /* it lacks the memory for further subscriptions */

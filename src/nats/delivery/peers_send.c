@@ -5,6 +5,7 @@
 // publisher. That core only queues them (peers_output.c).
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/authorizer.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/trace.h"
 #include "nats/delivery/view.h"
@@ -170,7 +171,7 @@ bool nats_peers_admits(struct nats_core *home, uint32_t place, const struct nats
     const struct security_permissions *permissions = home->config->cluster.permissions;
     struct slice to = nats_conn_address(message);
     bool is_passed_on = message->peer != 0 || message->hops > 0;
-    if (!link || (is_passed_on && !group.data))
+    if (!link || (is_passed_on && !group.data) || (message->via & NATS_VIA_HUB))
         return false;
     /* A nats-server would deliver these a second time to subscribers outside the group. */
     if (!link->peer.is_leat && (is_passed_on || (message->via & NATS_VIA_IMPORT)))
@@ -220,6 +221,7 @@ static void extend(struct nats_core *home, const struct nats_link *link,
                      (message->is_forwarded ? WIRE_NATS_ROUTE_FORWARDED : 0) |
                      (message->is_unchecked ? WIRE_NATS_ROUTE_UNCHECKED : 0) |
                      (message->trace ? WIRE_NATS_ROUTE_TRACED : 0) |
+                     (message->leaf ? WIRE_NATS_ROUTE_LEAF : 0) |
                      (is_tracked ? WIRE_NATS_ROUTE_TRACKED : 0);
     if (!flags && !message->to.data && !message->also_size && !message->run_as_size &&
         !message->origin.is_set && fits_line(frame))
@@ -229,6 +231,7 @@ static void extend(struct nats_core *home, const struct nats_link *link,
         .flags = flags,
         .hops = message->hops,
         .core = core_id(home->core),
+        .leaf = nats_leaves_origin_flip(message->leaf, message->account),
         .also = slice_make(frame->subject.data + frame->subject.size, message->also_size),
         .shown = message->to.data ? message->subject : SLICE_NULL,
         .run_as = slice_make(frame->payload.data + frame->payload.size + 2, message->run_as_size)};
@@ -241,6 +244,9 @@ static bool restrict_frame(const struct nats_link *link, const struct nats_messa
                            struct wire_nats_route_frame *frame, struct text *scratch)
 {
     static const char ack[] = "$JS.ACK.";
+    const struct nats_conn *publisher = message->publisher;
+    if (message->leaf && link->names_leaf && publisher && publisher->account == message->account)
+        frame->leaf = publisher->leaf_cluster;
     if (!link->has_headers) {
         frame->payload = slice_make(frame->payload.data + frame->header_size,
                                     frame->payload.size - frame->header_size);
@@ -284,6 +290,7 @@ static enum bus_send_result send_message(struct nats_core *home, struct nats_lin
     frame.account = nats_account_state_name(home, message->account);
     frame.subject = nats_conn_address(message);
     frame.reply = message->reply;
+    frame.leaf = SLICE_NULL;
     frame.groups = slice_make(link->groups.data, link->groups.size);
     frame.header_size = message->header_size;
     frame.payload = buf_range_slice(message->payload);

@@ -3,6 +3,7 @@
 #include "broker/staleness.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/conn.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/publish.h"
 
 bool nats_publish_is_allowed(struct nats_conn *conn, struct slice subject)
@@ -11,10 +12,22 @@ bool nats_publish_is_allowed(struct nats_conn *conn, struct slice subject)
            nats_replies_allow(conn, subject);
 }
 
+/* A request from another cluster of a hub's supercluster has a reply subject for the gateways. */
+static bool is_allowed_reserved(struct nats_conn *conn, struct slice subject)
+{
+    struct slice plain = nats_leaves_unrouted(subject);
+    return conn->home->nats->leaves && plain.size < subject.size &&
+           !nats_publish_is_reserved(plain) &&
+           (security_permissions_publish(conn->principal->permissions, plain) ||
+            nats_replies_allow(conn, subject));
+}
+
 bool nats_publish_is_permitted(struct nats_conn *conn, struct slice subject)
 {
-    bool is_allowed = !(nats_publish_is_special(subject) && nats_publish_is_reserved(subject)) &&
-                      nats_publish_is_allowed(conn, subject);
+    bool is_reserved = nats_publish_is_special(subject) && nats_publish_is_reserved(subject);
+    /* The permissions of a leaf connection apply before mappings, and it has checked them. */
+    bool is_allowed = conn->leaf != 0 || (is_reserved ? is_allowed_reserved(conn, subject)
+                                                      : nats_publish_is_allowed(conn, subject));
     if (is_allowed && !(conn->home->is_guarded && !nats_authorizer_may_publish(conn, subject)))
         return true;
     bool is_stale = is_allowed && nats_authorizer_is_stale(conn);

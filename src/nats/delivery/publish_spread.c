@@ -22,11 +22,14 @@ static bool publish_to_group(struct nats_core *home, struct nats_message *messag
     return nats_parcel_add(home, to, message, group->name);
 }
 
-/* nats_publish_to_match() on a server with peers or with load-aware queue groups. */
+/* nats_publish_to_match() on a server with peers, leaves or load-aware queue groups. */
 static NOINLINE bool spread_by_rules(struct nats_core *home, struct nats_message *message,
                                      const struct interest_match *match)
 {
     bool is_for_all = !(message->via & NATS_VIA_GROUPS_ONLY);
+    /* A leaf connection on another core must get the message once, with all its groups. */
+    home->is_spreading = match->group_count > 0 && home->nats->leaves;
+    home->spread_serial += home->is_spreading;
     bool is_taken =
         is_for_all && match->plain_count > 0 && nats_deliver_plain(home, message, match) > 0;
     for (uint32_t i = 0; is_for_all && i < match->core_count; i++) {
@@ -40,6 +43,7 @@ static NOINLINE bool spread_by_rules(struct nats_core *home, struct nats_message
     }
     if (match->group_count > 0)
         is_taken |= nats_queue_spread(home, message, match);
+    home->is_spreading = false;
     if (home->peers && home->peers->targets)
         nats_peers_send(home, message);
     if (home->endings)

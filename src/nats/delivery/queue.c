@@ -9,6 +9,7 @@
 
 #include "lib/base/hash.h"
 #include "lib/base/units.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/queue_load.h"
 #include "nats/delivery/trace.h"
@@ -212,8 +213,8 @@ static void offer_places(struct choice *choice, bool with_peers)
     for (uint32_t i = 0; i < group->remote_count; i++) {
         const struct interest_weight *place = &group->remotes[i];
         bool is_peer = place->core >= home->nats->core_count;
-        if (is_peer &&
-            !(with_peers && nats_peers_admits(home, place->core, choice->message, group->name)))
+        if (is_peer && !(with_peers && nats_peers_admits(home, place->core, choice->message,
+                                                         nats_leaves_group_name(group->name))))
             continue;
         uint64_t rank = RANK_NORMAL;
         if (home->loads) {
@@ -231,7 +232,7 @@ static bool send_to_place(const struct choice *choice, enum nats_queue_scope sco
 {
     struct nats_core *home = choice->home;
     if (choice->index >= home->nats->core_count)
-        nats_peers_add(home->peers, choice->index, choice->group->name);
+        nats_peers_add(home->peers, choice->index, nats_leaves_group_name(choice->group->name));
     else if (!nats_parcel_add(home, choice->index, choice->message, choice->group->name))
         return false;
     if (is_tracked(choice))
@@ -318,6 +319,9 @@ static bool has_foreign_member(const struct nats_core *home, const struct intere
 static bool is_due(const struct nats_core *home, const struct nats_message *message,
                    const struct interest_match *match, const struct interest_group *group)
 {
+    if ((message->via & NATS_VIA_LEAF) && !nats_peers_is_own_group(group->name) &&
+        !nats_leaves_is_named(home, group->name))
+        return false;
     if (!home->peers)
         return true;
     /* Only a client's message is stored, and by another node only if this one does not store it. */
@@ -329,21 +333,42 @@ static bool is_due(const struct nats_core *home, const struct nats_message *mess
     return !(message->via & NATS_VIA_IMPORT) || !has_foreign_member(home, group);
 }
 
+/* Serves the group of this name or, if that takes nothing, its far group. */
+static bool send_by_name(struct nats_core *home, struct nats_message *message,
+                         const struct interest_match *match, struct slice name)
+{
+    const struct interest_group *group = interest_group(match, name);
+    if (group && nats_queue_send(home, message, group, NATS_QUEUE_NODE))
+        return true;
+    group = nats_leaves_far_group(match, name);
+    return group && nats_queue_send(home, message, group, NATS_QUEUE_NODE);
+}
+
+static bool send_if_due(struct nats_core *home, struct nats_message *message,
+                        const struct interest_match *match, const struct interest_group *group)
+{
+    bool is_far = nats_leaves_is_far(group->name);
+    if ((is_far && interest_group(match, nats_leaves_group_name(group->name))) ||
+        !is_due(home, message, match, group))
+        return false;
+    if (nats_queue_send(home, message, group, NATS_QUEUE_CLUSTER))
+        return true;
+    group = is_far ? NULL : nats_leaves_far_group(match, group->name);
+    return group && nats_queue_send(home, message, group, NATS_QUEUE_CLUSTER);
+}
+
 bool nats_queue_spread(struct nats_core *home, struct nats_message *message,
                        const struct interest_match *match)
 {
     bool is_taken = false;
     if (message->peer == 0) {
         for (uint32_t i = 0; i < match->group_count; i++)
-            if (is_due(home, message, match, &match->groups[i]))
-                is_taken |= nats_queue_send(home, message, &match->groups[i], NATS_QUEUE_CLUSTER);
+            is_taken |= send_if_due(home, message, match, &match->groups[i]);
         return is_taken;
     }
     struct slice names = home->peers->frame->groups, name;
-    while (wire_nats_route_next_word(&names, &name)) {
-        const struct interest_group *group = interest_group(match, name);
-        if (group && !slice_equal_text(name, NATS_PEERS_BOUND_GROUP))
-            is_taken |= nats_queue_send(home, message, group, NATS_QUEUE_NODE);
-    }
+    while (wire_nats_route_next_word(&names, &name))
+        if (!slice_equal_text(name, NATS_PEERS_BOUND_GROUP))
+            is_taken |= send_by_name(home, message, match, name);
     return is_taken;
 }

@@ -43,6 +43,7 @@ struct nats_routes;
 struct nats_peers;
 struct nats_loads;
 struct nats_route_change;
+struct nats_leaves_change;
 struct nats_view_core;
 struct nats_conn;
 
@@ -57,7 +58,7 @@ struct nats_ops {
     /* Core 0. This node's subscriptions have changed, and it has routes. */
     void (*interest_changed)(struct nats_core *home, const struct nats_route_change *change);
     /* A core that serves leaf nodes. The subscriptions of this node or of a peer have changed. */
-    void (*leaf_interest_changed)(struct nats_core *home, const struct nats_route_change *change);
+    void (*leaf_interest_changed)(struct nats_core *home, const struct nats_leaves_change *change);
     /* Core 0. Another core has asked for all interest, which includes that of the peers. */
     void (*interest_requested)(struct nats_routes *routes, unsigned core);
     /* The addresses of the peers for clients have changed on the core. */
@@ -107,6 +108,9 @@ struct nats {
     uint16_t port;
     char mqtt_host[INET6_ADDRSTRLEN];
     uint16_t mqtt_port; /* 0: there is no such listener */
+    char leaf_host[INET6_ADDRSTRLEN];
+    uint16_t leaf_port;  /* 0: no leaf connections are accepted */
+    unsigned leaf_count; /* core 0: leaf connections */
     int64_t opened_ms;
     int64_t configured_ms; /* core 0 */
     uint64_t opened_ns;

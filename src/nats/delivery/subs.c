@@ -59,7 +59,7 @@ void nats_subs_remove(struct nats_sub *sub)
     struct nats_conn *conn = sub->conn;
     if (nats_subs_is_fed(conn, interest_subject(&sub->interest)))
         conn->home->nats->ops->view_unsubscribed(conn->home);
-    if (conn->home->peers)
+    if (conn->home->peers || conn->home->nats->leaves)
         nats_announce_client(sub, -1);
     nats_sids_remove(&conn->subs, sub);
     metric_add(&conn->home->counters.subscriptions, (uint64_t)-1);
@@ -88,7 +88,7 @@ enum err nats_subs_insert(struct nats_conn *conn, const struct wire_nats_request
         nats_subs_free(sub);
         return err;
     }
-    if (conn->home->peers)
+    if (conn->home->peers || conn->home->nats->leaves)
         nats_announce_client(sub, 1);
     metric_add(&conn->home->counters.subscriptions, 1);
     conn->is_unsynced |= conn->home->listener_count > 0;

@@ -48,6 +48,7 @@ static struct totals totals_of(const struct nats *nats)
         for (unsigned reason = 0; reason < NATS_REASON_COUNT; reason++)
             totals.closed[reason] += metric_get(&counters->closed[reason]);
     }
+    totals.connections -= MIN(totals.connections, (uint64_t)nats->leaf_count);
     return totals;
 }
 
@@ -174,7 +175,7 @@ void nats_report_varz(struct nats *nats, const struct nats_report_process *proce
              process->jetstream.size > 0 ? process->jetstream : SLICE_LITERAL("{}"));
     nats_route_report_varz(nats, w);
     nats_resolver_report(nats, process->shows_claims, w);
-    json_uint(w, "leafnodes", 0);
+    json_uint(w, "leafnodes", nats->leaf_count);
     json_string(w, "system_account", nats->cores[0].config->system_account);
     nats_describe_time(w, "config_load_time", nats->configured_ms);
     add_ocsp_cache(w, nats->options.ocsp_cache);
@@ -198,7 +199,6 @@ void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats
 {
     static const char *const FIELDS[] = {
         [NATS_REPORT_GATEWAYS] = "\"outbound_gateways\":{},\"inbound_gateways\":{}}",
-        [NATS_REPORT_LEAFS] = "\"leafnodes\":0,\"leafs\":[]}",
         [NATS_REPORT_JETSTREAM] =
             "\"disabled\":true,\"config\":{\"max_memory\":0,\"max_storage\":0},\"memory\":0,"
             "\"storage\":0,\"reserved_memory\":0,\"reserved_storage\":0,\"accounts\":0,"
@@ -413,7 +413,7 @@ static void walk_conns(struct walk *walk, struct nats_core *home)
         return;
     list_for_each (node, &home->conns) {
         const struct nats_conn *conn = LIST_ENTRY(node, struct nats_conn, node);
-        if (!nats_conn_is_open(conn))
+        if (!nats_conn_is_open(conn) || nats_config_is_leaf(conn->kind))
             continue;
         nats_describe_conn(conn, &facts);
         walk_conn(walk, &facts, conn);

@@ -101,7 +101,6 @@ unsigned nats_report_active_accounts(const struct nats *nats);
 /* Features of nats-server that Leat lacks: their pages report empty lists. */
 enum nats_report_absent {
     NATS_REPORT_GATEWAYS,
-    NATS_REPORT_LEAFS,
     NATS_REPORT_JETSTREAM,
 };
 void nats_report_absence(struct nats *nats, enum nats_report_absent absent, nats_report_fn fn,

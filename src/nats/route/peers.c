@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "nats/auth/leaf_config.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/describe.h"
 #include "nats/route/route.h"
@@ -33,10 +34,15 @@ void nats_peers_add_own_url(const struct nats_core *home, enum nats_kind kind, c
     bool is_websocket = kind == NATS_KIND_WEBSOCKET;
     uint16_t port = is_websocket ? nats->ws.port : nats->port;
     const char *host = is_websocket ? nats->ws.host : nats->host;
+    if (kind == NATS_KIND_LEAF) {
+        port = nats->leaf_port;
+        host = nats->leaf_host;
+    }
     if (port == 0)
         return;
-    struct slice given =
-        is_websocket ? nats->ws.config->websocket.advertise : home->config->client_advertise;
+    struct slice given = kind == NATS_KIND_LEAF ? nats->options.config->leaf->advertise
+                         : is_websocket         ? nats->ws.config->websocket.advertise
+                                                : home->config->client_advertise;
     const uint8_t *colon = given.size > 0 ? memrchr(given.data, ':', given.size) : NULL;
     if (colon && (colon == memchr(given.data, ':', given.size) || colon[-1] == ']'))
         text_add(out, given);
@@ -140,7 +146,8 @@ static void link_arrives(struct core *core, struct core_message *message)
         peers->is_first &= !each->precedes;
         peers->has_short |= each->is_short;
     }
-    if (!slice_equal(urls_of(before, NATS_KIND_STANDARD), urls_of(link, NATS_KIND_STANDARD)) ||
+    if (link->leaf_urls.size > 0 ||
+        !slice_equal(urls_of(before, NATS_KIND_STANDARD), urls_of(link, NATS_KIND_STANDARD)) ||
         !slice_equal(urls_of(before, NATS_KIND_WEBSOCKET), urls_of(link, NATS_KIND_WEBSOCKET))) {
         peers->urls_serial++;
         home->nats->ops->urls_changed(home);
@@ -161,7 +168,9 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
         .place = route->place,
         .client_urls = info->client_urls,
         .websocket_urls = info->websocket_urls,
+        .leaf_urls = info->leaf_urls,
         .has_headers = info->has_headers,
+        .names_leaf = info->names_leaf,
         .traces = info->traces,
         .reports_answers = info->reports_answers,
         .is_short = info->is_short,
@@ -173,7 +182,7 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
     head.peer.local_host = slice_text(local);
     struct slice *const texts[] = {&head.peer.name,       &head.peer.id,         &head.peer.host,
                                    &head.peer.route_host, &head.peer.local_host, &head.peer.info,
-                                   &head.client_urls,     &head.websocket_urls};
+                                   &head.client_urls,     &head.websocket_urls,  &head.leaf_urls};
     size_t size = 0;
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         size += texts[i]->size;

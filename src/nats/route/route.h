@@ -23,6 +23,7 @@ struct nats_route_info {
     struct slice cluster;        /* null if the server takes any name */
     struct slice client_urls;    /* separated by blanks */
     struct slice websocket_urls; /* likewise */
+    struct slice leaf_urls;
     bool has_headers;
     bool has_gateways;
     bool is_for_clients; /* it comes from a port that is not for routes */

@@ -5,6 +5,8 @@
 // cores changes nothing here. A Leat node follows stream imports where a message is published, and
 // nats-server where it is received. For a nats-server, a subscription is therefore also announced
 // in each account from which it imports.
+//
+// The subscriptions of each leaf cluster have their own entries, which are announced with its name.
 #include <stdlib.h>
 
 #include "lib/base/subject.h"
@@ -14,17 +16,21 @@
 #include "nats/delivery/peers.h"
 #include "nats/route/route.h"
 
+enum peer_kind { LEAT, FOREIGN, OLD /* its LS- names no cluster, so it gets RS+ */, KIND_COUNT };
+
 struct announced {
     struct list node;
     struct slice account_name;
     uint32_t counts[2]; /* for Leat nodes, and for nats-servers */
-    uint32_t told[2];
-    uint32_t clients;  /* among the counts */
+    uint32_t told[KIND_COUNT];
+    uint32_t leaves;   /* the sum of the entries of leaf clusters */
+    uint32_t clients;  /* among the counts and the leaves */
     uint32_t imported; /* subscriptions of other accounts, for nats-servers */
     bool is_for_replies;
     uint32_t subject_size;
     uint32_t queue_size;
-    uint8_t key[]; /* the account's number, the subject, a blank and the queue */
+    uint32_t leaf_size; /* 0: it is for the subscriptions on this node */
+    uint8_t key[]; /* the account's number, the subject, a blank, the queue, a blank and the leaf */
 };
 
 struct import {
@@ -45,7 +51,18 @@ static struct slice queue_of(const struct announced *entry)
 
 static struct slice key_of(const struct announced *entry)
 {
-    return slice_make(entry->key, sizeof(uint32_t) + entry->subject_size + 1 + entry->queue_size);
+    return slice_make(entry->key, sizeof(uint32_t) + entry->subject_size + entry->queue_size + 2 +
+                                      entry->leaf_size);
+}
+
+static struct slice leaf_of(const struct announced *entry)
+{
+    return slice_make(entry->key + key_of(entry).size - entry->leaf_size, entry->leaf_size);
+}
+
+static enum peer_kind kind_of(const struct nats_route *route)
+{
+    return route->info.peer.is_leat ? LEAT : route->info.names_leaf ? FOREIGN : OLD;
 }
 
 static struct budget *budget_of(const struct nats_routes *routes)
@@ -77,15 +94,17 @@ static struct slice account_name(const struct nats_core *home, uint32_t account)
 
 /* Finds or creates the entry. Returns NULL if out of memory. */
 static struct announced *entry_open(struct nats_routes *routes, uint32_t account,
-                                    struct slice subject, struct slice queue)
+                                    struct slice subject, struct slice queue, struct slice leaf)
 {
     struct announced *entry =
-        calloc(1, sizeof(*entry) + sizeof(account) + subject.size + 1 + queue.size);
+        calloc(1, sizeof(*entry) + sizeof(account) + subject.size + queue.size + 2 + leaf.size);
     if (entry) {
         entry->subject_size = (uint32_t)subject.size;
         entry->queue_size = (uint32_t)queue.size;
+        entry->leaf_size = (uint32_t)leaf.size;
         uint8_t *at = slice_put(entry->key, slice_make(&account, sizeof(account)));
-        slice_put(slice_put(slice_put(at, subject), SLICE_LITERAL(" ")), queue);
+        at = slice_put(slice_put(slice_put(at, subject), SLICE_LITERAL(" ")), queue);
+        slice_put(slice_put(at, SLICE_LITERAL(" ")), leaf);
     }
     struct announced *known = entry ? map_get(&routes->announced, key_of(entry)) : NULL;
     if (known || !entry || !map_put(&routes->announced, key_of(entry), entry, NULL)) {
@@ -121,7 +140,10 @@ static void tell(struct nats_route *route, const struct announced *entry, uint32
     if (!security_permissions_publish(permissions, subject_of(entry)) ||
         !wire_nats_route_is_word(entry->account_name))
         return;
-    text_add_text(&line, weight > 0 ? "RS+ " : "RS- ");
+    text_add_text(&line, entry->leaf_size > 0 ? "LS" : "RS");
+    text_add_text(&line, weight > 0 ? "+ " : "- ");
+    text_add(&line, leaf_of(entry));
+    text_add_text(&line, entry->leaf_size > 0 ? " " : "");
     text_add(&line, entry->account_name);
     text_add_text(&line, " ");
     text_add(&line, subject_of(entry));
@@ -136,20 +158,20 @@ static void tell(struct nats_route *route, const struct announced *entry, uint32
 /* Tells the peers if the entry has changed, and frees it if it is empty. */
 static void entry_sync(struct nats_routes *routes, struct announced *entry)
 {
-    for (unsigned is_foreign = 0; is_foreign < 2; is_foreign++) {
-        uint32_t count =
-            entry->counts[is_foreign] + (is_foreign ? entry->imported : 0) + entry->is_for_replies;
+    for (unsigned to = 0; to < (entry->leaf_size > 0 ? OLD : KIND_COUNT); to++) {
+        uint32_t count = entry->counts[to != LEAT] + (to != LEAT ? entry->imported : 0) +
+                         (to == OLD ? entry->leaves : 0) + entry->is_for_replies;
         uint32_t weight = entry->queue_size > 0 ? count : count > 0;
-        if (weight == entry->told[is_foreign])
+        if (weight == entry->told[to])
             continue;
-        entry->told[is_foreign] = weight;
+        entry->told[to] = weight;
         list_for_each (node, &routes->all) {
             struct nats_route *route = LIST_ENTRY(node, struct nats_route, node);
-            if (route->is_peer && route->info.peer.is_leat != is_foreign)
+            if (route->is_peer && kind_of(route) == to)
                 tell(route, entry, weight);
         }
     }
-    if (entry->told[0] == 0 && entry->told[1] == 0)
+    if (entry->told[LEAT] == 0 && entry->told[FOREIGN] == 0 && entry->told[OLD] == 0)
         entry_free(routes, entry);
 }
 
@@ -170,10 +192,10 @@ static void count_imported(struct nats_routes *routes, const struct announced *e
             continue;
         struct text subject = {0};
         nats_account_interest_unmap(at->route, subject_of(entry), &subject);
-        struct announced *source = subject.failed
-                                       ? NULL
-                                       : entry_open(routes, at->route->from->shared->number,
-                                                    text_slice(&subject), queue_of(entry));
+        struct announced *source =
+            subject.failed ? NULL
+                           : entry_open(routes, at->route->from->shared->number,
+                                        text_slice(&subject), queue_of(entry), SLICE_NULL);
         text_deinit(&subject);
         if (source)
             count_add(&source->imported, delta);
@@ -186,13 +208,22 @@ void nats_route_announce(struct nats_core *home, const struct nats_route_change 
 {
     struct nats_routes *routes = home->nats->routes;
     struct announced *entry =
-        routes ? entry_open(routes, change->account, change->subject, change->queue) : NULL;
+        routes ? entry_open(routes, change->account, change->subject, change->queue, SLICE_NULL)
+               : NULL;
     if (!entry)
         return;
-    if (change->audience & NATS_AUDIENCE_LEAT)
-        count_add(&entry->counts[0], change->delta);
-    if (change->audience & NATS_AUDIENCE_FOREIGN)
-        count_add(&entry->counts[1], change->delta);
+    struct announced *part =
+        change->leaf.data
+            ? entry_open(routes, change->account, change->subject, change->queue, change->leaf)
+            : entry;
+    if (part && (change->audience & NATS_AUDIENCE_LEAT))
+        count_add(&part->counts[LEAT], change->delta);
+    if (part && (change->audience & NATS_AUDIENCE_FOREIGN))
+        count_add(&part->counts[FOREIGN], change->delta);
+    if (part != entry && (change->audience & NATS_AUDIENCE_FOREIGN))
+        count_add(&entry->leaves, change->delta);
+    if (part && part != entry)
+        entry_sync(routes, part);
     if (change->audience & NATS_AUDIENCE_CLIENT) {
         count_add(&entry->clients, change->delta);
         count_imported(routes, entry, change->delta, true);
@@ -204,7 +235,7 @@ void nats_route_announce_all(struct nats_route *route)
 {
     list_for_each (node, &route->routes->announced_order) {
         const struct announced *entry = LIST_ENTRY(node, struct announced, node);
-        uint32_t weight = entry->told[!route->info.peer.is_leat];
+        uint32_t weight = entry->told[kind_of(route)];
         if (weight > 0)
             tell(route, entry, weight);
     }
@@ -218,7 +249,7 @@ static void add_replies(struct nats_routes *routes, uint32_t account)
     for (unsigned core = 0; core < routes->home->nats->core_count; core++) {
         uint8_t memory[NATS_ACCOUNT_REPLY_FILTER_SIZE];
         struct slice filter = nats_account_reply_filter(routes->home->nats, core, memory);
-        struct announced *entry = entry_open(routes, account, filter, SLICE_NULL);
+        struct announced *entry = entry_open(routes, account, filter, SLICE_NULL, SLICE_NULL);
         if (entry && entry->is_for_replies)
             return;
         if (entry)

@@ -1,5 +1,6 @@
 // Reads and writes the INFO of a route.
 // SPDX-License-Identifier: Apache-2.0
+#include "nats/auth/leaf_config.h"
 #include "nats/delivery/describe.h"
 #include "nats/route/route.h"
 //
@@ -96,6 +97,7 @@ bool nats_route_info_parse(struct slice json, const char *seen, struct nats_rout
     out->limits_export = json_is(json_get(root, "export"), JSON_OBJECT);
     out->traces = json_get_int(root, "proto") >= PROTOCOL;
     return read_urls(json_get(root, "connect_urls"), &out->arena, &out->client_urls) &&
+           read_urls(json_get(root, "leafnode_urls"), &out->arena, &out->leaf_urls) &&
            read_urls(json_get(root, "ws_connect_urls"), &out->arena, &out->websocket_urls);
 }
 
@@ -123,7 +125,8 @@ static void add_url(struct json_writer *w, const char *key, const struct nats_ro
 {
     struct text url = {0};
     nats_peers_add_own_url(routes->home, kind, routes->local_host, &url);
-    if (url.size > 0 && !routes->config->cluster.no_advertise) {
+    if (url.size > 0 && !(kind == NATS_KIND_LEAF ? routes->first_config->leaf->no_advertise
+                                                 : routes->config->cluster.no_advertise)) {
         json_array(w, key);
         json_string(w, NULL, text_slice(&url));
         json_end(w);
@@ -178,6 +181,7 @@ void nats_route_info_send(struct nats_route *route)
     json_string_nonnull(w, "domain", nats->options.domain);
     add_url(w, "connect_urls", routes, NATS_KIND_STANDARD);
     add_url(w, "ws_connect_urls", routes, NATS_KIND_WEBSOCKET);
+    add_url(w, "leafnode_urls", routes, NATS_KIND_LEAF);
     json_flag(w, "ldm", routes->self.is_lame);
     json_bool(w, "lnoc", true);
     json_bool(w, "lnocu", true);

@@ -11,11 +11,13 @@
 #include "nats/delivery/account_state.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/bus.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/route/route.h"
 #include "nats/view/view_live.h"
 
-#define DROPPED_PER_CHECK 256 /* between two looks at the clock */
+#define DROPPED_PER_CHECK 256   /* between two looks at the clock */
+#define SHARED_WEIGHT_MAX 65536 /* members of one group that leaf nodes are told of */
 #define SHORT_CHECK_NS    UINT64_C(1000000000)
 /* Beyond a full budget, this fraction of the spare part is left for the inboxes of requests. */
 #define MARGIN_SHARE 8
@@ -27,8 +29,10 @@
 struct remote {
     uint32_t own;    /* the weight of the latest RS+ or LS+ */
     uint64_t leaves; /* the sum of the parts */
+    uint32_t shared; /* the part of `own` that the leaf nodes have been told */
     uint32_t account;
     bool is_applied; /* the cores know it; account is set */
+    bool has_far;    /* the cores know members of its far group */
     bool is_part;
     uint32_t account_size;
     uint32_t subject_size;
@@ -37,21 +41,28 @@ struct remote {
     uint8_t key[]; /* account, subject, queue and leaf cluster, each followed by a blank */
 };
 
+_Static_assert(NATS_LEAVES_FAR == ' ', "the key contains the name of the far group");
+
 static struct slice subject_of(const struct remote *remote)
 {
     return slice_make(remote->key + remote->account_size + 1, remote->subject_size);
 }
 
-static struct nats_announced describe(const struct nats_route *route, const struct remote *remote)
+/* The members of a queue group that are behind the peer's leaves form the far group. */
+static struct nats_announced describe(const struct nats_route *route, const struct remote *remote,
+                                      bool is_far)
 {
     struct slice subject = subject_of(remote);
-    uint64_t weight = MIN(remote->own + remote->leaves, (uint64_t)INT32_MAX);
+    uint64_t weight = remote->queue_size == 0 ? remote->own + remote->leaves
+                      : is_far                ? remote->leaves
+                                              : remote->own;
+    weight = MIN(weight, (uint64_t)INT32_MAX);
     return (struct nats_announced){
         .place = route->place,
         .account = remote->account,
         .subject = subject,
         .queue = remote->queue_size > 0
-                     ? slice_make(subject.data + subject.size + 1, remote->queue_size)
+                     ? slice_make(subject.data + subject.size + 1, remote->queue_size + is_far)
                      : SLICE_NULL,
         .count = remote->queue_size > 0 ? (uint32_t)weight : weight > 0};
 }
@@ -149,6 +160,45 @@ static void update_readers(struct nats_core *home, const struct nats_announced *
         nats_view_live_want(home, announced->subject);
 }
 
+/* Tells the leaf nodes of this node how the entry's own weight has changed. */
+static void share(const struct nats_route *route, struct remote *remote)
+{
+    struct nats_core *home = route->routes->home;
+    struct nats_announced announced = describe(route, remote, false);
+    uint32_t weight = MIN(remote->own, announced.queue.data ? (uint32_t)SHARED_WEIGHT_MAX : 1);
+    if (!home->nats->leaves || weight == remote->shared ||
+        (remote->shared == 0 &&
+         !nats_route_receive_account(home, slice_make(remote->key, remote->account_size),
+                                     &remote->account)) ||
+        (remote->account == 0 && nats_view_has(&home->global, announced.subject)))
+        return;
+    size_t start = remote->account_size + remote->subject_size + remote->queue_size + 3;
+    struct slice leaf = slice_make(remote->key + start, remote->key_size - start - 1);
+    bool is_leaf = remote->is_part && !slice_equal_text(leaf, SUMMARY);
+    const struct nats_leaves_change change = {
+        .account = remote->account,
+        .subject = announced.subject,
+        .queue = nats_peers_is_own_group(announced.queue) ? SLICE_NULL : announced.queue,
+        .source = is_leaf ? NATS_LEAVES_PEER_LEAF : NATS_LEAVES_PEER,
+        .origin = is_leaf ? nats_leaves_origin(leaf, remote->account, false) : 0,
+        .delta = (int32_t)weight - (int32_t)remote->shared};
+    remote->shared = weight;
+    nats_leaves_announce(home, &change);
+}
+
+/* Enters the weight in the interest of every core. Returns false if out of memory. */
+static bool enter(struct nats_core *home, struct nats_account_state *acc,
+                  const struct nats_announced *announced)
+{
+    if (interest_remote_set(nats_view_interest(acc, announced->subject), announced->place,
+                            announced->subject, announced->queue, announced->count) != ERR_OK)
+        return false;
+    for (unsigned to = 1; to < home->nats->core_count; to++)
+        if (home->listeners[to])
+            nats_announce_peer(home, to, announced);
+    return true;
+}
+
 /* Returns false if out of memory. Interest in an unknown account waits for that account. */
 static bool apply(struct nats_route *route, struct remote *remote)
 {
@@ -158,18 +208,19 @@ static bool apply(struct nats_route *route, struct remote *remote)
                    !nats_route_receive_account(home, slice_make(remote->key, remote->account_size),
                                                &remote->account)))
         return true;
-    struct nats_announced announced = describe(route, remote);
+    struct nats_announced announced = describe(route, remote, false);
+    struct nats_announced far = describe(route, remote, true);
     struct nats_account_state *acc = nats_account_state_open(home, remote->account);
     if (acc && nats_view_has(acc, announced.subject) &&
         !(announced.queue.data && route->info.peer.is_leat))
         return true;
-    if (!acc || interest_remote_set(nats_view_interest(acc, announced.subject), route->place,
-                                    announced.subject, announced.queue, announced.count) != ERR_OK)
+    bool has_far = far.queue.data && far.count > 0;
+    if (!acc || !enter(home, acc, &announced) ||
+        ((has_far || remote->has_far) && !enter(home, acc, &far)))
         return false;
     remote->is_applied = true;
-    for (unsigned to = 1; to < home->nats->core_count; to++)
-        if (home->listeners[to])
-            nats_announce_peer(home, to, &announced);
+    remote->has_far = has_far;
+    announced.count |= far.count;
     nats_bus_interest_changed(home, remote->account, announced.subject);
     update_readers(home, &announced, is_new);
     return true;
@@ -195,6 +246,7 @@ static bool record(struct nats_route *route, const struct wire_nats_route_frame 
         is_recorded = apply(route, remote);
         if (!is_recorded)
             weigh(remote, part, before);
+        share(route, part);
         if (part != remote && part->own == 0)
             remote_free(route, part);
     }
@@ -323,9 +375,11 @@ void nats_route_interest_retry(struct nats_route *route)
 {
     struct remote *remote;
     size_t position = 0;
-    while ((remote = map_next(&route->interest, &position)) != NULL)
+    while ((remote = map_next(&route->interest, &position)) != NULL) {
         if (!remote->is_applied && !apply(route, remote))
             skip(route);
+        share(route, remote);
+    }
 }
 
 void nats_route_interest_tell(struct nats_routes *routes, unsigned to)
@@ -335,9 +389,12 @@ void nats_route_interest_tell(struct nats_routes *routes, unsigned to)
         const struct remote *remote;
         size_t position = 0;
         while (route->is_peer && (remote = map_next(&route->interest, &position)) != NULL) {
-            struct nats_announced announced = describe(route, remote);
+            struct nats_announced announced = describe(route, remote, false);
+            struct nats_announced far = describe(route, remote, true);
             if (remote->is_applied)
                 nats_announce_peer(routes->home, to, &announced);
+            if (remote->has_far)
+                nats_announce_peer(routes->home, to, &far);
         }
     }
 }
@@ -349,6 +406,7 @@ bool nats_route_interest_drop(struct nats_route *route)
         remote->own = 0;
         remote->leaves = 0;
         (void)apply(route, remote); /* lowering a count needs no memory */
+        share(route, remote);
         remote_free(route, remote);
         if (i % DROPPED_PER_CHECK == 0 && core_time_is_up(route->routes->home->core))
             return false;

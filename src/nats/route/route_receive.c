@@ -9,6 +9,7 @@
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/bound.h"
 #include "nats/delivery/bus.h"
+#include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/publish.h"
 #include "nats/delivery/queue.h"
@@ -109,6 +110,8 @@ static void read_extension(const struct wire_nats_route_extension *extension,
     message->is_forwarded = extension->flags & WIRE_NATS_ROUTE_FORWARDED;
     message->is_unchecked = extension->flags & WIRE_NATS_ROUTE_UNCHECKED;
     message->origin = origin_of(extension);
+    if (extension->flags & WIRE_NATS_ROUTE_LEAF)
+        message->leaf = nats_leaves_origin_flip(extension->leaf, message->account);
     if (extension->flags & WIRE_NATS_ROUTE_GROUPS_ONLY)
         message->via |= NATS_VIA_GROUPS_ONLY;
 }
@@ -154,6 +157,8 @@ static void read_message(const struct nats_route *route, const struct wire_nats_
     out->via = frame->groups.size > 0 ? read_groups(frame->groups) : 0;
     if (frame->op == WIRE_NATS_ROUTE_EXTENDED)
         read_extension(&frame->extension, out);
+    else if (frame->leaf.data)
+        out->leaf = nats_leaves_origin(frame->leaf, out->account, false);
     if (route->limits.is_extended)
         return;
     out->via |= NATS_VIA_FOREIGN;

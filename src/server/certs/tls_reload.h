@@ -7,8 +7,7 @@
 #include "server/settings/settings.h"
 
 #define SERVER_TLS_RELOAD_MAX                                                                      \
-    (SERVER_SETTINGS_LISTENERS_MAX + 7) /* NATS, HTTP, PostgreSQL, WebSocket, MQTT, 2 for routes   \
-                                         */
+    (SERVER_SETTINGS_LISTENERS_MAX + 9) /* one for each other listener, and 2 for routes */
 
 struct server_tls_reload_options {
     struct core *core; /* core 0 */

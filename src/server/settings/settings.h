@@ -241,6 +241,11 @@ struct server_settings {
         const char *mistake;   /* in a block without routes; NULL: none */
         const char *objection; /* why such a block has no effect; NULL: none */
     } nats_route;              /* the rest of the block `cluster` is in nats */
+    struct {
+        const struct conf_value *block; /* NULL: none */
+        struct server_address address;
+        struct server_tls *tls; /* NULL: none */
+    } leaf;                     /* the rest of the block `leafnodes` is in nats */
     bool has_http;
     bool http_is_default; /* nobody named the address: when it is taken, there is no console */
     bool console_is_read_only;

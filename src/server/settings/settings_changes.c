@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "lib/base/hash.h"
+#include "nats/auth/leaf_config.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_kafka.h"
 
@@ -53,6 +54,21 @@ static bool has_cluster(const struct server_settings *a, const struct server_set
 {
     const struct nats_config_cluster *one = &a->nats->cluster, *two = &b->nats->cluster;
     return one->is_on && two->is_on && slice_equal(one->name, two->name);
+}
+
+static bool has_leaves(const struct server_settings *a, const struct server_settings *b)
+{
+    return a->nats->leaf != NULL;
+}
+
+static bool has_leaf_port(const struct server_settings *a, const struct server_settings *b)
+{
+    return a->nats->leaf && b->nats->leaf && a->nats->leaf->has_port && b->nats->leaf->has_port;
+}
+
+static bool has_leaf_tls(const struct server_settings *a, const struct server_settings *b)
+{
+    return a->leaf.tls && b->leaf.tls;
 }
 
 /* The controller and replication share the TLS of the routes, and read it only at the start. */
@@ -127,6 +143,11 @@ static uint64_t digest_of(uint64_t digest, const struct conf_value *value)
     return digest_add(digest, value->type, SLICE_LITERAL(""));
 }
 
+uint64_t server_settings_changes_digest(const struct conf_value *value)
+{
+    return digest_of(0, value);
+}
+
 static void value_add(struct server_settings_values *values, struct slice path,
                       const struct rule *rule, const struct conf_value *written)
 {
@@ -172,6 +193,8 @@ static struct slice path_make(struct arena *arena, struct slice block, struct sl
 {
     if (block.size == 0 && conf_key_equal(key, "ws"))
         key = SLICE_LITERAL("websocket");
+    if (block.size == 0 && conf_key_equal(key, "leaf"))
+        key = SLICE_LITERAL("leafnodes");
     size_t start = block.size + (block.size > 0);
     uint8_t *path = arena_alloc_array(arena, start + key.size + 1, 1);
     if (!path)
@@ -364,5 +387,8 @@ const char *server_settings_changes_added_tls(const struct server_settings *star
         return "mqtt.tls";
     if (started->nats->cluster.is_on && !started->nats_route.tls && read->nats_route.tls)
         return "cluster.tls";
+    if (started->nats->leaf && started->nats->leaf->has_port && !started->leaf.tls &&
+        read->leaf.tls)
+        return "leafnodes.tls";
     return NULL;
 }

@@ -24,3 +24,5 @@ void server_settings_changes_deinit(struct server_settings_changes *changes);
  * not be applied at all: it may have dropped the passwords in favour of certificates. */
 const char *server_settings_changes_added_tls(const struct server_settings *started,
                                               const struct server_settings *read);
+/* Returns a number that changes with the value as it is written. */
+uint64_t server_settings_changes_digest(const struct conf_value *value);

@@ -14,7 +14,7 @@ struct ignored {
 static const struct ignored ignored[] = {
     {"sync", "every acknowledged message is on disk"},
     {"sync_interval", "every acknowledged message is on disk"},
-    {"extension_hint", "leaf nodes are not supported"},
+    {"extension_hint", "a leaf node does not extend the JetStream of its hub"},
     {"max_outstanding_catchup", "Kafka's replication throttles apply instead"},
     {"meta_compact", "there is no Raft log"},
     {"meta_compact_size", "there is no Raft log"},

@@ -14,6 +14,7 @@
 #include "server/settings/settings_nats_auth.h"
 #include "server/settings/settings_nats_callout.h"
 #include "server/settings/settings_nats_cluster.h"
+#include "server/settings/settings_nats_leaf.h"
 #include "server/settings/settings_nats_mappings.h"
 #include "server/settings/settings_nats_mqtt.h"
 #include "server/settings/settings_nats_operator.h"
@@ -330,6 +331,10 @@ static enum err apply_place(struct server_settings *settings, const struct conf_
     const struct conf_value *value = &pair->value;
     struct slice text = SLICE_NULL;
     uint16_t port = 0;
+    if (is_key(pair, "leafnodes", "leaf")) {
+        settings->leaf.block = value;
+        return ERR_OK;
+    }
     if (is_key(pair, "listen", NULL))
         return apply_listen(settings, value, diag);
     if (is_key(pair, "http", NULL) || is_key(pair, "http_port", "monitor_port"))
@@ -507,6 +512,8 @@ enum err server_settings_nats_finish(struct server_settings *settings, struct di
         err = server_settings_nats_websocket_finish(settings, diag);
     if (!err)
         err = server_settings_nats_mqtt_finish(settings, diag);
+    if (!err)
+        err = server_settings_nats_leaf(settings, diag);
     if (err || !config->no_auth_name.data)
         return err;
     config->no_auth_user = nats_config_user(config, config->no_auth_name);

@@ -61,8 +61,11 @@ static enum err read_limits(const struct conf_value *value, struct nats_account 
             out->connections_max = number < 0 ? INT64_MAX : number;
         else if (is_key(pair, "max_subscriptions", "max_subs"))
             out->limits.subscriptions_max = number;
-        else if (!is_leafs) /* leaf nodes are not supported anyway */
+        else if (is_leafs)
+            out->leaves_max = number;
+        else
             out->limits.payload_size_max = number;
+        out->limits_leaves = is_leafs ? number >= 0 : out->limits_leaves;
     }
     return ERR_OK;
 }

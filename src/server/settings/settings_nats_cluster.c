@@ -157,6 +157,13 @@ static enum err read_url(struct walk *walk, const struct conf_value *value,
     return err ? err : copy(walk, host, &out->host);
 }
 
+enum err server_settings_nats_cluster_url(struct server_settings *settings, const char *name,
+                                          const struct conf_value *value,
+                                          struct nats_config_route *out, struct diag *diag)
+{
+    return read_url(&(struct walk){.settings = settings, .diag = diag, .name = name}, value, out);
+}
+
 static enum err apply_routes(struct walk *walk, const struct conf_value *value)
 {
     size_t count = 0;

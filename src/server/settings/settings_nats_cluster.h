@@ -23,3 +23,9 @@ const char *server_settings_nats_cluster_objection(struct server_settings *setti
 
 NODISCARD enum err server_settings_nats_cluster_finish(struct server_settings *settings,
                                                        struct diag *diag);
+/* Reads a URL without a path, "host:port" or a host. Without a port, out->port stays. */
+NODISCARD enum err server_settings_nats_cluster_url(struct server_settings *settings,
+                                                    const char *name,
+                                                    const struct conf_value *value,
+                                                    struct nats_config_route *out,
+                                                    struct diag *diag);

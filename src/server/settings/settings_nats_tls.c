@@ -4,6 +4,7 @@
 
 #include "lib/conf/conf_scalar.h"
 #include "lib/http/url.h"
+#include "nats/auth/leaf_config.h"
 
 #define AUTO_MS 50 /* handshake_first: auto */
 
@@ -485,26 +486,24 @@ enum err server_settings_nats_tls_cluster(struct server_settings *settings,
     return check_block(&walk, value);
 }
 
-enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
-                                           const struct conf_value *value, struct server_tls *out,
-                                           struct diag *diag)
+static enum err read_outgoing(struct walk walk, const char *name, const struct conf_value *value)
 {
-    struct nats_config_tls ignored;
-    struct walk walk = {settings, out, &ignored, diag};
-    server_tls_init(out, "resolver_tls");
+    struct server_tls *out = walk.tls;
+    struct diag *diag = walk.diag;
+    server_tls_init(out, name);
     out->is_outgoing = true;
-    out->keys = arena_alloc_array(&settings->arena, 1, sizeof(*out->keys));
+    out->keys = arena_alloc_array(&walk.settings->arena, 1, sizeof(*out->keys));
     if (!out->keys)
         return ERR_NO_MEMORY;
     if (value && value->type != CONF_MAP)
-        return conf_complain(diag, &value->place,
-                             "'resolver_tls' must be a map: resolver_tls { ca_file: ... }");
+        return conf_complain(diag, &value->place, "'%s' must be a map: %s { ca_file: ... }", name,
+                             name);
     for (const struct conf_pair *pair = value ? value->pairs : NULL; pair; pair = pair->next) {
         if (!pair->is_used && !is_for_outgoing(pair))
             return conf_complain(diag, &pair->place,
-                                 "'%.80s' of resolver_tls is not implemented: put the CA of "
-                                 "the resolver's certificate in ca_file",
-                                 (const char *)pair->key.data);
+                                 "'%.80s' of %s is not implemented: put the CA of the server's "
+                                 "certificate in ca_file",
+                                 (const char *)pair->key.data, name);
         enum err err =
             pair->is_used ? ERR_OK : apply_field(&walk, pair->key, &pair->place, &pair->value);
         if (err)
@@ -512,6 +511,23 @@ enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
     }
     out->key_count = out->keys->certificates_file ? 1 : 0;
     return ERR_OK;
+}
+
+enum err server_settings_nats_tls_outgoing(struct server_settings *settings,
+                                           const struct conf_value *value, struct server_tls *out,
+                                           struct diag *diag)
+{
+    struct nats_config_tls ignored;
+    return read_outgoing((struct walk){settings, out, &ignored, diag}, "resolver_tls", value);
+}
+
+enum err server_settings_nats_tls_remote(struct server_settings *settings,
+                                         const struct conf_value *value, struct server_tls *out,
+                                         struct nats_config_tls *options, struct diag *diag)
+{
+    enum err err = read_outgoing((struct walk){settings, out, options, diag}, "tls", value);
+    out->clients = SECURITY_TLS_CLIENTS_ANY; /* `verify` has no meaning for a client */
+    return err;
 }
 
 enum err server_settings_nats_tls_option(struct server_settings *settings, const char *key,

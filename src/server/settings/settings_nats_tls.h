@@ -22,6 +22,12 @@ server_settings_nats_tls_listener(struct server_settings *settings,
 NODISCARD enum err server_settings_nats_tls_cluster(struct server_settings *settings,
                                                     const struct conf_value *value,
                                                     struct diag *diag);
+/* Reads the same block inside a remote of `leafnodes`. value may be NULL. */
+NODISCARD enum err server_settings_nats_tls_remote(struct server_settings *settings,
+                                                   const struct conf_value *value,
+                                                   struct server_tls *out,
+                                                   struct nats_config_tls *options,
+                                                   struct diag *diag);
 /* Applies a nats-server command-line option as the given key of the block. */
 NODISCARD enum err server_settings_nats_tls_option(struct server_settings *settings,
                                                    const char *key, struct slice text,

@@ -11,6 +11,7 @@
 #include "broker/tenant.h"
 #include "jetstream/report.h"
 #include "lib/base/subject.h"
+#include "nats/leaf/leaf.h"
 #include "nats/report/report.h"
 #include "service/monitor/metrics.h"
 
@@ -108,14 +109,18 @@ static void absence(void *arg, struct admin_call *call, enum nats_report_absent 
     nats_report_absence(pages->options.nats, absent, report_is_there, call);
 }
 
+static bool wants_subscriptions(struct slice query)
+{
+    struct slice subs;
+    return admin_http_query(query, "subs", &subs) && !is_word(subs, "0") && !is_word(subs, "f") &&
+           !is_word(subs, "false");
+}
+
 static void routez(void *arg, struct slice query, struct admin_call *call)
 {
     struct monitor_pages *pages = arg;
-    struct slice subs;
-    bool has_subscriptions = admin_http_query(query, "subs", &subs) && !is_word(subs, "0") &&
-                             !is_word(subs, "f") && !is_word(subs, "false");
-    nats_route_report_page(pages->options.nats, has_subscriptions, has_logged_in(pages, call),
-                           report_is_there, call);
+    nats_route_report_page(pages->options.nats, wants_subscriptions(query),
+                           has_logged_in(pages, call), report_is_there, call);
 }
 
 static void gatewayz(void *arg, struct slice query, struct admin_call *call)
@@ -125,7 +130,14 @@ static void gatewayz(void *arg, struct slice query, struct admin_call *call)
 
 static void leafz(void *arg, struct slice query, struct admin_call *call)
 {
-    absence(arg, call, NATS_REPORT_LEAFS);
+    struct monitor_pages *pages = arg;
+    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    struct slice account = SLICE_NULL, text;
+    if (admin_http_query(query, "acc", &text) && !admin_http_decode(text, memory, &account))
+        admin_answer(call, 400, SLICE_LITERAL("acc must be an account name\n"));
+    else
+        nats_leaf_report(pages->options.nats, account, wants_subscriptions(query), report_is_there,
+                         call);
 }
 
 static bool read_window(struct slice query, struct nats_report_options *options)

@@ -1,0 +1,311 @@
+// Reads the list 'remotes' of the block 'leafnodes', with the files of credentials that it names.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/base/subject.h"
+#include "nats/auth/leaf_config.h"
+#include "server/settings/settings_changes.h"
+#include "server/settings/settings_nats_cluster.h"
+#include "server/settings/settings_nats_leaf.h"
+#include "server/settings/settings_nats_tls.h"
+
+#define LEAF_PORT     7422
+#define FIRST_INFO_MS 1000
+#define TLS_MS        2000
+
+struct entry {
+    struct nats_config_remote remote;
+    const struct conf_value *tls;
+    const struct conf_value *credentials;
+    bool is_disabled;
+};
+
+/* --- URLs ------------------------------------------------------------------------------------- */
+
+static enum err read_scheme(struct server_settings_leaf_walk *walk, struct conf_value *url,
+                            struct nats_config_leaf_url *out)
+{
+    const uint8_t *end = memmem(url->text.data, url->text.size, "://", 3);
+    struct slice scheme = slice_make(url->text.data, end ? (size_t)(end - url->text.data) : 0);
+    const uint8_t *start = end ? end + 3 : url->text.data, *last = url->text.data + url->text.size;
+    const uint8_t *at = memrchr(start, '@', (size_t)(last - start));
+    const uint8_t *slash = memchr(at ? at : start, '/', (size_t)(last - (at ? at : start)));
+    struct text path = {0};
+    out->is_websocket = conf_key_equal(scheme, "ws") || conf_key_equal(scheme, "wss");
+    out->is_secure = conf_key_equal(scheme, "tls") || conf_key_equal(scheme, "wss");
+    url->text.size = (size_t)((slash ? slash : last) - url->text.data);
+    while (slash && last > slash && last[-1] == '/')
+        last--;
+    text_add(&path, slash ? slice_make(slash, (size_t)(last - slash)) : SLICE_NULL);
+    text_add_text(&path, "/leafnode");
+    out->path =
+        path.failed ? SLICE_NULL : arena_copy(&walk->settings->nats->arena, text_slice(&path));
+    text_deinit(&path);
+    return out->path.data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err read_url(struct server_settings_leaf_walk *walk, const struct conf_value *value,
+                         struct nats_config_leaf_url *out)
+{
+    struct conf_value url = *value;
+    struct nats_config_route address = {.port = LEAF_PORT};
+    if (value->type != CONF_STRING)
+        return conf_complain(walk->diag, &value->place, "'%s' needs a URL such as nats://host:7422",
+                             walk->name);
+    enum err err = read_scheme(walk, &url, out);
+    if (!err)
+        err = server_settings_nats_cluster_url(walk->settings, walk->name, &url, &address,
+                                               walk->diag);
+    out->host = address.host;
+    out->port = address.port;
+    out->user = address.user.size > 0 ? address.user : SLICE_NULL;
+    out->password = address.password.size > 0 ? address.password : SLICE_NULL;
+    return err;
+}
+
+static enum err apply_urls(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+{
+    struct nats_config_remote *remote = &((struct entry *)walk->block)->remote;
+    const struct conf_item single = {.value = *value};
+    const struct conf_item *first = value->type == CONF_ARRAY ? value->items : &single;
+    size_t count = remote->url_count;
+    for (const struct conf_item *item = first; item; item = item->next)
+        count++;
+    struct nats_config_leaf_url *urls =
+        arena_alloc_array(&walk->settings->nats->arena, count + 1, sizeof(*urls));
+    if (!urls)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < remote->url_count; i++)
+        urls[i] = remote->urls[i];
+    remote->urls = urls;
+    for (const struct conf_item *item = first; item; item = item->next) {
+        enum err err = read_url(walk, &item->value, &urls[remote->url_count]);
+        if (err)
+            return err;
+        if (urls[remote->url_count++].is_websocket != urls[0].is_websocket)
+            return conf_complain(walk->diag, &value->place,
+                                 "remote leaf node configuration cannot have a mix of websocket "
+                                 "and non-websocket urls");
+    }
+    return ERR_OK;
+}
+
+/* --- other fields ----------------------------------------------------------------------------- */
+
+static enum err apply_denials(struct server_settings_leaf_walk *walk,
+                              const struct conf_value *value)
+{
+    struct arena *arena = &walk->settings->nats->arena;
+    const struct conf_item single = {.value = *value};
+    const struct conf_item *first = value->type == CONF_ARRAY ? value->items : &single;
+    size_t count = 0;
+    for (const struct conf_item *item = first; item; item = item->next)
+        count++;
+    struct security_rule *rules = arena_alloc_array(arena, count + 1, sizeof(*rules));
+    if (!rules)
+        return ERR_NO_MEMORY;
+    *(struct security_rules *)walk->target = (struct security_rules){rules, count, count > 0};
+    for (const struct conf_item *item = first; item; item = item->next) {
+        if (item->value.type != CONF_STRING || !subject_is_valid(item->value.text))
+            return conf_complain(walk->diag, &item->value.place, "'%s' must list valid subjects",
+                                 walk->name);
+        rules->subject = arena_copy(arena, item->value.text);
+        if (!rules++->subject.data)
+            return ERR_NO_MEMORY;
+    }
+    return ERR_OK;
+}
+
+static enum err apply_seed(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+{
+    struct nats_config_remote *remote = &((struct entry *)walk->block)->remote;
+    remote->has_seed =
+        value->type == CONF_STRING && security_nkey_seed_decode(value->text, remote->seed);
+    return remote->has_seed
+               ? ERR_OK
+               : conf_complain(walk->diag, &value->place,
+                               "'%s' must be the seed of a user, which begins with SU", walk->name);
+}
+
+static enum err apply_later(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+{
+    *(const struct conf_value **)walk->target = value;
+    return ERR_OK;
+}
+
+static enum err refuse(struct server_settings_leaf_walk *walk, const struct conf_value *value)
+{
+    if (value->type == CONF_BOOL && !value->boolean)
+        return ERR_OK;
+    return conf_complain(walk->diag, &value->place, "'%s' of a remote is not implemented: %s",
+                         walk->name,
+                         conf_key_equal(slice_text(walk->name), "proxy")
+                             ? "connect to the hub directly, for example with wss:// on port 443"
+                             : "streams keep their leaders when a link is lost; remove it");
+}
+
+#define ENTRY(name)  offsetof(struct entry, name)
+#define REMOTE(name) offsetof(struct entry, remote.name)
+#define FLAG         server_settings_nats_leaf_flag
+
+static const struct server_settings_leaf_field fields[] = {
+    {"url urls", apply_urls, 0},
+    {"account local", server_settings_nats_leaf_text, REMOTE(account)},
+    {"creds credentials", apply_later, ENTRY(credentials)},
+    {"nkey seed", apply_seed, 0},
+    {"tls", apply_later, ENTRY(tls)},
+    {"hub", FLAG, REMOTE(is_hub)},
+    {"deny_imports deny_import", apply_denials, REMOTE(denials.subscribe_deny)},
+    {"deny_exports deny_export", apply_denials, REMOTE(denials.publish_deny)},
+    {"no_randomize dont_randomize", FLAG, REMOTE(is_ordered)},
+    {"compression ws_compress ws_compression websocket_compress websocket_compression",
+     server_settings_nats_leaf_compression, 0},
+    {"ws_no_masking websocket_no_masking", FLAG, REMOTE(is_unmasked)},
+    {"isolate_leafnode_interest isolate", FLAG, REMOTE(is_isolated)},
+    {"request_isolation", FLAG, REMOTE(asks_isolation)},
+    {"first_info_timeout", server_settings_nats_leaf_time, REMOTE(first_info_ms)},
+    {"dial_timeout", server_settings_nats_leaf_time, REMOTE(dial_ms)},
+    {"disabled", FLAG, ENTRY(is_disabled)},
+    {"ignore_discovered_servers", FLAG, REMOTE(ignores_discovered)},
+    {"leat_user", server_settings_nats_leaf_text, REMOTE(user)},
+    {"leat_export_view", FLAG, REMOTE(exports_view)},
+    {"proxy jetstream_cluster_migrate js_cluster_migrate", refuse, 0},
+    {NULL, NULL, 0},
+};
+
+/* --- files ------------------------------------------------------------------------------------ */
+
+/* Returns the next line that follows one of the form "-----BEGIN ...-----", or a null slice. */
+static struct slice next_secret(struct slice *rest)
+{
+    bool is_next = false;
+    while (rest->size > 0) {
+        const uint8_t *end = memchr(rest->data, '\n', rest->size);
+        size_t size = end ? (size_t)(end - rest->data) + 1 : rest->size;
+        struct slice line = slice_make(rest->data, size);
+        *rest = slice_make(rest->data + size, rest->size - size);
+        while (line.size > 0 && line.data[line.size - 1] <= ' ')
+            line.size--;
+        while (line.size > 0 && line.data[0] <= ' ')
+            line = slice_make(line.data + 1, line.size - 1);
+        if (is_next && line.size > 0)
+            return line;
+        is_next |= line.size > 3 && memcmp(line.data, "---", 3) == 0 &&
+                   memmem(line.data, line.size, "BEGIN", 5);
+    }
+    return SLICE_NULL;
+}
+
+static enum err read_credentials(struct server_settings_leaf_walk *walk, struct entry *entry)
+{
+    const struct conf_source *source = walk->settings->nats_operator.source;
+    const struct conf_value *value = entry->credentials;
+    struct text path = {0};
+    struct slice bytes = SLICE_NULL;
+    struct diag why = {"out of memory"};
+    if (value->type != CONF_STRING || entry->remote.has_seed)
+        return conf_complain(walk->diag, &value->place,
+                             "'credentials' must be a path, and cannot be combined with 'nkey'");
+    if (!source)
+        return ERR_OK;
+    const char *home = source->env ? source->env(source->arg, "HOME") : NULL;
+    bool is_home = home && strncmp((const char *)value->text.data, "~/", 2) == 0;
+    text_add_format(&path, "%s%s", is_home ? home : "", (const char *)value->text.data + is_home);
+    enum err err = path.failed
+                       ? ERR_NO_MEMORY
+                       : source->read(source->arg, path.data, &walk->settings->arena, &bytes, &why);
+    text_deinit(&path);
+    if (err)
+        return conf_complain(walk->diag, &value->place, "cannot read the credentials %s: %s",
+                             (const char *)value->text.data, why.text);
+    struct slice jwt = next_secret(&bytes);
+    entry->remote.has_seed = security_nkey_seed_decode(next_secret(&bytes), entry->remote.seed);
+    if (!entry->remote.has_seed)
+        return conf_complain(walk->diag, &value->place,
+                             "the credentials %s must contain a user's JWT and then its seed",
+                             (const char *)value->text.data);
+    entry->remote.jwt = arena_copy(&walk->settings->nats->arena, jwt);
+    return entry->remote.jwt.data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+/* The remotes without a block share one context, because the system's CAs take time to load. */
+static enum err read_tls(struct server_settings_leaf_walk *walk, const struct conf_value *value,
+                         struct nats_config_remote *remote)
+{
+    struct server_settings *settings = walk->settings;
+    struct nats_config_tls options = {.timeout_ms = TLS_MS};
+    struct server_tls tls;
+    enum err err = server_settings_nats_tls_remote(settings, value, &tls, &options, walk->diag);
+    remote->needs_tls = value != NULL;
+    remote->is_tls_first = options.first_ms != 0;
+    remote->tls_timeout_ms = options.timeout_ms;
+    for (const struct nats_config_remote *at = settings->nats->leaf->remotes;
+         !value && at != remote && !remote->tls; at = at->next)
+        if (!at->needs_tls && at->tls)
+            remote->tls = security_tls_ref(at->tls);
+    if (err || remote->tls || !settings->nats_operator.source)
+        return err;
+    return server_tls_open_from(&tls, settings->nats_operator.source, &remote->tls, walk->diag);
+}
+
+/* --- the list --------------------------------------------------------------------------------- */
+
+static const char *check(const struct nats_config *config, const struct nats_config_remote *remote)
+{
+    const struct nats_account *account = nats_config_account(config, remote->account);
+    const struct nats_user *user = nats_config_user(config, remote->user);
+    uint8_t key[SECURITY_NKEY_BYTES];
+    if (remote->url_count == 0)
+        return "a remote needs a url";
+    if (config->has_operator && !security_nkey_decode(remote->account, SECURITY_NKEY_ACCOUNT, key))
+        return "operator mode requires account nkeys in remotes: set 'account' to the public key "
+               "of the local account";
+    if (!config->has_operator && !account &&
+        !slice_equal_text(remote->account, SECURITY_ACCOUNT_GLOBAL))
+        return "cannot find local account specified in leafnode remote";
+    if (remote->user.data && (!user || user->account != account))
+        return "leat_user must name a user of the remote's account";
+    for (const struct nats_config_remote *at = config->leaf->remotes; at; at = at->next)
+        if (at->digest == remote->digest)
+            return "duplicate remote";
+    return NULL;
+}
+
+static enum err read_remote(struct server_settings_leaf_walk walk, const struct conf_value *value,
+                            unsigned dial_ms)
+{
+    struct nats_config *config = walk.settings->nats;
+    struct entry entry = {.remote = {.digest = server_settings_changes_digest(value),
+                                     .dial_ms = dial_ms,
+                                     .first_info_ms = FIRST_INFO_MS}};
+    walk.name = "remotes";
+    walk.block = &entry;
+    enum err err = server_settings_nats_leaf_fields(walk, fields, value);
+    if (err || entry.is_disabled)
+        return err;
+    if (!entry.remote.account.data)
+        entry.remote.account = SLICE_LITERAL(SECURITY_ACCOUNT_GLOBAL);
+    const char *why = check(config, &entry.remote);
+    if (why)
+        return conf_complain(walk.diag, &value->place, "%s", why);
+    err = entry.credentials ? read_credentials(&walk, &entry) : ERR_OK;
+    if (err)
+        return err;
+    struct nats_config_remote **last = &config->leaf->remotes;
+    while (*last)
+        last = &(*last)->next;
+    *last = arena_alloc(&config->arena, sizeof(**last));
+    if (!*last)
+        return ERR_NO_MEMORY;
+    **last = entry.remote;
+    return read_tls(&walk, entry.tls, *last);
+}
+
+enum err server_settings_nats_leaf_remotes(struct server_settings_leaf_walk *walk,
+                                           const struct conf_value *value, unsigned dial_ms)
+{
+    enum err err = ERR_OK;
+    if (value->type != CONF_ARRAY)
+        return conf_complain(walk->diag, &value->place, "'remotes' must be a list of maps");
+    for (const struct conf_item *item = value->items; item && !err; item = item->next)
+        err = read_remote(*walk, &item->value, dial_ms);
+    return err;
+}

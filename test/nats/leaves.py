@@ -1,0 +1,342 @@
+#!/usr/bin/env python3
+"""Leaf nodes with Leat or nats-server on each side, alone and in clusters."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import tempfile
+import unittest
+
+from lib import leatd
+from lib import leaves
+from lib import nkey
+from lib import pki
+from lib.leaves import api
+from lib.leaves import ask
+from lib.leaves import domain
+from lib.routes import meet
+from lib.routes import until
+
+ACCOUNTS = """accounts {
+  A { users: [{user: a, password: a}
+              {user: site, password: site, permissions: {
+                 publish: {deny: "up.no"}, subscribe: {deny: "down.no"}}}] }
+  B { users: [{user: b, password: b}] }
+}
+"""
+
+
+class Pair:
+    """What every pair of a hub and a spoke must do."""
+    kinds = None
+
+    def sides(self):
+        return (self.node(is_leat=kind == "L") for kind in self.kinds)
+
+    def assert_joined(self, one, two):
+        for publisher, subscriber in (one, two), (two, one):
+            meet(publisher, subscriber)
+
+    def test_messages_and_requests_cross_in_both_directions(self):
+        hub, spoke = self.pair(self.kinds)
+        large = bytes(range(256)) * 400
+        for here, there in (hub, spoke), (spoke, hub):
+            asker, server = self.client(here), self.client(there)
+            subject = f"to.{there.name}"
+            server.subscribe(subject)
+            server.subscribe(f"*.{there.name}")
+            received = meet(asker, server)
+            asker.publish(subject, large)
+            asker.send(f"HPUB {subject} 18 20\r\nNATS/1.0\r\nA: b\r\n\r\nhi\r\n".encode())
+            self.assertEqual([got[2] for got in received()],
+                             [large] * 2 + [b"NATS/1.0\r\nA: b\r\n\r\nhi"] * 2)
+            for number in range(20):  # the interest in each inbox must precede its request
+                asker.subscribe(f"in.{there.name}.{number}")
+                asker.publish(subject, b"?", f"in.{there.name}.{number}")
+                server.publish(server.next()[1], b"!")
+                server.next()
+                self.assertEqual(asker.next(), (f"in.{there.name}.{number}", "", b"!"))
+            server.close()
+            until(lambda: not here.knows(subject), "the interest stays")
+
+    def test_a_queue_group_prefers_its_own_side_and_repeats_nothing(self):
+        hub, spoke = self.pair(self.kinds)
+        for here, there in (hub, spoke), (spoke, hub):
+            publisher, near, far = self.client(here), self.client(here), self.client(there)
+            subject = f"work.{there.name}"
+            for queue in "", "a", "a", "b":
+                far.subscribe(subject, queue)
+            received = meet(publisher, far)
+            for _ in range(20):
+                publisher.publish(subject)
+            self.assertEqual(len(received()), 60)
+            near.subscribe(subject, "a")
+            taken = meet(publisher, near)
+            for _ in range(20):
+                publisher.publish(subject)
+            self.assertEqual((len(received()), len(taken())), (40, 20))
+
+    def test_each_side_reaches_the_jetstream_of_the_other_by_its_domain(self):
+        hub, spoke = self.pair(self.kinds, domain("hub"), domain("edge"))
+        for here, name in (spoke, "hub"), (hub, "edge"):
+            client, prefix = self.client(here), f"$JS.{name}.API"
+            api(client, f"{prefix}.STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"]})
+            self.assertEqual(api(client, f"{name}.1", b"one"),
+                             {"stream": name, "domain": name, "seq": 1})
+            self.assertNotIn(name, api(client, "$JS.API.STREAM.NAMES")["streams"] or ())
+            api(client, f"{prefix}.CONSUMER.DURABLE.CREATE.{name}.c",
+                {"stream_name": name, "config": {"durable_name": "c", "ack_policy": "explicit"}})
+            subject, ack, payload = ask(client, f"{prefix}.CONSUMER.MSG.NEXT.{name}.c", b"1")
+            self.assertEqual((subject, payload), (f"{name}.1", b"one"))
+            self.assertEqual(ask(client, ack, b"+ACK")[2], b"")
+            info = api(client, f"{prefix}.CONSUMER.INFO.{name}.c")
+            self.assertEqual(info["ack_floor"]["stream_seq"], 1)
+
+    def test_the_link_returns_after_a_kill_of_either_side(self):
+        hub, spoke = self.pair(self.kinds)
+        for victim, other in (hub, spoke), (spoke, hub):
+            subscriber = self.client(other)
+            subscriber.subscribe("again")
+            victim.kill()
+            victim.start()
+            publisher = self.client(victim)
+            received = meet(publisher, subscriber)
+            publisher.publish("again")
+            self.assertEqual(len(received()), 1)
+            self.assertEqual(other.get("/varz")["leafnodes"], 1)
+
+    def test_a_push_consumer_with_flow_control_delivers_across_the_link(self):
+        hub, spoke = self.pair(self.kinds, domain("hub"), domain("edge"))
+        for here, there, name in (spoke, hub, "hub"), (hub, spoke, "edge"):
+            reader, writer = self.client(here), self.client(there)
+            api(writer, f"$JS.API.STREAM.CREATE.{name}", {"name": name})
+            for _ in range(12):
+                api(writer, name, bytes(500_000))
+            api(reader, f"$JS.{name}.API.CONSUMER.DURABLE.CREATE.{name}.c", {
+                "stream_name": name, "config": {
+                    "durable_name": "c", "deliver_subject": f"to.{name}", "ack_policy": "none",
+                    "flow_control": True, "idle_heartbeat": 10**9}})
+            reader.subscribe(f"to.{name}")
+            count = 0
+            while count < 12:
+                subject, reply, _ = reader.next()
+                count += subject == name
+                if reply.startswith("$JS.FC."):
+                    reader.publish(reply)
+
+    def test_remotes_join_their_own_accounts_within_the_permissions(self):
+        hub, spoke = self.sides()
+        hub.write(config=ACCOUNTS, listens=True).start()
+        denials = 'account: A, deny_exports: "up.kept", deny_imports: "down.kept"'
+        spoke.write(f"remotes: [{hub.remote('site:site@', denials)}, "
+                    f"{hub.remote('b:b@', 'account: B')}]", ACCOUNTS).start()
+        for here, there, way in (spoke, hub, "up"), (hub, spoke, "down"):
+            publisher, subscriber = self.client(here, "a"), self.client(there, "a")
+            other = self.client(there, "b")
+            for subject in f"{way}.no", f"{way}.kept", f"{way}.*":
+                subscriber.subscribe(subject)
+                other.subscribe(subject)
+            received, leaked = meet(publisher, subscriber), meet(self.client(here, "b"), other)
+            for name in "no", "kept", "yes":
+                publisher.publish(f"{way}.{name}")
+            self.assertEqual(([got[0] for got in received()], leaked()), ([f"{way}.yes"], []))
+        self.assertNotIn("Violation", hub.log() + spoke.log())
+
+    def test_imports_work_on_both_sides(self):
+        config = """accounts {
+          A { users: [{user: a, password: a}], exports: [{stream: "news.*"}, {service: "ask.*"}] }
+          B { users: [{user: b, password: b}], imports: [
+                {stream: {account: A, subject: "news.*"}, prefix: "a"}
+                {service: {account: A, subject: "ask.*"}}] } }"""
+        hub, spoke = self.sides()
+        hub.write(config=config, listens=True).start()
+        spoke.write(f"remotes: [{hub.remote('a:a@', 'account: A')}]", config).start()
+        for here, there in (hub, spoke), (spoke, hub):
+            importer, exporter = self.client(here, "b"), self.client(there, "a")
+            importer.subscribe(f"a.news.{here.name}")
+            importer.flush()
+            exporter.subscribe(f"ask.{here.name}")
+            self.assert_joined(self.client(here, "a"), exporter)
+            exporter.publish(f"news.{here.name}", b"1")
+            self.assertEqual(importer.next(), (f"a.news.{here.name}", "", b"1"))
+            importer.subscribe("answer")
+            importer.publish(f"ask.{here.name}", b"?", "answer")
+            exporter.publish(exporter.next()[1], b"!")
+            self.assertEqual(importer.next(), ("answer", "", b"!"))
+
+    def test_tls_with_certificates_at_both_ends(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("both")
+        hub, spoke = self.sides()
+        hub.write(authority.block("both", "verify: true"), listens=True).start()
+        spoke.write(f"remotes: [{hub.remote(more=authority.block('both'), scheme='tls')}]").start()
+        self.assert_joined(self.client(hub), self.client(spoke))
+
+    def test_websocket_with_and_without_tls(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("both")
+        for scheme, tls in ("ws", ""), ("wss", authority.block("both")):
+            (hub, spoke), port = self.sides(), leatd.free_port()
+            hub.write(config=f"websocket {{ listen: 127.0.0.1:{port}\n{tls or 'no_tls: true'} }}",
+                      listens=True).start()
+            spoke.write(f'remotes: [{{ url: "{scheme}://127.0.0.1:{port}"\n{tls} }}]').start()
+            publisher, subscriber = self.client(spoke), self.client(hub)
+            self.assert_joined(publisher, subscriber)
+            subscriber.subscribe("large")
+            received = meet(publisher, subscriber)
+            publisher.publish("large", bytes(300_000))
+            self.assertEqual(received(), [("large", "", bytes(300_000))])
+
+    def test_credentials_of_an_operator(self):
+        operator, account, user = nkey.Key("O", 1), nkey.Key("A", 2), nkey.Key("U", 3)
+        limits = {"subs": -1, "data": -1, "payload": -1}
+        token = account.token(user, "user", limits)
+        claims = operator.token(account, "account", {"limits": {**limits, "conn": -1, "leaf": 1}})
+        hub, spoke = self.sides()
+        hub.write(config=f"operator: {operator.token(operator, 'operator', {})}\nresolver: MEMORY\n"
+                  f"resolver_preload {{ {account.public}: {claims} }}", listens=True).start()
+        (spoke.folder / "site.creds").write_text(
+            f"-----BEGIN NATS USER JWT-----\n{token}\n------END NATS USER JWT------\n\n"
+            f"-----BEGIN USER NKEY SEED-----\n{user.seed}\n------END USER NKEY SEED------\n")
+        spoke.write(f"remotes: [{hub.remote(more='credentials: site.creds')}]").start()
+        hub.wait_links(1)
+        self.assertEqual(hub.links()[0]["account"], account.public)
+        second = self.leaf(hub)
+        second.send(b"CONNECT %s\r\n" % json.dumps(
+            {"jwt": token, "sig": user.sign(second.info["nonce"])}).encode())
+        self.assertIn(b"maximum account active connections", second.until_closed())
+
+    def test_a_loop_is_broken(self):
+        one, two = self.sides()
+        for node, other in (one, two), (two, one):
+            node.write(f"remotes: [{other.remote()}]", listens=True).start()
+        until(lambda: "Loop detected" in one.log() + two.log(), "the loop stays")
+
+
+class LeatToLeat(Pair, leaves.Case):
+    kinds = "LL"
+
+    def test_tls_first_with_an_nkey_and_reversed_roles(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("both")
+        key, tls = nkey.Key("U", 1), authority.block("both", "handshake_first: true")
+        hub = self.hub(f"{tls}authorization {{ nkey: {key.public} }}")
+        spoke = self.spoke(hub.remote(more=f"{tls}nkey: {key.seed}, hub: true"))
+        self.assert_joined(self.client(hub), self.client(spoke))
+        self.assertEqual([node.links()[0]["is_spoke"] for node in (hub, spoke)], [True, False])
+
+    def test_the_log_says_why_a_remote_fails(self):
+        authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        authority.sign("hub")
+        hub, secure = self.hub(config=ACCOUNTS), self.hub(authority.block("hub"))
+        spoke = self.spoke(hub.remote("a:wrong@"), secure.remote(), f'{{url: "nats://{hub.url}"}}')
+        for words in "Authorization Violation", "certificate", "not one for leaf nodes":
+            spoke.wait_log(words)
+        self.assertEqual(spoke.links(), [])
+
+    def test_a_reload_changes_only_the_links_that_it_concerns(self):
+        one, two = self.hub(config=ACCOUNTS), self.hub()
+        spoke = self.spoke(one.remote("site:site@"))
+        spoke.wait_links(1)
+        first = spoke.links()[0]["id"]
+        spoke.write(f"remotes: [{one.remote('site:site@')}, {two.remote()}]").reload()
+        spoke.wait_links(2)
+        one.write(config=ACCOUNTS.replace("password: b", "password: c"), listens=True).reload()
+        publisher, subscriber = self.client(two), self.client(one, "a")
+        subscriber.subscribe("up.no")
+        client = self.client(spoke)
+        self.assert_joined(client, subscriber)
+        self.assertIn(first, [link["id"] for link in spoke.links()])
+        one.write(config=ACCOUNTS.replace("up.no", "up.other"), listens=True).reload()
+        spoke.wait_interest("up.no")
+        spoke.write(f"remotes: [{two.remote()}]").reload()
+        one.wait_links(0)
+        self.assert_joined(publisher, client)
+        spoke.write(f"remotes: [{one.remote('a:a@')}]").reload()
+        two.wait_links(0)
+        one.wait_links(1)
+        one.write(config=ACCOUNTS.replace("password: a", "password: c"), listens=True).reload()
+        spoke.wait_log("Authorization Violation")
+
+    def test_sites_with_the_same_names_do_not_acknowledge_for_each_other(self):
+        hub = self.hub(config=domain("hub"))
+        spoke = self.spoke(hub.remote(), config=domain("a"))
+        clients = [self.client(hub), self.client(spoke)]
+        received = meet(*clients)
+        acks = []
+        for client in clients:
+            subject = f"own.{len(acks)}"
+            api(client, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": [subject]})
+            api(client, subject)
+            api(client, "$JS.API.CONSUMER.DURABLE.CREATE.S.c",
+                {"stream_name": "S", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+            acks.append(ask(client, "$JS.API.CONSUMER.MSG.NEXT.S.c", b"1")[1])
+        clients[0].publish(acks[0], b"+ACK")
+        self.assertEqual(received(), [])
+        self.assertEqual([api(client, "$JS.API.CONSUMER.INFO.S.c")["num_ack_pending"]
+                          for client in clients], [0, 1])
+
+
+class LeatAsHub(Pair, leaves.Case):
+    kinds = "LN"
+
+
+class LeatAsSpoke(Pair, leaves.Case):
+    kinds = "NL"
+
+
+class Clusters(leaves.Case):
+    def check_everyone_gets_it_once(self, hub_kinds, spoke_kinds):
+        hubs = self.group("H", hub_kinds, listens=True)
+        spokes = self.group("S", spoke_kinds, lambda i: f"remotes: [{hubs[i].remote()}]")
+        nodes = [*hubs, *spokes, self.spoke(hubs[0].remote())]
+        plain, members = ([self.client(node) for node in nodes] for _ in range(2))
+        for index, (client, member) in enumerate(zip(plain, members)):
+            client.subscribe("all")
+            member.subscribe("all", "everywhere")
+            member.subscribe("all", f"only{index}")
+        for node in nodes:
+            publisher = self.client(node)
+            inboxes = [meet(publisher, client) for client in plain + members]
+            for _ in range(30):
+                publisher.publish("all")
+            counts = [len(inbox()) for inbox in inboxes]
+            self.assertEqual(counts[:5], [30] * 5, node.name)
+            self.assertEqual(sum(counts[5:]), 30 * 6, (node.name, counts))
+            side = hubs if node in hubs else spokes if node in spokes else [node]
+            self.assertEqual({count for each, count in zip(nodes, counts[5:]) if each not in side},
+                             {30}, (node.name, counts))
+        for client in plain + members:
+            client.close()
+        until(lambda: not any(node.knows("all") for node in nodes), "the interest stays")
+
+    def test_leat_only(self):
+        self.check_everyone_gets_it_once("LL", "LL")
+
+    def test_a_hub_of_leat_and_spokes_of_nats_server(self):
+        self.check_everyone_gets_it_once("LL", "NN")
+
+    def test_a_hub_of_nats_server_and_spokes_of_leat(self):
+        self.check_everyone_gets_it_once("NN", "LL")
+
+    def test_both_kinds_in_each_cluster(self):
+        self.check_everyone_gets_it_once("LN", "NL")
+
+    def test_a_spoke_moves_to_a_node_that_the_hub_has_advertised(self):
+        for is_leat in True, False:
+            one, two = self.group("H", "LL", listens=True)
+            spoke, subscriber = self.spoke(one.remote(), is_leat=is_leat), self.client(two)
+            publisher = self.client(spoke)
+            meet(publisher, subscriber)
+            one.kill()
+            two.wait_links(1)
+            meet(publisher, subscriber)
+
+    def test_a_loop_through_a_route_is_broken(self):
+        middle = self.node()
+        one, two = self.group("H", "LL", lambda i: "" if i else f"remotes: [{middle.remote()}]",
+                              listens=True)
+        middle.write(f"remotes: [{two.remote()}]", listens=True).start()
+        until(lambda: "Loop detected" in one.log() + two.log() + middle.log(), "the loop stays")
+
+
+if __name__ == "__main__":
+    unittest.main()
