@@ -3,6 +3,9 @@
 //
 // The counts are signed, because the changes of a client that moves between cores may arrive out of
 // order. What a link was told last is not stored: it is the link's weight before the change.
+//
+// An isolated link hears few of the entries on a large hub. Such links therefore have their own
+// lists, which the subscriptions of other links do not touch.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,9 +20,11 @@
 #define PART_CHARGE     48          /* for a count in `parts` */
 #define MIX             UINT64_C(0x9e3779b97f4a7c15)
 
+enum audience { OPEN, ISOLATED, AUDIENCE_COUNT };
+
 struct nats_leaf_entry {
-    struct list node;
-    uint64_t serial;
+    struct list nodes[AUDIENCE_COUNT];
+    uint64_t serials[AUDIENCE_COUNT]; /* when it entered each list */
     int32_t counts[NATS_LEAVES_SOURCE_COUNT];
     uint32_t part_count;
     uint32_t subject_size;
@@ -43,10 +48,11 @@ struct nats_leaf_table {
     struct nats_core *home;
     uint32_t account;
     struct map entries;
-    struct list order; /* struct nats_leaf_entry, by serial number */
-    struct map parts;  /* by entry and origin */
+    struct list orders[AUDIENCE_COUNT]; /* struct nats_leaf_entry, by serial number */
+    struct map parts;                   /* by entry and origin */
     uint64_t serial_next;
-    struct list links;
+    struct list links[AUDIENCE_COUNT];
+    struct list listing; /* the links that have a cursor */
     struct list feeds;
     /* A reference to the configuration whose mappings and imports are counted; NULL until the first
      * link. */
@@ -71,9 +77,19 @@ static struct slice key_of(const struct nats_leaf_entry *entry)
     return slice_make(entry->key, entry->subject_size + 1 + entry->queue_size);
 }
 
+static enum audience audience_of(const struct nats_leaf *leaf)
+{
+    return leaf->is_isolated ? ISOLATED : OPEN;
+}
+
+static struct nats_leaf_entry *entry_at(struct list *node, enum audience audience)
+{
+    return LIST_ENTRY(node - audience, struct nats_leaf_entry, nodes[0]);
+}
+
 static uint64_t part_key(const struct nats_leaf_entry *entry, uint64_t origin)
 {
-    return entry->serial * MIX ^ origin;
+    return entry->serials[OPEN] * MIX ^ origin;
 }
 
 static size_t charge_of(const struct nats_leaf_entry *entry)
@@ -175,7 +191,9 @@ void nats_leaf_interest_tell_own(struct nats_leaf *leaf, struct slice filter, bo
 static void tell_change(struct nats_leaf *leaf, const struct nats_leaf_entry *entry,
                         const struct nats_leaves_change *change)
 {
-    if (leaf->cursor && entry->serial >= leaf->cursor->serial && entry->serial < leaf->cursor_end)
+    uint64_t serial = entry->serials[audience_of(leaf)];
+    if (leaf->cursor && serial >= leaf->cursor->serials[audience_of(leaf)] &&
+        serial < leaf->cursor_end)
         return;
     if (hears(leaf, entry, change->source)) {
         int64_t after = weight_of(leaf, entry), before = after - change->delta;
@@ -193,13 +211,19 @@ static void tell_change(struct nats_leaf *leaf, const struct nats_leaf_entry *en
     }
 }
 
+static void cursor_set(struct nats_leaf *leaf, struct list *node)
+{
+    enum audience audience = audience_of(leaf);
+    leaf->cursor = node == &leaf->table->orders[audience] ? NULL : entry_at(node, audience);
+    if (leaf->cursor && leaf->cursor->serials[audience] >= leaf->cursor_end)
+        leaf->cursor = NULL;
+    if (!leaf->cursor)
+        list_remove(&leaf->listing_node);
+}
+
 static void cursor_advance(struct nats_leaf *leaf)
 {
-    struct list *next = leaf->cursor->node.next;
-    leaf->cursor =
-        next == &leaf->table->order ? NULL : LIST_ENTRY(next, struct nats_leaf_entry, node);
-    if (leaf->cursor && leaf->cursor->serial >= leaf->cursor_end)
-        leaf->cursor = NULL;
+    cursor_set(leaf, leaf->cursor->nodes[audience_of(leaf)].next);
 }
 
 void nats_leaf_interest_continue(struct nats_leaf *leaf)
@@ -229,7 +253,7 @@ static struct budget *budget_of(const struct nats_core *home)
     return reactor_budget(home->nats->options.reactor);
 }
 
-/* Returns NULL if out of memory, like the next two functions. */
+/* Returns NULL if out of memory, like entry_open() and part_open(). */
 static struct nats_leaf_table *table_open(struct nats_core *home, uint32_t account)
 {
     struct map *tables = &nats_leaf_core_of(home)->tables;
@@ -246,10 +270,20 @@ static struct nats_leaf_table *table_open(struct nats_core *home, uint32_t accou
     table->overhead.budget = budget_of(home);
     map_init(&table->entries, core_random(home->core));
     map_init(&table->parts, core_random(home->core));
-    list_init(&table->order);
-    list_init(&table->links);
+    for (unsigned i = 0; i < AUDIENCE_COUNT; i++) {
+        list_init(&table->orders[i]);
+        list_init(&table->links[i]);
+    }
+    list_init(&table->listing);
     list_init(&table->feeds);
     return table;
+}
+
+static void enlist(struct nats_leaf_table *table, struct nats_leaf_entry *entry,
+                   enum audience audience)
+{
+    entry->serials[audience] = table->serial_next++;
+    list_push_back(&table->orders[audience], &entry->nodes[audience]);
 }
 
 static struct nats_leaf_entry *entry_open(struct nats_leaf_table *table, struct slice subject,
@@ -266,8 +300,8 @@ static struct nats_leaf_entry *entry_open(struct nats_leaf_table *table, struct 
         free(entry);
         return known;
     }
-    entry->serial = table->serial_next++;
-    list_push_back(&table->order, &entry->node);
+    list_init(&entry->nodes[ISOLATED]);
+    enlist(table, entry, OPEN);
     budget_charge_always(budget_of(table->home), charge_of(entry));
     return entry;
 }
@@ -293,15 +327,24 @@ static bool is_zero(const int32_t counts[NATS_LEAVES_SOURCE_COUNT])
     return memcmp(counts, none, sizeof(none)) == 0;
 }
 
+static bool has_negative(const int32_t counts[NATS_LEAVES_SOURCE_COUNT])
+{
+    for (unsigned i = 0; i < NATS_LEAVES_SOURCE_COUNT; i++)
+        if (counts[i] < 0)
+            return true;
+    return false;
+}
+
 static void entry_free(struct nats_leaf_table *table, struct nats_leaf_entry *entry)
 {
-    list_for_each (node, &table->links) {
-        struct nats_leaf *leaf = LIST_ENTRY(node, struct nats_leaf, table_node);
+    list_for_each_safe (node, following, &table->listing) {
+        struct nats_leaf *leaf = LIST_ENTRY(node, struct nats_leaf, listing_node);
         if (leaf->cursor == entry)
             cursor_advance(leaf);
     }
     (void)map_remove(&table->entries, key_of(entry));
-    list_remove(&entry->node);
+    list_remove(&entry->nodes[OPEN]);
+    list_remove(&entry->nodes[ISOLATED]);
     budget_release(budget_of(table->home), charge_of(entry));
     free(entry);
     map_shrink(&table->entries);
@@ -311,6 +354,23 @@ static void complain(const struct nats_core *home)
 {
     log_error(home->nats->options.logger, "nats",
               "cannot announce a subscription to leaf nodes: %s", err_text(ERR_NO_MEMORY));
+}
+
+static void tell_links(struct nats_leaf_table *table, struct nats_leaf_entry *entry,
+                       const struct nats_leaves_change *change)
+{
+    int32_t after = entry->counts[change->source];
+    bool is_for_all =
+        change->origin == 0 || slice_has_prefix_text(change->subject, NATS_LEAF_LOOP_PREFIX);
+    if (is_for_all && list_empty(&entry->nodes[ISOLATED]))
+        enlist(table, entry, ISOLATED);
+    /* One more or one less among many clients changes nothing for any link. */
+    if (change->origin == 0 && entry->queue_size == 0 && after > 0 && after - change->delta > 0 &&
+        !has_negative(entry->counts))
+        return;
+    for (unsigned i = 0; i < (is_for_all ? AUDIENCE_COUNT : ISOLATED); i++)
+        list_for_each (node, &table->links[i])
+            tell_change(LIST_ENTRY(node, struct nats_leaf, table_node), entry, change);
 }
 
 static void count(struct nats_leaf_table *table, const struct nats_leaves_change *change)
@@ -323,8 +383,7 @@ static void count(struct nats_leaf_table *table, const struct nats_leaves_change
         entry->counts[change->source] += change->delta;
         if (part)
             part->counts[change->source] += change->delta;
-        list_for_each (node, &table->links)
-            tell_change(LIST_ENTRY(node, struct nats_leaf, table_node), entry, change);
+        tell_links(table, entry, change);
     }
     if (part && is_zero(part->counts)) {
         free(map_remove_u64(&table->parts, part_key(entry, change->origin)));
@@ -397,8 +456,8 @@ static void count_feed(struct nats_leaf_table *table, const struct nats_import_r
             feed = LIST_ENTRY(node, struct feed, node);
     if (!feed)
         return;
-    list_for_each (node, &to->order) {
-        const struct nats_leaf_entry *entry = LIST_ENTRY(node, struct nats_leaf_entry, node);
+    list_for_each (node, &to->orders[OPEN]) {
+        const struct nats_leaf_entry *entry = entry_at(node, OPEN);
         for (unsigned i = 0; i < NATS_LEAVES_SOURCE_COUNT; i++)
             count_imported(feed, &(struct nats_leaves_change){.subject = subject_of(entry),
                                                               .queue = queue_of(entry),
@@ -510,10 +569,10 @@ bool nats_leaf_interest_attach(struct nats_leaf *leaf)
         return false;
     table_follow(table);
     leaf->table = table;
-    list_push_back(&table->links, &leaf->table_node);
-    struct list *first = list_first(&table->order);
-    leaf->cursor = first ? LIST_ENTRY(first, struct nats_leaf_entry, node) : NULL;
+    list_push_back(&table->links[audience_of(leaf)], &leaf->table_node);
+    list_push_back(&table->listing, &leaf->listing_node);
     leaf->cursor_end = table->serial_next;
+    cursor_set(leaf, table->orders[audience_of(leaf)].next);
     core_task_init(&leaf->task, continue_run);
     nats_leaf_interest_continue(leaf);
     return true;
@@ -523,9 +582,10 @@ void nats_leaf_interest_detach(struct nats_leaf *leaf)
 {
     struct nats_leaf_table *table = leaf->table;
     list_remove(&leaf->table_node);
+    list_remove(&leaf->listing_node);
     leaf->table = NULL;
     leaf->cursor = NULL;
-    if (!table || !list_empty(&table->links))
+    if (!table || !list_empty(&table->links[OPEN]) || !list_empty(&table->links[ISOLATED]))
         return;
     count_config(table, table->config, -1);
     nats_config_unref(table->config);
@@ -538,9 +598,9 @@ void nats_leaf_interest_deinit(struct nats_core *home)
     struct nats_leaf_table *table;
     struct part *part;
     for (size_t position = 0; (table = map_next(tables, &position)) != NULL;) {
-        CHECK(list_empty(&table->links) && list_empty(&table->feeds));
-        list_for_each_safe (node, following, &table->order)
-            entry_free(table, LIST_ENTRY(node, struct nats_leaf_entry, node));
+        CHECK(!table->config && list_empty(&table->feeds));
+        list_for_each_safe (node, following, &table->orders[OPEN])
+            entry_free(table, entry_at(node, OPEN));
         for (size_t at = 0; (part = map_next(&table->parts, &at)) != NULL;)
             free(part);
         map_deinit(&table->entries);

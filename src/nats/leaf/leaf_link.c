@@ -396,6 +396,7 @@ struct nats_leaf *nats_leaf_link_new(struct conn *conn, bool is_outgoing, bool *
     arena_init(&leaf->arena, NATS_LEAF_ARENA_SIZE_MAX);
     list_init(&leaf->node);
     list_init(&leaf->table_node);
+    list_init(&leaf->listing_node);
     list_init(&leaf->acks_by_use);
     core_task_init(&leaf->task, go);
     core_timer_init(&leaf->timer, NULL);

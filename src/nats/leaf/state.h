@@ -116,6 +116,7 @@ struct nats_leaf {
 
     struct nats_leaf_table *table;
     struct list table_node;
+    struct list listing_node;
     struct nats_leaf_entry *cursor; /* the next of the first list to tell; NULL: all are told */
     uint64_t cursor_end;            /* the serial number of the first entry after that list */
 };

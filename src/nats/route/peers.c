@@ -146,7 +146,7 @@ static void link_arrives(struct core *core, struct core_message *message)
         peers->is_first &= !each->precedes;
         peers->has_short |= each->is_short;
     }
-    if (link->leaf_urls.size > 0 ||
+    if ((home->nats->leaves && link->leaf_urls.size > 0) ||
         !slice_equal(urls_of(before, NATS_KIND_STANDARD), urls_of(link, NATS_KIND_STANDARD)) ||
         !slice_equal(urls_of(before, NATS_KIND_WEBSOCKET), urls_of(link, NATS_KIND_WEBSOCKET))) {
         peers->urls_serial++;
