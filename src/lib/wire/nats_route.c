@@ -364,7 +364,8 @@ static uint8_t *put_extended(uint8_t *at, const struct wire_nats_route_frame *fr
     at = slice_put(at, slice_make(fixed, (size_t)(end - fixed)));
     for (size_t i = 0; i < COUNT_OF(STRINGS); i++)
         at = slice_put(at, *AT(const struct slice, frame, STRINGS[i]));
-    return slice_put(at, slice_make(leaf, leaf_size));
+    memcpy(at, leaf, leaf_size);
+    return at + leaf_size;
 }
 
 uint8_t *wire_nats_route_put_head(uint8_t *at, const struct wire_nats_route_frame *frame)
