@@ -179,6 +179,7 @@ static enum err add_console(struct server_http *http, struct reactor *reactor,
         .login_arg = &http->login,
         .is_member = settings->cluster.is_on,
         .has_cluster = settings->cluster.is_on && settings->cluster.holds_partitions,
+        .has_mqtt = settings->nats->mqtt.is_on,
         .is_read_only = settings->console_is_read_only,
     };
     enum err err = console_open(&options, &http->console);

@@ -309,6 +309,27 @@ async function cluster() {
   await act(`Move ${partition}…`, { Nodes: '1, 7' }, 'Move')
 }
 
+async function devices() {
+  await go('#/connections')
+  await button('MQTT 1').click()
+  await row(/^pump MQTT/).waitFor()
+  assert.equal(await page.locator('tbody tr').count(), 1)
+  await link('Devices').click()
+  await row(/^<b> &c away since .* 3, full 0 2 never 3\.1\.1/).waitFor()
+  await row(/^pump connected 0 1 1 1 h/).waitFor()
+  await row('$share/g/t/0 1 1').waitFor()
+  assert.equal(await fact('Retained messages').innerText(), '5')
+  await look('devices')
+  await button('Delete <b> &c…').click()
+  await see('Its 2 subscriptions and 3 unacknowledged messages will be deleted.')
+  await press('Delete')
+  await page.getByRole('heading', { name: '231 sessions' }).waitFor()
+  await link('Next page').click()
+  await row(/^z229/).waitFor()
+  await page.getByLabel('Account').fill('other')
+  await see('No sessions in this account')
+}
+
 /** At node 2 of a cluster whose node 3 is dead. Node 1 coordinates the group. */
 async function outage() {
   await go('')
@@ -334,4 +355,4 @@ async function outage() {
 }
 
 await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, users],
-  [cluster, outage, masks])
+  [cluster, outage, masks, devices])

@@ -23,6 +23,7 @@ from lib import controller
 from lib import jetstream
 from lib import leatd
 from lib import rights
+from mqtt import device
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(FOLDER.parent / "cluster"))
@@ -119,6 +120,25 @@ class Manage(unittest.TestCase):
                 f"http://127.0.0.1:{http}/api/v1/masks/{path}",
                 json.dumps(body | {"name": "support"}).encode(), login), timeout=60).close()
         self.run_tasks(http, LEAT_TASKS="masks")
+
+    def test_devices(self):
+        http, port = leatd.free_port(), leatd.free_port()
+        server = leatd.Server(nats=True, config=(
+            f"http: 127.0.0.1:{http}\nmqtt {{ listen: 127.0.0.1:{port}, leat_max_queued: 3 }}"))
+        self.addCleanup(server.close)
+        server.start()
+        device.Device(port, "<b> &c", 4).subscribe("t/+", 1).subscribe("$share/g/t/0", 1).leave()
+        pump = device.Device(port, "pump", expiry_s=3600).subscribe("own", 1)
+        self.addCleanup(pump.close)
+        for number in range(5):
+            pump.publish(f"t/{number}", b"x", retain=True)
+        pump.send_message("own", b"never acknowledged")
+        for number in range(230):  # Their long identifiers fill the first page.
+            device.Device(port, f"z{number:03}".ljust(1024, "z"), clean=True).leave()
+        self.run_tasks(http, LEAT_TASKS="devices")
+        back = device.Device(port, "<b> &c")
+        self.addCleanup(back.close)
+        self.assertFalse(back.connack.is_present)
 
     def test_cluster(self):
         mock = controller.Controller()

@@ -14,6 +14,8 @@ type About = {
   member: boolean
   /** Whether the cluster's topics are available on this node. */
   cluster: boolean
+  /** Whether the server has a listener for MQTT. */
+  mqtt: boolean
   /** Whether ACLs are enforced. */
   acls: boolean
   /** Whether the user may describe the cluster. Otherwise the server's own tables appear empty. */
@@ -32,6 +34,7 @@ export const about = signal<About>({
   prefix: 'kafka',
   member: false,
   cluster: false,
+  mqtt: false,
   acls: false,
   may_describe: true,
   read_only: true,

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
 import { useState } from 'preact/hooks'
+import { about } from './about'
 import { Icon, type IconName } from './icons'
 import { groups, topics, useLive } from './live'
 import { Dialog } from './parts'
@@ -14,6 +15,7 @@ const pages: Found[] = (
   [
     ...(['Overview', 'Topics', 'Groups', 'Streams', 'Buckets', 'SQL', 'Queries'] as const),
     ...(['Connections', 'Publish', 'Subscribe', 'Schemas', 'Users', 'Cluster', 'Log'] as const),
+    'Devices',
   ] as const
 ).map((name) => ({
   icon: name.toLowerCase() as IconName,
@@ -44,7 +46,7 @@ function Search() {
   const close = () => (isGoing.value = false)
   const wanted = text.trim().toLowerCase()
   const all: Found[] = [
-    ...pages,
+    ...pages.filter(({ name }) => name !== 'Devices' || about.value.mqtt),
     ...topicList.map(({ name, subjects }) => ({
       icon: 'topics' as const,
       name,

@@ -18,6 +18,7 @@ import { Buckets, isBucket } from './pages/buckets'
 import { Cluster } from './pages/cluster'
 import { Connections } from './pages/connections'
 import { Consumer } from './pages/consumers'
+import { Devices } from './pages/devices'
 import { Group } from './pages/group'
 import { Groups } from './pages/groups'
 import { Log } from './pages/log'
@@ -85,7 +86,7 @@ function ClusterEntry() {
 
 function Side() {
   useLive(topics)
-  const { version, user, member, acls, read_only: isReadOnly } = about.value
+  const { version, user, member, mqtt, acls, read_only: isReadOnly } = about.value
   const open = () => (isGoing.value = true)
   return (
     <header class="side">
@@ -131,6 +132,7 @@ function Side() {
             name="Connections"
             n={connections.value.value?.length}
           />
+          {mqtt && <Entry path="devices" icon="devices" name="Devices" />}
           {!isReadOnly && <Entry path="publish" icon="publish" name="Publish" />}
           <Entry path="subscribe" icon="subscribe" name="Subscribe" />
         </ul>
@@ -200,6 +202,8 @@ function Page() {
       return name === undefined ? <Buckets /> : <Objects key={name} store={name} />
     case 'connections':
       return <Connections />
+    case 'devices':
+      return <Devices />
     case 'schemas':
       return name === undefined ? <Schemas /> : <SchemaOf key={name} subject={name} />
     case 'users':

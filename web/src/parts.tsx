@@ -96,10 +96,6 @@ export const Command = ({ text }: { text: string }) => (
   </span>
 )
 
-export const Via = ({ nats }: { nats: boolean }) => (
-  <span class={`via ${nats ? 'nats' : 'kafka'}`}>{nats ? 'NATS' : 'Kafka'}</span>
-)
-
 type AlertProps = {
   title: string
   bad?: boolean

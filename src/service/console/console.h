@@ -34,6 +34,7 @@ struct console_options {
     void *login_arg;
     bool is_member;    /* cluster member: node-local topics cannot be created */
     bool has_cluster;  /* cluster topics are also shown and created */
+    bool has_mqtt;     /* the page of devices is offered */
     bool is_read_only; /* endpoints that make changes are disabled */
 };
 

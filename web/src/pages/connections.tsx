@@ -1,4 +1,4 @@
-// The client connections of both protocols, busiest first.
+// The client connections of all protocols, busiest first.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
 import { about } from '../about'
@@ -6,13 +6,20 @@ import { change } from '../api'
 import { Spark } from '../chart'
 import { type Connection, connections, inTrails, outTrails, useLive } from '../live'
 import { Confirm } from '../confirm'
-import { Bare, Empty, Failed, Pick, Via, Waiting, say } from '../parts'
+import { Bare, Empty, Failed, Pick, Waiting, say } from '../parts'
 import { ask, place } from '../route'
 import { count, duration, plural, rate } from '../words'
 import { Head, Window, sorted } from '../window'
 import { orderOf, orderText } from './topics'
 
-const isNats = ({ protocol }: Connection) => protocol.toLowerCase() !== 'kafka'
+const names: Record<string, string> = {
+  kafka: 'Kafka',
+  nats: 'NATS',
+  mqtt: 'MQTT',
+  postgres: 'PostgreSQL',
+}
+/** A client with the protocol websocket speaks NATS. */
+const kindOf = ({ protocol }: Connection) => (protocol === 'websocket' ? 'nats' : protocol)
 
 function value(item: Connection, by: string): string | number {
   const id = String(item.id)
@@ -46,13 +53,15 @@ export function Connections() {
   const { q = '', via = '', sort } = place.value.query
   const order = orderOf(sort, '-busy')
   const onOrder = (next: typeof order) => ask({ sort: orderText(next) })
-  const nats = list?.filter(isNats).length ?? 0
+  const kinds = Object.keys(names)
+    .map((kind) => ({ kind, n: list?.filter((item) => kindOf(item) === kind).length ?? 0 }))
+    .filter(({ kind, n }) => n > 0 || ['kafka', 'nats', via].includes(kind))
   const all = list?.length ?? 0
   const wanted = q.toLowerCase()
   const shown = sorted(
     (list ?? []).filter(
       (item) =>
-        (!via || isNats(item) === (via === 'nats')) &&
+        (!via || kindOf(item) === via) &&
         `${item.name ?? ''} ${item.user ?? ''} ${item.address}`.toLowerCase().includes(wanted),
     ),
     order,
@@ -65,7 +74,7 @@ export function Connections() {
           <h1>{list ? plural(all, 'connection') : 'Connections'}</h1>
           <p>
             {about.value.may_describe
-              ? `Kafka and NATS clients${about.value.member ? ' of this node' : ''} in one list.`
+              ? `The clients${about.value.member ? ' of this node' : ''} in one list.`
               : 'Your own clients. The full list requires the right to describe the cluster.'}
           </p>
         </div>
@@ -87,8 +96,7 @@ export function Connections() {
           onPick={(next) => ask({ via: next })}
           options={[
             ['', `All ${count(all)}`],
-            ['kafka', `Kafka ${count(all - nats)}`],
-            ['nats', `NATS ${count(nats)}`],
+            ...kinds.map(({ kind, n }): [string, string] => [kind, `${names[kind]} ${count(n)}`]),
           ]}
         />
         <span class="quiet only-large">Records/s</span>
@@ -139,7 +147,7 @@ export function Connections() {
                 <tr key={item.id}>
                   <td class="grow">{nameOf(item)}</td>
                   <td>
-                    <Via nats={isNats(item)} />
+                    <span class={`via ${kindOf(item)}`}>{names[kindOf(item)] ?? item.protocol}</span>
                   </td>
                   <td class="num">{rate(incoming.now)}</td>
                   <td class="num">{rate(outgoing.now)}</td>
