@@ -264,6 +264,8 @@ void mqtt_connect_handle(struct mqtt_conn *conn, const struct wire_mqtt_connect 
         mqtt_conn_fail(conn, WIRE_MQTT_BAD_AUTH_METHOD, "enhanced authentication is not supported");
     else if (conn->has_assigned_id && !connect->is_clean && conn->version == WIRE_MQTT_V3)
         mqtt_conn_fail(conn, WIRE_MQTT_BAD_CLIENT_ID, "a persistent session needs a client id");
+    else if (connect->client_id.size > MQTT_SESSION_ID_SIZE_MAX)
+        mqtt_conn_fail(conn, WIRE_MQTT_BAD_CLIENT_ID, "the client id has more than 1024 bytes");
     size_t kept_size = connect->client_id.size + connect->user.size + 2 * connect->password.size;
     if (!nats_conn_is_open(client) || !mqtt_conn_charge(conn, packet.size + kept_size))
         return;

@@ -74,7 +74,8 @@ void mqtt_deliver_held(void *owner)
 }
 
 /* live is the buffer of the payload of a live message, and NULL for a stored one. Returns false if
- * the client does not accept a packet of this size, or has ended. */
+ * the client does not accept a packet of this size, or has ended. The socket may be closing while
+ * the client is still open. */
 static bool send_publish(struct mqtt_conn *conn, const struct wire_mqtt_publish *publish,
                          struct buf *live)
 {
@@ -95,7 +96,7 @@ static bool send_publish(struct mqtt_conn *conn, const struct wire_mqtt_publish 
     if (is_held)
         hold(conn, head, payload);
     else if (!conn_write(client->conn, head))
-        return false;
+        return !live; /* a stored message must stay in flight, for the next connection */
     else if (live && payload.size > NATS_COPY_MAX)
         (void)conn_write_shared(client->conn,
                                 (struct buf_range){live, (uint32_t)(payload.data - live->data),

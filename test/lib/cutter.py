@@ -42,6 +42,8 @@ class Cutter:
     def close(self):
         self._order("end")
         self.thread.join(10)
+        for each in self.wake, self.woken, self.selector:
+            each.close()
 
     def _order(self, what):
         done = threading.Event()

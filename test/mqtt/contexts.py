@@ -21,7 +21,7 @@ MARKER = b"\xff\x00 a payload that is easy to find"
 QUOTA_EXCEEDED = 0x97
 
 
-class ContextsTest(sessions.SessionsCase):
+class StateCase(sessions.SessionsCase):
     def write(self):
         """Causes every kind of record."""
         self.connect("gone", clean=True, expiry_s=0).leave()
@@ -38,6 +38,8 @@ class ContextsTest(sessions.SessionsCase):
         reader.sync()
         self.assertEqual(self.connect("new").subscribe("#", 1).take(1)[0].payload, MARKER)
 
+
+class ContextsTest(StateCase):
     def files_with(self, data):
         return [path for path in self.server.data.rglob("*")
                 if path.is_file() and data in path.read_bytes()]

@@ -117,6 +117,8 @@ class Device:
 
     def expect(self, kind):
         packet = self.receive()
+        if packet.kind == DISCONNECT != kind:
+            raise ConnectionResetError(f"the server disconnects with {packet.reason:#x}")
         assert packet.kind == kind, packet
         return packet
 

@@ -2,21 +2,33 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # LEAT_MQTT_FAULTS sets the number of faults of each test, and LEAT_SEED their choice.
+import collections
+import contextlib
 import os
+import pathlib
 import random
+import re
+import signal
+import socket
+import sys
 import threading
 import unittest
 
-from cluster import trio
 from lib import case
+from lib import cutter
 from lib import leatd
 from mqtt import device
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+
+import trio
 
 FAULTS = int(os.environ.get("LEAT_MQTT_FAULTS", "0"))
 SEED = int(os.environ.get("LEAT_SEED", "1"))
 TIMEOUT_S = 60 * case.SLOWER
 SILENCE_S = 1  # after which a device tries another node
 WINDOW = 8
+NODES = (1, 2, 3)
 PADDING = b" " * 2000  # so that a long run cleans the log
 
 
@@ -28,10 +40,11 @@ class Client(threading.Thread):
         self.load, self.qos, self.version = run, qos, version
         self.random = random.Random(f"{SEED}{name}")
         self.has_session = False
-        self.error = None
+        self.error = self.connection = None
 
     def serve(self, connection):
         assert connection.connack.is_present or not self.has_session, "the session is lost"
+        self.connection = connection
         self.resume(connection)
         self.has_session = True
         while not self.load.is_over.is_set() and self.random.random() > 0.003:
@@ -135,6 +148,7 @@ class Subscriber(Client):
 class Load:
     def __init__(self, test, ports):
         self.ports, self.is_over, self.is_ending = ports, threading.Event(), False
+        self.faults = collections.Counter()
         kinds = [(2, 5), (2, 4), (1, 5)]
         self.subscribers = [Subscriber(self, f"s{v}q{qos}", qos, v) for qos, v in kinds]
         self.publishers = [Publisher(self, f"p{v}q{qos}", qos, v) for qos, v in kinds]
@@ -163,12 +177,27 @@ class Load:
         marks = [(each, each.count + 20) for each in self.publishers]
         self.wait(lambda: all(self.received(each) > mark for each, mark in marks))
 
+    def each_fault(self, kinds):
+        """Yields each kind once, and in a long run further random ones. Messages flow between."""
+        choose = random.Random(SEED)
+        for kind in kinds + choose.choices(kinds, k=max(FAULTS - len(kinds), 0)):
+            self.progress()
+            self.faults[kind] += 1
+            yield kind
+
+    def cut(self):
+        """Ends the connections of all devices in the middle of their exchanges."""
+        for client in self.clients:
+            with contextlib.suppress(OSError):  # The device has just left that connection.
+                client.connection.socket.shutdown(socket.SHUT_RDWR)
+
     def finish(self):
         self.progress()
         self.is_ending = True
         self.wait(lambda: all(not each.pending and self.received(each) == each.count
                               for each in self.publishers))
-        print(f"seed {SEED}: {sum(each.count for each in self.publishers)} messages, "
+        print(f"seed {SEED}: {dict(self.faults)}, "
+              f"messages by publisher { {each.name: each.count for each in self.publishers} }, "
               f"{sum(each.duplicates for each in self.subscribers)} duplicates with QoS 1")
 
     def stop(self):
@@ -178,23 +207,52 @@ class Load:
                 client.join()
 
 
-def start_cluster(test):
-    """Returns a cluster, and the MQTT port of each node id."""
-    ports = {node: leatd.free_port() for node in (1, 2, 3)}
-    return trio.start(test, cores=2,
-                      config=lambda node: f"mqtt {{ listen: 127.0.0.1:{ports[node]} }}"), ports
+def reload(server):
+    """Changes a setting of the listener, and waits until the server has applied it."""
+    count = len(server.lines)
+    server.config = re.sub(r"max_ack_pending: (\d+)",
+                           lambda found: f"max_ack_pending: {int(found[1]) ^ 8}", server.config)
+    server.command()  # writes the file
+    server.process.send_signal(signal.SIGHUP)
+    case.eventually(lambda: "configuration reloaded" in "".join(server.lines[count:]), TIMEOUT_S,
+                    what=server.tail)
+
+
+def listener(port):
+    return f"mqtt {{ listen: 127.0.0.1:{port}, max_ack_pending: 12 }}"
+
+
+def start_cluster(test, proxies=None):
+    """Returns a cluster, and the MQTT port of each node id. The routes to a node pass through its
+    proxy."""
+    ports = {node: leatd.free_port() for node in NODES}
+    cluster = trio.Trio(cores=2, config=lambda node: listener(ports[node]), cluster=lambda node: (
+        f'advertise: "127.0.0.1:{proxies[node].port}"' if proxies else ""))
+    test.addCleanup(cluster.close)
+    trio.show_on_failure(test, cluster)
+    for target, proxy in (proxies or {}).items():
+        proxy.target_port = cluster[target].route_port
+        for node in cluster:
+            own = f'"nats://127.0.0.1:{proxy.target_port}"'
+            if node.id != target:
+                node.config = node.config.replace(own, f'"nats://127.0.0.1:{proxy.port}"')
+    return cluster.start(), ports
 
 
 class SingleTest(unittest.TestCase):
     def test_kills_and_restarts(self):
-        port, choose = leatd.free_port(), random.Random(SEED)
-        server = leatd.Server(config=f"mqtt {{ listen: 127.0.0.1:{port} }}", nats=True, cores=2)
+        port = leatd.free_port()
+        server = leatd.Server(config=listener(port), nats=True, cores=2)
         self.addCleanup(server.close)
         server.start()
         load = Load(self, lambda: [port])
-        for _ in range(FAULTS or 5):
-            load.progress()
-            server.restart(kill=choose.random() < 0.8)
+        for fault in load.each_fault(["kill", "cut", "kill", "reload", "stop"]):
+            if fault == "cut":
+                load.cut()
+            elif fault == "reload":
+                reload(server)
+            else:
+                server.restart(kill=fault == "kill")
         load.finish()
 
 
@@ -203,19 +261,35 @@ class ClusterTest(unittest.TestCase):
         cluster, ports = start_cluster(self)
         choose = random.Random(SEED)
         load = Load(self, lambda: [ports[node.id] for node in cluster.running()])
-        faults = ["kill", "freeze", "elect", "stop"]
-        for index in range(FAULTS or len(faults)):
-            load.progress()
+        for fault in load.each_fault(["kill", "freeze", "elect", "stop"]):
             cluster.wait_in_sync("__mqtt")
-            fault, leader = faults[index % len(faults)], cluster.leader("__mqtt")
+            leader = cluster.leader("__mqtt")
             other = choose.choice(cluster.others(leader))
-            node = leader if index < len(faults) or choose.random() < 0.7 else other
+            node = leader if load.faults[fault] == 1 or choose.random() < 0.7 else other
             if fault == "elect":
                 cluster.lead(other, "__mqtt")
                 continue
             getattr(cluster, fault)(node)
             load.progress()
             (cluster.thaw if fault == "freeze" else cluster.start_node)(node)
+        load.finish()
+
+    def test_cut_routes_and_reloads(self):
+        proxies = {node: self.enterContext(contextlib.closing(cutter.Cutter())) for node in NODES}
+        cluster, ports = start_cluster(self, proxies)
+        load = Load(self, lambda: list(ports.values()))
+        for fault in load.each_fault(["cut routes", "reload", "cut"]):
+            if fault == "cut":
+                load.cut()
+            elif fault == "reload":
+                for node in cluster:
+                    reload(node)
+            else:
+                cluster.wait_live(*cluster)
+                before = sum(proxy.cuts for proxy in proxies.values())
+                for proxy in proxies.values():
+                    proxy.cut()
+                self.assertGreaterEqual(sum(proxy.cuts for proxy in proxies.values()) - before, 3)
         load.finish()
 
     def test_a_failover_keeps_connections_and_publishes_the_wills_of_the_dead_node(self):

@@ -106,6 +106,17 @@ class RestartTest(SessionsCase):
 
 
 class LimitsTest(SessionsCase):
+    def test_a_closing_connection_acknowledges_nothing(self):
+        self.serve()
+        self.connect("reader").subscribe("t/+", 1).leave()
+        topics = [f"t/{index}" for index in range(600)]
+        self.publish_many(topics, b"x" * 4000)
+        for _ in range(100):  # Each connection ends while the queue is being sent to it.
+            self.connect("reader", window=1000).close()
+        self.assertEqual([each["queued"] + each["in_flight"] for each in self.table("list")],
+                         [len(topics), 0])
+        self.assertEqual([each.topic for each in self.connect("reader").take(len(topics))], topics)
+
     def test_leat_lists_and_deletes_sessions_and_a_full_queue_is_reported(self):
         self.serve("leat_max_queued: 3")
         self.connect("a b&c").subscribe("t/+", 1).subscribe("$share/g/t/0", 1).leave()
@@ -126,6 +137,16 @@ class LimitsTest(SessionsCase):
         self.assertEqual(self.leat("delete", "a b&c", "--yes").code, command.NOT_FOUND)
         self.server.restart(kill=True)
         self.assertFalse(self.connect("a b&c").connack.is_present)
+
+    def test_leat_pages_through_the_longest_identifiers(self):
+        self.serve()
+        names = [f"{index:04}" + "ü" * 510 for index in range(250)]
+        for name in names:
+            self.connect(name, clean=True).leave()
+        self.assertEqual([each["client_id"] for each in self.table("list")], names)
+        self.assertEqual(self.leat("delete", names[0], "--yes").code, command.OK)
+        with contextlib.closing(device.Device(self.port, names[1] + "x")) as refused:
+            self.assertEqual(refused.connack.reason, 0x85)
 
     def test_accounts_have_their_own_state_and_storage_limit(self):
         self.serve(config="kafka { anonymous: true }\njetstream {}\naccounts {\n"

@@ -1,11 +1,15 @@
 """The released leatd in LEAT_RELEASED refuses an encrypted directory, and keeps a plain one."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import os
 import subprocess
 import unittest
 import unittest.mock
 
+from lib import command
 from lib import leatd
+from mqtt import contexts
+from mqtt import device
 from seams import encrypted
 
 
@@ -48,6 +52,41 @@ class DowngradeTest(encrypted.EncryptedCase):
         obstacle.rmdir()
         self.assert_refused(server)
         self.each(server.start(), "check")
+
+
+class MqttTest(contexts.StateCase):
+    @contextlib.contextmanager
+    def released(self):
+        """Runs the released server, which does not know the block mqtt."""
+        with (unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]),
+              unittest.mock.patch.object(self.server, "config", "")):
+            self.server.start()
+            yield
+            self.assertEqual(self.server.stop(), 0)
+
+    def leat_code(self, *words):
+        return command.run(self.server.address, *words, stdin="record\n").code
+
+    def test_the_sessions_are_kept(self):
+        for end in leatd.Server.kill, leatd.Server.stop:
+            self.serve()
+            self.write()
+            end(self.server)
+            with self.released():
+                self.assertNotEqual(self.leat_code("produce", "__mqtt"), command.OK)
+            self.server.start()
+            self.check()
+
+    def test_an_ordinary_topic_of_that_name_stays_usable(self):
+        self.serve(start=False)
+        with self.released():
+            self.assertEqual(self.leat_code("topic", "create", "__mqtt"), command.OK)
+        self.server.start()
+        with contextlib.closing(device.Device(self.port, "early")) as refused:
+            self.assertEqual(refused.connack.reason, 0x88)
+        self.assertEqual(self.leat_code("produce", "__mqtt"), command.OK)
+        self.assertEqual(self.leat_code("topic", "delete", "__mqtt", "--yes"), command.OK)
+        self.connect("late")
 
 
 if __name__ == "__main__":

@@ -388,7 +388,7 @@ bool mqtt_host_update(struct mqtt_service *service, const struct broker_topic *t
     if (service->peers || topic->internal)
         load_start(service, topic);
     else
-        mqtt_host_complain(service, "use", ERR_UNSUPPORTED, "a client has created it");
+        mqtt_host_complain(service, "use", ERR_INVALID, "a client has created it");
     return !host->topic;
 }
 

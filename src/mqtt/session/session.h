@@ -10,6 +10,9 @@
 #include "lib/reactor/reactor.h"
 #include "lib/wire/mqtt.h"
 
+/* Of a client identifier. It must fit into the URLs that list and delete sessions. */
+#define MQTT_SESSION_ID_SIZE_MAX 1024
+
 struct bus;
 struct cluster;
 struct mqtt_service;
