@@ -5,6 +5,7 @@ import pathlib
 from collections.abc import Collection
 
 import corezero
+import edge
 import engines
 import kafka
 import nats
@@ -13,7 +14,7 @@ import natscluster
 import results
 import steady
 
-NATS_TOOL = {*natsbench.ROWS, *natscluster.ROWS, *corezero.ROWS}
+NATS_TOOL = {*natsbench.ROWS, *natscluster.ROWS, *corezero.ROWS, *edge.ROWS}
 
 
 def fetch(arguments: argparse.Namespace, names: list[str], kafka_rows: Collection[str]) -> bool:
@@ -25,7 +26,7 @@ def fetch(arguments: argparse.Namespace, names: list[str], kafka_rows: Collectio
         nats.fetch_peer(build)
     steps = (({*kafka_rows, "kstreams-queries"}, kafka.fetch_peer),
              (NATS_TOOL, natsbench.fetch_tools), ({"streaming-queries"}, engines.fetch_flink),
-             (steady.ROWS, steady.build_client))
+             (steady.ROWS, steady.build_client), (edge.MQTT_ROWS, edge.has_mosquitto))
     return all(step(build) for rows, step in steps if chosen.intersection(rows))
 
 
@@ -38,10 +39,12 @@ def versions(build: pathlib.Path, names: list[str], kafka_rows: Collection[str])
         found += [f"Kafka {kafka.VERSION}", " ".join(java.split()[:2])]
     if "streaming-queries" in names:
         found.append(f"Flink {engines.FLINK_VERSION}")
-    if peer and any(name.startswith(("nats", "jetstream", "replicated")) for name in names):
+    if peer and any(name.startswith(("nats", "jetstream", "replicated", "edge")) for name in names):
         found.append(results.output(peer, "--version").replace(": v", " "))
     if chosen & NATS_TOOL:
         found.append("nats " + results.output(natsbench.tool_path(build), "--version").lstrip("v"))
+    if chosen.intersection(edge.MQTT_ROWS):
+        found.append(edge.mosquitto_version())
     if chosen.intersection(steady.ROWS):
         found.append(steady.client_version())
     return found

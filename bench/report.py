@@ -22,8 +22,9 @@ OWN_CPU = "own_cpu_s_m"  # without the controllers and the kernel's threads
 P99 = "p99_ms"
 HEADLINE = ("perf-", "natsbench-", "steady-")
 # The prefixes of the rows in each block of tables.
-GROUPS = {"cluster": results.CLUSTER_ROWS, "streaming": results.STREAMING_ROWS, "figures": ("",)}
-PEERS = ("kafka", "nats-server")  # with their defaults
+GROUPS = {"cluster": results.CLUSTER_ROWS, "streaming": results.STREAMING_ROWS,
+          "edge": ("edge-",), "figures": ("",)}
+PEERS = ("kafka", "nats-server", "mosquitto")  # with their defaults
 # The row and part of each ratio in the project's README.
 SUMMARY = (("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
            ("steady-1-node", "20,000/s, 100 partitions"),
@@ -80,7 +81,7 @@ def rows_of(runs: Sequence[Run]) -> list[Pair]:
 
 
 def label(pair: Pair) -> str:
-    has_text = pair.name.startswith((*HEADLINE, "replicated-", "core-"))
+    has_text = pair.name.startswith((*HEADLINE, "replicated-", "core-", "edge-"))
     name = pair.row["text"] if has_text else f"`{pair.name}`"
     if pair.name.startswith("natsbench-"):
         name = f"nats bench {name}"
@@ -218,8 +219,8 @@ def losses(pairs: Sequence[Pair]) -> list[str]:
                  ((RATE, "rate"), (CPU, "CPU"), (P99, "p99 latency")) if is_loss(pair, key)]
         if found:
             row = rows.setdefault(pair.name, [])
-            name = pair.part if row and pair.part else label(pair)
-            row.append(f"{name}: {' and '.join(found)} of {peer(pair)}")
+            name = f"{pair.part if row else label(pair)}: ".lstrip(": ")
+            row.append(f"{name}{' and '.join(found)} of {peer(pair)}")
     lines = [f"- {'; '.join(row)}." for row in rows.values()]
     return lines or ["Leat loses no comparison of rate or CPU per message in the table."]
 
@@ -294,16 +295,16 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
     """Returns the content that each file must have. A load that no new run has keeps its old
     figures."""
     merged = merge([*old, *new])
-    single, cluster, streaming = (group_of(merged, each)
-                                  for each in ("figures", "cluster", "streaming"))
-    pairs, cluster_pairs = rows_of(single), rows_of(cluster)
-    blocks = {name: [*conditions(runs), *tables(rows_of(runs))] for name, runs in
-              (("figures", single), ("cluster", cluster), ("streaming", streaming)) if runs}
+    groups = {name: group_of(merged, name) for name in ("figures", "cluster", "streaming", "edge")}
+    pairs = rows_of(groups["figures"])
+    compared = [*pairs, *rows_of(groups["cluster"]), *rows_of(groups["edge"])]
+    blocks = {name: [*conditions(runs), *tables(rows_of(runs))]
+              for name, runs in groups.items() if runs}
     report, front = root / "bench/README.md", root / "README.md"
-    saved = json.dumps([*single, *cluster, *streaming], indent=1)
+    saved = json.dumps([run for runs in groups.values() for run in runs], indent=1)
     return {root / "bench/results.json": saved + "\n",
             root / "bench/chart.svg": chart(pairs),
-            report: fill(report, {**blocks, "losses": losses([*pairs, *cluster_pairs])}),
+            report: fill(report, {**blocks, "losses": losses(compared)}),
             front: fill(front, {"ratios": summary(pairs)})}
 
 

@@ -110,6 +110,16 @@ class ReportTest(unittest.TestCase):
         self.assertIn("| **0.50** | 3.00 (2.00) | 10.0 | 0.30 (0.20) |", content)
         self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
 
+    def test_edge_rows_have_their_own_tables_and_losses(self) -> None:
+        self.readme.write_text(markers("figures", "edge", "losses"))
+        three = {**sides(500, 2), "mosquitto": {"records_s": 400, "cpu_s_m": 1}}
+        self.publish(run_of("a", sides(2000, 1)), run_of("edge-mqtt-1", three))
+        edge = self.readme.read_text().partition("generated: edge")[2]
+        self.assertIn("| a <load> | mosquitto | 500 | 400 | 1.25 | 2.00 | 1.00 | **2.00** |", edge)
+        self.assertIn("- a <load>: 0.50 times the rate of nats-server; 2.00 times the CPU of "
+                      "mosquitto.", edge)
+        self.assertEqual(tool("--root", self.root, "--check").returncode, 0)
+
     def test_a_load_keeps_its_commit_until_it_is_measured_again(self) -> None:
         def parts(**rates: int) -> dict[str, Any]:
             return {f"{side}/{part}": found

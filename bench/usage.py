@@ -39,7 +39,7 @@ class Meter:
 
     def __init__(self, side: str, servers: Sequence[Any], controllers: Sequence[Any] = (),
                  counts_controllers: bool = False) -> None:
-        self.is_leat = not side.startswith(("kafka", "nats-server"))
+        self.is_leat = not side.startswith(("kafka", "nats-server", "mosquitto"))
         self.servers, self.controllers = servers, controllers
         self.counted = controllers if counts_controllers else ()
         for server in (*servers, *controllers):

@@ -149,6 +149,12 @@ need_for_postgres() {
     need_file "/usr/lib/postgresql/*/bin/initdb" postgresql
 }
 
+# The MQTT server and the clients of the benchmarks.
+need_for_mosquitto() {
+    need_file /usr/sbin/mosquitto mosquitto
+    need_command mosquitto_pub mosquitto-clients
+}
+
 need_for_browser() {
     need_command chromium chromium
 }
