@@ -124,6 +124,8 @@ need_for_talk() {
     need_module kafka python3-kafka
     need_module confluent_kafka python3-confluent-kafka
     need_module cryptography python3-cryptography
+    need_module paho.mqtt python3-paho-mqtt
+    need_command mosquitto_pub mosquitto-clients
     need_module psycopg python3-psycopg
     need_command psql postgresql-client
     need_command node nodejs

@@ -2,12 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/units.h"
 #include "lib/websocket/websocket.h"
 #include "mqtt/state.h"
 #include "nats/delivery/foreign.h"
 #include "nats/view/view.h"
 
 #define STEPS_MAX 64 /* packets and deliveries between two looks at the clock */
+#define LINGER_MS 2000
 
 /* Why a connection ends, in the terms of NATS and of MQTT. The first match counts. */
 static const struct {
@@ -24,6 +26,7 @@ static const struct {
     {NATS_REASON_STALE, WIRE_MQTT_KEEP_ALIVE},
     {NATS_REASON_OUT_OF_MEMORY, WIRE_MQTT_QUOTA},
     {NATS_REASON_MAX_CONNECTIONS, WIRE_MQTT_QUOTA},
+    {NATS_REASON_MAX_CONNECTIONS, WIRE_MQTT_CONNECT_RATE},
     {NATS_REASON_MAX_ACCOUNT_CONNECTIONS, WIRE_MQTT_QUOTA},
     {NATS_REASON_MAX_PAYLOAD, WIRE_MQTT_TOO_LARGE},
     {NATS_REASON_SERVER_SHUTDOWN, WIRE_MQTT_SHUTDOWN},
@@ -36,6 +39,25 @@ static const struct {
 };
 
 /* --- errors and resources --------------------------------------------------------------------- */
+
+static void linger_ends(struct core *core, struct core_timer *timer)
+{
+    conn_close(CONTAINER_OF(timer, struct nats_client, timer)->conn.conn);
+}
+
+/* A client that is still writing would get a reset in place of the reason. The connection therefore
+ * ends at once, but its socket discards input until the client closes it, or for LINGER_MS. */
+static void linger(struct mqtt_conn *conn, enum nats_reason cause)
+{
+    struct core *core = conn->client.conn.home->core;
+    conn->client.conn.reason = cause;
+    mqtt_connect_write_error(conn);
+    mqtt_session_close(conn->session, NULL);
+    conn->session = NULL;
+    core_timer_cancel(core, &conn->client.timer);
+    core_timer_init(&conn->client.timer, linger_ends);
+    core_timer_set(core, &conn->client.timer, core_now_ns(core) + LINGER_MS * NS_PER_MS);
+}
 
 void mqtt_conn_fail(struct mqtt_conn *conn, enum wire_mqtt_reason reason, const char *why)
 {
@@ -58,12 +80,16 @@ void mqtt_conn_fail(struct mqtt_conn *conn, enum wire_mqtt_reason reason, const 
                  "connection closed: %s peer=%s cid=%llu client=%.*s", why, peer,
                  (unsigned long long)client->id, (int)MIN(id.size, (size_t)256),
                  (const char *)slice_or_empty(id).data);
-    nats_conn_end(client, cause);
+    if (conn->version == WIRE_MQTT_V5 && conn->phase == MQTT_PHASE_CONNECTED &&
+        (reason == WIRE_MQTT_TOO_LARGE || reason == WIRE_MQTT_RECEIVE_MAX))
+        linger(conn, cause);
+    else
+        nats_conn_end(client, cause);
 }
 
 static void ending(struct nats_conn *client, enum nats_reason cause)
 {
-    struct mqtt_conn *conn = mqtt_conn_of(client);
+    struct mqtt_conn *conn = mqtt_state_conn(client);
     if (conn->phase < MQTT_PHASE_LOGIN || (conn->phase == MQTT_PHASE_CONNECTED && !conn->session))
         return; /* the client has sent no CONNECT, or DISCONNECT */
     if (cause == NATS_REASON_SERVER_SHUTDOWN && client->home->is_lame)
@@ -80,7 +106,7 @@ static void ending(struct nats_conn *client, enum nats_reason cause)
 /* MQTT cannot tell a client that it has lost one subscription. */
 static void revoked(struct nats_conn *client, const struct nats_sub *sub)
 {
-    mqtt_conn_fail(mqtt_conn_of(client), WIRE_MQTT_NOT_AUTHORIZED,
+    mqtt_conn_fail(mqtt_state_conn(client), WIRE_MQTT_NOT_AUTHORIZED,
                    "a subscription is no longer permitted");
 }
 
@@ -152,7 +178,8 @@ void mqtt_conn_throttle(struct mqtt_conn *conn)
     struct nats_conn *client = &conn->client.conn;
     if (!nats_conn_is_open(client))
         return;
-    if (conn->pending_count > MQTT_RECEIVE_MAX || mqtt_session_is_full(conn->session))
+    if (conn->pending_count > MQTT_RECEIVE_MAX || mqtt_session_is_full(conn->session) ||
+        mqtt_quota_is_exceeded(conn))
         nats_conn_wait(client, NATS_WAIT_PROTOCOL);
     else
         nats_conn_resume(client, NATS_WAIT_PROTOCOL);
@@ -199,6 +226,8 @@ static void act(struct mqtt_conn *conn, struct slice bytes)
         mqtt_session_acknowledge(conn->session, WIRE_MQTT_PUBCOMP, packet.ack.id);
     else
         mqtt_session_acknowledge(conn->session, packet.type, packet.ack.id);
+    if (packet.type == WIRE_MQTT_PUBLISH)
+        mqtt_quota_add(conn, bytes.size);
 }
 
 /* Returns the size of the next packet, or 0 if that is not known yet or the packet is refused. */
@@ -267,7 +296,7 @@ static const struct nats_delivery_ops delivery = {
 static void move_run(struct core *core, struct core_task *task)
 {
     const struct mqtt_conn *conn = CONTAINER_OF(task, struct mqtt_conn, move_task);
-    if (mqtt_conn_is_open(conn))
+    if (mqtt_state_is_open(conn))
         conn_go(conn->client.conn.conn);
 }
 
@@ -288,7 +317,7 @@ static void place(struct conn *socket)
 static bool can_move(struct conn *socket)
 {
     const struct mqtt_conn *conn = conn_state(socket);
-    return conn && conn->phase == MQTT_PHASE_MOVING && mqtt_conn_is_open(conn) &&
+    return conn && conn->phase == MQTT_PHASE_MOVING && mqtt_state_is_open(conn) &&
            list_empty(&conn->move_task.node);
 }
 
@@ -296,7 +325,7 @@ static void arrives(struct conn *socket, struct core *from)
 {
     struct mqtt_conn *conn = conn_state(socket);
     conn->phase = MQTT_PHASE_NEW;
-    nats_client_arrives(socket, from);
+    nats_conn_arrives(socket, from);
     conn_resume(socket);
 }
 
@@ -313,7 +342,7 @@ static void opened(struct conn *socket, void *arg)
     conn->packet_size_max = UINT32_MAX;
     list_init(&conn->pendings);
     core_task_init(&conn->move_task, move_run);
-    conn->is_unwelcome = !nats_client_open(
+    conn->is_unwelcome = !nats_conn_open(
         &conn->client, socket, is_websocket ? NATS_KIND_MQTT_WS : NATS_KIND_MQTT, &protocol);
     client->delivery = &delivery;
     if (!mqtt_conn_charge(conn, sizeof(*conn)))
@@ -327,8 +356,8 @@ static void opened(struct conn *socket, void *arg)
 static void drained(struct conn *socket)
 {
     struct mqtt_conn *conn = conn_state(socket);
-    nats_client_drained(socket);
-    if (conn->is_congested && mqtt_conn_is_open(conn))
+    nats_conn_drained(socket);
+    if (conn->is_congested && mqtt_state_is_open(conn))
         mqtt_session_drained(conn->session);
     conn->is_congested = false;
 }
@@ -343,11 +372,12 @@ static void closed(struct conn *socket, enum conn_close_reason reason)
     core_task_cancel(&conn->move_task);
     mqtt_pending_drop_all(conn);
     mqtt_connect_forget(conn);
+    mqtt_quota_forget(conn);
     aliases_free(conn->aliases_in);
     aliases_free(conn->aliases_out);
     text_deinit(&conn->held);
     mqtt_conn_release(conn, conn->charged);
-    nats_client_closed(socket, reason);
+    nats_conn_closed(socket, reason);
 }
 
 const struct conn_ops mqtt_conn_ops = {
@@ -357,7 +387,7 @@ const struct conn_ops mqtt_conn_ops = {
     .on_drain = drained,
     .on_close = closed,
     .can_move = can_move,
-    .on_leave = nats_client_leaves,
+    .on_leave = nats_conn_leaves,
     .on_move = arrives,
-    .on_shutdown = nats_client_shutdown,
+    .on_shutdown = nats_conn_shutdown,
 };

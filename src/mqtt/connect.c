@@ -22,6 +22,7 @@ static uint8_t old_code(enum wire_mqtt_reason reason)
     case WIRE_MQTT_UNAVAILABLE:
     case WIRE_MQTT_BUSY:
     case WIRE_MQTT_QUOTA:
+    case WIRE_MQTT_CONNECT_RATE:
     case WIRE_MQTT_USE_ANOTHER:
         return 3;
     case WIRE_MQTT_BAD_LOGIN: /* as in nats-server */
@@ -73,8 +74,8 @@ static void write_connack(struct mqtt_conn *conn, bool is_present)
     }
     at = wire_mqtt_put_number(at, WIRE_MQTT_RECEIVE_MAXIMUM, MQTT_RECEIVE_MAX);
     at = wire_mqtt_put_number(at, WIRE_MQTT_ALIAS_MAXIMUM, MQTT_ALIASES_MAX);
-    at = wire_mqtt_put_number(at, WIRE_MQTT_PACKET_SIZE_MAXIMUM,
-                              MAX(conn->client.limits.payload_max, (uint32_t)1));
+    at =
+        wire_mqtt_put_number(at, WIRE_MQTT_PACKET_SIZE_MAXIMUM, mqtt_message_packet_size_max(conn));
     if (client->config->mqtt.rejects_qos2)
         at = wire_mqtt_put_number(at, WIRE_MQTT_MAXIMUM_QOS, 1);
     if (conn->has_assigned_keep_alive)
@@ -90,7 +91,7 @@ static void write_connack(struct mqtt_conn *conn, bool is_present)
 
 void mqtt_connect_check_alive(struct nats_conn *client)
 {
-    struct mqtt_conn *conn = mqtt_conn_of(client);
+    struct mqtt_conn *conn = mqtt_state_conn(client);
     struct core *core = client->home->core;
     uint64_t allowed_ns = conn->keep_alive_s * 1500ull * NS_PER_MS;
     if (client->waits != 0) /* the server is not reading */
@@ -120,7 +121,7 @@ static void done(void *owner, const struct mqtt_session_result *result)
 {
     struct mqtt_conn *conn = owner;
     struct mqtt_pending *pending = (struct mqtt_pending *)(uintptr_t)result->tag;
-    if (!mqtt_conn_is_open(conn))
+    if (!mqtt_state_is_open(conn))
         return;
     if (pending && (pending->type == WIRE_MQTT_SUBACK || pending->type == WIRE_MQTT_UNSUBACK))
         mqtt_subscribe_done(pending, result);
@@ -178,7 +179,7 @@ static void open_session(struct mqtt_conn *conn, struct wire_mqtt_connect *conne
         .queued_max = (uint32_t)own->queued_max,
         .timeout_ms = (uint32_t)own->api_timeout_ms,
     };
-    if (mqtt_receipt_listen(mqtt_conn_core(conn), client->account))
+    if (mqtt_receipt_listen(mqtt_state_core(conn), client->account))
         conn->session = mqtt_session_open(conn->mqtt->service, client->home->core, &options);
     if (!conn->session)
         nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
@@ -198,7 +199,7 @@ void mqtt_connect_forget(struct mqtt_conn *conn)
 
 void mqtt_connect_logged_in(struct nats_conn *client)
 {
-    struct mqtt_conn *conn = mqtt_conn_of(client);
+    struct mqtt_conn *conn = mqtt_state_conn(client);
     struct wire_mqtt_packet packet;
     struct text run_as = {0};
     if (!nats_conn_is_open(client))
@@ -210,7 +211,8 @@ void mqtt_connect_logged_in(struct nats_conn *client)
     if (reason == WIRE_MQTT_OK)
         open_session(conn, &packet.connect, text_slice(&run_as));
     else
-        mqtt_conn_fail(conn, reason, "the topic, the QoS or the size of the will is not accepted");
+        mqtt_conn_fail(conn, reason,
+                       "the will is not permitted, or its topic, QoS or size is invalid");
     text_deinit(&run_as);
     mqtt_connect_forget(conn);
 }
@@ -241,7 +243,7 @@ static void log_in(struct mqtt_conn *conn, const struct wire_mqtt_connect *conne
         given.name = slice_text(assigned);
     }
     nats_conn_wait(client, NATS_WAIT_PROTOCOL);
-    nats_client_login(client, &given);
+    nats_connect_login_with(client, &given);
 }
 
 void mqtt_connect_handle(struct mqtt_conn *conn, const struct wire_mqtt_connect *connect,
@@ -260,6 +262,9 @@ void mqtt_connect_handle(struct mqtt_conn *conn, const struct wire_mqtt_connect 
         conn->has_assigned_keep_alive ? (uint16_t)keep_alive_max_s : connect->keep_alive_s;
     if (conn->is_unwelcome)
         nats_conn_fail(client, NATS_ERROR_MAX_CONNECTIONS);
+    else if (!mqtt_quota_may_connect(conn))
+        mqtt_conn_fail(conn, WIRE_MQTT_CONNECT_RATE,
+                       "the address exceeds connection_creation_rate");
     else if (connect->has_auth_method)
         mqtt_conn_fail(conn, WIRE_MQTT_BAD_AUTH_METHOD, "enhanced authentication is not supported");
     else if (conn->has_assigned_id && !connect->is_clean && conn->version == WIRE_MQTT_V3)

@@ -12,7 +12,7 @@
 /* Returns the packet up to its payload, or null if the connection has ended. */
 static struct slice encode(struct mqtt_conn *conn, const struct wire_mqtt_publish *publish)
 {
-    struct mqtt_core *here = mqtt_conn_core(conn);
+    struct mqtt_core *here = mqtt_state_core(conn);
     size_t room = wire_mqtt_publish_room(publish);
     if (room > here->head_capacity) {
         uint8_t *head = realloc(here->head, 2 * room);
@@ -65,7 +65,7 @@ void mqtt_deliver_held(void *owner)
 {
     struct mqtt_conn *conn = owner;
     struct slice held = text_slice(&conn->held);
-    if (held.size == 0 || !mqtt_conn_is_open(conn) || must_hold(conn))
+    if (held.size == 0 || !mqtt_state_is_open(conn) || must_hold(conn))
         return;
     mqtt_conn_send(conn, held.data, held.data + held.size);
     mqtt_conn_release(conn, held.size);
@@ -140,8 +140,8 @@ static void add_response_topic(struct mqtt_core *here, struct slice reply)
 bool mqtt_deliver_live(struct nats_conn *client, const struct nats_sub *sub,
                        const struct nats_message *message)
 {
-    struct mqtt_conn *conn = mqtt_conn_of(client);
-    struct mqtt_core *here = mqtt_conn_core(conn);
+    struct mqtt_conn *conn = mqtt_state_conn(client);
+    struct mqtt_core *here = mqtt_state_core(conn);
     struct slice subject = nats_conn_address(message), bytes = buf_range_slice(message->payload);
     struct wire_mqtt_headers headers = {.mark = SLICE_NULL};
     struct text *properties = conn->version == WIRE_MQTT_V5 ? &here->out_properties : NULL;
@@ -203,7 +203,7 @@ static bool is_permitted(const struct nats_conn *client, struct slice subject)
 static bool may_receive(struct mqtt_conn *conn, const struct wire_mqtt_message *message)
 {
     struct nats_conn *client = &conn->client.conn;
-    struct text *subject = &mqtt_conn_core(conn)->out_topic;
+    struct text *subject = &mqtt_state_core(conn)->out_topic;
     if (!client->principal->permissions && !client->home->is_guarded)
         return true;
     text_clear(subject);
@@ -223,7 +223,7 @@ static bool may_receive(struct mqtt_conn *conn, const struct wire_mqtt_message *
 
 static void allow_response(struct mqtt_conn *conn, struct slice properties)
 {
-    struct text *reply = &mqtt_conn_core(conn)->out_topic;
+    struct text *reply = &mqtt_state_core(conn)->out_topic;
     struct wire_mqtt_property property;
     text_clear(reply);
     while (wire_mqtt_property_next(&properties, &property))

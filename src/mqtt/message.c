@@ -8,9 +8,10 @@
 #include "mqtt/state.h"
 #include "nats/delivery/mapping.h"
 
-#define BUFFER_SIZE  16384
-#define LINE_SPARE   128 /* of a route's control line, for the verb, the account and the sizes */
-#define HEADER_START "NATS/1.0\r\n"
+#define BUFFER_SIZE       16384
+#define LINE_SPARE        128 /* of a route's control line, for the verb, the account and the sizes */
+#define HEADER_START      "NATS/1.0\r\n"
+#define HEADER_FRAME_SIZE 12 /* that line, and the empty one at the end */
 
 static enum wire_mqtt_reason apply_mapping(struct mqtt_core *here,
                                            const struct nats_mapping *mappings,
@@ -62,9 +63,19 @@ bool mqtt_message_fits_line(const struct mqtt_core *here, size_t size)
     return size + MIN(size_max / 2, (size_t)LINE_SPARE) <= size_max;
 }
 
-size_t mqtt_message_size(const struct mqtt_message *message)
+/* The server's own header counts, because a hub closes a leaf connection above its max_payload. */
+size_t mqtt_message_size(const struct mqtt_message *message,
+                         const struct wire_mqtt_message *original)
 {
-    return message->payload.size + message->lines.size;
+    bool is_marked = original->qos > 0 || original->is_retained;
+    size_t lines_size = message->lines.size + (is_marked ? MQTT_OWN_LINES_SIZE_MAX : 0);
+    return message->payload.size + (lines_size > 0 ? lines_size + HEADER_FRAME_SIZE : 0);
+}
+
+uint32_t mqtt_message_packet_size_max(const struct mqtt_conn *conn)
+{
+    const uint32_t spare = MQTT_OWN_LINES_SIZE_MAX + HEADER_FRAME_SIZE;
+    return MAX(conn->client.limits.payload_max, 2 * spare) - spare;
 }
 
 static struct slice put(uint8_t **at, struct slice bytes)
@@ -108,7 +119,7 @@ struct buf *mqtt_message_request(struct mqtt_core *here, const struct mqtt_messa
                                  struct slice line, struct wire_nats_request *out)
 {
     size_t lines_size = message->lines.size + line.size;
-    size_t header_size = lines_size > 0 ? strlen(HEADER_START) + lines_size + 2 : 0;
+    size_t header_size = lines_size > 0 ? lines_size + HEADER_FRAME_SIZE : 0;
     size_t size = header_size + message->payload.size;
     uint8_t *at = NULL;
     struct buf *buf = reserve(here, message->subject.size + message->reply.size + size + 24, &at);

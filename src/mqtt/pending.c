@@ -80,7 +80,7 @@ void mqtt_pending_finish(struct mqtt_pending *pending, enum wire_mqtt_reason rea
     pending->waits--;
     if (pending->reason == WIRE_MQTT_OK && reason >= WIRE_MQTT_UNSPECIFIED)
         pending->reason = (uint8_t)reason;
-    while (mqtt_conn_is_open(conn) && (node = list_first(&conn->pendings)) != NULL) {
+    while (mqtt_state_is_open(conn) && (node = list_first(&conn->pendings)) != NULL) {
         struct mqtt_pending *first = LIST_ENTRY(node, struct mqtt_pending, node);
         if (first->waits > 0)
             break;

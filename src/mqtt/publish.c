@@ -18,7 +18,7 @@ struct publishing {
     struct mqtt_pending *pending; /* NULL with QoS 0 */
     const struct wire_mqtt_message *original;
     struct mqtt_message message;
-    struct slice id_line; /* for a stream, which then recognizes a repetition; may be null */
+    uint64_t number; /* with QoS 2: the same for a repetition; otherwise 0 */
 };
 
 /* Returns false if out of memory. */
@@ -34,8 +34,14 @@ static bool store(const struct publishing *publishing, enum nats_store where)
         publishing->pending ? mqtt_receipt_await(publishing->pending, memory) : SLICE_NULL;
     if (publishing->pending && !message.reply.data)
         return false;
-    struct slice line = where == NATS_STORE_TOPIC ? SLICE_NULL : publishing->id_line;
-    struct buf *buf = mqtt_message_request(mqtt_conn_core(conn), &message, line, &request);
+    /* A stream drops a repetition. A topic cannot, but its readers can. */
+    char line[MQTT_OWN_LINES_SIZE_MAX] = "";
+    if (publishing->original->qos == 2)
+        (void)snprintf(line, sizeof(line), "%s: mqtt-%llu\r\n",
+                       where == NATS_STORE_TOPIC ? "Mqtt-Message-Id" : "Nats-Msg-Id",
+                       (unsigned long long)publishing->number);
+    struct buf *buf =
+        mqtt_message_request(mqtt_state_core(conn), &message, slice_text(line), &request);
     if (buf)
         nats_store_append(&conn->client.conn, where, &request, buf, SLICE_NULL);
     buf_unref(buf);
@@ -45,11 +51,11 @@ static bool store(const struct publishing *publishing, enum nats_store where)
 static struct buf *request_of(const struct publishing *publishing, struct wire_nats_request *out)
 {
     const struct mqtt_conn *conn = publishing->conn;
-    uint8_t memory[64];
+    uint8_t memory[MQTT_OWN_LINES_SIZE_MAX];
     struct slice mark =
         mqtt_message_mark(conn->mqtt, conn->client.conn.principal->account,
                           publishing->message.subject, publishing->original, memory);
-    return mqtt_message_request(mqtt_conn_core(conn), &publishing->message, mark, out);
+    return mqtt_message_request(mqtt_state_core(conn), &publishing->message, mark, out);
 }
 
 /* Gives an admitted message to its stream or topic, and unless request is NULL to subscribers. */
@@ -76,14 +82,10 @@ static void forward_second_step(struct mqtt_pending *pending,
     struct mqtt_conn *conn = pending->conn;
     struct nats_conn *client = &conn->client.conn;
     struct publishing publishing = {
-        .conn = conn, .pending = pending, .original = &pending->message};
+        .conn = conn, .pending = pending, .original = &pending->message, .number = result->number};
     struct wire_nats_request request;
-    char line[64];
-    (void)snprintf(line, sizeof(line), "Nats-Msg-Id: mqtt-%llu\r\n",
-                   (unsigned long long)result->number);
-    publishing.id_line = slice_text(line);
     enum wire_mqtt_reason reason =
-        mqtt_message_convert(mqtt_conn_core(conn), NULL, &pending->message, &publishing.message);
+        mqtt_message_convert(mqtt_state_core(conn), NULL, &pending->message, &publishing.message);
     struct buf *buf = reason == WIRE_MQTT_OK ? request_of(&publishing, &request) : NULL;
     if (!buf) {
         nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
@@ -96,11 +98,28 @@ static void forward_second_step(struct mqtt_pending *pending,
     buf_unref(buf);
 }
 
+/* Returns whether an earlier copy of the message still waits for its PUBREC. The responses keep
+ * their order, and 3.1.1, which alone repeats on an open connection, closes it after a failure. */
+static bool is_in_flight(const struct mqtt_pending *pending)
+{
+    if (pending->conn->version != WIRE_MQTT_V3)
+        return false;
+    list_for_each (node, &pending->conn->pendings) {
+        const struct mqtt_pending *earlier = LIST_ENTRY(node, struct mqtt_pending, node);
+        if (earlier == pending)
+            break;
+        if (earlier->type == WIRE_MQTT_PUBREC && earlier->id == pending->id && !earlier->is_denied)
+            return true;
+    }
+    return false;
+}
+
 void mqtt_publish_done(struct mqtt_pending *pending, const struct mqtt_session_result *result)
 {
     enum wire_mqtt_reason reason = result->reason;
     if (pending->type == WIRE_MQTT_PUBREC && reason < WIRE_MQTT_UNSPECIFIED &&
-        result->novelty != MQTT_SESSION_FORWARDED)
+        (result->novelty == MQTT_SESSION_NEW ||
+         (result->novelty == MQTT_SESSION_UNCERTAIN && !is_in_flight(pending))))
         forward_second_step(pending, result);
     pending->is_wanted |= reason == WIRE_MQTT_OK;
     /* PUBACK and PUBREC have no code for the size. */
@@ -195,14 +214,14 @@ void mqtt_publish_handle(struct mqtt_conn *conn, struct wire_mqtt_publish *publi
     if (publish->alias > 0 && !resolve_alias(conn, publish))
         return;
     enum wire_mqtt_reason reason =
-        mqtt_message_convert(mqtt_conn_core(conn), client, message, &publishing.message);
+        mqtt_message_convert(mqtt_state_core(conn), client, message, &publishing.message);
     if (reason == WIRE_MQTT_QUOTA)
         nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
     else if (reason != WIRE_MQTT_OK)
         mqtt_conn_fail(
             conn, reason,
             "the topic or response topic is empty, too long, reserved or has a wildcard");
-    else if (mqtt_message_size(&publishing.message) > conn->client.limits.payload_max)
+    else if (mqtt_message_size(&publishing.message, message) > conn->client.limits.payload_max)
         mqtt_conn_fail(conn, WIRE_MQTT_TOO_LARGE, "the message exceeds max_payload");
     else if (message->qos == 2 && client->config->mqtt.rejects_qos2)
         mqtt_conn_fail(conn, WIRE_MQTT_BAD_QOS, "reject_qos2_publish is set");

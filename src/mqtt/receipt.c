@@ -24,7 +24,7 @@ void mqtt_receipt_cancel(struct mqtt_pending *pending)
 {
     if (pending->token == 0)
         return;
-    (void)map_remove_u64(&mqtt_conn_core(pending->conn)->receipts, pending->token);
+    (void)map_remove_u64(&mqtt_state_core(pending->conn)->receipts, pending->token);
     list_remove(&pending->waiting);
     pending->token = 0;
 }
@@ -100,7 +100,7 @@ static void expire(struct core *core, struct core_timer *timer)
 
 struct slice mqtt_receipt_await(struct mqtt_pending *pending, uint8_t memory[MQTT_RECEIPT_SIZE_MAX])
 {
-    struct mqtt_core *here = mqtt_conn_core(pending->conn);
+    struct mqtt_core *here = mqtt_state_core(pending->conn);
     struct core *core = here->home->core;
     uint64_t token;
     CHECK(pending->token == 0);

@@ -13,8 +13,9 @@ enum mqtt_limit {
     MQTT_ALIASES_MAX = 64,   /* in each direction */
     MQTT_CONNECT_SIZE_MAX = 256 << 10,
     MQTT_RECEIPT_TIMEOUT_MS = 30000,
-    MQTT_RECEIPT_SIZE_MAX = 128, /* of its reply subject */
-    MQTT_MARK_SIZE = 19,         /* "<qos><retain> <16 hexadecimal digits>" */
+    MQTT_RECEIPT_SIZE_MAX = 128,  /* of its reply subject */
+    MQTT_OWN_LINES_SIZE_MAX = 64, /* of the header lines that the server adds to a message */
+    MQTT_MARK_SIZE = 19,          /* "<qos><retain> <16 hexadecimal digits>" */
 };
 
 struct mqtt_core {
@@ -63,9 +64,10 @@ struct mqtt_conn {
     struct core_task move_task;
     uint8_t *connect; /* the packet, during the login */
     struct mqtt_aliases *aliases_in, *aliases_out;
-    struct text held; /* live messages that wait for SUBACK and for retained messages */
-    const char *why;  /* static; the cause of the error with which it ends */
-    size_t charged;   /* bytes of the budget */
+    struct mqtt_quota *quota; /* NULL until it publishes while a quota is set */
+    struct text held;         /* live messages that wait for SUBACK and for retained messages */
+    const char *why;          /* static; the cause of the error with which it ends */
+    size_t charged;           /* bytes of the budget */
     uint32_t connect_size;
     uint32_t packet_size_max; /* that the client accepts */
     uint32_t pending_count;
@@ -103,24 +105,24 @@ struct mqtt_pending {
     union {
         struct wire_mqtt_message message; /* PUBREC; it points into bytes */
         struct {                          /* SUBACK and UNSUBACK; bytes begins with the reasons */
-            struct wire_mqtt_filters filters; /* those that the session has not completed */
+            struct wire_mqtt_filters filters; /* not yet completed by the session */
             size_t index;                     /* of the first of them */
         };
     };
     uint8_t bytes[];
 };
 
-static inline struct mqtt_conn *mqtt_conn_of(const struct nats_conn *conn)
+static inline struct mqtt_conn *mqtt_state_conn(const struct nats_conn *conn)
 {
     return CONTAINER_OF(conn, struct mqtt_conn, client.conn);
 }
 
-static inline struct mqtt_core *mqtt_conn_core(const struct mqtt_conn *conn)
+static inline struct mqtt_core *mqtt_state_core(const struct mqtt_conn *conn)
 {
     return &conn->mqtt->cores[core_id(conn->client.conn.home->core)];
 }
 
-static inline bool mqtt_conn_is_open(const struct mqtt_conn *conn)
+static inline bool mqtt_state_is_open(const struct mqtt_conn *conn)
 {
     return nats_conn_is_open(&conn->client.conn);
 }
@@ -157,6 +159,14 @@ struct mqtt_pending *mqtt_pending_new(struct mqtt_conn *conn, enum wire_mqtt_typ
 void mqtt_pending_finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason);
 void mqtt_pending_drop_all(struct mqtt_conn *conn);
 
+/* quota.c */
+/* Counts a PUBLISH, and pauses the input while the client is above its rate. */
+void mqtt_quota_add(struct mqtt_conn *conn, size_t size);
+bool mqtt_quota_is_exceeded(const struct mqtt_conn *conn);
+/* Counts a connection. Returns false if its address connects too often. */
+bool mqtt_quota_may_connect(const struct mqtt_conn *conn);
+void mqtt_quota_forget(struct mqtt_conn *conn);
+
 /* receipt.c */
 void mqtt_receipt_init(struct mqtt_core *here);
 void mqtt_receipt_deinit(struct mqtt_core *here);
@@ -184,7 +194,10 @@ enum wire_mqtt_reason mqtt_message_convert(struct mqtt_core *here, const struct 
 /* Returns whether subjects of this size fit into a control line, which routes need. */
 bool mqtt_message_fits_line(const struct mqtt_core *here, size_t size);
 /* Returns the size that counts against max_payload. */
-size_t mqtt_message_size(const struct mqtt_message *message);
+size_t mqtt_message_size(const struct mqtt_message *message,
+                         const struct wire_mqtt_message *original);
+/* Returns the size of the largest packet without properties that surely fits into max_payload. */
+uint32_t mqtt_message_packet_size_max(const struct mqtt_conn *conn);
 /* Lays out the message with one more header line, which may be null. Returns a reference to the
  * buffer of the request, or NULL if out of memory. */
 struct buf *mqtt_message_request(struct mqtt_core *here, const struct mqtt_message *message,
@@ -217,8 +230,8 @@ bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *publish);
 void mqtt_deliver_held(void *owner);
 
 /* will.c */
-/* Applies mappings to the will, and appends its author to run_as. Drops a will that the client may
- * not publish. */
+/* Applies mappings to the will, and appends its author to run_as. A will that the client may not
+ * publish is dropped in 3.1.1, as in nats-server, and refused in version 5. */
 enum wire_mqtt_reason mqtt_will_prepare(struct mqtt_conn *conn, struct wire_mqtt_message *will,
                                         struct text *run_as);
 bool mqtt_will_is_allowed(void *arg, const struct mqtt_service_will *will);

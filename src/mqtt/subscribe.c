@@ -19,7 +19,7 @@ static struct slice parent_id(struct mqtt_core *here, struct slice text)
 
 static struct nats_sub *find(struct mqtt_conn *conn, struct slice text, bool is_parent)
 {
-    struct slice id = is_parent ? parent_id(mqtt_conn_core(conn), text) : text;
+    struct slice id = is_parent ? parent_id(mqtt_state_core(conn), text) : text;
     return id.data ? nats_sids_get(&conn->client.conn.subs, id) : NULL;
 }
 
@@ -54,7 +54,7 @@ static enum wire_mqtt_reason add_live(struct mqtt_conn *conn,
                                       const struct mqtt_session_filter *filter)
 {
     struct nats_conn *client = &conn->client.conn;
-    struct mqtt_core *here = mqtt_conn_core(conn);
+    struct mqtt_core *here = mqtt_state_core(conn);
     struct wire_nats_request request = {.op = WIRE_NATS_SUB, .sid = filter->filter};
     struct slice levels;
     if (!wire_mqtt_topic_split(filter->filter, &request.queue, &levels) || !is_word(request.queue))
@@ -90,7 +90,7 @@ void mqtt_subscribe_restored(void *owner, const struct mqtt_session_filter *filt
 {
     struct mqtt_conn *conn = owner;
     /* A filter that is denied now stays in the session, and each of its messages is checked. */
-    if (mqtt_conn_is_open(conn) && !find(conn, filter->filter, false) &&
+    if (mqtt_state_is_open(conn) && !find(conn, filter->filter, false) &&
         add_live(conn, filter) == WIRE_MQTT_QUOTA)
         mqtt_conn_fail(conn, WIRE_MQTT_QUOTA,
                        "the session has more subscriptions than are allowed");
@@ -126,7 +126,7 @@ static void send_to_session(struct mqtt_pending *pending)
 
 void mqtt_subscribe_fenced(struct nats_conn *client)
 {
-    struct mqtt_conn *conn = mqtt_conn_of(client);
+    struct mqtt_conn *conn = mqtt_state_conn(client);
     struct mqtt_pending *pending = conn->fencing;
     conn->fencing = NULL;
     if (nats_conn_is_open(client))
@@ -200,9 +200,9 @@ void mqtt_subscribe_handle(struct mqtt_conn *conn, const struct wire_mqtt_filter
     pending->index = 0;
     conn->subscribe_count += filters->has_options;
     for (uint8_t *code = pending->bytes;
-         mqtt_conn_is_open(conn) && wire_mqtt_filter_next(&rest, &filter.filter, &filter.options);)
+         mqtt_state_is_open(conn) && wire_mqtt_filter_next(&rest, &filter.filter, &filter.options);)
         *code++ = filters->has_options ? subscribe(conn, filter) : unsubscribe(conn, filter.filter);
     conn->fencing = pending;
-    if (!mqtt_conn_is_open(conn) || !filters->has_options || !nats_fence_begin(&conn->client.conn))
+    if (!mqtt_state_is_open(conn) || !filters->has_options || !nats_fence_begin(&conn->client.conn))
         mqtt_subscribe_fenced(&conn->client.conn);
 }

@@ -16,7 +16,7 @@ enum wire_mqtt_reason mqtt_will_prepare(struct mqtt_conn *conn, struct wire_mqtt
     struct nats_conn *client = &conn->client.conn;
     struct mqtt_message message;
     enum wire_mqtt_reason reason =
-        mqtt_message_convert(mqtt_conn_core(conn), client, will, &message);
+        mqtt_message_convert(mqtt_state_core(conn), client, will, &message);
     if (reason != WIRE_MQTT_OK)
         return reason;
     /* Requests to the server need their client. */
@@ -24,13 +24,18 @@ enum wire_mqtt_reason mqtt_will_prepare(struct mqtt_conn *conn, struct wire_mqtt
         slice_has_prefix_text(message.subject, "$SYS.REQ.") ||
         nats_view_has(client->acc, message.subject))
         return WIRE_MQTT_BAD_TOPIC;
-    if (mqtt_message_size(&message) > conn->client.limits.payload_max)
+    if (mqtt_message_size(&message, will) > conn->client.limits.payload_max)
         return WIRE_MQTT_TOO_LARGE;
     if (will->qos == 2 && client->config->mqtt.rejects_qos2)
         return WIRE_MQTT_BAD_QOS;
     const struct wire_nats_request request = {
         .subject = message.subject, .reply = message.reply, .payload = message.payload};
-    if (message.subject.size == 0 || !nats_publish_admit(client, &request))
+    bool is_denied = message.subject.size > 0 && !nats_publish_admit(client, &request);
+    if (is_denied && client->home->is_guarded && nats_authorizer_is_stale(client))
+        return WIRE_MQTT_UNAVAILABLE;
+    if (is_denied && conn->version == WIRE_MQTT_V5)
+        return WIRE_MQTT_NOT_AUTHORIZED;
+    if (is_denied || message.subject.size == 0)
         will->topic = SLICE_NULL;
     else
         nats_creator_write_portable(client, message.subject, run_as);
@@ -71,7 +76,7 @@ void mqtt_will_publish(void *arg, const struct mqtt_service_will *will)
     struct wire_mqtt_message original = will->message;
     struct mqtt_message message;
     struct wire_nats_request request;
-    uint8_t memory[64];
+    uint8_t memory[MQTT_OWN_LINES_SIZE_MAX];
     struct nats_conn *conn = mqtt_message_convert(here, NULL, &original, &message) == WIRE_MQTT_OK
                                  ? stand_in(here->home, will->account)
                                  : NULL;

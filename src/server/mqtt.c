@@ -7,8 +7,10 @@
 enum err server_mqtt_open(struct server *server, struct diag *diag)
 {
     const struct server_settings *settings = server->options.settings;
-    const struct mqtt_options options = {server->nats, server->store, server->cluster,
-                                         broker_cluster_id(server->broker)};
+    const struct mqtt_options options = {.nats = server->nats,
+                                         .store = server->store,
+                                         .cluster = server->cluster,
+                                         .cluster_id = broker_cluster_id(server->broker)};
     struct server_address address = settings->mqtt.address;
     if (!settings->nats->mqtt.is_on && !server->cluster)
         return ERR_OK;

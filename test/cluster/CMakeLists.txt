@@ -34,6 +34,7 @@ leat_talk(NAME talk_cluster_stream_queries SCRIPT stream_queries.py LABEL talk T
 leat_talk(NAME talk_cluster_backups SCRIPT backups.py LABEL talk TIMEOUT 300)
 leat_talk(NAME talk_cluster_actions SCRIPT actions.py LABEL talk TIMEOUT 300)
 if(TARGET leat)
+  leat_talk(NAME talk_cluster_mqtt_receipts SCRIPT mqtt_receipts.py LABEL talk TIMEOUT 300)
   leat_talk(NAME talk_cluster_answers SCRIPT answers.py LABEL talk TIMEOUT 300)
   leat_talk(NAME talk_cluster_agreement SCRIPT agreement.py LABEL talk TIMEOUT 300
             ENV "LEAT=$<TARGET_FILE:leat>")

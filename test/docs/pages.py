@@ -78,6 +78,9 @@ class PagesTest(Case):
     def test_http(self):
         self.follow("http.md")
 
+    def test_mqtt(self):
+        self.follow("mqtt.md")
+
     def test_sizing(self):
         self.follow("sizing.md")
 

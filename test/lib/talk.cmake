@@ -9,7 +9,7 @@ set(LEAT_TALK_PYTHON /usr/bin/python3)
 string(JOIN "|" LEAT_TALK_THREADED
   cores fair fence memory million slow accounts quotas backup compact damage sql views rdkafka
   kafka_tls kafka_sasl nats_core nats_model nats_members nats_resolver transactions$ talk_server$
-  cluster_address cluster_front cluster_mirrors
+  cluster_address cluster_front cluster_mirrors mqtt_protocol mqtt_storage mqtt_guards
   cluster_leads cluster_copies jetstream_large jetstream_restart jetstream_clients)
 
 # ./dev gives ctest two slots for each CPU. These scripts keep several processes busy, and take two.

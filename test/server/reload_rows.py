@@ -84,6 +84,8 @@ BASES = {
                          "controller.quorum.bootstrap.servers": "127.0.0.1:@CONTROLLER@"}},
     "websocket": {"websocket": {"listen": "127.0.0.1:@WEBSOCKET@", "no_tls": True},
                   "authorization": {"users": users("g") + users("h")}},
+    "mqtt": {"mqtt": {"listen": "127.0.0.1:@MQTT@"},
+             "authorization": {"users": users("g") + users("h")}},
     "cluster": {"cluster": {"name": "c", "listen": "127.0.0.1:@ROUTE@"}},
 }
 
@@ -231,6 +233,7 @@ NATS = within("plain", {
     "resolver_preload": elsewhere(OPERATORS), "resolver_tls": Row(None, None, proof=UNOBSERVED),
     "tls": alone(KEYS, OTHER_KEYS),
     "websocket": alone(*({"listen": each, "no_tls": True} for each in addresses())),
+    "mqtt": alone(*({"listen": each} for each in addresses())),
     "jetstream": alone(False, {"domain": "d"}),
     "cluster": alone(*({"name": "c", "listen": each} for each in addresses())),
     "queue_groups": ({"balance": "least_loaded"}, {"balance": "random"}),
@@ -300,6 +303,18 @@ WEBSOCKET = within("websocket", {
     "headers": ({"X-A": "1"}, {"X-A": "2"}), "advertise": ("one", "two"),
 })
 
+MQTT_RELOAD = elsewhere("mqtt/guards.py::test_a_reload_changes_the_settings_of_the_block")
+MQTT = within("mqtt", {
+    "listen": addresses(), "tls": Row(KEYS, OTHER_KEYS, is_refused=True, start="alone"),
+    "authorization": ({"timeout": 3}, {"timeout": 4}), "no_auth_user": ("g", "h"),
+    "ack_wait": MQTT_RELOAD, "max_ack_pending": MQTT_RELOAD, "leat_max_keep_alive": MQTT_RELOAD,
+    "reject_qos2_publish": MQTT_RELOAD, "downgrade_qos2_subscribe": MQTT_RELOAD,
+    "js_api_timeout": Row("1s", "2s", proof=UNOBSERVED),
+    "consumer_inactive_threshold": MQTT_RELOAD, "leat_max_queued": MQTT_RELOAD,
+    "stream_replicas": (1, 2), "js_domain": Row("one", "two", is_refused=True, start=""),
+    "consumer_replicas": (1, 2), "consumer_memory_storage": SWITCH,
+})
+
 CLUSTER = within("cluster", {
     "name": ("one", "two"), "listen": addresses(),
     "routes": elsewhere("nats/routes.py::test_reload_adds_a_route_and_an_account"),
@@ -341,6 +356,7 @@ TABLES = {
     "An account": (("accounts", "A"), ACCOUNT),
     "The block tls": (("tls",), TLS),
     "The block websocket": (("websocket",), WEBSOCKET),
+    "The block mqtt": (("mqtt",), MQTT),
     "The block cluster": (("cluster",), CLUSTER),
     "The block jetstream": (("jetstream",), JETSTREAM),
 }

@@ -37,7 +37,7 @@ struct world {
     struct slice frames; /* sent with the upgrade */
     bool has_request;
     bool is_closed;
-    struct text written; /* what the scripted server received after the request */
+    struct text written; /* the scripted server's input after the request */
     struct conn *conn;
     struct text received;
     unsigned done;

@@ -7,7 +7,7 @@
 #define WEBSOCKET_RESPONSE_SIZE_MAX 65536u
 #define WEBSOCKET_RESPONSE_KEY_SIZE 16u
 
-/* What the client asks for. */
+/* The client's request. */
 struct websocket_offer {
     uint8_t key[WEBSOCKET_RESPONSE_KEY_SIZE]; /* random */
     bool is_unmasked;                         /* nats-server's Nats-No-Masking */

@@ -64,6 +64,7 @@ enum wire_mqtt_reason {
     WIRE_MQTT_BAD_PAYLOAD = 0x99,
     WIRE_MQTT_BAD_QOS = 0x9B,
     WIRE_MQTT_USE_ANOTHER = 0x9C,
+    WIRE_MQTT_CONNECT_RATE = 0x9F,
     WIRE_MQTT_CONNECT_TIME = 0xA0,
 };
 
@@ -169,7 +170,7 @@ struct wire_mqtt_ack {
 
 struct wire_mqtt_packet {
     enum wire_mqtt_type type;
-    const char *why; /* static; what is wrong with a packet that was refused */
+    const char *why; /* static; the fault of a packet that was refused */
     union {
         struct wire_mqtt_connect connect;
         struct wire_mqtt_publish publish;

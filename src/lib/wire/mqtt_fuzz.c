@@ -4,6 +4,7 @@
 
 #include "lib/base/subject.h"
 #include "lib/wire/mqtt.h"
+#include "lib/wire/mqtt_headers.h"
 #include "lib/wire/mqtt_topic.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -19,6 +20,39 @@ static void check_topic(struct slice topic)
         CHECK(slice_equal(text_slice(&back), topic) && wire_mqtt_topic_matches(topic, topic));
     }
     text_deinit(&subject);
+    text_deinit(&back);
+}
+
+/* Any header block gives valid properties. */
+static void check_block(struct slice block)
+{
+    struct text properties = {0};
+    struct wire_mqtt_property property;
+    (void)wire_mqtt_headers_read(block, &properties);
+    struct slice rest = text_slice(&properties);
+    while (wire_mqtt_property_next(&rest, &property))
+        CHECK(property.id != WIRE_MQTT_MESSAGE_EXPIRY);
+    CHECK(rest.size == 0);
+    text_deinit(&properties);
+}
+
+/* The properties survive as headers, and none of them passes for the server's mark. */
+static void check_headers(const struct wire_mqtt_message *message)
+{
+    struct text block = {0}, back = {0};
+    struct wire_mqtt_property sent, received;
+    text_add_text(&block, "NATS/1.0\r\n");
+    (void)wire_mqtt_headers_write(message, 1, &block);
+    text_add_text(&block, "\r\n");
+    CHECK(!wire_mqtt_headers_read(text_slice(&block), &back).mark.data);
+    struct slice rest = text_slice(&back);
+    for (struct slice all = message->properties; wire_mqtt_property_next(&all, &sent);)
+        if (sent.id == WIRE_MQTT_USER_PROPERTY || sent.id == WIRE_MQTT_CONTENT_TYPE ||
+            sent.id == WIRE_MQTT_CORRELATION_DATA || sent.id == WIRE_MQTT_PAYLOAD_FORMAT)
+            CHECK(wire_mqtt_property_next(&rest, &received) &&
+                  slice_equal(sent.bytes, received.bytes));
+    CHECK(rest.size == 0);
+    text_deinit(&block);
     text_deinit(&back);
 }
 
@@ -39,6 +73,7 @@ static void check_message(const struct wire_mqtt_message *message, uint8_t versi
     CHECK(again.publish.message.expiry_s == message->expiry_s);
     free(bytes);
     check_topic(message->topic);
+    check_headers(message);
 }
 
 static void check_filters(struct wire_mqtt_filters filters)
@@ -59,6 +94,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct wire_mqtt_packet packet;
     uint8_t version = 0;
     size_t one;
+    check_block(slice_make(data, size));
     for (; wire_mqtt_frame(slice_make(data, size), &one) && one > 0 && one <= size;
          data += one, size -= one) {
         if (wire_mqtt_read(slice_make(data, one), version, &packet) != WIRE_MQTT_OK) {

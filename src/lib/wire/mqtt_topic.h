@@ -1,9 +1,9 @@
 // MQTT topics and filters, and the NATS subjects that stand for them.
 // SPDX-License-Identifier: Apache-2.0
 //
-// A level becomes a token. As in nats-server, an empty level is "/" and a dot is "//". What a token
-// cannot contain is written as "/%" and two hexadecimal digits: a blank, a tab, CR, LF, FF, DEL,
-// and a level that is "*" or ">". Different topics therefore have different subjects.
+// A level becomes a token. As in nats-server, an empty level is "/" and a dot is "//". A token
+// cannot contain a blank, a tab, CR, LF, FF or DEL, or be "*" or ">", so these are written as "/%"
+// and two hexadecimal digits. Different topics therefore have different subjects.
 #pragma once
 
 #include "lib/base/text.h"

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "broker/query_names.h"
+#include "broker/registry/registry.h"
 #include "lib/base/units.h"
 #include "mqtt/session/state.h"
 
@@ -327,10 +328,13 @@ void mqtt_link_update(struct mqtt_service *service, const struct broker_topic *t
         beat(service);
     if (!service->is_used || service->is_linked)
         return;
-    if (leader != BUS_NODE_NONE)
+    /* Until it knows the cluster's streams and bindings, a node would acknowledge their messages
+     * without storing them. */
+    bool is_ready = !service->peers || broker_registry_is_loaded(broker_registry_of(service->core));
+    if (is_ready && leader != BUS_NODE_NONE)
         frame_send(service, leader,
                    &(struct frame){.type = TYPE_HELLO, .generation = link->generation});
-    else if (hello_take(service, BUS_NODE_NONE, link->generation))
+    else if (is_ready && hello_take(service, BUS_NODE_NONE, link->generation))
         link_welcome(service);
     if (service->is_linked || service->has_warned || !service->options.is_wanted ||
         core_now_ns(service->core) - service->down_ns < WARN_MS * NS_PER_MS)

@@ -37,7 +37,7 @@ struct nats_config *nats_config_new(void)
                  .ack_wait_ms = 30000,
                  .ack_pending_max = 1024,
                  .api_timeout_ms = 5000,
-                 .queued_max = 10000},
+                 .queued_max = 100000},
     };
     arena_init(&config->arena, NATS_CONFIG_TREE_SIZE_MAX);
     map_init(&config->users, USERS_SEED);

@@ -18,10 +18,10 @@ struct nats_login {
     bool is_silent;             /* the client has sent no CONNECT */
 };
 
-/* What differs for a client that speaks another protocol, such as MQTT. Called on its core. */
+/* The callbacks of a client of another protocol, such as MQTT. Called on its core. */
 struct nats_protocol {
-    /* The login has succeeded, possibly inside nats_client_login(). nats_client.timer is now the
-     * protocol's to set. */
+    /* The login has succeeded, possibly inside nats_connect_login_with(). nats_client.timer is now
+     * the protocol's to set. */
     void (*logged_in)(struct nats_conn *conn);
     /* Writes the error in the protocol's words. The caller closes the connection if it must. */
     void (*failed)(struct nats_conn *conn, enum nats_error error);
@@ -74,14 +74,14 @@ extern const struct conn_ops nats_conn_ops;
 /* Core 0. Begins a client in zeroed memory from malloc(), which is freed after _closed(). The kind
  * must have a view. Returns false if max_connections is exceeded; the caller then fails it. Call
  * nats_ping_start() to limit the time until the login. */
-bool nats_client_open(struct nats_client *client, struct conn *conn, enum nats_kind kind,
-                      const struct nats_protocol *protocol);
+bool nats_conn_open(struct nats_client *client, struct conn *conn, enum nats_kind kind,
+                    const struct nats_protocol *protocol);
 /* The callbacks on_close, on_drain, on_leave, on_move and on_shutdown of any protocol. */
-void nats_client_closed(struct conn *conn, enum conn_close_reason reason);
-void nats_client_drained(struct conn *conn);
-void nats_client_leaves(struct conn *conn);
-void nats_client_arrives(struct conn *conn, struct core *from);
-void nats_client_shutdown(struct conn *conn);
+void nats_conn_closed(struct conn *conn, enum conn_close_reason reason);
+void nats_conn_drained(struct conn *conn);
+void nats_conn_leaves(struct conn *conn);
+void nats_conn_arrives(struct conn *conn, struct core *from);
+void nats_conn_shutdown(struct conn *conn);
 /* Says -ERR where there are words for it, and closes where the error does. */
 void nats_conn_fail(struct nats_conn *conn, enum nats_error error);
 /* The largest message that it may publish. */
@@ -130,7 +130,7 @@ void nats_tls_done(struct conn *conn); /* on_secure */
 void nats_connect_handle(struct nats_conn *conn, struct slice json);
 /* The same for another protocol: copies the credentials and options. Input waits until the login
  * ends with nats_protocol.logged_in or .failed. */
-void nats_client_login(struct nats_conn *conn, const struct wire_nats_connect *given);
+void nats_connect_login_with(struct nats_conn *conn, const struct wire_nats_connect *given);
 /* Lets it in, or not, by what its CONNECT said; perhaps later. */
 void nats_connect_login(struct nats_conn *conn);
 /* Lets it in as the user for those who say nothing, perhaps later; false: there is none. */

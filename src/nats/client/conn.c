@@ -230,8 +230,8 @@ void nats_conn_set_limits(struct nats_conn *conn)
     };
 }
 
-bool nats_client_open(struct nats_client *client, struct conn *conn, enum nats_kind kind,
-                      const struct nats_protocol *protocol)
+bool nats_conn_open(struct nats_client *client, struct conn *conn, enum nats_kind kind,
+                    const struct nats_protocol *protocol)
 {
     struct nats_core *home = nats_state_of(conn_core(conn));
     struct nats *nats = home->nats;
@@ -275,7 +275,7 @@ static struct nats_conn *nats_conn_new(struct conn *conn)
         return NULL;
     }
     struct nats_conn *state = &client->conn;
-    if (nats_client_open(client, conn, nats_websocket_kind(conn), NULL))
+    if (nats_conn_open(client, conn, nats_websocket_kind(conn), NULL))
         return state;
     nats_info_send(state, false); /* without it clients take no error for one */
     nats_conn_fail(state, NATS_ERROR_MAX_CONNECTIONS);
@@ -338,7 +338,7 @@ static void conn_detach_all(struct nats_conn *conn)
     list_remove(&conn->node);
 }
 
-void nats_client_closed(struct conn *conn, enum conn_close_reason reason)
+void nats_conn_closed(struct conn *conn, enum conn_close_reason reason)
 {
     struct nats_conn *state = conn_state(conn);
     if (!state)
@@ -369,7 +369,7 @@ void nats_client_closed(struct conn *conn, enum conn_close_reason reason)
     nats_conn_unref(state);
 }
 
-void nats_client_drained(struct conn *conn)
+void nats_conn_drained(struct conn *conn)
 {
     nats_stall_release(conn_state(conn));
 }
@@ -384,7 +384,7 @@ static bool nats_conn_can_move(struct conn *conn)
            (state->move || !state->is_unsynced);
 }
 
-void nats_client_leaves(struct conn *conn)
+void nats_conn_leaves(struct conn *conn)
 {
     struct nats_conn *state = conn_state(conn);
     struct nats_client *client = nats_client_of(state);
@@ -398,7 +398,7 @@ void nats_client_leaves(struct conn *conn)
     metric_add(&home->counters.here, (uint64_t)-1);
 }
 
-void nats_client_arrives(struct conn *conn, struct core *from)
+void nats_conn_arrives(struct conn *conn, struct core *from)
 {
     struct nats_conn *state = conn_state(conn);
     struct nats_core *home = nats_state_of(conn_core(conn));
@@ -423,7 +423,7 @@ void nats_client_arrives(struct conn *conn, struct core *from)
         nats_info_catch_up_urls(state);
 }
 
-void nats_client_shutdown(struct conn *conn)
+void nats_conn_shutdown(struct conn *conn)
 {
     struct nats_conn *state = conn_state(conn);
     if (state)
@@ -434,19 +434,19 @@ const struct conn_ops nats_conn_ops = {
     .on_open = nats_conn_opened,
     .on_input = nats_conn_input,
     .on_secure = nats_tls_done,
-    .on_drain = nats_client_drained,
-    .on_close = nats_client_closed,
+    .on_drain = nats_conn_drained,
+    .on_close = nats_conn_closed,
     .can_move = nats_conn_can_move,
     .on_wish = nats_move_on_wish,
-    .on_leave = nats_client_leaves,
-    .on_move = nats_client_arrives,
-    .on_shutdown = nats_client_shutdown,
+    .on_leave = nats_conn_leaves,
+    .on_move = nats_conn_arrives,
+    .on_shutdown = nats_conn_shutdown,
 };
 
 const struct conn_ops nats_internal_ops = {
     .on_open = nats_conn_opened_internal,
     .on_input = nats_conn_input,
-    .on_drain = nats_client_drained,
-    .on_close = nats_client_closed,
-    .on_shutdown = nats_client_shutdown,
+    .on_drain = nats_conn_drained,
+    .on_close = nats_conn_closed,
+    .on_shutdown = nats_conn_shutdown,
 };

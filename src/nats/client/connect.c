@@ -548,7 +548,7 @@ void nats_connect_handle(struct nats_conn *conn, struct slice json)
     nats_connect_login(conn);
 }
 
-void nats_client_login(struct nats_conn *conn, const struct wire_nats_connect *given)
+void nats_connect_login_with(struct nats_conn *conn, const struct wire_nats_connect *given)
 {
     struct wire_nats_connect connect = *given;
     core_timer_cancel(conn->home->core, &nats_client_of(conn)->timer);

@@ -25,7 +25,7 @@ enum nats_wait {
     NATS_WAIT_STALL = 2,        /* consumers are slow */
     NATS_WAIT_PARCELS = 4,      /* other cores are slow */
     NATS_WAIT_FENCE = 8,        /* other cores have not heard of all subscriptions yet */
-    NATS_WAIT_LOG = 32,         /* too much of what it published is not durable yet */
+    NATS_WAIT_LOG = 32,         /* too many of its messages are not durable yet */
     NATS_WAIT_VIEW = 128,       /* what it subscribed to is not watched yet */
     NATS_WAIT_TOPIC = 64,       /* the topic that it published to is being made */
     NATS_WAIT_DELAY = 256,      /* its login has failed, and the response is delayed */

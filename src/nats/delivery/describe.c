@@ -160,6 +160,8 @@ void nats_describe_client_kind(const struct nats_conn_facts *facts, struct json_
 {
     json_text(w, "kind", "Client");
     json_text(w, "client_type", nats_config_client_type(facts->kind));
+    if (nats_config_is_mqtt(facts->kind))
+        json_string_nonempty(w, "client_id", facts->name);
 }
 
 void nats_describe_client(const struct nats_conn *conn, struct slice service, struct text *out)

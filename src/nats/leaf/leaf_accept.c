@@ -214,7 +214,7 @@ static void log_in(struct nats_leaf *leaf, const struct json_node *json)
                                               .version = leaf->version};
     leaf->phase = NATS_LEAF_LOGIN;
     nats_ping_guess(&leaf->client.conn);
-    nats_client_login(&leaf->client.conn, &connect);
+    nats_connect_login_with(&leaf->client.conn, &connect);
 }
 
 void nats_leaf_accept_connect(struct nats_leaf *leaf, struct slice text)

@@ -300,12 +300,12 @@ static bool can_move(struct conn *socket)
 static void on_leave(struct conn *socket)
 {
     core_task_cancel(&nats_leaf_of(conn_state(socket))->task);
-    nats_client_leaves(socket);
+    nats_conn_leaves(socket);
 }
 
 static void on_move(struct conn *socket, struct core *from)
 {
-    nats_client_arrives(socket, from);
+    nats_conn_arrives(socket, from);
     conn_resume(socket);
     come_up(nats_leaf_of(conn_state(socket)));
 }
@@ -323,7 +323,7 @@ static void on_secure(struct conn *socket)
 
 static void on_drain(struct conn *socket)
 {
-    nats_client_drained(socket);
+    nats_conn_drained(socket);
     nats_leaf_interest_continue(nats_leaf_of(conn_state(socket)));
 }
 
@@ -361,7 +361,7 @@ static void on_close(struct conn *socket, enum conn_close_reason reason)
     nats_config_unref(leaf->spec_config);
     text_deinit(&leaf->groups);
     arena_deinit(&leaf->arena);
-    nats_client_closed(socket, reason);
+    nats_conn_closed(socket, reason);
 }
 
 const struct conn_ops nats_leaf_link_ops = {
@@ -373,7 +373,7 @@ const struct conn_ops nats_leaf_link_ops = {
     .can_move = can_move,
     .on_leave = on_leave,
     .on_move = on_move,
-    .on_shutdown = nats_client_shutdown,
+    .on_shutdown = nats_conn_shutdown,
 };
 
 static void renewed(struct nats_conn *conn)
@@ -402,8 +402,8 @@ struct nats_leaf *nats_leaf_link_new(struct conn *conn, bool is_outgoing, bool *
     core_timer_init(&leaf->timer, NULL);
     leaf->phase = NATS_LEAF_GREETING;
     *out_is_full =
-        !nats_client_open(&leaf->client, conn, is_websocket ? NATS_KIND_LEAF_WS : NATS_KIND_LEAF,
-                          &protocols[is_outgoing]);
+        !nats_conn_open(&leaf->client, conn, is_websocket ? NATS_KIND_LEAF_WS : NATS_KIND_LEAF,
+                        &protocols[is_outgoing]);
     map_init(&leaf->acks, core_random(leaf->client.conn.home->core));
     leaf->client.conn.delivery = &nats_leaf_send_ops;
     leaf->client.conn.connect = (struct wire_nats_connect){0};

@@ -1,4 +1,4 @@
-// The members of /varz that describe the routes and the WebSocket listener.
+// The members of /varz that describe the routes and the other listeners.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -11,6 +11,10 @@ void nats_route_report_varz(const struct nats *nats, struct json_writer *w);
 /* Returns the number of filters to which the clients of each peer have subscribed, in sum. */
 uint64_t nats_route_report_subscriptions(const struct nats *nats);
 struct nats_traffic nats_route_report_traffic(const struct nats *nats);
+
+/* mqtt_report.c */
+/* Appends the "mqtt" field of /varz. */
+void nats_mqtt_report(const struct nats *nats, struct json_writer *w);
 
 /* websocket_report.c */
 /* Appends the "websocket" field of /varz. */

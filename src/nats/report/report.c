@@ -166,6 +166,7 @@ void nats_report_varz(struct nats *nats, const struct nats_report_process *proce
         nats_describe_labels(&nats->cores[0], w);
     add_limits(w, nats->cores[0].config);
     nats_websocket_report(nats, w);
+    nats_mqtt_report(nats, w);
     json_uint(w, "http_port", process->http_port);
     json_uint(w, "cores", nats->core_count);
     json_uint(w, "mem", process->memory_bytes);
@@ -301,6 +302,8 @@ static void add_conn(struct json_writer *w, const struct nats_conn_facts *facts,
     json_uint(w, "out_bytes", facts->out_bytes);
     json_uint(w, "subscriptions", facts->subscription_count);
     json_string_nonempty(w, "name", facts->name);
+    if (nats_config_is_mqtt(facts->kind))
+        json_string_nonempty(w, "mqtt_client", facts->name);
     json_string_nonempty(w, "lang", facts->lang);
     json_string_nonempty(w, "version", facts->version);
     if (options->auth) {
@@ -386,6 +389,8 @@ static void walk_conn(struct walk *walk, const struct nats_conn_facts *facts,
     const struct nats_report_options *options = &walk->options;
     if ((options->id != 0 && options->id != facts->id) ||
         (options->user.data && !slice_equal(options->user, facts->user)) ||
+        (options->mqtt_client.size > 0 &&
+         !(nats_config_is_mqtt(facts->kind) && slice_equal(options->mqtt_client, facts->name))) ||
         (options->account.data && !slice_equal(options->account, facts->account)))
         return;
     struct row *row = row_new(walk);
@@ -575,8 +580,8 @@ static void keep_text(struct slice *text, uint8_t **at)
 static void walk_start(struct nats *nats, const struct walk *how, nats_report_fn fn, void *arg)
 {
     struct walk *walk = malloc(sizeof(*walk));
-    uint8_t *bytes =
-        malloc(how->options.test.size + how->options.user.size + how->options.account.size + 1);
+    uint8_t *bytes = malloc(how->options.test.size + how->options.user.size +
+                            how->options.account.size + how->options.mqtt_client.size + 1);
     if (!walk || !bytes) {
         free(walk);
         free(bytes);
@@ -589,6 +594,7 @@ static void walk_start(struct nats *nats, const struct walk *how, nats_report_fn
     walk->texts = bytes;
     keep_text(&walk->options.test, &bytes);
     keep_text(&walk->options.user, &bytes);
+    keep_text(&walk->options.mqtt_client, &bytes);
     keep_text(&walk->options.account, &bytes);
     walk->fn = fn;
     walk->arg = arg;

@@ -39,9 +39,10 @@ struct nats_report_options {
     bool auth;          /* include the user */
     enum nats_report_sort sort;
     enum nats_report_state state;
-    struct slice user;    /* only connections of this user; null: all */
-    struct slice account; /* likewise */
-    struct slice test;    /* only subscriptions that match this literal subject; null: all */
+    struct slice user;        /* only connections of this user; null: all */
+    struct slice account;     /* likewise */
+    struct slice mqtt_client; /* likewise, by MQTT's client identifier */
+    struct slice test;        /* only subscriptions that match this literal subject; null: all */
 };
 
 /* Called on core 0, possibly later, with JSON; body.data NULL: out of memory. */

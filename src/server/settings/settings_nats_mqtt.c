@@ -38,7 +38,7 @@ static const struct field {
     {{"reject_qos2_publish"}, FORM_FLAG, FIELD(rejects_qos2), 0},
     {{"downgrade_qos2_subscribe"}, FORM_FLAG, FIELD(downgrades_qos2), 0},
     {{"leat_max_keep_alive"}, FORM_NUMBER, FIELD(keep_alive_max_s), UINT16_MAX},
-    {{"leat_max_queued"}, FORM_NUMBER, FIELD(queued_max), INT32_MAX},
+    {{"leat_max_queued"}, FORM_NUMBER, FIELD(queued_max), 1000000},
 };
 
 static enum err apply_field(struct nats_config *config, const struct field *field,

@@ -305,7 +305,7 @@ static bool read_state(struct slice query, struct nats_report_options *options)
     return is_right && (options->state == NATS_REPORT_CLOSED || !is_of_closed);
 }
 
-/* Whose connections; both names are decoded into memory. */
+/* Whose connections; the names are decoded into memory. */
 static bool read_owner(struct slice query, struct nats_report_options *options,
                        uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX])
 {
@@ -314,6 +314,11 @@ static bool read_owner(struct slice query, struct nats_report_options *options,
         if (!admin_http_decode(text, memory, &options->account))
             return false;
         memory += options->account.size;
+    }
+    if (admin_http_query(query, "mqtt_client", &text)) {
+        if (!admin_http_decode(text, memory, &options->mqtt_client))
+            return false;
+        memory += options->mqtt_client.size;
     }
     return !admin_http_query(query, "user", &text) ||
            admin_http_decode(text, memory, &options->user);
@@ -330,9 +335,6 @@ static void connz(void *arg, struct slice query, struct admin_call *call)
     options.subscriptions = read_flag(query, "subs");
     options.auth = read_flag(query, "auth");
     options.detail = wants_detail(query);
-    struct slice mqtt_client;
-    if (admin_http_query(query, "mqtt_client", &mqtt_client) && mqtt_client.size > 0)
-        options.id = UINT64_MAX; /* there are no MQTT clients */
     if (is_right)
         nats_report_connz(pages->options.nats, &options, report_is_there, call);
     else
