@@ -232,10 +232,33 @@ static void allow_response(struct mqtt_conn *conn, struct slice properties)
             nats_replies_track(&conn->client.conn, text_slice(reply));
 }
 
-bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *publish)
+/* The session has merged the copies of several subscriptions, and has not kept their identifiers.
+ */
+static void find_ids(struct mqtt_conn *conn, struct wire_mqtt_publish *publish)
+{
+    struct text *ids = &mqtt_state_core(conn)->out_properties;
+    struct nats_sids_walk walk = {0};
+    const struct nats_sub *sub;
+    text_clear(ids);
+    while ((sub = nats_sids_next(&conn->client.conn.subs, &walk)) != NULL) {
+        uint32_t id = (uint32_t)(sub->tag >> MQTT_SUBSCRIBE_ID_SHIFT);
+        if (id != 0 && (sub->tag & WIRE_MQTT_OPTION_QOS) &&
+            wire_mqtt_topic_matches(nats_conn_sid(sub), publish->message.topic))
+            text_add(ids, slice_make(&id, sizeof(id)));
+    }
+    if (ids->failed)
+        nats_conn_end(&conn->client.conn, NATS_REASON_OUT_OF_MEMORY);
+    publish->subscription_ids = (const void *)ids->data;
+    publish->subscription_id_count = ids->size / sizeof(uint32_t);
+}
+
+bool mqtt_deliver_stored(void *owner, const struct wire_mqtt_publish *stored)
 {
     struct mqtt_conn *conn = owner;
     struct nats_conn *client = &conn->client.conn;
+    struct wire_mqtt_publish copy = *stored, *publish = &copy;
+    if (copy.subscription_id_count > 0 && copy.subscription_ids[0] == WIRE_MQTT_SEVERAL_IDS)
+        find_ids(conn, publish);
     bool is_sent = nats_conn_is_open(client) && may_receive(conn, &publish->message) &&
                    send_publish(conn, publish, NULL);
     if (!nats_conn_is_open(client))

@@ -152,6 +152,19 @@ class MessagesTest(client.Case):
             self.assertEqual(own.next()[-3:], (False, topic, b"last"))
             other.publish(topic, b"", retain=True)
 
+    def test_overlapping_subscriptions(self):
+        new, old = self.connect(), self.connect(version=4)
+        for text, qos, number in ("over/#", 1, 1), ("over/+", 2, 2), ("end", 1, 3):
+            new.ask_for(text, qos, subscription=number)
+            old.ask_for(text, qos)
+        for topic in "over/a", "over", "end":
+            self.connect().publish(topic, qos=2)
+        got = [new.expect(device.PUBLISH) for _ in range(3)]
+        self.assertEqual([(each.qos, sorted(each.properties["subscription"])) for each in got],
+                         [(2, [1, 2]), (1, [1]), (1, [3])])
+        self.assertEqual([old.expect(device.PUBLISH).topic for _ in range(4)],
+                         ["over/a", "over/a", "over", "end"])
+
     def test_a_message_above_the_size_of_the_client_is_skipped(self):
         readers = [self.connect(size=100, window=1).subscribe("size", qos) for qos in (0, 1)]
         sender = self.connect()

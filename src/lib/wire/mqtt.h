@@ -8,6 +8,7 @@ enum wire_mqtt_limit {
     WIRE_MQTT_V3 = 4, /* the protocol level of 3.1.1 */
     WIRE_MQTT_V5 = 5,
     WIRE_MQTT_VARINT_MAX = 268435455,
+    WIRE_MQTT_SEVERAL_IDS = WIRE_MQTT_VARINT_MAX + 1, /* not a valid subscription identifier */
     WIRE_MQTT_STRING_MAX = 65535,
     WIRE_MQTT_FIXED_SIZE_MAX = 5, /* the type and the remaining length */
     WIRE_MQTT_ACK_SIZE_MAX = 5,

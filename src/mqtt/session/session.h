@@ -132,7 +132,8 @@ void mqtt_session_close(struct mqtt_session *take_session, const struct wire_mqt
 
 /* Adds or replaces a subscription of any QoS, and queues its retained messages, which arrive after
  * done. Reasons: OK, QUOTA. The session gets only the messages of mqtt_session_publish() that have
- * QoS 1 or 2, and only for subscriptions with QoS 1 or 2, once for each. */
+ * QoS 1 or 2, and only for subscriptions with QoS 1 or 2. In 3.1.1 it gets one for each. In version
+ * 5 it gets one for all, whose identifier is WIRE_MQTT_SEVERAL_IDS if more than one has any. */
 void mqtt_session_subscribe(struct mqtt_session *session, const struct mqtt_session_filter *filter,
                             uint64_t tag);
 /* Reasons: OK, NO_SUBSCRIPTION. */

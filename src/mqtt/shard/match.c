@@ -241,6 +241,17 @@ static struct mqtt_subscription *receiver_at(const struct interest_match *match,
     return is_own && subscription->options & WIRE_MQTT_OPTION_NO_LOCAL ? NULL : subscription;
 }
 
+/* A session of version 5 gets one copy for all its subscriptions, with the highest QoS. */
+static void merge(const struct mqtt_subscription *subscription, int qos, bool keeps)
+{
+    struct mqtt_client *client = subscription->client;
+    bool is_retained = keeps || (client->merged_flags & MQTT_ITEM_RETAIN);
+    client->merged_flags = (uint8_t)(MAX(qos, client->merged_flags & MQTT_ITEM_QOS) |
+                                     (is_retained ? MQTT_ITEM_RETAIN : 0));
+    if (subscription->id != 0)
+        client->merged_id = client->merged_id != 0 ? WIRE_MQTT_SEVERAL_IDS : subscription->id;
+}
+
 static void receivers_queue(struct mqtt_shard *shard, const struct interest_match *match,
                             const struct mqtt_client *publisher, struct mqtt_message *message,
                             bool is_retained)
@@ -253,12 +264,23 @@ static void receivers_queue(struct mqtt_shard *shard, const struct interest_matc
         int qos = MIN(message->qos, subscription->options & WIRE_MQTT_OPTION_QOS);
         if (subscription->client->flags & MQTT_ITEM_IS_GROUP)
             mqtt_queue_share(shard, subscription->client, message, keeps);
+        else if (subscription->client->flags & MQTT_ITEM_IS_V3)
+            mqtt_queue_add(shard, subscription->client,
+                           (struct mqtt_entry){.message = message, .flags = (uint8_t)qos});
         else
-            mqtt_queue_add(
-                shard, subscription->client,
-                (struct mqtt_entry){.message = message,
-                                    .subscription_id = subscription->id,
-                                    .flags = (uint8_t)(qos | (keeps ? MQTT_ITEM_RETAIN : 0))});
+            merge(subscription, qos, keeps);
+    }
+    for (uint32_t i = 0; i < match->plain_count; i++) {
+        struct mqtt_client *client =
+            CONTAINER_OF(match->plain[i], struct mqtt_subscription, interest)->client;
+        if (client->merged_flags == 0)
+            continue;
+        mqtt_queue_add(shard, client,
+                       (struct mqtt_entry){.message = message,
+                                           .subscription_id = client->merged_id,
+                                           .flags = client->merged_flags});
+        client->merged_flags = 0;
+        client->merged_id = 0;
     }
 }
 

@@ -83,6 +83,8 @@ struct mqtt_client {
     uint32_t owed_size;   /* delivered, and not yet credited */
     uint32_t filter_size; /* of all its subscriptions */
     uint32_t member_count;
+    uint32_t merged_id; /* these two are 0, except while a message is being queued */
+    uint8_t merged_flags;
     uint16_t window;
     uint8_t flags; /* of enum mqtt_item_session_flag: group, version and presence */
     bool is_urgent;

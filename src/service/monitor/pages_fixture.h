@@ -4,6 +4,7 @@
 
 #include "broker/broker_fixture.h"
 #include "jetstream/report.h"
+#include "service/monitor/mqtt.h"
 #include "service/monitor/pages.h"
 #include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
@@ -66,4 +67,9 @@ void admin_answer(struct admin_call *call, int status, struct slice body)
 void postgres_report_metrics(const struct postgres *postgres, struct text *out)
 {
     CHECK(!postgres);
+}
+
+void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out)
+{
+    CHECK(!service);
 }
