@@ -80,11 +80,11 @@ static void all_fields(void **state)
     assert_int_equal(read->rules.origins[1].port, 81);
     assert_int_equal(read->handshake_timeout_ms, 3000);
     assert_int_equal(read->ping_interval_ms, 20000);
-    assert_int_equal(read->auth_timeout_ms, 1500);
+    assert_int_equal(read->access.auth_timeout_ms, 1500);
     assert_true(slice_equal_text(read->rules.cookies[WEBSOCKET_COOKIE_PASS], "p"));
     assert_true(slice_equal_text(read->rules.headers, "X-A: b\r\nX-C: d e\r\n"));
-    assert_true(slice_equal_text(read->user.name, "me"));
-    assert_true(slice_equal_text(read->user.password, "secret"));
+    assert_true(slice_equal_text(read->access.user.name, "me"));
+    assert_true(slice_equal_text(read->access.user.password, "secret"));
     server_settings_deinit(&settings);
 }
 
