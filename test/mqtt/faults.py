@@ -163,7 +163,7 @@ class Load:
         return min(each.next.get(publisher.name, 0) for each in self.subscribers)
 
     def wants_more(self, publisher):
-        return not self.is_ending and publisher.count < self.received(publisher) + 500
+        return not self.is_ending and publisher.count < self.received(publisher) + 100
 
     def wait(self, condition):
         case.eventually(lambda: self.is_over.is_set() or condition(), TIMEOUT_S,
