@@ -54,12 +54,18 @@ def mosquitto_version() -> str:
     return "Mosquitto " + done.stdout.split()[2]
 
 
-def wait(bench: Any, condition: Callable[[], object], what: str) -> None:
+def wait(bench: Any, condition: Callable[[], object], what: str, pause_s: float = 0.02) -> None:
     until_s = time.monotonic() + natsbench.READY_S
     while not condition():
         if time.monotonic() > until_s:
             raise bench.failed(f"{what} [{bench.servers[0].last_words()}]")
-        time.sleep(0.05)
+        time.sleep(pause_s)
+
+
+def is_calm(server: Any) -> bool:
+    before_s = server.cpu_s()
+    time.sleep(0.5)
+    return server.cpu_s() - before_s < 0.02
 
 
 def allow_files() -> int:
@@ -111,7 +117,8 @@ def sites_config(port: int, hub_port: int) -> str:
         "ALL { users: [{ user: all, password: all }], imports: [",
         *(f"{{ stream: {{ account: S{each}, subject: flow.{each} }} }}" for each in numbers),
         "] } }\nleafnodes { remotes: [",
-        *(f'{{ url: "nats://127.0.0.1:{hub_port}", account: S{each} }}' for each in numbers),
+        *(f'{{ url: "nats://127.0.0.1:{hub_port}", account: S{each}, first_info_timeout: "30s" }}'
+          for each in numbers),
         "] }"])
 
 
@@ -132,11 +139,13 @@ class Leaves:
 
     def run(self, hub: Any, sites_port: int, http_port: int, count: int) -> dict[str, float]:
         bench = hub.bench
-        wait(bench, lambda: self.subscribed(http_port) == 0, "the leaves do not unsubscribe")
+        wait(bench, lambda: self.subscribed(http_port) == 0, "the leaves do not unsubscribe", 0.5)
         subscriber = bench.launch([*Tool(bench, sites_port).command, "bench", "sub", "flow",
                                    "--multisubject", "--msgs", str(count), "--no-progress"],
                                   pinned=False)
-        wait(bench, lambda: self.subscribed(http_port) == LEAVES, "the leaves do not subscribe")
+        wait(bench, lambda: self.subscribed(http_port) == LEAVES, "the leaves do not subscribe",
+             0.5)
+        wait(bench, lambda: is_calm(hub), "the hub stays busy")
         meter = usage.Meter(hub.side, [hub])
         began_s = time.monotonic()
         Tool(bench).load(f"pub flow --multisubject --multisubjectmax {LEAVES}", count)
@@ -151,7 +160,8 @@ class Leaves:
             leaf_port, sites_port, http_port = natsbench.spare_ports(3)
             hub = launch(bench, side, "hub",
                          f"listen: 127.0.0.1:{bench.nats_port}\nhttp: 127.0.0.1:{http_port}\n"
-                         f"leafnodes {{ listen: 127.0.0.1:{leaf_port} }}")
+                         f"leafnodes {{ listen: 127.0.0.1:{leaf_port}\n"
+                         "isolate_leafnode_interest: true, authorization { timeout: 30 } }")
             hub.side = side
             nats.await_info(bench, hub)
             launch(bench, "nats-server", "sites", sites_config(sites_port, leaf_port))
@@ -309,7 +319,7 @@ class Idle:
 
 LEAF_ROWS = {
     "edge-leaf": ("nats bench pub and sub across a leaf", Leaf(3_000_000)),
-    "edge-leaves": ("nats bench pub on a hub with 1,000 leaves", Leaves(1_000_000)),
+    "edge-leaves": ("nats bench pub on a hub with 1,000 leaves", Leaves(400_000)),
 }
 MQTT_ROWS = {
     "edge-mqtt-0": ("MQTT QoS 0, 32 publishers and a subscriber", Mqtt(0, 480_000)),
