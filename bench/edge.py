@@ -184,6 +184,7 @@ def start_broker(bench: Any, side: str) -> Any:
         queue = "leat_max_queued: 1000000" if side == "leatd" else ""
         server = launch(bench, side, "broker",
                         f"listen: 127.0.0.1:{bench.nats_port}\nmax_connections: {2 * DEVICES}\n"
+                        "max_pending: 1GB\n"
                         f"jetstream {{ limits {{ default_max_consumers: -1 }}\n{sync} }}\n"
                         f"mqtt {{ listen: 127.0.0.1:{bench.port}\n{queue} }}")
     wait(bench, lambda: natsbench.is_listening(bench.port), "the server does not listen")
