@@ -241,6 +241,14 @@ static bool response_arrives(struct bus_service *service, struct bus_message *me
     return true;
 }
 
+static void deletion_add(struct jetstream_remote_session *session)
+{
+    const struct jetstream_source_config *config = session->source->config;
+    text_add(&session->deletions, config->external_api);
+    text_add_format(&session->deletions, ".CONSUMER.DELETE.%.*s.%s\n", (int)config->name.size,
+                    (const char *)config->name.data, session->name.data);
+}
+
 static void deletions_send(struct jetstream_remote_session *session)
 {
     struct bus *bus = session->js->bus;
@@ -295,7 +303,6 @@ static void begin_receiving(struct jetstream_remote_session *session,
     bus->ops->unsubscribe(bus, &session->responses);
     note_missed(session, response->first_seq);
     session->phase = JETSTREAM_REMOTE_RECEIVING;
-    session->is_plain |= !source->config->has_consumer && !response->is_sourcing;
     session->has_flow_acks = response->has_flow_acks;
     session->start = (struct jetstream_source_start){
         .first_seq = MAX(response->first_seq, UINT64_C(1)),
@@ -332,6 +339,16 @@ static void take_refusal(struct jetstream_remote_session *session, int64_t numbe
     }
 }
 
+/* An origin that ignores `sourcing` has made a consumer of the stable name. Until that expired, the
+ * origin would take the first request after a reconnect for an update, and refuse it. */
+static void ask_again_plainly(struct jetstream_remote_session *session)
+{
+    deletion_add(session);
+    deletions_send(session);
+    session->is_plain = true;
+    disconnect(session);
+}
+
 static void take_response(struct jetstream_remote_session *session)
 {
     const struct jetstream_source_position *position = position_of(session->source);
@@ -353,6 +370,8 @@ static void take_response(struct jetstream_remote_session *session)
         take_refusal(session, response.error_number, response.error);
     else if (is_named && !response.has_flow_acks)
         fail(session, JETSTREAM_REMOTE_ACK_POLICY);
+    else if (!is_named && !session->is_plain && !response.is_sourcing && !response.has_flow_acks)
+        ask_again_plainly(session);
     else if (response.is_headers_only)
         fail(session, JETSTREAM_REMOTE_HEADERS_ONLY);
     else if (!is_named && session->has_asked_identity && is_known(response.identity) &&
@@ -595,11 +614,8 @@ void jetstream_remote_removed(struct jetstream_source *source)
     if (!session || !join_bus(session) || !is_allowed(session))
         return;
     /* An ephemeral consumer expires. */
-    if (!config->has_consumer && (session->has_flow_acks || source->polled_ns == 0)) {
-        text_add(&session->deletions, config->external_api);
-        text_add_format(&session->deletions, ".CONSUMER.DELETE.%.*s.%s\n", (int)config->name.size,
-                        (const char *)config->name.data, session->name.data);
-    }
+    if (!config->has_consumer && (session->has_flow_acks || source->polled_ns == 0))
+        deletion_add(session);
     struct jetstream_remote_session *successor = successor_of(source);
     if (successor && !session->deletions.failed)
         text_add(&successor->deletions, text_slice(&session->deletions));
