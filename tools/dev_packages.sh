@@ -118,6 +118,7 @@ need_for_talk() {
     need_command openssl openssl
     need_command curl curl
     need_command jq jq
+    need_command mosquitto_pub mosquitto-clients
     need_module yaml python3-yaml
     need_header librdkafka/rdkafka.h librdkafka-dev
     need_header nats/nats.h libnats-dev

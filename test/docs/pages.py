@@ -81,6 +81,9 @@ class PagesTest(Case):
     def test_mqtt(self):
         self.follow("mqtt.md")
 
+    def test_edge(self):
+        self.follow("edge.md")
+
     def test_sizing(self):
         self.follow("sizing.md")
 
