@@ -27,7 +27,8 @@
 #define LIST_MAX  256
 
 #define IDENTITY_HEADER "Nats-Stream-Identity"
-#define OTHER_MASK      "a masked user may use only the consumers that were created with the same mask"
+
+#define OTHER_MASK "a masked user may use only the consumers that were created with the same mask"
 
 /* Ends a pull request with a status. */
 static void refuse_pull(struct jetstream_request *request, struct slice header)

@@ -44,7 +44,7 @@ export function Origins({ stream }: { stream: string }) {
   const live = useOwnLive(load, [stream], 5000)
   const origins = live.value.value?.sources
   return (
-    <section aria-label="Origins">
+    <section class="origins" aria-label="Origins">
       <Failed fault={live.fault.value} retry={() => live.now()} />
       {origins && (
         <Table
