@@ -33,8 +33,7 @@ static void lists_init(struct store_log *log)
 {
     list_init(&log->commit.queue);
     list_init(&log->commit.inflight);
-    list_init(&log->commit.duplicates);
-    list_init(&log->commit.syncs);
+    list_init(&log->commit.waits);
     list_init(&log->commit.done_appends);
     list_init(&log->commit.done_entries);
     list_init(&log->readers.reads);
@@ -215,8 +214,7 @@ static bool is_in_use(const struct store_log *log)
 /* Or appends wait for room in the journal, and others for them. */
 static bool is_busy(const struct store_log *log)
 {
-    return !list_empty(&log->commit.queue) || !list_empty(&log->commit.duplicates) ||
-           is_in_use(log);
+    return !list_empty(&log->commit.queue) || !list_empty(&log->commit.waits) || is_in_use(log);
 }
 
 enum log_activity log_activity(const struct store_log *log)

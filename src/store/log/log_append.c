@@ -413,7 +413,8 @@ enum err store_log_append(struct store_log *log, struct store_append *append)
         append->base_offset = original.base_offset;
         append->header.max_timestamp_ms = original.timestamp_ms;
         append->end_offset = original.last_offset + 1;
-        list_push_back(&log->commit.duplicates, &append->node);
+        CHECK(append->done);
+        list_push_back(&log->commit.waits, &append->node);
         log_mark_finished(log);
         return ERR_OK;
     }

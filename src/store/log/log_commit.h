@@ -68,8 +68,7 @@ struct log_commit {
     struct list inflight; /* log_entry */
     struct list done_entries;
     struct list done_appends;
-    struct list duplicates; /* store_append that wait for their original */
-    struct list syncs;      /* store_sync */
+    struct list waits; /* store_append: duplicates, and without done, store_sync.wait */
     struct list dirty_node;
     struct list finished_node;
 };

@@ -5,45 +5,50 @@
 
 enum err store_log_sync(struct store_log *log, struct store_sync *sync)
 {
-    if (log_is_offline(log) && sync->end > log->committed && list_empty(&log->commit.syncs))
+    bool is_first = list_empty(&log->commit.waits);
+    if (log_is_offline(log) && sync->end > log->committed && is_first)
         return ERR_OFFLINE;
     sync->end = MIN(sync->end, log->end);
-    if (sync->end <= log->committed && list_empty(&log->commit.syncs))
+    if (sync->end <= log->committed && is_first)
         return ERR_OK;
-    list_push_back(&log->commit.syncs, &sync->node);
+    sync->wait.done = NULL;
+    list_push_back(&log->commit.waits, &sync->wait.node);
     if (!list_empty(&log->commit.queue)) /* its commit may be delayed */
         log_mark_dirty(log);
     return ERR_AGAIN;
 }
 
-static void syncs_finish(struct store_log *log, enum err failure)
+/* Returns false if the sync must wait longer. */
+static bool sync_finish(struct store_log *log, struct store_sync *sync, enum err failure)
 {
-    struct list *node;
-    while ((node = list_first(&log->commit.syncs))) {
-        struct store_sync *sync = LIST_ENTRY(node, struct store_sync, node);
-        if (sync->end > log->committed && !failure)
-            return;
-        list_remove(node);
-        sync->done(sync, sync->end <= log->committed ? ERR_OK : failure);
-    }
+    if (sync->end > log->committed && !failure)
+        return false;
+    list_remove(&sync->wait.node);
+    sync->done(sync, sync->end <= log->committed ? ERR_OK : failure);
+    return true;
 }
 
-/* Duplicates whose original is durable, or gone with that failure. */
-static void duplicates_finish(struct store_log *log, enum err failure)
+/* Completes a duplicate if its original is durable, or was lost in that failure. */
+static void duplicate_finish(struct store_log *log, struct store_append *append, enum err failure)
 {
-    list_for_each_safe (node, following, &log->commit.duplicates) {
-        struct store_append *append = LIST_ENTRY(node, struct store_append, node);
-        bool is_durable = append->end_offset <= log_durable(log);
-        if (!is_durable && append->end_offset <= log->end && !log_is_offline(log))
-            continue;
-        append->result = is_durable ? ERR_DUPLICATE : log_is_offline(log) ? ERR_OFFLINE : failure;
-        list_remove(node);
-        list_push_back(&log->commit.done_appends, node);
-    }
+    bool is_durable = append->end_offset <= log_durable(log);
+    if (!is_durable && append->end_offset <= log->end && !log_is_offline(log))
+        return;
+    append->result = is_durable ? ERR_DUPLICATE : failure;
+    list_remove(&append->node);
+    list_push_back(&log->commit.done_appends, &append->node);
 }
 
 void log_wait_finish(struct store_log *log, enum err failure)
 {
-    syncs_finish(log, log_is_offline(log) ? ERR_OFFLINE : failure);
-    duplicates_finish(log, failure);
+    if (log_is_offline(log))
+        failure = ERR_OFFLINE;
+    bool is_in_order = true; /* no earlier sync still waits */
+    list_for_each_safe (node, following, &log->commit.waits) {
+        struct store_append *append = LIST_ENTRY(node, struct store_append, node);
+        if (append->done)
+            duplicate_finish(log, append, failure);
+        else if (is_in_order)
+            is_in_order = sync_finish(log, CONTAINER_OF(append, struct store_sync, wait), failure);
+    }
 }

@@ -1,4 +1,4 @@
-// Waits until the records of a log are on disk, also those that a log with async has acknowledged.
+// Waits until the records of a log are on disk, even if async has let it acknowledge them.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -8,7 +8,8 @@ struct store_sync {
     int64_t end; /* the records below it are awaited, as far as the log has them */
     /* Gets the error of the write that has lost those records. It must not call the log. */
     void (*done)(struct store_sync *sync, enum err err);
-    struct list node; /* private to the store */
+    /* Private. It shares the list of duplicates, because a second list would enlarge every log. */
+    struct store_append wait;
 };
 
 /* Returns ERR_AGAIN if done will be called, ERR_OK if the records are on disk, or ERR_OFFLINE if
