@@ -99,7 +99,8 @@ class LeadsTest(unittest.TestCase):
         self.assertTrue(case.eventually(lambda: follower.fetch(2, 0)["records"], 10))
         self.assertEqual(self.read(self.client(), 2), (0, 0, 2))  # not visible yet
         self.assertEqual(answers, [])
-        self.assertEqual(follower.fetch(3, last_epoch=0)["high_watermark"], 3)
+        # The follower may have the record before the leader has synced it.
+        case.eventually(lambda: follower.fetch(3, last_epoch=0)["high_watermark"] == 3, 10)
         waiting.join(10)
         self.assertEqual(answers, [(0, 2)])
         self.assertEqual(self.produce(client, b"3", timeout_ms=200)[0], 7)  # no fetch: times out
