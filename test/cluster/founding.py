@@ -257,7 +257,7 @@ class FoundingTest(FakeJavaCase):
         self.assertEqual([len(calls(node, "+UseSerialGC")) for node in nodes], [0, 2, 2])
 
     def test_java_gets_only_options_that_it_knows(self):
-        """It must not be told to ignore unknown ones, which may be the user's mistakes."""
+        """Java must not ignore unknown options, which may be the user's mistakes."""
         nodes = self.nodes()
         for node, version in zip(nodes, ("17.0.8", "17.0.15", "25")):
             home = node.variables["JAVA_HOME"] = self.home / version

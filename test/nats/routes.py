@@ -610,7 +610,7 @@ class LeastLoaded(routes.Case):
                 return shares
             started = time.monotonic()
             shares = run(200, [good])
-            # Each core learns for itself, and anew about each core to which a member moves.
+            # Each core learns for itself, and again about each core to which a member moves.
             learners = nodes[0].cores ** 2 if nodes[0].placement == "rotate" else 1
             self.assertLessEqual(shares[bad], (2 + time.monotonic() - started) * learners)
             until(lambda run=run, both=(good, bad): run(1, both)[both[1]], "no probe")

@@ -43,7 +43,7 @@ struct jetstream_target {
     /* The messages that were handed to the core of a route, until their batches return. */
     size_t away_count;
     uint64_t away_route_id;
-    struct list returned; /* those that found the route closed; older than all in held */
+    struct list returned; /* requests that found the route closed; older than all in held */
     uint64_t lost_ns;     /* since when messages find no leader; 0 if the last one did */
     struct jetstream_target_service *services; /* one for each subject */
     size_t service_count;

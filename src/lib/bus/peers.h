@@ -57,8 +57,8 @@ struct bus_addressed {
      * message for an account that the receiver does not know is dropped. */
     struct bus_message message;
     /* Another core has passed the message to this one as the core of the route, in a task that it
-     * posted when it chose this core. The message then precedes those that the other core sends
-     * later, even if the route moves. */
+     * posted when it chose this core. The message then precedes the other core's later
+     * messages, even if the route moves. */
     bool is_handed_over;
 };
 

@@ -316,7 +316,7 @@ void nats_announce_deinit(struct nats_core *home);
 /* group null: for plain subscriptions. False: out of memory. */
 bool nats_parcel_add(struct nats_core *home, uint32_t to, const struct nats_message *message,
                      struct slice group);
-/* The same for a delivery that goes to no other core. If nobody takes it, a notice returns. */
+/* The same for a delivery that goes to no other core. If it is refused, a notice returns. */
 bool nats_parcel_add_sole(struct nats_core *home, uint32_t to, const struct nats_message *message);
 /* nats_parcel_add() for the receiver of that core's bus: see bus_message.pass_tag. */
 bool nats_parcel_add_passed(struct nats_core *home, uint32_t to, const struct nats_message *message,

@@ -88,11 +88,11 @@ struct nats_backlog {
 };
 
 /* The output of a route to a peer. It belongs to the core of the connection. */
-struct nats_outlet {
+struct nats_egress {
     struct conn *conn;
     uint64_t route_id; /* does not change, like place */
     uint32_t place;
-    struct list node; /* in waiting_outlets while frames wait */
+    struct list node; /* in waiting_egresses while frames wait */
     struct nats_backlog waiting;
     struct nats_backlog early; /* belongs to the core that expects the connection */
     bool is_leaving;
@@ -144,13 +144,13 @@ struct nats_peers {
     const struct wire_nats_route_frame *frame; /* that is being delivered */
 
     /* peers_output.c */
-    struct nats_outlet *outlets[INTEREST_CORES_MAX];  /* the open routes on this core */
-    struct nats_outlet *expected[INTEREST_CORES_MAX]; /* those that are moving here */
-    struct list waiting_outlets;
+    struct nats_egress *egresses[INTEREST_CORES_MAX]; /* the open routes on this core */
+    struct nats_egress *expected[INTEREST_CORES_MAX]; /* routes that are moving here */
+    struct list waiting_egresses;
     struct nats_peers_sync sync;
     struct metric_counter reported_count; /* new subscriptions, sent to core 0 */
     uint64_t received_count;              /* core 0: those of them that have arrived */
-    struct list syncs;                    /* only on core 0: those that wait for reports */
+    struct list syncs;                    /* only on core 0: syncs that wait for reports */
 };
 
 /* Returns the core that takes the frames for the peer. */
@@ -194,15 +194,15 @@ bool nats_peers_send_lines(struct nats_core *home, uint32_t place, struct slice 
  * route is full. */
 bool nats_peers_output_write(struct nats_peers *peers, const struct nats_frames *frames);
 /* Updates output->full for a route on this core, and returns whether it is full. */
-bool nats_peers_output_measure(struct nats_peers *peers, struct nats_outlet *outlet);
+bool nats_peers_output_measure(struct nats_peers *peers, struct nats_egress *egress);
 /* This core has the connection from now on. The frames that have waited for it follow. */
-void nats_peers_output_open(struct nats_peers *peers, struct nats_outlet *outlet);
-/* This core no longer has the connection. The frames that wait stay in the outlet. */
-void nats_peers_output_leave(struct nats_peers *peers, struct nats_outlet *outlet);
+void nats_peers_output_open(struct nats_peers *peers, struct nats_egress *egress);
+/* This core no longer has the connection. The frames that wait stay in the egress. */
+void nats_peers_output_leave(struct nats_peers *peers, struct nats_egress *egress);
 /* Closes the connection after all its frames, if it is open on this core. */
 void nats_peers_output_close(struct nats_peers *peers, uint32_t place);
 /* The connection that this core expects does not come. */
-void nats_peers_output_cancel(struct nats_peers *peers, struct nats_outlet *outlet);
+void nats_peers_output_cancel(struct nats_peers *peers, struct nats_egress *egress);
 /* Call when this core has passed a new subscription on for the peers. */
 void nats_peers_output_reported(struct nats_peers *peers);
 /* Core 0. Call when it has announced so many new subscriptions of that core. */

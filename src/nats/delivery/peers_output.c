@@ -1,4 +1,4 @@
-// Queues frames on the core of their route, after the subscriptions that were made before them.
+// Queues frames on the core of their route, after the subscriptions that precede them.
 // SPDX-License-Identifier: Apache-2.0
 //
 // Core 0 counts the node's subscriptions and writes their RS+ lines. A request goes directly to the
@@ -84,126 +84,126 @@ static void backlog_drop(struct nats_backlog *backlog, size_t count)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-bool nats_peers_output_measure(struct nats_peers *peers, struct nats_outlet *outlet)
+bool nats_peers_output_measure(struct nats_peers *peers, struct nats_egress *egress)
 {
-    struct metric_counter *gauge = &peers->output->full[outlet->place];
-    bool is_full = conn_output_full(outlet->conn) ||
-                   (outlet->waiting.size > 0 && is_much(peers, outlet->waiting.size));
+    struct metric_counter *gauge = &peers->output->full[egress->place];
+    bool is_full = conn_output_full(egress->conn) ||
+                   (egress->waiting.size > 0 && is_much(peers, egress->waiting.size));
     if (is_full != metric_get(gauge))
         metric_add(gauge, is_full ? 1 : (uint64_t)-1);
     return is_full;
 }
 
-static void put(const struct nats_peers *peers, struct nats_outlet *outlet,
+static void put(const struct nats_peers *peers, struct nats_egress *egress,
                 const struct nats_frames *frames)
 {
-    if (is_too_much(peers, conn_output_size(outlet->conn))) {
-        conn_abort(outlet->conn, CONN_CLOSED_SLOW);
+    if (is_too_much(peers, conn_output_size(egress->conn))) {
+        conn_abort(egress->conn, CONN_CLOSED_SLOW);
         return;
     }
-    (void)conn_write_shared(outlet->conn, frames->range);
-    metric_add(&outlet->messages, frames->messages);
-    metric_add(&outlet->bytes, frames->bytes);
+    (void)conn_write_shared(egress->conn, frames->range);
+    metric_add(&egress->messages, frames->messages);
+    metric_add(&egress->bytes, frames->bytes);
 }
 
 /* Writes the waiting frames that need no higher count. */
-static void release(struct nats_peers *peers, struct nats_outlet *outlet, uint64_t added_count)
+static void release(struct nats_peers *peers, struct nats_egress *egress, uint64_t added_count)
 {
-    struct nats_backlog *waiting = &outlet->waiting;
+    struct nats_backlog *waiting = &egress->waiting;
     size_t count = 0;
     while (count < waiting->count && waiting->entries[count].added_count <= added_count)
-        put(peers, outlet, &waiting->entries[count++].frames);
+        put(peers, egress, &waiting->entries[count++].frames);
     backlog_drop(waiting, count);
     if (waiting->count == 0)
-        list_remove(&outlet->node);
-    (void)nats_peers_output_measure(peers, outlet);
+        list_remove(&egress->node);
+    (void)nats_peers_output_measure(peers, egress);
 }
 
-static void await_sync(struct nats_peers *peers, struct nats_outlet *outlet)
+static void await_sync(struct nats_peers *peers, struct nats_egress *egress)
 {
-    if (list_empty(&outlet->node))
-        list_push_back(&peers->waiting_outlets, &outlet->node);
+    if (list_empty(&egress->node))
+        list_push_back(&peers->waiting_egresses, &egress->node);
     sync_start(peers);
 }
 
 /* Core 0 gets each core's subscriptions before its frames, so it needs no confirmation. A route
  * that is leaving gets none, because core 0 already sends its lines to the next core. */
-static void write_here(struct nats_peers *peers, struct nats_outlet *outlet,
+static void write_here(struct nats_peers *peers, struct nats_egress *egress,
                        const struct nats_frames *frames)
 {
     uint64_t added_count = atomic_load_explicit(&peers->output->added_count, memory_order_acquire);
     bool is_confirmed = frames->is_rest || added_count == peers->sync.confirmed_count ||
                         peers->home == &peers->home->nats->cores[0];
-    if (frames->is_control || (is_confirmed && outlet->waiting.count == 0 && !outlet->is_leaving)) {
-        put(peers, outlet, frames);
+    if (frames->is_control || (is_confirmed && egress->waiting.count == 0 && !egress->is_leaving)) {
+        put(peers, egress, frames);
         return;
     }
-    backlog_add(peers, &outlet->waiting, frames, added_count);
-    if (outlet->waiting.is_broken)
-        conn_abort(outlet->conn, outlet->waiting.reason);
-    else if (!outlet->is_leaving)
-        await_sync(peers, outlet);
+    backlog_add(peers, &egress->waiting, frames, added_count);
+    if (egress->waiting.is_broken)
+        conn_abort(egress->conn, egress->waiting.reason);
+    else if (!egress->is_leaving)
+        await_sync(peers, egress);
 }
 
 bool nats_peers_output_write(struct nats_peers *peers, const struct nats_frames *frames)
 {
-    struct nats_outlet *outlet = peers->outlets[frames->place];
-    if (outlet && outlet->route_id == frames->route_id) {
-        write_here(peers, outlet, frames);
-        return nats_peers_output_measure(peers, outlet);
+    struct nats_egress *egress = peers->egresses[frames->place];
+    if (egress && egress->route_id == frames->route_id) {
+        write_here(peers, egress, frames);
+        return nats_peers_output_measure(peers, egress);
     }
-    outlet = peers->expected[frames->place];
-    if (!outlet || outlet->route_id != frames->route_id)
+    egress = peers->expected[frames->place];
+    if (!egress || egress->route_id != frames->route_id)
         return false;
-    backlog_add(peers, &outlet->early, frames, 0);
-    return is_much(peers, outlet->early.size) || metric_get(&peers->output->full[frames->place]);
+    backlog_add(peers, &egress->early, frames, 0);
+    return is_much(peers, egress->early.size) || metric_get(&peers->output->full[frames->place]);
 }
 
 /* --- connections that come and go ------------------------------------------------------------- */
 
-void nats_peers_output_cancel(struct nats_peers *peers, struct nats_outlet *outlet)
+void nats_peers_output_cancel(struct nats_peers *peers, struct nats_egress *egress)
 {
-    peers->expected[outlet->place] = NULL;
-    backlog_drop(&outlet->early, outlet->early.count);
+    peers->expected[egress->place] = NULL;
+    backlog_drop(&egress->early, egress->early.count);
 }
 
-void nats_peers_output_open(struct nats_peers *peers, struct nats_outlet *outlet)
+void nats_peers_output_open(struct nats_peers *peers, struct nats_egress *egress)
 {
-    const struct nats_backlog *early = &outlet->early;
-    CHECK(!peers->outlets[outlet->place]);
-    peers->outlets[outlet->place] = outlet;
-    outlet->is_leaving = false;
+    const struct nats_backlog *early = &egress->early;
+    CHECK(!peers->egresses[egress->place]);
+    peers->egresses[egress->place] = egress;
+    egress->is_leaving = false;
     if (early->is_broken)
-        conn_abort(outlet->conn, early->reason);
+        conn_abort(egress->conn, early->reason);
     /* The confirmations that this core has got cover the early lines, so these go first. */
     for (size_t i = 0; i < early->count; i++)
         if (early->entries[i].frames.is_control)
-            put(peers, outlet, &early->entries[i].frames);
-    release(peers, outlet, peers->sync.confirmed_count);
-    if (outlet->waiting.count > 0)
-        await_sync(peers, outlet);
+            put(peers, egress, &early->entries[i].frames);
+    release(peers, egress, peers->sync.confirmed_count);
+    if (egress->waiting.count > 0)
+        await_sync(peers, egress);
     for (size_t i = 0; i < early->count; i++)
         if (!early->entries[i].frames.is_control)
-            write_here(peers, outlet, &early->entries[i].frames);
-    nats_peers_output_cancel(peers, outlet);
-    (void)nats_peers_output_measure(peers, outlet);
+            write_here(peers, egress, &early->entries[i].frames);
+    nats_peers_output_cancel(peers, egress);
+    (void)nats_peers_output_measure(peers, egress);
 }
 
-void nats_peers_output_leave(struct nats_peers *peers, struct nats_outlet *outlet)
+void nats_peers_output_leave(struct nats_peers *peers, struct nats_egress *egress)
 {
-    CHECK(peers->outlets[outlet->place] == outlet);
-    peers->outlets[outlet->place] = NULL;
-    list_remove(&outlet->node);
+    CHECK(peers->egresses[egress->place] == egress);
+    peers->egresses[egress->place] = NULL;
+    list_remove(&egress->node);
 }
 
 void nats_peers_output_close(struct nats_peers *peers, uint32_t place)
 {
-    struct nats_outlet *outlet = peers->outlets[place];
-    if (!outlet)
+    struct nats_egress *egress = peers->egresses[place];
+    if (!egress)
         return;
-    release(peers, outlet, UINT64_MAX);
-    nats_peers_output_leave(peers, outlet);
-    conn_close(outlet->conn);
+    release(peers, egress, UINT64_MAX);
+    nats_peers_output_leave(peers, egress);
+    conn_close(egress->conn);
 }
 
 /* --- confirmations ---------------------------------------------------------------------------- */
@@ -213,14 +213,14 @@ static void sync_returns(struct core *core, struct core_message *message)
     struct nats_peers *peers = CONTAINER_OF(message, struct nats_peers, sync.message);
     peers->sync.is_out = false;
     peers->sync.confirmed_count = peers->sync.asked_count;
-    list_for_each_safe (node, following, &peers->waiting_outlets) {
-        struct nats_outlet *outlet = LIST_ENTRY(node, struct nats_outlet, node);
-        if (outlet->is_leaving)
+    list_for_each_safe (node, following, &peers->waiting_egresses) {
+        struct nats_egress *egress = LIST_ENTRY(node, struct nats_egress, node);
+        if (egress->is_leaving)
             list_remove(node);
         else
-            release(peers, outlet, peers->sync.confirmed_count);
+            release(peers, egress, peers->sync.confirmed_count);
     }
-    if (!list_empty(&peers->waiting_outlets))
+    if (!list_empty(&peers->waiting_egresses))
         sync_start(peers);
 }
 

@@ -137,7 +137,7 @@ enum bus_send_result nats_peers_send_addressed(struct bus_peers *bus, const stru
     if (!link || link->peer.route_id != to->route_id || !to->is_leat || !frame.account.data)
         return BUS_NOT_SENT;
     set_origin(&frame.extension, message->origin);
-    link->stays_here = addressed->is_handed_over && peers->outlets[link->place];
+    link->stays_here = addressed->is_handed_over && peers->egresses[link->place];
     enum bus_send_result result = send_frame(home, link, &frame, message->payload.buf, NULL);
     link->stays_here = false;
     if (home->parcels_open > 0)

@@ -122,8 +122,8 @@ static void link_arrives(struct core *core, struct core_message *message)
     struct nats_peers *peers = home->peers;
     struct nats_link *before = peers->places[link->place];
     bool is_up = link->event != BUS_PEER_DOWN;
-    if (!is_up && peers->outlets[link->place] &&
-        peers->outlets[link->place]->route_id == link->peer.route_id)
+    if (!is_up && peers->egresses[link->place] &&
+        peers->egresses[link->place]->route_id == link->peer.route_id)
         nats_peers_output_close(peers, link->place);
     if (before) {
         list_remove(&before->node);
@@ -324,7 +324,7 @@ bool nats_peers_open(struct nats_core *home)
     list_init(&peers->retired);
     list_init(&peers->listeners);
     list_init(&peers->endpoints);
-    list_init(&peers->waiting_outlets);
+    list_init(&peers->waiting_egresses);
     list_init(&peers->syncs);
     if (core_id(home->core) == 0)
         list_push_back(&peers->endpoints, &routes->conns_endpoint.node);

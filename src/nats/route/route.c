@@ -72,9 +72,9 @@ void nats_route_join(struct nats_route *route)
     route->place = place;
     route->is_peer = true;
     route->joined_config = nats_config_ref(routes->config);
-    route->io.outlet.place = place;
+    route->io.egress.place = place;
     atomic_store(&routes->output.cores[place], 0);
-    nats_peers_output_open(routes->home->peers, &route->io.outlet);
+    nats_peers_output_open(routes->home->peers, &route->io.egress);
     route->limits = (struct wire_nats_route_limits){.line_size_max = NATS_ROUTE_LINE_SIZE_MAX,
                                                     .body_size_max = NATS_ROUTE_BODY_SIZE_MAX,
                                                     .is_extended = route->info.peer.is_leat,
@@ -133,7 +133,7 @@ static void send_lines(struct nats_route *route, struct slice lines)
     struct nats_core *home = route->routes->home;
     if (route->is_closing || route->is_starved)
         return;
-    if (!route->is_peer || home->peers->outlets[route->place])
+    if (!route->is_peer || home->peers->egresses[route->place])
         (void)conn_write(route->io.conn, lines);
     else if (!nats_peers_send_lines(home, route->place, lines, true))
         nats_route_starve(route);
@@ -151,8 +151,8 @@ void nats_route_count(const struct nats_route *route, struct nats_traffic *sum)
 {
     sum->in_messages += metric_get(&route->in_messages);
     sum->in_bytes += metric_get(&route->in_bytes);
-    sum->out_messages += metric_get(&route->io.outlet.messages);
-    sum->out_bytes += metric_get(&route->io.outlet.bytes);
+    sum->out_messages += metric_get(&route->io.egress.messages);
+    sum->out_bytes += metric_get(&route->io.egress.bytes);
 }
 
 /* --- pings ------------------------------------------------------------------------------------ */
@@ -224,10 +224,10 @@ bool nats_route_is_open(const struct nats_route *route)
 {
     if (!route->place)
         return !route->is_closing;
-    return route->io.conn && route->io.client->home->peers->outlets[route->place];
+    return route->io.conn && route->io.client->home->peers->egresses[route->place];
 }
 
-/* The response follows the subscriptions that were made before it, like a message. */
+/* The response follows the subscriptions that precede it, like a message. */
 static void pong(struct nats_route *route)
 {
     struct slice line = SLICE_LITERAL("PONG\r\n");
@@ -396,9 +396,9 @@ struct nats_route *nats_route_new(struct nats_routes *routes, struct conn *conn,
     route->input_ns = route->opened_ns;
     route->limits.line_size_max = NATS_ROUTE_GREETING_SIZE_MAX;
     client_init(route);
-    route->io.outlet = (struct nats_outlet){.conn = conn, .route_id = route->id};
-    list_init(&route->io.outlet.node);
-    conn_carry_set_gauge(conn, &route->io.outlet.pending_size);
+    route->io.egress = (struct nats_egress){.conn = conn, .route_id = route->id};
+    list_init(&route->io.egress.node);
+    conn_carry_set_gauge(conn, &route->io.egress.pending_size);
     arena_init(&route->info.arena, 0);
     map_init(&route->interest, core_random(home->core));
     route->interest_overhead.budget = reactor_budget(core_reactor(home->core));
@@ -503,7 +503,7 @@ static void on_drain(struct conn *conn)
 {
     struct nats_route *route = conn_state(conn);
     if (route->place && nats_route_is_open(route))
-        (void)nats_peers_output_measure(route->io.client->home->peers, &route->io.outlet);
+        (void)nats_peers_output_measure(route->io.client->home->peers, &route->io.egress);
 }
 
 static void on_shutdown(struct conn *conn)

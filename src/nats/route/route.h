@@ -96,7 +96,7 @@ struct nats_route_io {
     struct nats_conn *client;
     struct security_principal principal; /* of that client in an account other than $G */
     size_t unstalled_size;               /* bytes read since the last stall */
-    struct nats_outlet outlet;
+    struct nats_egress egress;
     struct nats_route_control control;
 
     /* route_move.c */
@@ -112,7 +112,7 @@ struct nats_route_io {
     enum conn_close_reason reason;
 };
 
-/* Core 0 owns a route, except for io. Other cores read the atomic fields, and those that do not
+/* Core 0 owns a route, except for io. Other cores read the atomic fields, and fields that do not
  * change once it is a peer: id, place, limits and joined_config. */
 struct nats_route {
     struct list node; /* in routes->all */

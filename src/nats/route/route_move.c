@@ -37,7 +37,7 @@ static void cancel_returns(struct core *core, struct core_message *message)
 static void cancel_arrives(struct core *core, struct core_message *message)
 {
     struct nats_route *route = route_of(message);
-    nats_peers_output_cancel(nats_state_of(core)->peers, &route->io.outlet);
+    nats_peers_output_cancel(nats_state_of(core)->peers, &route->io.egress);
     send_step(core, route->io.giver, route, cancel_returns);
 }
 
@@ -47,7 +47,7 @@ void nats_route_move_arrive(struct conn *conn, struct core *from)
     struct nats_core *home = nats_state_of(conn_core(conn));
     route->io.client->home = home;
     route->io.client->acc = &home->global;
-    nats_peers_output_open(home->peers, &route->io.outlet);
+    nats_peers_output_open(home->peers, &route->io.egress);
     if (!home->peers->places[route->place]) /* core 0 has ended the route meanwhile */
         nats_peers_output_close(home->peers, route->place);
     nats_route_continue(route, home->core);
@@ -59,10 +59,10 @@ static void depart(struct nats_core *home, struct nats_route *route)
     if (nats_route_is_open(route))
         nats_peers_notify_moved(home->peers, route->place);
     if (nats_route_is_open(route)) {
-        nats_peers_output_leave(home->peers, &io->outlet);
+        nats_peers_output_leave(home->peers, &io->egress);
         if (conn_carry(io->conn, io->taker))
             return;
-        home->peers->outlets[route->place] = &io->outlet; /* until it is closed */
+        home->peers->egresses[route->place] = &io->egress; /* until it is closed */
     }
     send_step(home->core, io->taker, route, cancel_arrives);
 }
@@ -93,7 +93,7 @@ static void post_arrives(struct core *core, struct core_message *message)
 static void switch_cores(struct nats_core *home, struct nats_route *route)
 {
     struct nats_route_io *io = &route->io;
-    io->outlet.is_leaving = true;
+    io->egress.is_leaving = true;
     atomic_store(&home->peers->output->cores[route->place], io->taker);
     io->posts_missing = home->nats->core_count;
     for (unsigned to = 0; to < home->nats->core_count; to++) {
@@ -135,7 +135,7 @@ static void offer_arrives(struct core *core, struct core_message *message)
     struct nats_core *home = nats_state_of(core);
     route->io.is_welcome = nats_announce_is_complete(home);
     if (route->io.is_welcome)
-        home->peers->expected[route->place] = &route->io.outlet;
+        home->peers->expected[route->place] = &route->io.egress;
     send_step(core, route->io.giver, route, offer_returns);
 }
 

@@ -65,7 +65,7 @@ void nats_route_receive_addressed(struct nats_core *home, struct nats_route *rou
                                   const struct wire_nats_route_frame *frame, struct buf *buf,
                                   uint32_t account)
 {
-    struct nats_conn *client = home->peers->outlets[route->place] ? route->io.client : NULL;
+    struct nats_conn *client = home->peers->egresses[route->place] ? route->io.client : NULL;
     const struct wire_nats_route_extension *extension = &frame->extension;
     struct bus_origin origin = origin_of(extension);
     struct bus_addressed addressed = {

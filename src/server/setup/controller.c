@@ -98,7 +98,7 @@ static struct java_version version_read(const struct conf_source *source, const 
 }
 
 /* Whether Java certainly knows TrimNativeHeapInterval. It refuses to start with an unknown option,
- * and if it were told to ignore those, it would also hide the user's mistakes. */
+ * and if it were asked to ignore those, it would also hide the user's mistakes. */
 static bool can_trim(struct java_version version)
 {
     return version.feature >= 22 || (version.feature == 21 && version.update >= 3) ||
