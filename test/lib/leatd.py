@@ -274,6 +274,9 @@ class Server:
     def rss_bytes(self):
         return self._status_bytes("VmRSS")
 
+    def anonymous_bytes(self):
+        return self._status_bytes("RssAnon")
+
     def rss_peak_bytes(self):
         return self._status_bytes("VmHWM")
 

@@ -107,7 +107,9 @@ class ProgramTest(case.ServerCase):
         rss = server.rss_bytes()
         print(f"\nidle: {rss / MIB:.1f} MiB, {spent * 1e3:.0f} ms of CPU in 3 s", flush=True)
         if not leatd.SANITIZER:
-            self.assertLessEqual(rss, 10 * MIB)
+            # The rest is code, which the kernel maps in blocks and which grows with the program.
+            self.assertLessEqual(server.anonymous_bytes(), 2 * MIB)
+            self.assertLessEqual(rss, 12 * MIB)
             measure.below(spent, 0.025, "idle CPU seconds")
 
     def test_ends_when_asked(self):
