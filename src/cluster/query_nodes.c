@@ -21,15 +21,20 @@ static bool nodes_collect(const struct cluster_image *image, bool with_cordoned,
                           struct arena *arena, struct cluster_query_nodes *out)
 {
     const struct cluster_entry *entry = cluster_image_first(image, CLUSTER_RECORD_REGISTER_BROKER);
-    out->count = out->live_count = 0;
+    out->count = out->live_count = out->cordoned_count = 0;
     for (; entry; entry = cluster_image_next(entry)) {
         struct cluster_record record;
         const struct kafka_register_broker_record *broker = &record.register_broker;
         if (cluster_record_decode(entry->value, arena, &record, NULL))
             return false;
-        if (!cluster_query_nodes_is(broker) ||
-            (broker->cordoned_log_dirs_count > 0 && !with_cordoned))
+        if (!cluster_query_nodes_is(broker))
             continue;
+        if (broker->cordoned_log_dirs_count > 0 && !with_cordoned) {
+            out->ids[out->count + out->cordoned_count++] = broker->broker_id;
+            continue;
+        }
+        if (out->cordoned_count > 0)
+            out->ids[out->count + out->cordoned_count] = out->ids[out->count];
         size_t at =
             broker->fenced || broker->in_controlled_shutdown ? out->count : out->live_count++;
         out->ids[out->count++] = out->ids[at];

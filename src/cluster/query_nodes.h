@@ -25,6 +25,7 @@ struct cluster_query_nodes {
     int32_t *ids; /* the live brokers come first */
     size_t count;
     size_t live_count;
+    size_t cordoned_count; /* the brokers that were left out follow the others in ids */
     bool is_founded; /* Leat runs the controllers, so at least three nodes have founded the cluster
                       */
 };

@@ -9,7 +9,7 @@
 #include "nats/delivery/mapping.h"
 
 #define BUFFER_SIZE       16384
-#define LINE_SPARE        128 /* of a route's control line, for the verb, the account and the sizes */
+#define LINE_SPARE        128 /* of a route's control line, for its other words */
 #define HEADER_START      "NATS/1.0\r\n"
 #define HEADER_FRAME_SIZE 12 /* that line, and the empty one at the end */
 

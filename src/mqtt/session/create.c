@@ -56,21 +56,23 @@ static void cluster_done(struct cluster_admin *admin)
     creation_end(service, admin->err, admin->error.text);
 }
 
-/* Returns the number of replicas, or 0 while nodes are missing. A node that is registered but down
- * gets a replica too, because the topic is not extended later. */
+/* Returns the number of replicas, or 0 while nodes are missing. A node that is down or cordoned
+ * gets a replica if the others are too few, because the topic is not extended later. */
 static size_t replicas_choose(struct mqtt_service *service, const struct cluster_query_nodes *nodes)
 {
     struct mqtt_host *host = &service->host;
     uint64_t now_ns = core_now_ns(service->core);
     size_t count = (size_t)MIN(MAX(service->options.replica_count, 0), MQTT_REPLICAS_MAX);
-    if (host->gather_ns == 0 && nodes->live_count < (count ? count : CLUSTER_QUERY_NODES_REPLICAS))
+    size_t node_count = nodes->count + nodes->cordoned_count;
+    if (host->gather_ns == 0 &&
+        nodes->live_count + nodes->cordoned_count < (count ? count : CLUSTER_QUERY_NODES_REPLICAS))
         host->gather_ns = now_ns + GATHER_MS * NS_PER_MS;
     if (count == 0)
         count = nodes->is_founded ? CLUSTER_QUERY_NODES_REPLICAS
-                                  : MIN(nodes->count, (size_t)CLUSTER_QUERY_NODES_REPLICAS);
+                                  : MIN(node_count, (size_t)CLUSTER_QUERY_NODES_REPLICAS);
     if (now_ns < host->gather_ns || nodes->live_count == 0)
         return 0;
-    if (nodes->count < count) {
+    if (node_count < count) {
         mqtt_host_complain(service, "create", ERR_LIMIT,
                            "it needs more replicas than there are nodes");
         return 0;
