@@ -84,6 +84,9 @@ class PagesTest(Case):
     def test_edge(self):
         self.follow("edge.md")
 
+    def test_leaf_nodes(self):
+        self.follow("leaf-nodes.md")
+
     def test_sizing(self):
         self.follow("sizing.md")
 

@@ -122,6 +122,13 @@ class Pair:
                 if reply.startswith("$JS.FC."):
                     reader.publish(reply)
 
+    def test_a_spoke_without_jetstream_uses_a_default_domain(self):
+        _, spoke = self.pair(self.kinds, domain("hub"), 'default_js_domain { "$G": hub }')
+        client = self.client(spoke)
+        api(client, "$JS.API.STREAM.CREATE.KV_b", {"name": "KV_b", "subjects": ["$KV.b.>"]})
+        self.assertEqual(api(client, "$KV.b.key", b"value"),
+                         {"stream": "KV_b", "domain": "hub", "seq": 1})
+
     def test_remotes_join_their_own_accounts_within_the_permissions(self):
         hub, spoke = self.sides()
         hub.write(config=ACCOUNTS, listens=True).start()
@@ -223,6 +230,32 @@ class LeatToLeat(Pair, leaves.Case):
         self.assert_joined(self.client(hub), self.client(spoke))
         self.assertEqual([node.links()[0]["is_spoke"] for node in (hub, spoke)], [True, False])
 
+    def test_a_websocket_port_with_logins_admits_no_anonymous_leaf(self):
+        port = leatd.free_port()
+        hub = self.hub(config=f"websocket {{ listen: 127.0.0.1:{port}, no_tls: true\n"
+                              "authorization { user: w, password: w } }")
+        self.spoke(f'{{ url: "ws://127.0.0.1:{port}" }}').wait_log("Authorization Violation")
+        self.spoke(f'{{ url: "ws://w:w@127.0.0.1:{port}" }}').wait_links(1)
+        self.assertEqual([link["websocket"] for link in hub.links()], [True])
+
+    def test_the_system_account_reaches_both_servers_and_counts_links(self):
+        config = "accounts { SYS { users: [{user: s, password: s}] } }\nsystem_account: SYS"
+        hub = self.hub(config=config)
+        watcher = self.client(hub, "s")
+        watcher.subscribe("$SYS.ACCOUNT.SYS.CONNECT")
+        watcher.flush()
+        spoke = self.spoke(hub.remote("s:s@", "account: SYS"), config=config)
+        until(lambda: json.loads(watcher.next()[2])["client"]["kind"] == "Leafnode", "no event")
+        client = self.client(hub, "s")
+        spoke.wait_links(1)
+        hub.wait_interest("$SYS.REQ.SERVER.>")
+        answers = [json.loads(payload) for _, _, payload in
+                   (ask(client, "$SYS.REQ.SERVER.PING.LEAFZ"), client.next())]
+        self.assertEqual({each["server"]["name"]: each["data"]["leafs"][0]["name"]
+                          for each in answers}, {hub.name: spoke.name, spoke.name: hub.name})
+        stats = next(each for each in hub.get("/accstatz")["account_statz"] if each["acc"] == "SYS")
+        self.assertEqual((stats["conns"], stats["leafnodes"], hub.get("/connz")["total"]), (2, 1, 2))
+
     def test_the_log_says_why_a_remote_fails(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("hub")
@@ -281,6 +314,24 @@ class LeatAsHub(Pair, leaves.Case):
 
 class LeatAsSpoke(Pair, leaves.Case):
     kinds = "NL"
+
+    def test_a_request_from_another_cluster_of_the_hub_is_answered(self):
+        hub, far = self.node(is_leat=False), self.node(is_leat=False)
+        ports = {"H": leatd.free_port(), "F": leatd.free_port()}
+        others = ", ".join(f'{{name: {name}, url: "nats://127.0.0.1:{port}"}}'
+                           for name, port in ports.items())
+        for node, name in (hub, "H"), (far, "F"):
+            node.write(listens=True, config=(
+                "accounts { SYS {} }\nsystem_account: SYS\n"
+                f"gateway {{ name: {name}, listen: 127.0.0.1:{ports[name]}, gateways: [{others}] }}"
+            )).start()
+        asker, server = self.client(far), self.client(self.spoke(hub.remote()))
+        server.subscribe("service")
+        self.assert_joined(asker, server)
+        asker.subscribe("answer")
+        asker.publish("service", b"?", "answer")
+        server.publish(server.next()[1], b"!")
+        self.assertEqual(asker.next(), ("answer", "", b"!"))
 
 
 class Clusters(leaves.Case):

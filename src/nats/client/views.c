@@ -33,7 +33,10 @@ static bool add_leaf(struct nats_config *config, struct nats_config *first, enum
 {
     struct nats_config_leaf *own =
         config->leaf && config->leaf->has_port ? config->leaf : first->leaf;
-    if (!add(config, kind, &own->access))
+    /* A block without logins must not open a WebSocket port that has some. */
+    bool is_open = own->user_count == 0 && !nats_config_needs_login(config);
+    if (!add(config, kind,
+             kind == NATS_KIND_LEAF_WS && is_open ? &first->websocket.access : &own->access))
         return false;
     struct nats_config *view = nats_config_view(config, kind);
     view->leaf = own;

@@ -158,8 +158,9 @@ void nats_describe_client_info(const struct nats_conn_facts *facts, bool has_rtt
 
 void nats_describe_client_kind(const struct nats_conn_facts *facts, struct json_writer *w)
 {
-    json_text(w, "kind", "Client");
-    json_text(w, "client_type", nats_config_client_type(facts->kind));
+    json_text(w, "kind", nats_config_is_leaf(facts->kind) ? "Leafnode" : "Client");
+    if (!nats_config_is_leaf(facts->kind))
+        json_text(w, "client_type", nats_config_client_type(facts->kind));
     if (nats_config_is_mqtt(facts->kind))
         json_string_nonempty(w, "client_id", facts->name);
 }

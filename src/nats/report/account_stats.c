@@ -47,7 +47,9 @@ static void walk_step(struct core *core, struct core_message *message)
         const struct nats_conn *conn = LIST_ENTRY(node, struct nats_conn, node);
         if (conn->account >= walk->counts.count || !nats_conn_is_open(conn))
             continue;
-        walk->counts.accounts[conn->account].conns++;
+        walk->counts.accounts[conn->account].conns += !nats_config_is_leaf(conn->kind);
+        walk->counts.accounts[conn->account].leaves +=
+            nats_config_is_leaf(conn->kind) && conn->leaf;
         nats_account_state_count_conn(&walk->counts.accounts[conn->account].traffic, conn);
     }
     unsigned to = walk->next++;
@@ -90,8 +92,8 @@ void nats_account_stats_write(const struct nats_account_stat *account, struct sl
     json_string(w, "acc", name);
     json_string(w, "name", name);
     json_uint(w, "conns", account->conns);
-    json_uint(w, "leafnodes", 0);
-    json_uint(w, "total_conns", account->conns);
+    json_uint(w, "leafnodes", account->leaves);
+    json_uint(w, "total_conns", account->conns + account->leaves);
     json_uint(w, "num_subscriptions", account->interest.subs);
     add_traffic(w, "sent", traffic->out_messages, traffic->out_bytes);
     add_traffic(w, "received", traffic->in_messages, traffic->in_bytes);

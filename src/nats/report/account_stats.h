@@ -6,7 +6,8 @@
 #include "nats/delivery/conn.h"
 
 struct nats_account_stat {
-    uint64_t conns; /* currently open */
+    uint64_t conns; /* of clients, currently open */
+    uint64_t leaves;
     uint64_t slow_consumers;
     struct nats_traffic traffic;
     struct interest_stats interest;

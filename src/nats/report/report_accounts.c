@@ -101,7 +101,7 @@ static void on_accstatz(void *arg, const struct nats_account_stats *counts)
             is_known ? nats_account_stats_get(counts, account ? account->shared->number : 0) : NULL;
         if (!found)
             found = &unused;
-        if (!is_selected(query, name) || (found->conns == 0 && !query->has_unused))
+        if (!is_selected(query, name) || (found->conns + found->leaves == 0 && !query->has_unused))
             continue;
         json_object(w, NULL);
         nats_account_stats_write(found, name, w);
@@ -293,7 +293,7 @@ static void add_account(const struct query *query, struct slice name,
     json_bool(w, "expired", jwt && jwt->expires_s > 0 && jwt->expires_s <= now_s);
     json_bool(w, "complete", true);
     json_bool(w, "jetstream_enabled", has_jetstream);
-    json_uint(w, "leafnode_connections", 0);
+    json_uint(w, "leafnode_connections", counts->leaves);
     json_uint(w, "client_connections", counts->conns);
     json_uint(w, "subscriptions", counts->interest.subs);
     add_mappings(account ? account->mappings : is_global ? config->mappings : NULL, w);

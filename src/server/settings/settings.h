@@ -242,7 +242,8 @@ struct server_settings {
         const char *objection; /* why such a block has no effect; NULL: none */
     } nats_route;              /* the rest of the block `cluster` is in nats */
     struct {
-        const struct conf_value *block; /* NULL: none */
+        const struct conf_value *block;   /* NULL: none */
+        const struct conf_value *domains; /* default_js_domain; NULL: none */
         struct server_address address;
         struct server_tls *tls; /* NULL: none */
     } leaf;                     /* the rest of the block `leafnodes` is in nats */

@@ -331,8 +331,9 @@ static enum err apply_place(struct server_settings *settings, const struct conf_
     const struct conf_value *value = &pair->value;
     struct slice text = SLICE_NULL;
     uint16_t port = 0;
-    if (is_key(pair, "leafnodes", "leaf")) {
-        settings->leaf.block = value;
+    if (is_key(pair, "leafnodes", "leaf") || is_key(pair, "default_js_domain", NULL)) {
+        *(is_key(pair, "leafnodes", "leaf") ? &settings->leaf.block : &settings->leaf.domains) =
+            value;
         return ERR_OK;
     }
     if (is_key(pair, "listen", NULL))

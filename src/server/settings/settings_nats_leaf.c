@@ -1,11 +1,13 @@
-// Reads the block 'leafnodes' of nats-server.conf, except for its remotes.
+// Reads the block 'leafnodes' of nats-server.conf, except for its remotes, and default_js_domain.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/settings/settings_nats_leaf.h"
 
 #include <strings.h>
 
+#include "lib/base/subject.h"
 #include "lib/conf/conf_scalar.h"
 #include "nats/auth/leaf_config.h"
+#include "nats/auth/mapping_table.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_nats_tls.h"
 
@@ -297,7 +299,7 @@ static enum err read_tls(struct server_settings_leaf_walk *walk, const struct bl
     return err;
 }
 
-enum err server_settings_nats_leaf(struct server_settings *settings, struct diag *diag)
+static enum err read_block(struct server_settings *settings, struct diag *diag)
 {
     const struct conf_value *value = settings->leaf.block;
     struct block block = {
@@ -325,5 +327,68 @@ enum err server_settings_nats_leaf(struct server_settings *settings, struct diag
         err = read_login(walk, block.login);
     if (!err && block.remotes)
         err = server_settings_nats_leaf_remotes(&walk, block.remotes, block.dial_ms);
+    return err;
+}
+
+/* --- default_js_domain ------------------------------------------------------------------------ */
+
+static enum err map_to_domain(struct nats_config *config, struct nats_mapping **list,
+                              struct slice domain, struct diag *diag)
+{
+    static const char *const pairs[][2] = {{"$JS.API.>", ">"}, {"$KV.>", "$KV.>"}};
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < COUNT_OF(pairs) && !err; i++) {
+        struct text subject = {0};
+        text_add_format(&subject, "$JS.%s.API.%s", (const char *)domain.data, pairs[i][1]);
+        const struct nats_mapping_target targets[] = {
+            {.subject = arena_copy(&config->arena, text_slice(&subject)), .weight = 100},
+            {.weight = 0}};
+        err = subject.failed || !targets[0].subject.data
+                  ? ERR_NO_MEMORY
+                  : nats_mapping_table_add(config, list, slice_text(pairs[i][0]), targets, diag);
+        text_deinit(&subject);
+    }
+    return err;
+}
+
+/* Returns why the entry has no effect, or NULL. */
+static const char *check_domain(const struct nats_config *config, const struct conf_pair *pair)
+{
+    const struct nats_account *account = nats_config_account(config, pair->key);
+    if (pair->value.type != CONF_STRING || !subject_is_literal(pair->value.text) ||
+        subject_token_count(pair->value.text) != 1)
+        return "each entry must name a domain";
+    if (config->has_operator)
+        return "in operator mode, add the mappings to the account's JWT";
+    if (!account && !slice_equal_text(pair->key, SECURITY_ACCOUNT_GLOBAL))
+        return "an entry names an unknown account";
+    return config->has_jetstream && (!account || account->jetstream.has_jetstream)
+               ? "an entry names an account that has JetStream on this server"
+               : NULL;
+}
+
+/* What cannot apply is ignored and not refused, because earlier releases accepted any value. */
+enum err server_settings_nats_leaf(struct server_settings *settings, struct diag *diag)
+{
+    struct nats_config *config = settings->nats;
+    const struct conf_value *domains = settings->leaf.domains;
+    enum err err = read_block(settings, diag);
+    if (err || !domains)
+        return err;
+    if (!config->leaf || domains->type != CONF_MAP) {
+        server_diagnostics_ignored_once(&settings->report, "default_js_domain",
+                                        "it must be a block, and needs leafnodes", &domains->place);
+        return ERR_OK;
+    }
+    for (const struct conf_pair *pair = domains->pairs; pair && !err; pair = pair->next) {
+        struct nats_account *account = nats_config_account(config, pair->key);
+        const char *why = check_domain(config, pair);
+        if (why)
+            server_diagnostics_ignored_once(&settings->report, "default_js_domain", why,
+                                            &pair->place);
+        else
+            err = map_to_domain(config, account ? &account->mappings : &config->mappings,
+                                pair->value.text, diag);
+    }
     return err;
 }
