@@ -357,7 +357,8 @@ class Clusters(leaves.Case):
                              {30}, (node.name, counts))
         for client in plain + members:
             client.close()
-        until(lambda: not any(node.knows("all") for node in nodes), "the interest stays")
+        until(lambda: not any(node.knows("all") for node in nodes),
+              lambda: [node.links() for node in nodes])
 
     def test_leat_only(self):
         self.check_everyone_gets_it_once("LL", "LL")

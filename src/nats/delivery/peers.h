@@ -52,7 +52,7 @@ struct nats_link {
     struct slice websocket_urls;
     struct slice leaf_urls;
     bool has_headers;
-    bool names_leaf; /* it reads LMSG */
+    bool reads_lmsg;
     bool traces;
     bool reports_answers;
     bool is_short;  /* it lacks the memory for further subscriptions */

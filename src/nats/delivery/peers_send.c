@@ -245,7 +245,7 @@ static bool restrict_frame(const struct nats_link *link, const struct nats_messa
 {
     static const char ack[] = "$JS.ACK.";
     const struct nats_conn *publisher = message->publisher;
-    if (message->leaf && link->names_leaf && publisher && publisher->account == message->account)
+    if (message->leaf && link->reads_lmsg && publisher && publisher->account == message->account)
         frame->leaf = publisher->leaf_cluster;
     if (!link->has_headers) {
         frame->payload = slice_make(frame->payload.data + frame->header_size,

@@ -170,7 +170,7 @@ static struct nats_link *link_new(const struct nats_route *route, enum bus_peer_
         .websocket_urls = info->websocket_urls,
         .leaf_urls = info->leaf_urls,
         .has_headers = info->has_headers,
-        .names_leaf = info->names_leaf,
+        .reads_lmsg = info->reads_lmsg,
         .traces = info->traces,
         .reports_answers = info->reports_answers,
         .is_short = info->is_short,

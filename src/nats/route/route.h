@@ -30,6 +30,7 @@ struct nats_route_info {
     bool is_ignored;     /* about a gateway, or for a connection that serves a single account */
     bool is_accepting;   /* a Leat node has accepted this server as a peer */
     bool names_leaf;
+    bool reads_lmsg;
     bool needs_login;
     bool reports_answers; /* see queue.c */
     bool traces;

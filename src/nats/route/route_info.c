@@ -91,6 +91,7 @@ bool nats_route_info_parse(struct slice json, const char *seen, struct nats_rout
                       json_get_string(root, "route_account").size > 0;
     out->is_accepting = is_true(leat, "accepted");
     out->names_leaf = is_true(root, "lnocu");
+    out->reads_lmsg = is_true(root, "lnoc");
     out->needs_login = is_true(root, "auth_required");
     out->reports_answers = is_true(leat, "least_loaded");
     out->is_short = is_true(leat, "short");
