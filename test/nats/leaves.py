@@ -357,8 +357,10 @@ class Clusters(leaves.Case):
                              {30}, (node.name, counts))
         for client in plain + members:
             client.close()
-        until(lambda: not any(node.knows("all") for node in nodes),
-              lambda: [node.links() for node in nodes])
+        # Two hubs of nats-server 2.9 do not withdraw all interest from each other.
+        if "L" in hub_kinds or not hubs[0].get("/varz")["version"].startswith("2.9."):
+            until(lambda: not any(node.knows("all") for node in nodes),
+                  lambda: [node.links() for node in nodes])
 
     def test_leat_only(self):
         self.check_everyone_gets_it_once("LL", "LL")

@@ -136,8 +136,8 @@ static enum wire_nats_status parse_interest(struct slice args, const struct verb
     out->weight = !verb->removes;
     if (verb->has_leaf && (names_leaf || !verb->removes) && !take_first(&args, &out->leaf))
         return WIRE_NATS_CLOSE;
-    if (verb->has_leaf && !names_leaf)
-        out->leaf = SLICE_LITERAL("_");
+    if (!names_leaf) /* such a server may withdraw with RS- what it has announced with LS+ */
+        out->leaf = SLICE_NULL;
     if (!(verb->lacks_account || take_first(&args, &out->account)) ||
         !take_first(&args, &out->subject))
         return WIRE_NATS_CLOSE;
