@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 import resource
+import time
 import unittest
 
 from lib import case
@@ -231,6 +232,14 @@ class Rights(leaves.Case, masked.MaskedCase):
             self.assertNotIn("error", api(client, create, request))
             payload = ask(client, f"{prefix}.CONSUMER.MSG.NEXT.{name}.c", b"1")[2]
             self.assertEqual(json.loads(payload[payload.index(b"{"):]), {"card": None, "n": 1})
+
+    def test_the_quota_of_a_link_slows_what_arrives(self):
+        self.leat("quota", "set", "user:ana,client:limited", "producer_byte_rate=10000")
+        leaf = self.leaf(self, name="limited", user="ana", **{"pass": "ana"})
+        began = time.monotonic()
+        leaf.say(message("rate", "x" * 30000))
+        leaf.say()
+        self.assertGreater(time.monotonic() - began, 0.9)
 
     def test_no_identity_of_the_other_side_is_believed(self):
         admin, leaf = self.client(self, "admin"), self.leaf(self, user="ana", **{"pass": "ana"})

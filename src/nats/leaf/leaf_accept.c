@@ -233,6 +233,8 @@ void nats_leaf_accept_connect(struct nats_leaf *leaf, struct slice text)
                             "Rejecting connection from a gateway on the leafnode port");
     else if (nats_leaf_rules_check_cluster(leaf->cluster))
         nats_leaf_link_fail(leaf, violation, "%s", nats_leaf_rules_check_cluster(leaf->cluster));
+    else if (!nats_leaf_quota_may_connect(leaf))
+        nats_leaf_link_fail(leaf, violation, "the address exceeds connection_creation_rate");
     else
         log_in(leaf, json);
     arena_deinit(&arena);

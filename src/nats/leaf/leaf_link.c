@@ -227,6 +227,8 @@ static struct conn_taken on_input(struct conn *socket, struct buf_range range)
     struct conn_taken taken = read_frames(leaf, range);
     metric_add(&conn->home->counters.in_messages, conn->in_messages - messages);
     metric_add(&conn->home->counters.in_bytes, conn->in_bytes - size_bytes);
+    if (conn->in_bytes > size_bytes)
+        nats_leaf_quota_add(leaf, conn->in_bytes - size_bytes);
     nats_view_publish_flush(conn);
     nats_conn_input_ends(conn);
     if (leaf->phase == NATS_LEAF_SECURING && taken.consumed < range.size)
@@ -354,6 +356,7 @@ static void on_close(struct conn *socket, enum conn_close_reason reason)
         nats_leaf_release(leaf);
     nats_leaf_interest_detach(leaf);
     nats_leaf_acks_deinit(leaf);
+    quota_client_deinit(conn->home->core, &leaf->quota);
     list_remove(&leaf->node);
     core_task_cancel(&leaf->task);
     core_timer_cancel(conn->home->core, &leaf->timer);

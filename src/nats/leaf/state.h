@@ -7,6 +7,7 @@
 #include "nats/client/client.h"
 #include "nats/delivery/foreign.h"
 #include "nats/leaf/leaf.h"
+#include "state/quota/quota.h"
 
 enum nats_leaf_limit {
     NATS_LEAF_CORES_MAX = 8,    /* that serve links, each with its own copy of the interest */
@@ -74,7 +75,8 @@ struct nats_leaf {
     enum nats_leaf_phase phase;
     struct list node;
     struct core_task task;
-    struct core_timer timer;
+    struct core_timer timer; /* ends the phase OPENING, and later each pause for the quota */
+    struct quota_client quota;
     struct arena arena; /* the texts of the handshake */
     struct nats_leaf_record *record;
     struct security_tls *tls; /* until the handshake is over */
@@ -234,6 +236,11 @@ struct slice nats_leaf_interest_loop(const struct nats *nats, uint32_t account,
 void nats_leaf_acks_note(struct nats_leaf *leaf, const struct nats_message *message);
 bool nats_leaf_acks_has(const struct nats_leaf *leaf, struct slice filter);
 void nats_leaf_acks_deinit(struct nats_leaf *leaf);
+
+/* leaf_quota.c */
+/* Counts the payloads that have arrived, and pauses the input if they exceed the user's quota. */
+void nats_leaf_quota_add(struct nats_leaf *leaf, uint64_t size_bytes);
+bool nats_leaf_quota_may_connect(const struct nats_leaf *leaf);
 
 /* leaf_receive.c */
 void nats_leaf_receive_interest(struct nats_leaf *leaf, const struct wire_nats_route_frame *frame);

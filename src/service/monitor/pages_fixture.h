@@ -4,6 +4,7 @@
 
 #include "broker/broker_fixture.h"
 #include "jetstream/report.h"
+#include "nats/leaf/leaf.h"
 #include "service/monitor/mqtt.h"
 #include "service/monitor/pages.h"
 #include "service/postgres/postgres.h"
@@ -67,6 +68,12 @@ void admin_answer(struct admin_call *call, int status, struct slice body)
 void postgres_report_metrics(const struct postgres *postgres, struct text *out)
 {
     CHECK(!postgres);
+}
+
+void nats_leaf_report(struct nats *nats, struct slice account, bool has_subscriptions,
+                      void (*fn)(void *arg, struct slice json), void *arg)
+{
+    CHECK(false);
 }
 
 void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out)
