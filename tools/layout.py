@@ -99,6 +99,7 @@ PREFIXES_ALLOWED = {
     ("src/service/monitor/history_fixture", "store"): "stands in for the room below",
     ("src/service/monitor/pages_fixture", "store"): "stands in for the room below",
     ("src/service/monitor/pages_fixture", "admin"): "stands in for the room below",
+    ("src/service/monitor/pages_fixture", "nats"): "replaces the room below",
     ("src/service/monitor/pages_fixture", "repair"): "replaces the room below",
     ("src/service/monitor/pages_fixture", "postgres"): "replaces the room below",
     ("src/service/monitor/pages_fixture", "jetstream"): "stands in for the room below",

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/leaves.h"
 
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/leaf/leaf.h"
 #include "server/secure.h"
 

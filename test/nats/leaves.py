@@ -254,7 +254,8 @@ class LeatToLeat(Pair, leaves.Case):
         self.assertEqual({each["server"]["name"]: each["data"]["leafs"][0]["name"]
                           for each in answers}, {hub.name: spoke.name, spoke.name: hub.name})
         stats = next(each for each in hub.get("/accstatz")["account_statz"] if each["acc"] == "SYS")
-        self.assertEqual((stats["conns"], stats["leafnodes"], hub.get("/connz")["total"]), (2, 1, 2))
+        self.assertEqual((stats["conns"], stats["leafnodes"]), (2, 1))
+        self.assertEqual(hub.get("/connz")["total"], 2)
 
     def test_the_log_says_why_a_remote_fails(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))

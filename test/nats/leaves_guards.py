@@ -234,10 +234,10 @@ class Rights(leaves.Case, masked.MaskedCase):
             self.assertEqual(json.loads(payload[payload.index(b"{"):]), {"card": None, "n": 1})
 
     def test_the_quota_of_a_link_slows_what_arrives(self):
-        self.leat("quota", "set", "user:ana,client:limited", "producer_byte_rate=10000")
+        self.leat("quota", "set", "user:ana", "client:limited", "producer_byte_rate=10000")
         leaf = self.leaf(self, name="limited", user="ana", **{"pass": "ana"})
         began = time.monotonic()
-        leaf.say(message("rate", "x" * 30000))
+        leaf.say(message("rate", "x" * 120_000))  # two seconds more than the burst
         leaf.say()
         self.assertGreater(time.monotonic() - began, 0.9)
 

@@ -6,7 +6,7 @@
 
 #include "lib/security/tls.h"
 #include "nats/auth/claims.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 
 /* Names of users come from the configuration alone: nobody outside can make them collide. */
 #define USERS_SEED UINT64_C(0x6c6561745f6e6174)

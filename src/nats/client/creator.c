@@ -14,7 +14,7 @@
 #include "broker/run_as.h"
 #include "broker/subject.h"
 #include "broker/table.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/client/callout.h"
 #include "nats/delivery/bus.h"
 #include "nats/delivery/state.h"

@@ -1,6 +1,6 @@
 // Creates the view of a configuration for each listener that has its own logins.
 // SPDX-License-Identifier: Apache-2.0
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/client/client.h"
 
 static bool add(struct nats_config *config, enum nats_kind kind, struct nats_config_access *access)

@@ -201,7 +201,7 @@ void nats_announce_for_routes(struct nats_core *home, const struct nats_route_ch
         nats_peers_output_reported(home->peers);
 }
 
-void nats_leaves_announce(struct nats_core *home, const struct nats_leaves_change *change)
+void nats_announce_for_leaves(struct nats_core *home, const struct nats_leaves_change *change)
 {
     struct entry entry =
         entry_of(change->account, (uint32_t)change->delta, change->subject, change->queue);
@@ -233,15 +233,16 @@ void nats_announce_client(const struct nats_sub *sub, int8_t delta)
     if (sub->conn->home->peers && !is_hub && (!is_view || change.queue.data))
         nats_announce_for_routes(sub->conn->home, &change);
     if (!is_view)
-        nats_leaves_announce(sub->conn->home, &(struct nats_leaves_change){
-                                                  .account = change.account,
-                                                  .subject = change.subject,
-                                                  .queue = change.queue,
-                                                  .source = is_hub            ? NATS_LEAVES_HUB
-                                                            : sub->conn->leaf ? NATS_LEAVES_LEAF
-                                                                              : NATS_LEAVES_LOCAL,
-                                                  .origin = sub->conn->leaf,
-                                                  .delta = delta});
+        nats_announce_for_leaves(sub->conn->home,
+                                 &(struct nats_leaves_change){.account = change.account,
+                                                              .subject = change.subject,
+                                                              .queue = change.queue,
+                                                              .source = is_hub ? NATS_LEAVES_HUB
+                                                                        : sub->conn->leaf
+                                                                            ? NATS_LEAVES_LEAF
+                                                                            : NATS_LEAVES_LOCAL,
+                                                              .origin = sub->conn->leaf,
+                                                              .delta = delta});
 }
 
 void nats_announce_service(struct nats_core *home, const struct nats_sub *sub, int8_t delta)
@@ -259,12 +260,12 @@ void nats_announce_service(struct nats_core *home, const struct nats_sub *sub, i
     /* A link announces these for each consumer that uses it. */
     if (!is_copy && !slice_equal_text(change.subject, "$JS.ACK.>") &&
         !slice_equal_text(change.subject, "$JS.FC.>"))
-        nats_leaves_announce(home, &(struct nats_leaves_change){.account = change.account,
-                                                                .subject = change.subject,
-                                                                .source = service->queue.data
-                                                                              ? NATS_LEAVES_SHARED
-                                                                              : NATS_LEAVES_LOCAL,
-                                                                .delta = delta});
+        nats_announce_for_leaves(
+            home, &(struct nats_leaves_change){.account = change.account,
+                                               .subject = change.subject,
+                                               .source = service->queue.data ? NATS_LEAVES_SHARED
+                                                                             : NATS_LEAVES_LOCAL,
+                                               .delta = delta});
 }
 
 void nats_announce_interest(void *arg, struct slice subject, struct slice queue, uint32_t count)

@@ -39,11 +39,11 @@ static void announce(struct nats_core *home, const struct nats_bound_filter *fil
         return;
     if (home->peers)
         home->nats->ops->interest_changed(home, &change);
-    nats_leaves_announce(home, &(struct nats_leaves_change){.subject = change.subject,
-                                                            .source = filter->bound->is_in_cluster
-                                                                          ? NATS_LEAVES_SHARED
-                                                                          : NATS_LEAVES_LOCAL,
-                                                            .delta = delta});
+    nats_announce_for_leaves(
+        home, &(struct nats_leaves_change){
+                  .subject = change.subject,
+                  .source = filter->bound->is_in_cluster ? NATS_LEAVES_SHARED : NATS_LEAVES_LOCAL,
+                  .delta = delta});
 }
 
 static void bound_free(struct nats_core *home, struct nats_bound *bound)

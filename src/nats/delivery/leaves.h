@@ -1,4 +1,4 @@
-// What the path of a message knows about leaf nodes: their interest, origins and queue groups.
+// Leaf nodes on the path of a message: their interest, origins and queue groups.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -13,7 +13,7 @@
 /* Of "_GR_.<cluster>.<server>.", which a gateway puts before a reply subject. */
 #define NATS_LEAVES_GATEWAY_PREFIX_SIZE 19
 
-/* Who has a subscription. That decides which leaf connections hear of it. */
+/* The owner of a subscription, which decides the leaf connections that announce it. */
 enum nats_leaves_source {
     NATS_LEAVES_LOCAL,     /* a client or a service of this node */
     NATS_LEAVES_SHARED,    /* a service that every node has, and of which one must get a message */
@@ -68,4 +68,4 @@ const struct interest_group *nats_leaves_far_group(const struct interest_match *
 /* Returns whether the leaf node whose message is being published has chosen the group. */
 bool nats_leaves_is_named(const struct nats_core *home, struct slice group);
 /* Any core. Tells the cores that serve leaf connections, before any later message of this core. */
-void nats_leaves_announce(struct nats_core *home, const struct nats_leaves_change *change);
+void nats_announce_for_leaves(struct nats_core *home, const struct nats_leaves_change *change);

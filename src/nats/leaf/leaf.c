@@ -12,7 +12,7 @@
 
 static void review_run(struct core *core, struct core_message *message)
 {
-    list_for_each_safe (node, following, &nats_leaf_core_of(nats_state_of(core))->links)
+    list_for_each_safe (node, following, &nats_state_leaf_core(nats_state_of(core))->links)
         nats_leaf_link_review(LIST_ENTRY(node, struct nats_leaf, node));
     free(message);
 }
@@ -255,6 +255,6 @@ void nats_leaf_update_urls(struct nats_core *home)
 {
     if (core_id(home->core) >= home->nats->leaf_core_count)
         return;
-    list_for_each (node, &nats_leaf_core_of(home)->links)
+    list_for_each (node, &nats_state_leaf_core(home)->links)
         nats_leaf_accept_update_urls(LIST_ENTRY(node, struct nats_leaf, node));
 }

@@ -242,7 +242,7 @@ void nats_leaf_accept_connect(struct nats_leaf *leaf, struct slice text)
 
 void nats_leaf_accept_logged_in(struct nats_conn *conn)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     const struct nats_peers *peers = conn->home->peers;
     struct slice wanted = conn->config->leaf->min_version;
     if (peers && leaf->cluster.data && slice_equal(leaf->cluster, peers->bus.cluster_name)) {
@@ -263,7 +263,7 @@ void nats_leaf_accept_logged_in(struct nats_conn *conn)
 /* A nats-server does not repeat the interest that the earlier permissions have suppressed. */
 void nats_leaf_accept_renewed(struct nats_conn *conn)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     if (!leaf->record || rules_digest(leaf) == leaf->rules_digest)
         return;
     diag_set(&leaf->why, "the permissions of its user have changed");

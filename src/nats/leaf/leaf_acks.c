@@ -1,7 +1,7 @@
 // Announces the subjects on which a consumer is answered, once it has delivered over the link.
 // SPDX-License-Identifier: Apache-2.0
 //
-// JetStream subscribes to all of $JS.ACK.> and $JS.FC.>. If links were told that, every site would
+// JetStream subscribes to all of $JS.ACK.> and $JS.FC.>. If links announced that, every site would
 // get the acknowledgements of all others, and apply those for streams and consumers of its names.
 #include <stdlib.h>
 

@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The counts are signed, because the changes of a client that moves between cores may arrive out of
-// order. What a link was told last is not stored: it is the link's weight before the change.
+// order. The weight that a link has last received is not stored, but derived from each change.
 //
-// An isolated link hears few of the entries on a large hub. Such links therefore have their own
+// An isolated link receives few of the entries on a large hub. Such links therefore have their own
 // lists, which the subscriptions of other links do not touch.
 #include <stdio.h>
 #include <stdlib.h>
@@ -105,7 +105,7 @@ struct slice nats_leaf_interest_loop(const struct nats *nats, uint32_t account,
     return slice_make(memory, NATS_LEAF_LOOP_SIZE);
 }
 
-/* --- what a link hears ------------------------------------------------------------------------ */
+/* --- a link's share --------------------------------------------------------------------------- */
 
 static bool hears(const struct nats_leaf *leaf, const struct nats_leaf_entry *entry,
                   enum nats_leaves_source source)
@@ -157,7 +157,7 @@ static int64_t shared_weight_of(const struct nats_leaf *leaf, const struct nats_
 static void tell(struct nats_leaf *leaf, struct slice subject, struct slice queue, int64_t weight)
 {
     struct nats_conn *conn = &leaf->client.conn;
-    struct text *line = &nats_leaf_core_of(conn->home)->scratch;
+    struct text *line = &nats_state_leaf_core(conn->home)->scratch;
     if (!nats_conn_is_open(conn) || !nats_leaf_rules_may_announce(leaf, subject))
         return;
     text_clear(line);
@@ -178,7 +178,7 @@ static void tell(struct nats_leaf *leaf, struct slice subject, struct slice queu
 
 void nats_leaf_interest_tell_own(struct nats_leaf *leaf, struct slice filter, bool is_wanted)
 {
-    struct text *key = &nats_leaf_core_of(leaf->client.conn.home)->scratch;
+    struct text *key = &nats_state_leaf_core(leaf->client.conn.home)->scratch;
     text_clear(key);
     text_add(key, filter);
     text_add_text(key, " ");
@@ -256,7 +256,7 @@ static struct budget *budget_of(const struct nats_core *home)
 /* Returns NULL if out of memory, like entry_open() and part_open(). */
 static struct nats_leaf_table *table_open(struct nats_core *home, uint32_t account)
 {
-    struct map *tables = &nats_leaf_core_of(home)->tables;
+    struct map *tables = &nats_state_leaf_core(home)->tables;
     struct nats_leaf_table *table = map_get_u64(tables, account);
     if (table)
         return table;
@@ -534,7 +534,7 @@ static void count_config(struct nats_leaf_table *table, const struct nats_config
         count_own(table, nats_account_reply_filter(nats, core, replies), NATS_LEAVES_IMPORT, sign);
 }
 
-/* The new counts come first, so that no link hears of a gap. */
+/* The new counts come first, so that no link sees a gap. */
 static void table_follow(struct nats_leaf_table *table)
 {
     struct nats_config *old = table->config;
@@ -550,7 +550,7 @@ static void table_follow(struct nats_leaf_table *table)
 /* Following a configuration may add tables, so the tables are found through the links. */
 void nats_leaf_interest_reload(struct nats_core *home)
 {
-    list_for_each (node, &nats_leaf_core_of(home)->links)
+    list_for_each (node, &nats_state_leaf_core(home)->links)
         if (LIST_ENTRY(node, struct nats_leaf, node)->table)
             table_follow(LIST_ENTRY(node, struct nats_leaf, node)->table);
 }
@@ -594,7 +594,7 @@ void nats_leaf_interest_detach(struct nats_leaf *leaf)
 
 void nats_leaf_interest_deinit(struct nats_core *home)
 {
-    struct map *tables = &nats_leaf_core_of(home)->tables;
+    struct map *tables = &nats_state_leaf_core(home)->tables;
     struct nats_leaf_table *table;
     struct part *part;
     for (size_t position = 0; (table = map_next(tables, &position)) != NULL;) {

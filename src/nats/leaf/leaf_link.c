@@ -50,7 +50,7 @@ void nats_leaf_link_fail(struct nats_leaf *leaf, enum nats_reason reason, const 
 
 static void failed(struct nats_conn *conn, enum nats_error error)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     if (leaf->spec && error == NATS_ERROR_AUTHENTICATION_TIMEOUT)
         diag_set(&leaf->why, "the server has not sent INFO in time");
     else if (nats_error_text(error))
@@ -80,7 +80,7 @@ static void set_timer(struct nats_leaf *leaf, uint64_t after_ms)
 /* A PONG may wait behind much data on a slow line, so any input counts as an answer. */
 static void tick(struct nats_conn *conn)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     struct nats_client *client = &leaf->client;
     if (leaf->phase != NATS_LEAF_UP || client->pings_out >= conn->config->ping_max) {
         nats_conn_fail(conn, NATS_ERROR_STALE);
@@ -215,7 +215,7 @@ static struct conn_taken read_frames(struct nats_leaf *leaf, struct buf_range ra
 static struct conn_taken on_input(struct conn *socket, struct buf_range range)
 {
     struct nats_conn *conn = conn_state(socket);
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     uint64_t messages = conn->in_messages, size_bytes = conn->in_bytes;
     if (leaf->phase == NATS_LEAF_OPENING) {
         nats_leaf_accept_probe(leaf, range.buf->data[range.offset]);
@@ -257,7 +257,7 @@ static void come_up(struct nats_leaf *leaf)
     struct nats_conn *conn = &leaf->client.conn;
     struct slice domain = conn->home->nats->options.domain;
     leaf->phase = NATS_LEAF_UP;
-    list_push_back(&nats_leaf_core_of(conn->home)->links, &leaf->node);
+    list_push_back(&nats_state_leaf_core(conn->home)->links, &leaf->node);
     nats_leaf_link_review(leaf);
     if (!nats_conn_is_open(conn))
         return;
@@ -295,13 +295,13 @@ void nats_leaf_link_place(struct nats_leaf *leaf)
 static bool can_move(struct conn *socket)
 {
     const struct nats_conn *conn = conn_state(socket);
-    return conn && nats_conn_is_open(conn) && nats_leaf_of(conn)->phase == NATS_LEAF_MOVING &&
+    return conn && nats_conn_is_open(conn) && nats_state_leaf(conn)->phase == NATS_LEAF_MOVING &&
            conn->waits == 0 && conn->parcels_out == 0;
 }
 
 static void on_leave(struct conn *socket)
 {
-    core_task_cancel(&nats_leaf_of(conn_state(socket))->task);
+    core_task_cancel(&nats_state_leaf(conn_state(socket))->task);
     nats_conn_leaves(socket);
 }
 
@@ -309,12 +309,12 @@ static void on_move(struct conn *socket, struct core *from)
 {
     nats_conn_arrives(socket, from);
     conn_resume(socket);
-    come_up(nats_leaf_of(conn_state(socket)));
+    come_up(nats_state_leaf(conn_state(socket)));
 }
 
 static void on_secure(struct conn *socket)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn_state(socket));
+    struct nats_leaf *leaf = nats_state_leaf(conn_state(socket));
     security_tls_unref(leaf->tls);
     leaf->tls = NULL;
     if (leaf->spec)
@@ -326,7 +326,7 @@ static void on_secure(struct conn *socket)
 static void on_drain(struct conn *socket)
 {
     nats_conn_drained(socket);
-    nats_leaf_interest_continue(nats_leaf_of(conn_state(socket)));
+    nats_leaf_interest_continue(nats_state_leaf(conn_state(socket)));
 }
 
 static const char *why_closed(const struct nats_leaf *leaf, enum conn_close_reason reason)
@@ -347,7 +347,7 @@ static void on_close(struct conn *socket, enum conn_close_reason reason)
     struct nats_conn *conn = conn_state(socket);
     if (!conn)
         return;
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     bool is_notable = leaf->record || (!leaf->spec && leaf->why.text[0]);
     log_event(leaf, is_notable ? LOG_INFO : LOG_DEBUG, "closed: ", why_closed(leaf, reason));
     if (leaf->remote)
@@ -381,7 +381,7 @@ const struct conn_ops nats_leaf_link_ops = {
 
 static void renewed(struct nats_conn *conn)
 {
-    if (!nats_leaf_of(conn)->spec)
+    if (!nats_state_leaf(conn)->spec)
         nats_leaf_accept_renewed(conn);
 }
 

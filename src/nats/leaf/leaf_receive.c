@@ -127,7 +127,7 @@ static bool is_wanted(struct nats_leaf *leaf, const struct wire_nats_route_frame
         return true;
     if (security_permissions_subscribe(conn->principal->permissions, filter, frame->groups))
         return nats_leaf_rules_may_send(leaf, filter, frame->groups);
-    /* A nats-server compares only the subject with the rules that it was told. */
+    /* A nats-server compares only the subject with the rules in the INFO. */
     if (frame->groups.data || leaf->spec)
         nats_audit_refuse(conn, "Subscription to", filter);
     else

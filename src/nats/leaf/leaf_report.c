@@ -92,7 +92,7 @@ static void walk_step(struct core *core, struct core_message *message)
         walk_end(walk);
         return;
     }
-    list_for_each (node, &nats_leaf_core_of(nats_state_of(core))->links) {
+    list_for_each (node, &nats_state_leaf_core(nats_state_of(core))->links) {
         const struct nats_leaf *leaf = LIST_ENTRY(node, struct nats_leaf, node);
         if (nats_conn_is_open(&leaf->client.conn) &&
             (walk->account.size == 0 ||

@@ -78,7 +78,7 @@ static bool fits(struct nats_leaf *leaf, const struct nats_message *message)
 static bool deliver(struct nats_conn *conn, const struct nats_sub *sub,
                     const struct nats_message *message)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     struct slice queue = nats_leaves_group_name(interest_queue(&sub->interest));
     if (!queue.data && leaf->has_plain)
         return true;
@@ -161,7 +161,7 @@ static void write_frame(struct nats_leaf *leaf, const struct nats_message *messa
 
 static void deliver_end(struct nats_conn *conn, const struct nats_message *message)
 {
-    struct nats_leaf *leaf = nats_leaf_of(conn);
+    struct nats_leaf *leaf = nats_state_leaf(conn);
     nats_leaf_acks_note(leaf, message);
     if (nats_conn_is_open(conn))
         write_frame(leaf, message);
@@ -172,7 +172,7 @@ static void deliver_end(struct nats_conn *conn, const struct nats_message *messa
 
 static void denied(struct nats_conn *conn, const struct nats_denial *denial)
 {
-    nats_leaf_of(conn)->was_denied = true;
+    nats_state_leaf(conn)->was_denied = true;
 }
 
 const struct nats_delivery_ops nats_leaf_send_ops = {

@@ -41,7 +41,7 @@ struct nats_leaf *nats_leaf_solicit_open(struct conn *conn, struct nats_leaf_rem
 const struct security_principal *nats_leaf_solicit_renew(struct nats_conn *conn,
                                                          struct nats_config *config)
 {
-    const struct nats_config_remote *spec = nats_leaf_of(conn)->spec;
+    const struct nats_config_remote *spec = nats_state_leaf(conn)->spec;
     return nats_login_local(config, spec->account, spec->user);
 }
 

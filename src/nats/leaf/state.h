@@ -3,7 +3,7 @@
 #pragma once
 
 #include "lib/wire/nats_route.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/client/client.h"
 #include "nats/delivery/foreign.h"
 #include "nats/leaf/leaf.h"
@@ -77,7 +77,7 @@ struct nats_leaf {
     struct core_task task;
     struct core_timer timer; /* ends the phase OPENING, and later each pause for the quota */
     struct quota_client quota;
-    struct arena arena; /* the texts of the handshake */
+    struct arena arena; /* the strings of the handshake */
     struct nats_leaf_record *record;
     struct security_tls *tls; /* until the handshake is over */
     struct diag why;          /* it closes; empty if the reason says it all */
@@ -90,15 +90,15 @@ struct nats_leaf {
     struct slice nonce;
     bool awaits_acceptance; /* the hub confirms CONNECT with a second INFO */
 
-    /* What the other side has said. */
+    /* These come from the other side's INFO or CONNECT. */
     struct slice name;
     struct slice cluster; /* null: none */
     struct slice domain;
     struct slice remote_account;
     struct slice version;
     size_t payload_size_max;          /* 0: unknown */
-    struct security_permissions told; /* publish: what may be sent; subscribe: what may be asked */
-    uint64_t rules_digest;            /* of the permissions that it was told */
+    struct security_permissions told; /* publish limits messages, and subscribe limits LS+ */
+    uint64_t rules_digest;            /* of the permissions in this side's INFO */
     uint64_t urls_digest;
     bool is_spoke; /* this side is */
     bool is_isolated;
@@ -119,18 +119,18 @@ struct nats_leaf {
     struct nats_leaf_table *table;
     struct list table_node;
     struct list listing_node;
-    struct nats_leaf_entry *cursor; /* the next of the first list to tell; NULL: all are told */
+    struct nats_leaf_entry *cursor; /* the next entry of the first list; NULL after its end */
     uint64_t cursor_end;            /* the serial number of the first entry after that list */
 };
 
 _Static_assert(offsetof(struct nats_leaf, client) == 0, "nats_conn_unref() frees the link");
 
-static inline struct nats_leaf *nats_leaf_of(const struct nats_conn *conn)
+static inline struct nats_leaf *nats_state_leaf(const struct nats_conn *conn)
 {
     return CONTAINER_OF(conn, struct nats_leaf, client.conn);
 }
 
-static inline struct nats_leaf_core *nats_leaf_core_of(const struct nats_core *home)
+static inline struct nats_leaf_core *nats_state_leaf_core(const struct nats_core *home)
 {
     return &home->nats->leaves->cores[core_id(home->core)];
 }
@@ -165,7 +165,7 @@ void nats_leaf_accept_probe(struct nats_leaf *leaf, uint8_t first);
 void nats_leaf_accept_secured(struct nats_leaf *leaf);
 void nats_leaf_accept_connect(struct nats_leaf *leaf, struct slice json);
 void nats_leaf_accept_logged_in(struct nats_conn *conn);
-/* Closes the link if a reload has changed the rules that it was told. */
+/* Closes the link if a reload has changed the rules that were sent in INFO. */
 void nats_leaf_accept_renewed(struct nats_conn *conn);
 void nats_leaf_accept_update_urls(struct nats_leaf *leaf);
 
@@ -203,7 +203,7 @@ bool nats_leaf_rules_may_send(const struct nats_leaf *leaf, struct slice subject
 bool nats_leaf_rules_may_receive(struct nats_leaf *leaf, struct slice subject);
 /* Returns whether the subject belongs to one JetStream domain, and so never crosses a link. */
 bool nats_leaf_rules_is_confined(struct slice subject);
-/* Returns whether the other side is told of interest in the filter. */
+/* Returns whether interest in the filter is announced to the other side. */
 bool nats_leaf_rules_may_announce(const struct nats_leaf *leaf, struct slice filter);
 /* Adds "import" and "export" for the link's user. */
 void nats_leaf_rules_write(const struct nats_leaf *leaf, struct json_writer *w);
@@ -223,7 +223,7 @@ bool nats_leaf_interest_attach(struct nats_leaf *leaf);
 void nats_leaf_interest_detach(struct nats_leaf *leaf);
 /* Continues the first list, as far as the output has room. */
 void nats_leaf_interest_continue(struct nats_leaf *leaf);
-/* Announces or withdraws a filter of leaf_acks.c, which only this link hears of. */
+/* Announces or withdraws a filter of leaf_acks.c, on this link only. */
 void nats_leaf_interest_tell_own(struct nats_leaf *leaf, struct slice filter, bool is_wanted);
 /* Follows a change of mappings and imports. */
 void nats_leaf_interest_reload(struct nats_core *home);

@@ -1,6 +1,6 @@
 // Reads and writes the INFO of a route.
 // SPDX-License-Identifier: Apache-2.0
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/delivery/describe.h"
 #include "nats/route/route.h"
 //

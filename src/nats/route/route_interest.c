@@ -17,7 +17,7 @@
 #include "nats/view/view_live.h"
 
 #define DROPPED_PER_CHECK 256   /* between two looks at the clock */
-#define SHARED_WEIGHT_MAX 65536 /* members of one group that leaf nodes are told of */
+#define SHARED_WEIGHT_MAX 65536 /* members of one group that are announced to leaf nodes */
 #define SHORT_CHECK_NS    UINT64_C(1000000000)
 /* Beyond a full budget, this fraction of the spare part is left for the inboxes of requests. */
 #define MARGIN_SHARE 8
@@ -29,7 +29,7 @@
 struct remote {
     uint32_t own;    /* the weight of the latest RS+ or LS+ */
     uint64_t leaves; /* the sum of the parts */
-    uint32_t shared; /* the part of `own` that the leaf nodes have been told */
+    uint32_t shared; /* the part of `own` that was announced to the leaf nodes */
     uint32_t account;
     bool is_applied; /* the cores know it; account is set */
     bool has_far;    /* the cores know members of its far group */
@@ -183,7 +183,7 @@ static void share(const struct nats_route *route, struct remote *remote)
         .origin = is_leaf ? nats_leaves_origin(leaf, remote->account, false) : 0,
         .delta = (int32_t)weight - (int32_t)remote->shared};
     remote->shared = weight;
-    nats_leaves_announce(home, &change);
+    nats_announce_for_leaves(home, &change);
 }
 
 /* Enters the weight in the interest of every core. Returns false if out of memory. */

@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "lib/base/hash.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "server/settings/sasl.h"
 #include "server/settings/settings_kafka.h"
 

@@ -6,7 +6,7 @@
 
 #include "lib/base/subject.h"
 #include "lib/conf/conf_scalar.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "nats/auth/mapping_table.h"
 #include "server/settings/settings_nats.h"
 #include "server/settings/settings_nats_tls.h"
@@ -369,7 +369,7 @@ static const char *check_domain(const struct nats_config *config, const struct c
                : NULL;
 }
 
-/* What cannot apply is ignored and not refused, because earlier releases accepted any value. */
+/* An unusable entry is ignored and not refused, because earlier releases accepted any value. */
 enum err server_settings_nats_leaf(struct server_settings *settings, struct diag *diag)
 {
     struct nats_config *config = settings->nats;

@@ -1,7 +1,7 @@
 // Reads the list 'remotes' of the block 'leafnodes', with the files of credentials that it names.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/subject.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 #include "server/settings/settings_changes.h"
 #include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_nats_leaf.h"

@@ -4,7 +4,7 @@
 
 #include "lib/conf/conf_scalar.h"
 #include "lib/http/url.h"
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 
 #define AUTO_MS 50 /* handshake_first: auto */
 

@@ -73,7 +73,7 @@ void postgres_report_metrics(const struct postgres *postgres, struct text *out)
 void nats_leaf_report(struct nats *nats, struct slice account, bool has_subscriptions,
                       void (*fn)(void *arg, struct slice json), void *arg)
 {
-    CHECK(false);
+    fail();
 }
 
 void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out)

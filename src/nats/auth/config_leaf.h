@@ -35,7 +35,7 @@ struct nats_config_remote {
     bool is_tls_first;
     bool is_hub;
     bool is_ordered;     /* no_randomize */
-    bool is_isolated;    /* it hears no interest of other links */
+    bool is_isolated;    /* it announces no interest of other links */
     bool asks_isolation; /* the other side is asked for the same */
     bool ignores_discovered;
     bool is_unmasked;

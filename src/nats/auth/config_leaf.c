@@ -1,6 +1,6 @@
 // Answers questions about the block `leafnodes`.
 // SPDX-License-Identifier: Apache-2.0
-#include "nats/auth/leaf_config.h"
+#include "nats/auth/config_leaf.h"
 
 #define PART_MAX 999999
 
