@@ -52,6 +52,20 @@ class Hub(leaves.Case):
             other.wait_interest(f"{number}.a g")
             self.assertEqual(other.interest[f"{number}.a g"], 3)
 
+    def test_interest_changes_while_a_new_leaf_reads_a_long_list(self):
+        server = self.serve(config="max_pending: 2MB", memory="256m")
+        client, filler = self.client(server), "x" * 1000
+        client.send("".join(f"SUB {n}.{filler} {n}\r\n" for n in range(12_000)).encode())
+        client.flush()
+        leaf = self.leaf(server, name="late")
+        client.send("".join(f"UNSUB {n}\r\n" for n in range(12_000) if n % 100 and n > 10_000
+                            or n < 100).encode())
+        client.subscribe("last")
+        client.flush()
+        wanted = {f"{n}.{filler}" for n in range(100, 12_000) if n <= 10_000 or n % 100 == 0}
+        leaf.wait_for(lambda _: {key for key in leaf.interest if key[0].isdigit()} == wanted)
+        self.assertIn("last", leaf.interest)
+
     def test_bad_input_closes_only_its_connection_with_a_reason(self):
         server = self.serve(config="max_payload: 1024")
         witness = self.leaf(server, name="witness")
@@ -148,21 +162,24 @@ class Hub(leaves.Case):
         resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
         server = self.serve("isolate_leafnode_interest: true", memory="256m")
         client, links, costs = self.client(server), [], []
+        step = 250 if measure.IS_ON else 25
         client.subscribe("up")
         for _ in range(4):
             began_s = server.cpu_s()
-            for number in range(len(links), len(links) + 250):
+            for number in range(len(links), len(links) + step):
                 links.append(leaf := self.leaf(server, name=f"s{number}", cluster=f"s{number}"))
                 leaf.say(*(f"LS+ site.{number}.{each}" for each in range(20)), "LS+ all",
                          message("up"))
+                leaf.wait_interest("up")
                 client.next()
                 client.publish(f"site.{number}.0")
-                self.assertEqual(len(leaf.wait_for(bool)), 1)
+                self.assertEqual(leaf.spoken(), b"LMSG site.%d.0 0" % number)
+                leaf.take(2)
             costs.append(server.cpu_s() - began_s)
         client.publish("all")
         for leaf in links:
-            self.assertEqual(leaf.wait_for(bool), [("LMSG all 0", b"")])
-        print(f"CPU seconds for each 250 leaves: {costs}; {server.rss_bytes() >> 20} MiB")
+            self.assertEqual(leaf.spoken(), b"LMSG all 0")
+        print(f"CPU seconds for each {step} leaves: {costs}; {server.rss_bytes() >> 20} MiB")
         measure.below(costs[-1], 2 * costs[0] + 0.05, "the CPU time of the last leaves")
 
 
