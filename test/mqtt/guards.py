@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
 import json
+import pathlib
 import signal
 import time
 import unittest
@@ -209,6 +210,34 @@ class ChangesTest(client.Case):
             self.assertEqual([each.ending() for each in connections], [reason] * 2)
             self.assertEqual(self.server.wait(), 0)
             self.server.start()
+
+
+class OperatorTest(client.Case):
+    TOKENS = pathlib.Path(__file__).resolve().parents[1] / "nats/tokens"
+    config = (TOKENS / "resolver.conf").read_text(encoding="ascii")
+
+    def log_in(self, name):
+        lines = (self.TOKENS / f"{name}.creds").read_text(encoding="ascii").splitlines()
+        token = next(line for line in lines if line.startswith("ey"))
+        return self.dial().log_in(user="any", password=token, will="gone").reason
+
+    def test_only_a_bearer_jwt_is_a_password(self):
+        self.assertEqual([self.log_in("a-bearer"), self.log_in("a-plain")], [0, client.BAD_LOGIN])
+
+
+class BlockTest(client.Case):
+    """The block has the settings of nats-server, and a login of its own."""
+
+    config = "server_name: one\njetstream { domain: edge }"
+    block = """authorization { token: secret, timeout: 60 }
+        js_domain: edge, stream_replicas: 1, consumer_replicas: 1, consumer_memory_storage: true
+        ackwait: "1m", max_inflight: 100, api_timeout: "30s", consumer_auto_cleanup: "1h" """
+
+    def test_the_token_applies_to_one_port(self):
+        self.assertEqual(self.dial().log_in(user="any", password="wrong").reason, client.BAD_LOGIN)
+        self.connect(user="any", password="secret")
+        self.assertEqual(self.nats().settle(), [])
+        self.assertEqual(self.page("/varz")["mqtt"]["max_ack_pending"], 100)
 
 
 class ConnectionRateTest(client.Case):
