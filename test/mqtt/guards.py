@@ -187,14 +187,12 @@ class ChangesTest(client.Case):
 
     def test_memory_bounds_unfinished_packets(self):
         unfinished = b"\x30" + device.varint(1 << 20) + bytes(1000000)
-        bystander, senders = self.connect().subscribe("alive", 0), []
-        for _ in range(100):
-            with contextlib.suppress(ConnectionError):
-                senders.append(self.dial())
-                if senders[-1].log_in().reason == 0:
-                    senders[-1].socket.settimeout(0.02)
-                    with contextlib.suppress(TimeoutError):
-                        senders[-1].socket.sendall(unfinished)
+        bystander = self.connect().subscribe("alive", 0)
+        senders = [self.connect() for _ in range(100)]
+        for sender in senders:
+            sender.socket.settimeout(0.02)
+            with contextlib.suppress(ConnectionError, TimeoutError):
+                sender.socket.sendall(unfinished)
         if leatd.SLOWER == 1:  # a sanitizer has memory of its own
             self.assertLess(self.server.rss_peak_bytes(), 90 << 20)
         for sender in senders:

@@ -309,7 +309,7 @@ MQTT = within("mqtt", {
     "authorization": ({"timeout": 3}, {"timeout": 4}), "no_auth_user": ("g", "h"),
     "ack_wait": MQTT_RELOAD, "max_ack_pending": MQTT_RELOAD, "leat_max_keep_alive": MQTT_RELOAD,
     "reject_qos2_publish": MQTT_RELOAD, "downgrade_qos2_subscribe": MQTT_RELOAD,
-    "js_api_timeout": Row("1s", "2s", proof=UNOBSERVED),
+    "js_api_timeout": ("1s", "2s"),
     "consumer_inactive_threshold": MQTT_RELOAD, "leat_max_queued": MQTT_RELOAD,
     "stream_replicas": (1, 2), "js_domain": Row("one", "two", is_refused=True, start=""),
     "consumer_replicas": (1, 2), "consumer_memory_storage": SWITCH,

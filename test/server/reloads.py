@@ -268,6 +268,9 @@ class ReloadTest(unittest.TestCase):
     def test_websocket(self):
         self.check("The block websocket")
 
+    def test_mqtt(self):
+        self.check("The block mqtt")
+
     def test_routes(self):
         self.check("The block cluster")
 
