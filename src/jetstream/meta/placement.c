@@ -55,6 +55,16 @@ struct jetstream_entry_nodes jetstream_placement_of(const struct jetstream_row *
 
 /* --- load ------------------------------------------------------------------------------------- */
 
+/* Leadership returns to the first replica, so the present leader says little about the load. */
+static int32_t preferred_leader(const struct jetstream_row *row,
+                                const struct jetstream_entry_nodes *placed)
+{
+    for (size_t i = 0; row->stream.entry->desired.count == 0 && i < row->members->count; i++)
+        if (!row->members->items[i].is_removing)
+            return row->members->items[i].id;
+    return placed->ids[0];
+}
+
 static void add_load(const struct jetstream_nodes *nodes, struct candidate *candidates,
                      const struct jetstream_row *row, enum jetstream_storage storage)
 {
@@ -67,7 +77,7 @@ static void add_load(const struct jetstream_nodes *nodes, struct candidate *cand
         struct candidate *candidate = &candidates[item - nodes->items];
         candidate->replica_count++;
         candidate->replicated_count += config->replicas > 1;
-        candidate->leader_count += i == 0;
+        candidate->leader_count += placed.ids[i] == preferred_leader(row, &placed);
         if (config->storage != storage)
             continue;
         candidate->used += row->size;

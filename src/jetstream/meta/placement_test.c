@@ -118,6 +118,23 @@ static void replicas_and_leaders_are_spread_evenly(void **state)
     }
 }
 
+static void a_temporary_leader_does_not_count(void **state)
+{
+    struct world *world = *state;
+    struct jetstream_members *members =
+        malloc(sizeof(*members) + 2 * sizeof(struct jetstream_member));
+    assert_non_null(members);
+    *members = (struct jetstream_members){.leader = 2, .count = 2};
+    for (int32_t i = 0; i < 2; i++)
+        members->items[i] = (struct jetstream_member){.id = i + 1, .is_in_sync = true};
+    world->nodes.count = 2;
+    assert_string_equal(CREATE(.replicas = 2), "12");
+    world->streams[0].entry.desired.count = 0;
+    world->streams[0].row.members = members;
+    assert_string_equal(CREATE(.replicas = 2), "21");
+    free(members);
+}
+
 static void only_a_minority_of_a_new_stream_may_be_offline(void **state)
 {
     struct world *world = *state;
@@ -194,6 +211,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(replicas_and_leaders_are_spread_evenly),
+        TEST(a_temporary_leader_does_not_count),
         TEST(only_a_minority_of_a_new_stream_may_be_offline),
         TEST(tags_and_the_cluster_restrict_the_nodes),
         TEST(reserved_and_used_bytes_take_room),
