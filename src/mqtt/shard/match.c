@@ -284,7 +284,7 @@ static void receivers_queue(struct mqtt_shard *shard, const struct interest_matc
     }
 }
 
-/* A will is not refused, because nobody could repeat it. */
+/* A will is not refused, because its client cannot repeat it. */
 static enum wire_mqtt_reason admit(struct mqtt_shard *shard, const struct mqtt_account *account,
                                    const struct mqtt_item *item)
 {

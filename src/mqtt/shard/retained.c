@@ -1,4 +1,4 @@
-// Keeps the retained messages in the order of their topics, and finds those that match a filter.
+// Keeps the retained messages in the order of their topics, and finds the matches of a filter.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/base/hash.h"
 #include "mqtt/shard/state.h"

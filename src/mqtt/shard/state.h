@@ -298,7 +298,7 @@ void mqtt_queue_add(struct mqtt_shard *shard, struct mqtt_client *client, struct
 /* Queues a message for a member of the group that has room, or else for the group. */
 void mqtt_queue_share(struct mqtt_shard *shard, struct mqtt_client *group,
                       struct mqtt_message *message, bool is_retained);
-/* Returns a session's messages to their groups: all, or those that a cursor can remove. */
+/* Returns a session's messages to their groups: all, or as many as a cursor can remove. */
 void mqtt_queue_take_back(struct mqtt_shard *shard, struct mqtt_client *client, bool is_all);
 void mqtt_queue_clear(struct mqtt_shard *shard, struct mqtt_client *client);
 void mqtt_queue_record(struct mqtt_shard *shard, struct mqtt_client *client);
