@@ -29,14 +29,14 @@ void mqtt_host_complain(struct mqtt_service *service, const char *what, enum err
                         const char *why)
 {
     struct mqtt_host *host = &service->host;
-    bool is_lasting = err == ERR_UNSUPPORTED || err == ERR_CORRUPT;
+    bool is_permanent = err == ERR_UNSUPPORTED || err == ERR_CORRUPT;
     if (err != host->err_last && err != ERR_MOVED && !service->is_stopping)
         log_error(core_logger(service->core), "mqtt",
                   "cannot %s the topic " BROKER_QUERY_NAMES_MQTT ", so sessions must wait: %s",
                   what, why && why[0] ? why : broker_append_internal_text(err));
     host->err_last = err;
     host->retry_ns =
-        core_now_ns(service->core) + (is_lasting ? RETRY_LONG_MS : RETRY_MS) * NS_PER_MS;
+        core_now_ns(service->core) + (is_permanent ? RETRY_LONG_MS : RETRY_MS) * NS_PER_MS;
 }
 
 static void shard_drop(struct mqtt_service *service)

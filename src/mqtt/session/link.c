@@ -81,7 +81,7 @@ static bool parcel_send(struct mqtt_service *service, unsigned core, uint64_t ge
     return true;
 }
 
-/* Returns false if a front could not be told. */
+/* Returns false if a front could not be notified. */
 static bool fronts_tell(struct mqtt_service *service, uint64_t generation)
 {
     bool has_told = true;

@@ -69,7 +69,7 @@ struct mqtt_session_filter {
     uint8_t options;     /* enum wire_mqtt_option, with the granted QoS; at most 1 if shared */
 };
 
-/* What is known about an incoming QoS 2 message with this packet identifier. */
+/* The state of an incoming QoS 2 message with this packet identifier. */
 enum mqtt_session_novelty {
     MQTT_SESSION_NEW,       /* pass it to subscribers, streams and topics */
     MQTT_SESSION_UNCERTAIN, /* a repetition; streams and topics may lack it */
