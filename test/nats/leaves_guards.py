@@ -58,8 +58,8 @@ class Hub(leaves.Case):
         client.send("".join(f"SUB {n}.{filler} {n}\r\n" for n in range(12_000)).encode())
         client.flush()
         leaf = self.leaf(server, name="late")
-        client.send("".join(f"UNSUB {n}\r\n" for n in range(12_000) if n % 100 and n > 10_000
-                            or n < 100).encode())
+        client.send("".join(f"UNSUB {n}\r\n" for n in range(12_000) if n < 100
+                            or (n % 100 and n > 10_000)).encode())
         client.subscribe("last")
         client.flush()
         wanted = {f"{n}.{filler}" for n in range(100, 12_000) if n <= 10_000 or n % 100 == 0}
