@@ -24,6 +24,7 @@ import usage
 from natsbench import Tool
 
 LOAD_S = 60
+WAIT_S = 120  # nats-server needs long to accept 1,000 leaves
 LEAVES = 1000
 PUBLISHERS = 32
 DEVICES = 100_000
@@ -55,7 +56,7 @@ def mosquitto_version() -> str:
 
 
 def wait(bench: Any, condition: Callable[[], object], what: str, pause_s: float = 0.02) -> None:
-    until_s = time.monotonic() + natsbench.READY_S
+    until_s = time.monotonic() + WAIT_S
     while not condition():
         if time.monotonic() > until_s:
             raise bench.failed(f"{what} [{bench.servers[0].last_words()}]")
@@ -133,7 +134,7 @@ class Leaves:
     @staticmethod
     def subscribed(http_port: int) -> int:
         with urllib.request.urlopen(f"http://127.0.0.1:{http_port}/leafz?subs=1",
-                                    timeout=natsbench.READY_S) as response:
+                                    timeout=WAIT_S) as response:
             return sum(any(each.startswith("flow.") for each in link.get("subscriptions_list", ()))
                        for link in json.load(response)["leafs"] or ())
 
