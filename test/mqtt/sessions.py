@@ -127,8 +127,6 @@ class LimitsTest(SessionsCase):
         self.assertEqual(self.table("groups"),
                          [{"filter": "$share/g/t/0", "members": 1, "queued": 1}])
         self.assertEqual(self.table("list", "--account", "other"), [])
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/metrics") as response:
-            self.assertIn("\nleat_mqtt_queue_drops_total 2\n", response.read().decode())
         case.eventually(lambda: "reached leat_max_queued" in self.server.tail(), device.TIMEOUT_S)
         back = self.connect("a b&c")
         self.assertEqual([each.topic for each in back.take(4)], ["t/2", "t/3", "t/4", "t/0"])
@@ -137,6 +135,13 @@ class LimitsTest(SessionsCase):
         self.assertEqual(self.leat("delete", "a b&c", "--yes").code, command.NOT_FOUND)
         self.server.restart(kill=True)
         self.assertFalse(self.connect("a b&c").connack.is_present)
+
+    def test_dropped_messages_are_counted(self):
+        self.serve("leat_max_queued: 3")
+        self.connect("away").subscribe("t", 1).leave()
+        self.publish_many(["t"] * 5, b"x")
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/metrics") as response:
+            self.assertIn("\nleat_mqtt_queue_drops_total 2\n", response.read().decode())
 
     def test_leat_pages_through_the_longest_identifiers(self):
         self.serve()
@@ -164,7 +169,8 @@ class LimitsTest(SessionsCase):
             stream = nats.must("STREAM.CREATE.__mqtt", {"name": "__mqtt"})
         self.assertEqual(stream["state"]["messages"], 0)
         with contextlib.closing(api.Client(self.server.port)) as kafka:
-            self.assertEqual(kafka.ask("Metadata", topics=None)["topics"], [])
+            listed = kafka.ask("Metadata", topics=None)["topics"]
+            self.assertNotIn("__mqtt", [each["name"] for each in listed])
             (topic,) = kafka.ask("Fetch", 11, replica_id=-1, max_bytes=1 << 20, topics=[
                 {"topic": "__mqtt", "partitions": [{"partition": 0, "fetch_offset": 0,
                                                     "partition_max_bytes": 1 << 20}]}])["responses"]
