@@ -107,7 +107,7 @@ static enum err record_read(struct broker_tracker *tracker,
 {
     struct mqtt_host *host = CONTAINER_OF(tracker, struct mqtt_host, tracker);
     if (host->is_serving) {
-        mqtt_shard_fill(host->shard, record->offset, record->value);
+        mqtt_body_fill(host->shard, record->offset, record->value);
         return ERR_OK;
     }
     /* The tracker would skip a corrupt record, but this one has passed its checksum. */
@@ -147,7 +147,7 @@ static void read_done(struct broker_tracker *tracker, enum err err)
     } else if (err || tracker->is_empty) {
         fail(service, "read", err ? err : ERR_TRUNCATED);
     } else if (host->is_serving) {
-        mqtt_shard_filled(host->shard, tracker->offset);
+        mqtt_body_filled(host->shard, tracker->offset);
         mqtt_host_wake(service);
     } else if (tracker->offset < tracker->end) {
         broker_tracker_read(tracker, host->topic);
@@ -196,7 +196,7 @@ static void append_done(struct broker_call *call)
     host->tracker.end = host->append.base_offset + 1;
     if (host->is_serving) {
         host->err_last = ERR_OK;
-        mqtt_shard_written(host->shard, host->append.base_offset);
+        mqtt_chunk_written(host->shard, host->append.base_offset);
         mqtt_host_wake(service);
     } else {
         broker_tracker_read(&host->tracker, host->topic);

@@ -212,8 +212,8 @@ static void to_shard(struct mqtt_service *service, int32_t node_id, const struct
         if (frame->bytes.size == 0)
             return;
         link->core_count = MAX(link->core_count, frame->core + 1);
-        mqtt_shard_input(service->host.shard, front_id(link, frame->core), frame->bytes,
-                         core_wall_ms(service->core));
+        mqtt_request_input(service->host.shard, front_id(link, frame->core), frame->bytes,
+                           core_wall_ms(service->core));
         mqtt_host_wake(service);
     }
 }

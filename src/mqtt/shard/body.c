@@ -107,7 +107,7 @@ void mqtt_body_read(struct mqtt_shard *shard, struct mqtt_message *message)
     shard->options.ops->read(shard->options.arg, message->offset);
 }
 
-void mqtt_shard_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk)
+void mqtt_body_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk)
 {
     struct mqtt_item item;
     for (const uint8_t *at = chunk.data; !mqtt_item_read(&chunk, &item); at = chunk.data) {
@@ -120,7 +120,7 @@ void mqtt_shard_fill(struct mqtt_shard *shard, int64_t offset, struct slice chun
     }
 }
 
-void mqtt_shard_filled(struct mqtt_shard *shard, int64_t offset_next)
+void mqtt_body_filled(struct mqtt_shard *shard, int64_t offset_next)
 {
     struct mqtt_message *message = shard->reading;
     shard->reading = NULL;

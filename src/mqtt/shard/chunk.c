@@ -117,7 +117,7 @@ static struct mqtt_chunk *chunk_first(struct mqtt_shard *shard)
     return node ? LIST_ENTRY(node, struct mqtt_chunk, node) : NULL;
 }
 
-void mqtt_shard_written(struct mqtt_shard *shard, int64_t offset)
+void mqtt_chunk_written(struct mqtt_shard *shard, int64_t offset)
 {
     struct mqtt_chunk *chunk = chunk_first(shard);
     CHECK(shard->is_writing && chunk && offset >= shard->offset_next);

@@ -149,7 +149,7 @@ static struct mqtt_item subscription_item(enum mqtt_item_kind kind, const struct
                               .session = subscription->client->number,
                               .flags = subscription->options,
                               .subscription_id = subscription->id,
-                              .topic = mqtt_match_filter(subscription)};
+                              .topic = mqtt_state_filter(subscription)};
 }
 
 void mqtt_client_rewrite(struct mqtt_shard *shard, struct mqtt_client *client)

@@ -66,13 +66,13 @@ static void message_send(struct world *w, enum role role, int index)
     const struct client *client = &w->clients[role];
     uint8_t payload[600] = {(uint8_t)role, (uint8_t)index};
     request(w, client,
-            (struct mqtt_item){
-                .kind = client->stages[index] == 2 ? MQTT_ITEM_RELEASE : MQTT_ITEM_PUBLISH,
-                .tag = (uint64_t)index << 2 | client->stages[index],
-                .id = (uint64_t)index % (WINDOW + 1) + 1, /* soon used again */
-                .flags = (role == SENDS_2 ? 2 : 1) | MQTT_ITEM_RETAIN,
-                .topic = slice_text(role == SENDS_2 ? "t/2" : "t/1"),
-                .payload = slice_make(payload, sizeof(payload))});
+            (struct mqtt_item){.kind = client->stages[index] == 2 ? MQTT_ITEM_RELEASE
+                                                                  : MQTT_ITEM_PUBLISH,
+                               .tag = (uint64_t)index << 2 | client->stages[index],
+                               .id = (uint64_t)index % (WINDOW + 1) + 1, /* soon used again */
+                               .flags = (role == SENDS_2 ? 2 : 1) | MQTT_ITEM_RETAIN,
+                               .topic = slice_text(role == SENDS_2 ? "t/2" : "t/1"),
+                               .payload = slice_make(payload, sizeof(payload))});
 }
 
 static void connected(struct world *w, enum role role, const struct mqtt_item *event)
@@ -248,10 +248,10 @@ static bool scenario(uint64_t seed, int crash_at, unsigned mode)
         w->f.now_ms += (int64_t)draw(w, 20);
         clients_act(w);
         if (draw(w, 2) && w->sent_size < w->requests.size) {
-            mqtt_shard_input(w->f.shard, w->f.front,
-                             slice_make(w->requests.data + w->sent_size,
-                                        w->requests.size - w->sent_size),
-                             w->f.now_ms);
+            mqtt_request_input(
+                w->f.shard, w->f.front,
+                slice_make(w->requests.data + w->sent_size, w->requests.size - w->sent_size),
+                w->f.now_ms);
             w->sent_size = w->requests.size;
         }
         fixture_run(&w->f);

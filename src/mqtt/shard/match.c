@@ -142,7 +142,7 @@ static struct mqtt_client *group_of(struct mqtt_shard *shard, const struct mqtt_
 void mqtt_match_activate(struct mqtt_shard *shard, struct mqtt_subscription *subscription)
 {
     struct mqtt_client *client = subscription->client;
-    struct slice filter = mqtt_match_filter(subscription);
+    struct slice filter = mqtt_state_filter(subscription);
     if (!(subscription->options & WIRE_MQTT_OPTION_QOS) || subscription->interest.text ||
         subscription->group)
         return;

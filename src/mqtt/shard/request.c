@@ -215,7 +215,8 @@ static void serve(struct mqtt_shard *shard, struct mqtt_front *front,
         mqtt_chunk_event(shard, front, &result);
 }
 
-void mqtt_shard_input(struct mqtt_shard *shard, uint64_t id, struct slice requests, int64_t now_ms)
+void mqtt_request_input(struct mqtt_shard *shard, uint64_t id, struct slice requests,
+                        int64_t now_ms)
 {
     struct mqtt_front *front = mqtt_shard_front(shard, id);
     struct mqtt_item request;

@@ -20,10 +20,10 @@ struct mqtt_shard;
 
 /* None of these may call the shard. */
 struct mqtt_shard_ops {
-    /* Appends one record, and later calls mqtt_shard_written(). There is one write at a time. */
+    /* Appends one record, and later calls mqtt_chunk_written(). There is one write at a time. */
     void (*write)(void *arg, struct slice chunk);
-    /* Passes some records from this offset on to mqtt_shard_fill(), and then calls
-     * mqtt_shard_filled(). There is one read at a time. */
+    /* Passes some records from this offset on to mqtt_body_fill(), and then calls
+     * mqtt_body_filled(). There is one read at a time. */
     void (*read)(void *arg, int64_t offset);
     /* The records before the offset are no longer needed. */
     void (*trim)(void *arg, int64_t offset);
@@ -78,14 +78,14 @@ NODISCARD enum err mqtt_shard_load(struct mqtt_shard *shard, int64_t offset, str
 void mqtt_shard_start(struct mqtt_shard *shard, int64_t now_ms);
 
 /* Executes the requests of a front, which is the part of one core that has connections. */
-void mqtt_shard_input(struct mqtt_shard *shard, uint64_t front, struct slice requests,
-                      int64_t now_ms);
+void mqtt_request_input(struct mqtt_shard *shard, uint64_t front, struct slice requests,
+                        int64_t now_ms);
 /* Forgets a front. Its connections end unless they are attached again in time. */
 void mqtt_shard_detach(struct mqtt_shard *shard, uint64_t front, int64_t now_ms);
-void mqtt_shard_written(struct mqtt_shard *shard, int64_t offset);
-void mqtt_shard_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk);
+void mqtt_chunk_written(struct mqtt_shard *shard, int64_t offset);
+void mqtt_body_fill(struct mqtt_shard *shard, int64_t offset, struct slice chunk);
 /* The read has passed all readable records before offset_next. */
-void mqtt_shard_filled(struct mqtt_shard *shard, int64_t offset_next);
+void mqtt_body_filled(struct mqtt_shard *shard, int64_t offset_next);
 /* Lets the next run write the changes that would otherwise wait for up to 100 ms. */
 void mqtt_shard_hurry(struct mqtt_shard *shard);
 /* Does a bounded amount of work; call it after any of the functions above. Sets the time for the

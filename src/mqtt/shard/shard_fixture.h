@@ -117,7 +117,8 @@ static inline void fixture_load(struct fixture *f)
     f->shard = mqtt_shard_new(&f->options);
     for (int64_t offset = f->log_start; offset < f->log_end; offset++)
         if (offset != f->damaged)
-            assert_int_equal(mqtt_shard_load(f->shard, offset, text_slice(&f->log[offset])), ERR_OK);
+            assert_int_equal(mqtt_shard_load(f->shard, offset, text_slice(&f->log[offset])),
+                             ERR_OK);
     mqtt_shard_start(f->shard, f->now_ms);
 }
 
@@ -159,7 +160,7 @@ static inline void fixture_deinit(struct fixture *f)
 static inline void fixture_commit(struct fixture *f)
 {
     fixture_append(f);
-    mqtt_shard_written(f->shard, f->log_end - 1);
+    mqtt_chunk_written(f->shard, f->log_end - 1);
 }
 
 static inline void fixture_fill(struct fixture *f)
@@ -167,8 +168,8 @@ static inline void fixture_fill(struct fixture *f)
     int64_t offset = f->read_offset;
     f->read_offset = -1;
     if (offset != f->damaged && offset >= f->log_start)
-        mqtt_shard_fill(f->shard, offset, text_slice(&f->log[offset]));
-    mqtt_shard_filled(f->shard, offset + 1);
+        mqtt_body_fill(f->shard, offset, text_slice(&f->log[offset]));
+    mqtt_body_filled(f->shard, offset + 1);
 }
 
 /* Returns whether the shard has more to do now. */

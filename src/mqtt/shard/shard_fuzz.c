@@ -61,15 +61,15 @@ static void serve(struct mqtt_shard *shard, struct host *host, struct slice reco
     mqtt_shard_start(shard, now_ms);
     for (int turn = 0; turn < 12; turn++, now_ms *= 3) {
         if (turn % 8 == 0)
-            mqtt_shard_input(shard, 1, requests, now_ms);
+            mqtt_request_input(shard, 1, requests, now_ms);
         if (turn == 6)
             mqtt_shard_detach(shard, 1, now_ms);
         CHECK(!mqtt_shard_run(shard, now_ms, &next_ms));
         if (host->is_writing)
-            mqtt_shard_written(shard, ++offset);
+            mqtt_chunk_written(shard, ++offset);
         if (host->is_reading) {
-            mqtt_shard_fill(shard, 0, records);
-            mqtt_shard_filled(shard, 1);
+            mqtt_body_fill(shard, 0, records);
+            mqtt_body_filled(shard, 1);
         }
         host->is_writing = host->is_reading = false;
     }

@@ -13,7 +13,7 @@ static void ask(struct fixture *f, struct mqtt_item request)
 {
     struct text bytes = {0};
     mqtt_item_write(&bytes, &request);
-    mqtt_shard_input(f->shard, f->front, text_slice(&bytes), f->now_ms);
+    mqtt_request_input(f->shard, f->front, text_slice(&bytes), f->now_ms);
     text_deinit(&bytes);
     fixture_settle(f, 0);
 }

@@ -268,7 +268,7 @@ void mqtt_client_set_incoming(struct mqtt_shard *shard, struct mqtt_client *clie
                               const struct mqtt_item *item);
 
 /* --- match.c --- */
-static inline struct slice mqtt_match_filter(const struct mqtt_subscription *subscription)
+static inline struct slice mqtt_state_filter(const struct mqtt_subscription *subscription)
 {
     return slice_make(subscription->key + sizeof(uint64_t), subscription->filter_size);
 }

@@ -9,10 +9,11 @@
 #include "jetstream/report.h"
 #include "kafka/report.h"
 #include "lib/base/exposition.h"
+#include "mqtt/session/session.h"
+#include "mqtt/shard/shard.h"
 #include "nats/report/report.h"
 #include "service/continuous/report.h"
 #include "service/monitor/health.h"
-#include "service/monitor/mqtt.h"
 #include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
 #include "state/telemetry/telemetry.h"
@@ -177,6 +178,39 @@ static void add_process(const struct monitor_pages *pages, const struct server_p
                     (double)core_wall_ms(core) / 1e3 - age_of(pages));
 }
 
+static void add_mqtt(const struct mqtt_service *service, struct text *out)
+{
+    const struct mqtt_shard_stats *stats = mqtt_service_stats(service);
+    if (!stats)
+        return;
+    exposition_gauge(out, "leat_mqtt_sessions", "MQTT sessions on all nodes.", stats->sessions);
+    exposition_gauge(out, "leat_mqtt_sessions_connected", "MQTT sessions with a connection.",
+                     stats->connected);
+    exposition_gauge(out, "leat_mqtt_queued_messages",
+                     "Messages that wait for MQTT sessions or their acknowledgements.",
+                     stats->queued);
+    exposition_gauge(out, "leat_mqtt_retained_messages", "Retained MQTT messages.",
+                     stats->retained);
+    exposition_gauge(out, "leat_mqtt_stored_bytes", "Size of the queued and retained messages.",
+                     stats->message_bytes);
+    exposition_gauge(out, "leat_mqtt_memory_bytes", "Memory of the MQTT sessions and their cache.",
+                     stats->memory_bytes);
+    exposition_counter(out, "leat_mqtt_queue_deliveries_total",
+                       "Messages sent from the queues of MQTT sessions.", stats->delivered);
+    exposition_counter(out, "leat_mqtt_queue_drops_total",
+                       "Messages dropped from queues that reached leat_max_queued.",
+                       stats->dropped);
+    exposition_counter(out, "leat_mqtt_expired_total", "Queued and retained messages that expired.",
+                       stats->expired);
+    exposition_counter(
+        out, "leat_mqtt_refused_total",
+        "Sessions, subscriptions and messages refused for lack of memory or storage.",
+        stats->refused);
+    exposition_counter(out, "leat_mqtt_lost_total",
+                       "MQTT messages and sessions whose records are damaged.", stats->lost);
+    exposition_counter(out, "leat_mqtt_wills_total", "Wills published.", stats->wills);
+}
+
 static void add_leat(const struct metrics *metrics, struct text *out)
 {
     struct monitor_pages *pages = metrics->pages;
@@ -192,7 +226,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
     if (pages->options.continuous)
         continuous_report_metrics(pages->options.continuous, out);
     postgres_report_metrics(pages->options.postgres, out);
-    monitor_mqtt_metrics(pages->options.mqtt, out);
+    add_mqtt(pages->options.mqtt, out);
     repair_report_metrics(pages->options.repair, out);
     text_add(out, text_slice(&metrics->sorted));
 }

@@ -6,9 +6,7 @@
 
 #include "broker/authorizer.h"
 #include "broker/tenant.h"
-#include "lib/base/exposition.h"
 #include "mqtt/session/session.h"
-#include "mqtt/shard/shard.h"
 
 struct question {
     struct list node;
@@ -127,37 +125,4 @@ void monitor_mqtt_deinit(struct monitor_mqtt *mqtt)
     list_for_each_safe (node, following, &mqtt->questions)
         admin_refuse(question_free(LIST_ENTRY(node, struct question, node)), 503,
                      "The server is stopping.");
-}
-
-void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out)
-{
-    const struct mqtt_shard_stats *stats = mqtt_service_stats(service);
-    if (!stats)
-        return;
-    exposition_gauge(out, "leat_mqtt_sessions", "MQTT sessions on all nodes.", stats->sessions);
-    exposition_gauge(out, "leat_mqtt_sessions_connected", "MQTT sessions with a connection.",
-                     stats->connected);
-    exposition_gauge(out, "leat_mqtt_queued_messages",
-                     "Messages that wait for MQTT sessions or their acknowledgements.",
-                     stats->queued);
-    exposition_gauge(out, "leat_mqtt_retained_messages", "Retained MQTT messages.",
-                     stats->retained);
-    exposition_gauge(out, "leat_mqtt_stored_bytes", "Size of the queued and retained messages.",
-                     stats->message_bytes);
-    exposition_gauge(out, "leat_mqtt_memory_bytes", "Memory of the MQTT sessions and their cache.",
-                     stats->memory_bytes);
-    exposition_counter(out, "leat_mqtt_queue_deliveries_total",
-                       "Messages sent from the queues of MQTT sessions.", stats->delivered);
-    exposition_counter(out, "leat_mqtt_queue_drops_total",
-                       "Messages dropped from queues that reached leat_max_queued.",
-                       stats->dropped);
-    exposition_counter(out, "leat_mqtt_expired_total", "Queued and retained messages that expired.",
-                       stats->expired);
-    exposition_counter(
-        out, "leat_mqtt_refused_total",
-        "Sessions, subscriptions and messages refused for lack of memory or storage.",
-        stats->refused);
-    exposition_counter(out, "leat_mqtt_lost_total",
-                       "MQTT messages and sessions whose records are damaged.", stats->lost);
-    exposition_counter(out, "leat_mqtt_wills_total", "Wills published.", stats->wills);
 }

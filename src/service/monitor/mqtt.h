@@ -20,5 +20,3 @@ struct monitor_mqtt {
 void monitor_mqtt_init(struct monitor_mqtt *mqtt);
 /* Call after the reactor has stopped. No effect on a zeroed struct. */
 void monitor_mqtt_deinit(struct monitor_mqtt *mqtt);
-/* Appends the metrics if this node serves the sessions. The service may be NULL. */
-void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out);

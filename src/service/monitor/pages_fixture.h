@@ -4,8 +4,8 @@
 
 #include "broker/broker_fixture.h"
 #include "jetstream/report.h"
+#include "mqtt/session/session.h"
 #include "nats/leaf/leaf.h"
-#include "service/monitor/mqtt.h"
 #include "service/monitor/pages.h"
 #include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
@@ -76,7 +76,8 @@ void nats_leaf_report(struct nats *nats, struct slice account, bool has_subscrip
     fail();
 }
 
-void monitor_mqtt_metrics(const struct mqtt_service *service, struct text *out)
+const struct mqtt_shard_stats *mqtt_service_stats(const struct mqtt_service *service)
 {
     CHECK(!service);
+    return NULL;
 }
