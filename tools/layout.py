@@ -101,6 +101,7 @@ PREFIXES_ALLOWED = {
     ("src/service/monitor/pages_fixture", "admin"): "stands in for the room below",
     ("src/service/monitor/pages_fixture", "nats"): "replaces the room below",
     ("src/service/monitor/pages_fixture", "repair"): "replaces the room below",
+    ("src/service/monitor/pages_fixture", "mqtt"): "replaces the room below",
     ("src/service/monitor/pages_fixture", "postgres"): "replaces the room below",
     ("src/service/monitor/pages_fixture", "jetstream"): "stands in for the room below",
     ("src/kafka/state", "kafka_core"): "the room's own state on a core",
