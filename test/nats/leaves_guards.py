@@ -60,7 +60,7 @@ class Hub(leaves.Case):
         leaf = self.leaf(server, name="late")
         client.send("".join(f"UNSUB {n}\r\n" for n in range(12_000) if n < 100
                             or (n % 100 and n > 10_000)).encode())
-        client.subscribe("last")
+        client.send(b"SUB last last\r\n")
         client.flush()
         wanted = {f"{n}.{filler}" for n in range(100, 12_000) if n <= 10_000 or n % 100 == 0}
         leaf.wait_for(lambda _: {key for key in leaf.interest if key[0].isdigit()} == wanted)
