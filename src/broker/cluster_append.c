@@ -5,6 +5,9 @@
 // to the next leader if necessary, and is written only once. One batch is in flight at a time.
 // Appends that arrive meanwhile form the next batch, which preserves their order and saves round
 // trips for small messages.
+//
+// A batch with a ticket has its own producer, and is sent alone. Each lane of tickets has a further
+// sender, so that several such batches are in flight.
 #include <stdlib.h>
 
 #include "broker/cluster.h"
@@ -12,6 +15,7 @@
 #include "cluster/appends.h"
 #include "cluster/cluster.h"
 #include "lib/base/endian.h"
+#include "lib/record/ticket.h"
 
 #define WAIT_NS         UINT64_C(30000000000) /* timeout for finding a leader and replicating */
 #define RETRY_NS        UINT64_C(100000000)
@@ -21,7 +25,8 @@
 
 struct broker_sender {
     struct broker *broker;
-    uint8_t key[20]; /* topic id, partition */
+    uint8_t key[21]; /* topic id, partition, lane */
+    bool has_tickets;
     struct uuid topic_id;
     int32_t partition;
     struct list waiting;   /* queued appends, by broker_call.node */
@@ -139,7 +144,8 @@ static bool fits(const struct broker_sender *sender, const struct build *build,
     struct slice bytes = buf_range_slice(append->store.batch);
     if (list_empty(&sender->in_flight))
         return true;
-    return sender->single_count == 0 && batch_header_read(bytes, &header) == ERR_OK &&
+    return !sender->has_tickets && sender->single_count == 0 &&
+           batch_header_read(bytes, &header) == ERR_OK &&
            append->is_delivered == append_of(sender->in_flight.next)->is_delivered &&
            build_size(build) + bytes.size + (size_t)header.record_count * GROWTH_SIZE_MAX <=
                MIN(GATHER_SIZE_MAX, build->records.size_max);
@@ -151,9 +157,14 @@ static enum err batch_write(struct broker_sender *sender, struct build *build)
     struct buf *buf = buf_pool_get(core_buffers(core_of(sender)), size);
     if (!buf)
         return ERR_NO_MEMORY;
-    build->header.producer_id = sender->producer_id;
-    build->header.producer_epoch = 0;
-    build->header.base_sequence = sender->sequence;
+    struct batch_header own = {.producer_id = sender->producer_id,
+                               .base_sequence = sender->sequence};
+    if (sender->has_tickets)
+        CHECK(!batch_header_read(buf_range_slice(append_of(sender->in_flight.next)->store.batch),
+                                 &own));
+    build->header.producer_id = own.producer_id;
+    build->header.producer_epoch = own.producer_epoch;
+    build->header.base_sequence = own.base_sequence;
     build_write(build, buf->data);
     batch_seal(buf->data, size);
     sender->batch = buf;
@@ -241,6 +252,8 @@ static void batch_result(struct broker_sender *sender, enum err err, int64_t bas
         sender->sequence =
             (int32_t)(((uint32_t)sender->sequence + sender->record_count) & (uint32_t)INT32_MAX);
         batch_end(sender, ERR_OK, base_offset, "");
+    } else if (sender->has_tickets && (err == ERR_SEQUENCE || err == ERR_FENCED)) {
+        batch_end(sender, ERR_FENCED, 0, "another connection has completed the message");
     } else if (err == ERR_SEQUENCE && !is_overdue(sender)) {
         sender->producer_id = -1; /* the leader has lost this producer's state: get a new id */
         batch_return(sender);
@@ -345,7 +358,7 @@ static void sender_run(struct broker_sender *sender)
         sender_delete(sender);
         return;
     }
-    if (sender->producer_id < 0) {
+    if (sender->producer_id < 0 && !sender->has_tickets) {
         sender->is_requesting_id = true;
         sender->id_call = (struct broker_producer_id){.call.done = id_done};
         broker_cluster_producer_id_get(core, &sender->id_call);
@@ -369,9 +382,9 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 /* Returns NULL if out of memory. */
 static struct broker_sender *sender_get(struct broker *broker, const struct uuid *topic_id,
-                                        int32_t partition)
+                                        int32_t partition, int lane)
 {
-    uint8_t key[20];
+    uint8_t key[21] = {[20] = (uint8_t)lane};
     memcpy(key, topic_id->bytes, sizeof(topic_id->bytes));
     be32_put(key + sizeof(topic_id->bytes), (uint32_t)partition);
     struct broker_sender *sender = map_get(&broker->senders, slice_make(key, sizeof(key)));
@@ -381,6 +394,7 @@ static struct broker_sender *sender_get(struct broker *broker, const struct uuid
     memcpy(sender->key, key, sizeof(key));
     sender->topic_id = *topic_id;
     sender->partition = partition;
+    sender->has_tickets = lane >= 0;
     sender->producer_id = -1;
     list_init(&sender->waiting);
     list_init(&sender->in_flight);
@@ -395,7 +409,8 @@ static void append_serve(struct core *core, struct broker_call *call)
 {
     struct broker_append *append = CONTAINER_OF(call, struct broker_append, call);
     struct broker_sender *sender =
-        sender_get(broker_core(core)->broker, &append->topic->id, (int32_t)append->base_offset);
+        sender_get(broker_core(core)->broker, &append->topic->id, (int32_t)append->base_offset,
+                   ticket_lane(buf_range_slice(append->store.batch)));
     call->release = append_release;
     append->deadline_ns = core_now_ns(core) + WAIT_NS;
     if (!sender) {

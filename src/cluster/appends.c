@@ -3,6 +3,7 @@
 #include "cluster/appends.h"
 
 #include "lib/base/hash.h"
+#include "lib/record/ticket.h"
 #include "lib/wire/kafka_produce.h"
 
 #define PRODUCE_MIN        13 /* the first version with topic ids */
@@ -106,10 +107,18 @@ static const struct cluster_batch_ops appends_ops = QUEUE;
 static const struct cluster_batch_ops registry_ops = QUEUE;
 /* Transactions cannot share a request, so they are spread over several queues. */
 static const struct cluster_batch_ops lanes[] = {QUEUE, QUEUE, QUEUE, QUEUE};
+/* A request has one batch for a partition, and a batch with a ticket has only one record. */
+static const struct cluster_batch_ops ticket_lanes[] = {QUEUE, QUEUE, QUEUE, QUEUE, QUEUE, QUEUE,
+                                                        QUEUE, QUEUE, QUEUE, QUEUE, QUEUE, QUEUE,
+                                                        QUEUE, QUEUE, QUEUE, QUEUE};
+_Static_assert(COUNT_OF(ticket_lanes) == TICKET_LANES, "each lane has a queue");
 
 static const struct cluster_batch_ops *queue_of(const struct cluster_append *append)
 {
     struct slice id = append->transactional_id;
+    int lane = ticket_lane(append->batch);
+    if (lane >= 0)
+        return &ticket_lanes[lane];
     if (append->is_of_registry)
         return &registry_ops;
     return id.data ? &lanes[hash_java_magnitude(id) % COUNT_OF(lanes)] : &appends_ops;

@@ -52,9 +52,12 @@ static void respond_to_message(struct mqtt_conn *conn, const struct mqtt_pending
     uint8_t bytes[WIRE_MQTT_ACK_SIZE_MAX];
     uint8_t reason = pending->reason;
     bool has_failed = reason >= WIRE_MQTT_UNSPECIFIED;
-    /* 3.1.1 has no negative acknowledgement. A client would repeat a denied message forever. */
-    if (has_failed && conn->version == WIRE_MQTT_V3 && pending->type != WIRE_MQTT_PUBCOMP &&
-        !pending->is_denied) {
+    /* 3.1.1 has no negative acknowledgement. A client would repeat a denied message forever. A QoS
+     * 2 message that may have been stored must be repeated too, because an error would free its
+     * identifier. */
+    bool is_in_doubt = pending->type == WIRE_MQTT_PUBREC && reason == WIRE_MQTT_UNSPECIFIED;
+    if (has_failed && (conn->version == WIRE_MQTT_V3 || is_in_doubt) &&
+        pending->type != WIRE_MQTT_PUBCOMP && !pending->is_denied) {
         mqtt_conn_fail(conn, WIRE_MQTT_UNSPECIFIED, "a message could not be stored");
         return;
     }

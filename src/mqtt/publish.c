@@ -18,7 +18,7 @@ struct publishing {
     struct mqtt_pending *pending; /* NULL with QoS 0 */
     const struct wire_mqtt_message *original;
     struct mqtt_message message;
-    uint64_t number; /* with QoS 2: the same for a repetition; otherwise 0 */
+    uint64_t number; /* with QoS 2: its ticket, the same for a repetition; otherwise 0 */
 };
 
 /* Returns false if out of memory. */
@@ -34,7 +34,9 @@ static bool store(const struct publishing *publishing, enum nats_store where)
         publishing->pending ? mqtt_receipt_await(publishing->pending, memory) : SLICE_NULL;
     if (publishing->pending && !message.reply.data)
         return false;
-    /* A stream drops a repetition. A topic cannot, but its readers can. */
+    if (publishing->number)
+        publishing->pending->has_ticket = where == NATS_STORE_TOPIC;
+    /* A stream recognizes a repetition by this header, and a topic by the ticket. */
     char line[MQTT_OWN_LINES_SIZE_MAX] = "";
     if (publishing->original->qos == 2)
         (void)snprintf(line, sizeof(line), "%s: mqtt-%llu\r\n",
@@ -43,7 +45,7 @@ static bool store(const struct publishing *publishing, enum nats_store where)
     struct buf *buf =
         mqtt_message_request(mqtt_state_core(conn), &message, slice_text(line), &request);
     if (buf)
-        nats_store_append(&conn->client.conn, where, &request, buf, SLICE_NULL);
+        nats_store_append(&conn->client.conn, where, &request, buf, SLICE_NULL, publishing->number);
     buf_unref(buf);
     return buf != NULL;
 }

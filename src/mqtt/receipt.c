@@ -53,13 +53,15 @@ static void finish_refused(struct mqtt_pending *pending, struct slice answer)
                                         : NULL;
     struct slice why = json_get_string(error, "description");
     int64_t code = json_get_int(error, "code"), detail = json_get_int(error, "err_code");
-    /* These are nats-server's codes for a full server, account and stream. */
-    bool is_full = detail == 10023 || detail == 10002 || detail == 10077 || code == 429;
+    /* These are nats-server's codes for a full server, account and stream. A topic also uses them
+     * if it may have the message, which must then keep its ticket. */
+    bool is_full = !pending->has_ticket &&
+                   (detail == 10023 || detail == 10002 || detail == 10077 || code == 429);
     finish(pending,
-           code == 403   ? WIRE_MQTT_NOT_AUTHORIZED
-           : is_full     ? WIRE_MQTT_QUOTA
-           : code == 400 ? WIRE_MQTT_REFUSED
-                         : WIRE_MQTT_UNSPECIFIED,
+           code == 403                  ? WIRE_MQTT_NOT_AUTHORIZED
+           : is_full                    ? WIRE_MQTT_QUOTA
+           : code == 400 || code == 404 ? WIRE_MQTT_REFUSED
+                                        : WIRE_MQTT_UNSPECIFIED,
            why.size > 0 ? why : SLICE_LITERAL("the stream or topic is not available"));
     arena_deinit(&arena);
 }

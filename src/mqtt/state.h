@@ -100,8 +100,9 @@ struct mqtt_pending {
     enum wire_mqtt_type type; /* of the response */
     uint16_t id;
     uint8_t reason;
-    bool is_wanted; /* a subscriber, a stream or a topic has the message */
-    bool is_denied; /* the message has gone nowhere */
+    bool is_wanted;  /* a subscriber, a stream or a topic has the message */
+    bool has_ticket; /* it has QoS 2, and goes to a topic */
+    bool is_denied;  /* the message has gone nowhere */
     union {
         struct wire_mqtt_message message; /* PUBREC; it points into bytes */
         struct {                          /* SUBACK and UNSUBACK; bytes begins with the reasons */

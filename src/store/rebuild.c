@@ -14,6 +14,7 @@
 
 #include "lib/base/text.h"
 #include "lib/record/segment_name.h"
+#include "lib/record/ticket.h"
 #include "store/catalogue/catalogue.h"
 #include "store/data_dir.h"
 #include "store/log/compact.h"
@@ -90,7 +91,8 @@ static enum err batch_take(struct rebuild *rebuild, struct store_log *log, int64
     }
     log->place.size = step->position + header.size;
     log->committed = batch_last_offset(&header) + 1;
-    rebuild->producer_next = MAX(rebuild->producer_next, header.producer_id + 1);
+    if (header.producer_id < TICKET_PRODUCER_MIN)
+        rebuild->producer_next = MAX(rebuild->producer_next, header.producer_id + 1);
     return recover_batch(log, &header, batch);
 }
 

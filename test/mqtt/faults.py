@@ -15,6 +15,7 @@ import threading
 import unittest
 
 from lib import case
+from lib import command
 from lib import cutter
 from lib import leatd
 from mqtt import device
@@ -29,6 +30,7 @@ TIMEOUT_S = 60 * case.SLOWER
 SILENCE_S = 1  # after which a device tries another node
 WINDOW = 8
 NODES = (1, 2, 3)
+BINDING = "t.p4q2,t.p5q2"
 PADDING = b" " * 2000  # so that a long run cleans the log
 
 
@@ -146,7 +148,10 @@ class Subscriber(Client):
 
 
 class Load:
-    def __init__(self, test, ports):
+    """The messages with QoS 2 also go into a topic, through the Kafka listener at address()."""
+
+    def __init__(self, test, ports, address):
+        self.test, self.address = test, address
         self.ports, self.is_over, self.is_ending = ports, threading.Event(), False
         self.faults = collections.Counter()
         kinds = [(2, 5), (2, 4), (1, 5)]
@@ -196,6 +201,12 @@ class Load:
         self.is_ending = True
         self.wait(lambda: all(not each.pending and self.received(each) == each.count
                               for each in self.publishers))
+        done = command.run(self.address(), "consume", "t", "-e", "-f", "%k %v\\n")
+        stored = collections.defaultdict(list)
+        for key, number in map(str.split, done.out.splitlines()):
+            stored[key].append(int(number))
+        self.test.assertEqual(dict(stored), {f"t.{each.name}": list(range(each.count))
+                                             for each in self.publishers if each.qos == 2})
         print(f"seed {SEED}: {dict(self.faults)}, "
               f"messages by publisher { {each.name: each.count for each in self.publishers} }, "
               f"{sum(each.duplicates for each in self.subscribers)} duplicates with QoS 1")
@@ -236,7 +247,11 @@ def start_cluster(test, proxies=None):
             own = f'"nats://127.0.0.1:{proxy.target_port}"'
             if node.id != target:
                 node.config = node.config.replace(own, f'"nats://127.0.0.1:{proxy.port}"')
-    return cluster.start(), ports
+    cluster.start().create_topic("t", [list(NODES)])
+    test.assertEqual(command.run(cluster[1].address, "topic", "config", "t",
+                                 f"nats.subjects={BINDING}").code, command.OK)
+    cluster.barrier()
+    return cluster, ports
 
 
 class SingleTest(unittest.TestCase):
@@ -245,7 +260,9 @@ class SingleTest(unittest.TestCase):
         server = leatd.Server(config=listener(port), nats=True, cores=2)
         self.addCleanup(server.close)
         server.start()
-        load = Load(self, lambda: [port])
+        self.assertEqual(command.run(server.address, "topic", "create", "t", "-c",
+                                     f"nats.subjects={BINDING}").code, command.OK)
+        load = Load(self, lambda: [port], lambda: server.address)
         for fault in load.each_fault(["kill", "cut", "kill", "reload", "stop"]):
             if fault == "cut":
                 load.cut()
@@ -260,14 +277,17 @@ class ClusterTest(unittest.TestCase):
     def test_sessions_move_while_nodes_fail(self):
         cluster, ports = start_cluster(self)
         choose = random.Random(SEED)
-        load = Load(self, lambda: [ports[node.id] for node in cluster.running()])
+        load = Load(self, lambda: [ports[node.id] for node in cluster.running()],
+                    lambda: cluster[1].address)
         for fault in load.each_fault(["kill", "freeze", "elect", "stop"]):
-            cluster.wait_in_sync("__mqtt")
+            for name in "__mqtt", "t":
+                cluster.wait_in_sync(name)
             leader = cluster.leader("__mqtt")
             other = choose.choice(cluster.others(leader))
             node = leader if load.faults[fault] == 1 or choose.random() < 0.7 else other
             if fault == "elect":
-                cluster.lead(other, "__mqtt")
+                for name in "__mqtt", "t":
+                    cluster.lead(other, name)
                 continue
             getattr(cluster, fault)(node)
             load.progress()
@@ -277,7 +297,7 @@ class ClusterTest(unittest.TestCase):
     def test_cut_routes_and_reloads(self):
         proxies = {node: self.enterContext(contextlib.closing(cutter.Cutter())) for node in NODES}
         cluster, ports = start_cluster(self, proxies)
-        load = Load(self, lambda: list(ports.values()))
+        load = Load(self, lambda: list(ports.values()), lambda: cluster[1].address)
         for fault in load.each_fault(["cut routes", "reload", "cut"]):
             if fault == "cut":
                 load.cut()

@@ -79,7 +79,7 @@ enum mqtt_session_novelty {
 /* The result of a request. Whatever the request changed is on disk, and replicated in a cluster. */
 struct mqtt_session_result {
     uint64_t tag;    /* of the request */
-    uint64_t number; /* of a QoS 2 message: unique, and the same for its repetitions */
+    uint64_t number; /* of a QoS 2 message: its ticket, the same for its repetitions */
     enum mqtt_session_novelty novelty;
     enum wire_mqtt_reason reason;
     struct slice text; /* of mqtt_session_list() */

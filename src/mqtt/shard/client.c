@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "mqtt/shard/state.h"
 
+#define SPARE_SIZE_MAX ((size_t)256 << 10) /* of a lane's tickets */
+
 struct mqtt_client *mqtt_client_new(struct mqtt_shard *shard, uint64_t number)
 {
     struct mqtt_client *client = mqtt_shard_allocate(shard, sizeof(*client));
@@ -107,11 +109,42 @@ struct mqtt_incoming *mqtt_client_incoming(struct mqtt_shard *shard, struct mqtt
     return map_get_u64(&shard->incoming, incoming_key(client, id));
 }
 
+uint64_t mqtt_client_ticket(struct mqtt_shard *shard, const struct mqtt_client *client)
+{
+    /* Session numbers may be evenly spaced, so they are mixed. */
+    size_t lane = (client->number * UINT64_C(0x9e3779b97f4a7c15) >> 32) % TICKET_LANES;
+    struct text *spare = &shard->lanes[lane].spare;
+    uint64_t ticket;
+    if (spare->size == 0)
+        return ticket_first(shard->producer_base + shard->lanes[lane].count++ * TICKET_LANES +
+                            lane);
+    spare->size -= sizeof(ticket);
+    memcpy(&ticket, spare->data + spare->size, sizeof(ticket));
+    return ticket;
+}
+
+/* A ticket of an earlier load is not continued: after a restore, a topic may know its successor. */
+static void ticket_return(struct mqtt_shard *shard, uint64_t ticket)
+{
+    uint64_t index = ticket_producer(ticket) - shard->producer_base,
+             next = ticket_successor(ticket);
+    struct text *spare = &shard->lanes[index % TICKET_LANES].spare;
+    if (!next || index / TICKET_LANES >= shard->lanes[index % TICKET_LANES].count ||
+        spare->size >= SPARE_SIZE_MAX)
+        return;
+    text_add(spare, slice_make(&next, sizeof(next)));
+    if (spare->failed) {
+        text_deinit(spare);
+        text_init(spare);
+    }
+}
+
 static void incoming_free(struct mqtt_shard *shard, struct mqtt_client *client,
                           struct mqtt_incoming *take_incoming)
 {
     map_remove_u64(&shard->incoming, incoming_key(client, take_incoming->id));
     list_remove(&take_incoming->node);
+    ticket_return(shard, take_incoming->number);
     mqtt_shard_release(shard, take_incoming, sizeof(*take_incoming));
 }
 

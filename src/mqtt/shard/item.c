@@ -28,7 +28,7 @@
 //                      has one number for each, in order: twice its distance from the position,
 //                      plus 1 if PUBREC has arrived
 //   10 RETAINED        message (0: deleted), hash of the publisher's identifier, "account", "topic"
-//   11 INCOMING        session, packet identifier of a QoS 2 message that awaits PUBREL, message
+//   11 INCOMING        session, packet identifier of a QoS 2 message that awaits PUBREL, its ticket
 //                      (0: released), flags: 1 streams and topics have it
 //
 // Message flags are the QoS in bits 0 and 1, 4 retain, and 8 the expiry interval is set. An entry

@@ -33,7 +33,7 @@ static void publish(struct mqtt_shard *shard, struct mqtt_client *client,
         if (client && client->flags & MQTT_ITEM_IS_V3 && request->flags & MQTT_ITEM_QOS)
             client->is_refusing = true;
     } else if (is_once) {
-        result->number = ++shard->counter;
+        result->number = mqtt_client_ticket(shard, client);
         mqtt_client_set_incoming(shard, client,
                                  &(struct mqtt_item){.id = request->id, .number = result->number});
     }

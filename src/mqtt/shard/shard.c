@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "lib/base/hash.h"
 #include "mqtt/shard/state.h"
 
 #define TIMERS_PER_RUN 1024
@@ -200,7 +201,8 @@ enum err mqtt_shard_load(struct mqtt_shard *shard, int64_t offset, struct slice 
     shard->stats.log_bytes += chunk.size;
     shard->offset_next = offset + 1;
     for (const uint8_t *at = rest.data; !(err = mqtt_item_read(&rest, &item)); at = rest.data) {
-        uint64_t highest = MAX(MAX(item.session, item.number), item.position);
+        uint64_t number = item.kind == MQTT_ITEM_INCOMING ? 0 : item.number;
+        uint64_t highest = MAX(MAX(item.session, number), item.position);
         if (item.kind >= MQTT_ITEM_CONNECT || highest >= NUMBER_LIMIT ||
             item.time_ms >= NUMBER_LIMIT)
             return ERR_CORRUPT;
@@ -356,6 +358,9 @@ struct mqtt_shard *mqtt_shard_new(const struct mqtt_shard_options *options)
         &shard->urgent,  &shard->lazy,     &shard->stale_clients, &shard->stale_retained,
     };
     shard->options = *options;
+    /* The seed of the maps stays secret. The base has 48 bits, and leaves room for counting. */
+    uint64_t random = hash_siphash((uint64_t[2]){options->seed, 0}, SLICE_LITERAL("tickets"));
+    shard->producer_base = ((random >> 16) / TICKET_LANES + 1) * TICKET_LANES;
     shard->overhead.budget = options->budget;
     for (size_t i = 0; i < COUNT_OF(maps); i++)
         map_init(maps[i], options->seed);
@@ -409,5 +414,7 @@ void mqtt_shard_free(struct mqtt_shard *take_shard)
     budget_overhead_set(&shard->overhead, 0);
     interest_free(shard->interest);
     text_deinit(&shard->subject);
+    for (size_t i = 0; i < TICKET_LANES; i++)
+        text_deinit(&shard->lanes[i].spare);
     free(shard);
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdio.h>
 
+#include "lib/record/ticket.h"
 #include "lib/wire/mqtt_topic.h"
 #include "mqtt/shard/shard_fixture.h"
 
@@ -355,6 +356,35 @@ static void test_damage_costs_only_its_own_messages(void **state)
     fixture_deinit(&f);
 }
 
+static uint64_t ticket_of(struct fixture *f, uint16_t id)
+{
+    struct mqtt_item event = {0};
+    ASK(f, .kind = MQTT_ITEM_PUBLISH, .token = 1, .flags = 2, .id = id,
+        .topic = SLICE_LITERAL("t"));
+    assert_true(take(f, MQTT_ITEM_RESULT, 1, &event) > 0);
+    return event.number;
+}
+
+static void test_only_a_released_ticket_of_this_load_is_continued(void **state)
+{
+    struct fixture f;
+    fixture_init(&f, LARGE, LARGE);
+    JOIN(&f, 1, .expiry_s = NEVER);
+    uint64_t first = ticket_of(&f, 1), second = ticket_of(&f, 2);
+    assert_true(ticket_producer(second) == ticket_producer(first) + TICKET_LANES);
+    ASK(&f, .kind = MQTT_ITEM_RELEASE, .token = 1, .id = 1);
+    assert_true(ticket_of(&f, 3) == first + 1);
+    assert_true(ticket_successor(first + INT16_MAX - 1) == 0);
+    f.options.seed++;
+    fixture_load(&f);
+    JOIN(&f, 1, .expiry_s = NEVER);
+    assert_true(ticket_of(&f, 2) == second);
+    ASK(&f, .kind = MQTT_ITEM_RELEASE, .token = 1, .id = 2);
+    uint64_t fresh = ticket_producer(ticket_of(&f, 2));
+    assert_true(fresh != ticket_producer(first) && fresh != ticket_producer(second));
+    fixture_deinit(&f);
+}
+
 static void test_the_documented_format_loads_and_an_unknown_one_does_not(void **state)
 {
     static const uint8_t chunk[] = {
@@ -405,6 +435,7 @@ int main(void)
         cmocka_unit_test(test_a_group_waits_for_members_and_takes_messages_back),
         cmocka_unit_test(test_a_group_does_not_overfill_the_queue_of_a_member),
         cmocka_unit_test(test_damage_costs_only_its_own_messages),
+        cmocka_unit_test(test_only_a_released_ticket_of_this_load_is_continued),
         cmocka_unit_test(test_the_documented_format_loads_and_an_unknown_one_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,7 @@
 #include "lib/base/map.h"
 #include "lib/base/tree.h"
 #include "lib/interest/interest.h"
+#include "lib/record/ticket.h"
 #include "mqtt/shard/shard.h"
 
 #define MQTT_NEVER      UINT32_MAX /* as a session's expiry interval */
@@ -150,6 +151,11 @@ struct mqtt_shard {
     struct mqtt_shard_stats stats;
     int64_t now_ms;
     uint64_t counter;
+    uint64_t producer_base; /* random, so that no other load or cluster issues the same tickets */
+    struct {
+        uint64_t count;    /* of the producers that this load has begun */
+        struct text spare; /* a stack of tickets */
+    } lanes[TICKET_LANES];
     bool is_started;
     bool has_failed; /* out of memory, so that the state may be incomplete */
     struct interest *interest;
@@ -263,6 +269,8 @@ void mqtt_client_schedule(struct mqtt_shard *shard, struct mqtt_client *client);
 bool mqtt_client_check(struct mqtt_shard *shard, struct mqtt_client *client);
 struct mqtt_incoming *mqtt_client_incoming(struct mqtt_shard *shard, struct mqtt_client *client,
                                            uint16_t id);
+/* Returns the ticket for a new QoS 2 message. Those of a session share a lane. */
+uint64_t mqtt_client_ticket(struct mqtt_shard *shard, const struct mqtt_client *client);
 /* Applies and records an INCOMING. */
 void mqtt_client_set_incoming(struct mqtt_shard *shard, struct mqtt_client *client,
                               const struct mqtt_item *item);

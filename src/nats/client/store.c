@@ -139,13 +139,13 @@ static void send_to_core_0(struct nats_conn *conn, const struct nats_message *me
 }
 
 static void append_to_topic(struct nats_conn *conn, const struct wire_nats_request *request,
-                            struct buf *buf)
+                            struct buf *buf, uint64_t ticket)
 {
     const struct interest_match *match;
     if (nats_view_has(conn->acc, request->subject)) {
-        nats_view_publish_handle(conn, request, buf);
+        nats_view_publish_once(conn, request, buf, NULL, ticket);
     } else if (!interest_match(conn->acc->interest, request->subject, &match) && topic_of(match)) {
-        nats_view_publish_bound(conn, request, topic_of(match));
+        nats_view_publish_once(conn, request, buf, topic_of(match), ticket);
     } else {
         struct nats_message message = message_of(conn, request, buf);
         fail(conn->home, &message);
@@ -154,12 +154,12 @@ static void append_to_topic(struct nats_conn *conn, const struct wire_nats_reque
 
 void nats_store_append(struct nats_conn *conn, enum nats_store store,
                        const struct wire_nats_request *request, struct buf *buf,
-                       struct slice run_as)
+                       struct slice run_as, uint64_t ticket)
 {
     struct nats_core *home = conn->home;
     CHECK(store != NATS_STORE_NONE);
     if (store == NATS_STORE_TOPIC) {
-        append_to_topic(conn, request, buf);
+        append_to_topic(conn, request, buf, ticket);
         return;
     }
     struct nats_message plain = message_of(conn, request, buf), message = plain;

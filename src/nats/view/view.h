@@ -35,5 +35,9 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
 /* view_publish.c: appends a message on a subject bound to the topic; subscribers have it. */
 void nats_view_publish_bound(struct nats_conn *conn, const struct wire_nats_request *request,
                              const struct broker_topic *topic);
+/* Like the two above, where topic is NULL for a message below the prefix. A repetition with the
+ * same ticket (lib/record/ticket.h) is confirmed, but not appended. 0 is no ticket. */
+void nats_view_publish_once(struct nats_conn *conn, const struct wire_nats_request *request,
+                            struct buf *buf, const struct broker_topic *topic, uint64_t ticket);
 /* Appends the gathered messages; call at the end of an input. */
 void nats_view_publish_flush(struct nats_conn *conn);

@@ -12,6 +12,7 @@
 #include "broker/routed.h"
 #include "lib/base/hash.h"
 #include "lib/json/json.h"
+#include "lib/record/ticket.h"
 #include "lib/wire/nats_record.h"
 #include "nats/delivery/authorizer.h"
 #include "nats/delivery/move.h"
@@ -276,7 +277,8 @@ static int32_t choose_partition(const struct nats_conn *conn, const struct broke
 struct target {
     const struct broker_topic *topic;
     int32_t partition;
-    bool is_bound; /* it came on a subject that is bound to the topic */
+    bool is_bound;   /* it came on a subject that is bound to the topic */
+    uint64_t ticket; /* 0: none */
 };
 
 static struct nats_view_append *append_open(struct nats_conn *conn, const struct target *target)
@@ -295,6 +297,8 @@ static struct nats_view_append *append_open(struct nats_conn *conn, const struct
     append->is_bound = target->is_bound;
     build_init(&append->build, (size_t)target->topic->config->max_message_bytes);
     append->build.header.attributes |= target->is_bound ? BATCH_DELIVERED : 0;
+    if (target->ticket)
+        ticket_put(&append->build.header, target->ticket);
     text_init(&append->replies);
     conn->append = append;
     return append;
@@ -323,7 +327,7 @@ static enum err append_add(struct nats_view_append *append, const struct build_r
 static enum err gather(struct nats_conn *conn, const struct target *target,
                        const struct build_record *record, struct slice reply)
 {
-    bool is_alone = record->timestamp_ms != core_wall_ms(conn->home->core);
+    bool is_alone = target->ticket || record->timestamp_ms != core_wall_ms(conn->home->core);
     if (is_alone)
         nats_view_publish_flush(conn);
     struct nats_view_append *append = append_open(conn, target);
@@ -425,9 +429,9 @@ static enum err append_record(struct nats_conn *conn, const struct wire_nats_req
 }
 
 static void append_message(struct nats_conn *conn, const struct wire_nats_request *request,
-                           const struct broker_topic *topic, bool is_bound)
+                           const struct broker_topic *topic, bool is_bound, uint64_t ticket)
 {
-    struct target target = {.topic = topic, .is_bound = is_bound};
+    struct target target = {.topic = topic, .is_bound = is_bound, .ticket = ticket};
     struct diag diag = {{0}};
     if (!nats_view_shows(topic)) {
         refuse(conn, request, BAD_REQUEST, "the topic is internal");
@@ -442,7 +446,7 @@ static void append_message(struct nats_conn *conn, const struct wire_nats_reques
 void nats_view_publish_bound(struct nats_conn *conn, const struct wire_nats_request *request,
                              const struct broker_topic *topic)
 {
-    append_message(conn, request, topic, true);
+    append_message(conn, request, topic, true, 0);
 }
 
 /* --- topics that are not there yet ------------------------------------------------------------ */
@@ -454,6 +458,7 @@ struct creation {
     struct nats_conn *conn;
     struct wire_nats_request request; /* in buf */
     struct buf *buf;
+    uint64_t ticket;
     uint8_t name[BROKER_SUBJECT_VIEW_SIZE_MAX];
 };
 
@@ -465,7 +470,7 @@ static void created(struct broker_call *call)
     const struct broker_topic *topic =
         broker_topic_find(conn->home->core, BROKER_SCOPE_BOTH, creation->create.name);
     if (topic) {
-        append_message(conn, &creation->request, topic, false);
+        append_message(conn, &creation->request, topic, false, creation->ticket);
         nats_view_publish_flush(conn);
     } else {
         bool is_name = err == ERR_INVALID || err == ERR_LIMIT;
@@ -481,7 +486,7 @@ static void created(struct broker_call *call)
 }
 
 static void create_topic(struct nats_conn *conn, const struct wire_nats_request *request,
-                         struct slice name, struct buf *buf)
+                         struct slice name, struct buf *buf, uint64_t ticket)
 {
     struct creation *creation = calloc(1, sizeof(*creation));
     if (!creation) {
@@ -492,6 +497,7 @@ static void create_topic(struct nats_conn *conn, const struct wire_nats_request 
     creation->conn = conn;
     creation->request = *request;
     creation->buf = buf_ref(buf);
+    creation->ticket = ticket;
     memcpy(creation->name, name.data, name.size);
     creation->create = (struct broker_topic_create){
         .call.done = created,
@@ -507,8 +513,8 @@ static void create_topic(struct nats_conn *conn, const struct wire_nats_request 
     broker_topic_create(conn->home->core, &creation->create);
 }
 
-void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_request *request,
-                              struct buf *buf)
+static void publish_by_name(struct nats_conn *conn, const struct wire_nats_request *request,
+                            struct buf *buf, uint64_t ticket)
 {
     struct core *core = conn->home->core;
     uint8_t memory[BROKER_SUBJECT_VIEW_SIZE_MAX];
@@ -523,7 +529,7 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
     }
     const struct broker_topic *topic = broker_topic_find(core, BROKER_SCOPE_BOTH, name);
     if (topic)
-        append_message(conn, request, topic, false);
+        append_message(conn, request, topic, false, ticket);
     else if (!broker_cluster_is_known(core))
         refuse(conn, request, STORE_FAILED, "the topics of the cluster are not known yet");
     else if (name.size > 1 && memcmp(name.data, "__", 2) == 0)
@@ -533,5 +539,20 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
     else if (!nats_authorizer_may_create(conn, name))
         refuse(conn, request, NOT_FOUND, "unknown topic, which this user may not create");
     else
-        create_topic(conn, request, name, buf);
+        create_topic(conn, request, name, buf, ticket);
+}
+
+void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_request *request,
+                              struct buf *buf)
+{
+    publish_by_name(conn, request, buf, 0);
+}
+
+void nats_view_publish_once(struct nats_conn *conn, const struct wire_nats_request *request,
+                            struct buf *buf, const struct broker_topic *topic, uint64_t ticket)
+{
+    if (topic)
+        append_message(conn, request, topic, true, ticket);
+    else
+        publish_by_name(conn, request, buf, ticket);
 }
