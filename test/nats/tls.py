@@ -144,6 +144,25 @@ class TlsTest(unittest.TestCase):
         client.sendall(b'CONNECT {"user":"carol@leat.example","pass":"x"}\r\nPING\r\n')
         self.assertIn(b"Authorization Violation", client.recv(1000))
 
+    def test_the_user_of_a_certificate_needs_it_on_every_listener(self):
+        tls = (f'tls {{ cert_file: "{self.folder}/server.crt", key_file: "{self.folder}/server.key"'
+               f', ca_file: "{self.folder}/ca.crt", verify_and_map: true }}')
+        users = ('authorization { users: [{ user: "carol@leat.example" },'
+                 '{ user: plain, allowed_connection_types: [STANDARD] }] }')
+        for block in ("websocket", "mqtt", "leafnodes"):
+            server = leatd.Server(nats=True, config=(
+                f'{block} {{ listen: "127.0.0.1:{leatd.free_port()}", {tls} }}\n{users}\n'
+                "kafka { anonymous: true }"))
+            self.addCleanup(server.close)
+            server.start()
+            for user, answer in (("carol@leat.example", b"Authorization"), ("plain", b"PONG")):
+                with self.subTest(block, user=user):
+                    wire = self.dial(server)
+                    self.info(wire)
+                    wire.sendall(b'CONNECT {"verbose":false,"user":"%s"}\r\nPING\r\n' %
+                                 user.encode())
+                    self.assertIn(answer, wire.recv(1000))
+
     def test_both_on_one_port(self):
         server = self.serve(top="allow_non_tls: true")
         for is_secure in (True, False):

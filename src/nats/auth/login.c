@@ -80,6 +80,25 @@ static bool has_signed(const struct nats_user *user, const struct nats_credentia
            security_nkey_verify(user->nkey, given->nonce, signature);
 }
 
+/* A user without a password exists for a certificate if any listener can map one to it. The name
+ * alone must then open no other listener. */
+static bool needs_certificate(struct nats_config *config, const struct nats_user *user)
+{
+    if (user->password.size > 0)
+        return false;
+    if (config->tls.maps)
+        return true;
+    if (config->has_own_users || user == config->no_auth_user)
+        return false;
+    for (unsigned i = 0; i < NATS_KIND_COUNT; i++) {
+        const struct nats_config *view =
+            nats_config_view(config->base ? config->base : config, 1U << i);
+        if (view && view->tls.maps && !view->has_own_users && !(user->kept_out & view->kind))
+            return true;
+    }
+    return false;
+}
+
 const struct security_principal *nats_login_authenticate(struct nats_config *config,
                                                          const struct nats_credentials *given)
 {
@@ -94,8 +113,8 @@ const struct security_principal *nats_login_authenticate(struct nats_config *con
         return user == config->no_auth_user || has_signed(user, given)
                    ? admit(config, user, SECURITY_LOGIN_NKEY)
                    : NULL;
-    if (user && user->password.size == 0 && config->tls.maps)
-        return NULL; /* this user must authenticate by certificate */
+    if (user && needs_certificate(config, user))
+        return NULL;
     if (user)
         return security_password_check(user->password, given->pass)
                    ? admit(config, user, SECURITY_LOGIN_PASSWORD)
