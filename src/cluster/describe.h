@@ -9,9 +9,11 @@
  * that. Any core. */
 void cluster_describe_send(struct cluster *cluster, struct core *core, struct cluster_call *call);
 
+/* The text lives as long as the cluster. Read it on core 0; it is empty until a new node joins. */
+const char *cluster_describe_id(const struct cluster *cluster);
+
 /* --- On core 0, when the image is loaded --- */
 
-const char *cluster_describe_id(const struct cluster *cluster);
 /* Returns the offset of the last record in the image. */
 int64_t cluster_describe_offset(const struct cluster *cluster);
 /* Returns the broker that coordinates the key, or -1. type is 0 for a group, 1 for a transactional

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/http.h"
 
+#include "cluster/describe.h"
 #include "kafka/internal.h"
 #include "nats/client/internal.h"
 #include "server/settings/address.h"
@@ -330,7 +331,10 @@ enum err server_http_listen(struct server_http *http, struct monitor_pages_optio
     err = add_sql(http, pages, settings);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));
-    rest_init(&http->rest, pages->reactor, settings->nats->view_prefix);
+    rest_init(&http->rest, pages->reactor, settings->nats->view_prefix,
+              pages->cluster && settings->cluster.holds_partitions
+                  ? cluster_describe_id(pages->cluster)
+                  : broker_cluster_id(pages->broker));
     if (http->admin && !settings->console_is_read_only)
         admin_add(http->admin, &http->rest.pages);
     if (!err && http->admin)

@@ -9,6 +9,7 @@ import urllib.parse
 
 import kafka.partitioner.default
 
+from lib import api
 from lib import case
 from lib import jetstream
 from lib import masked
@@ -141,6 +142,8 @@ class RoutesTest(Http, sql.SqlCase):
     def test_version_3_reports_each_record(self):
         topic = self.topic(2)
         cluster = json.load(self.start("GET", "/v3/clusters"))["data"][0]["cluster_id"]
+        with api.Client(self.server.port) as client:
+            self.assertEqual(cluster, client.ask("Metadata", 12, topics=[])["cluster_id"])
         records = [
             {"partition_id": 1, "timestamp": "2026-02-05T20:14:42.5+01:00",
              "headers": [{"name": "h", "value": encoded(b"1")}, {"name": "none"}],

@@ -205,7 +205,7 @@ static void add_report(struct json_writer *w, const struct rest_writer *writer,
     char time[DATE_TEXT_SIZE];
     json_object(w, NULL);
     json_int(w, "error_code", 200);
-    json_text(w, "cluster_id", broker_cluster_id(broker_of(writer->rest->core)));
+    json_text(w, "cluster_id", writer->rest->cluster_id);
     json_string(w, "topic_name", writer->name);
     json_int(w, "partition_id", record->partition);
     json_int(w, "offset", record->offset);
@@ -246,7 +246,7 @@ static void list_clusters(const struct rest *rest, struct admin_call *call)
     json_array(w, "data");
     json_object(w, NULL);
     json_text(w, "kind", "KafkaCluster");
-    json_text(w, "cluster_id", broker_cluster_id(broker_of(rest->core)));
+    json_text(w, "cluster_id", rest->cluster_id);
     json_end(w);
     json_end(w);
     json_end(w);

@@ -10,13 +10,15 @@
 /* A body is parsed in one turn of core 0. */
 #define PROXY_BODY_SIZE_MAX ((size_t)16 << 20)
 
-void rest_init(struct rest *rest, struct reactor *reactor, struct slice view_prefix)
+void rest_init(struct rest *rest, struct reactor *reactor, struct slice view_prefix,
+               const char *cluster_id)
 {
     /* As for Kafka producers, the audit log gets only the refusals. */
     const struct admin_act refusals = {.operation = "write", .resource = "topic", .is_read = true};
     *rest = (struct rest){
         .core = reactor_core(reactor, 0),
         .view_prefix = view_prefix,
+        .cluster_id = cluster_id,
         .page = {{.path = "/api/v1/publish",
                   .content_type = "application/json",
                   .fn = rest_publish,
