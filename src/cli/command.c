@@ -97,7 +97,7 @@ static struct slice nearest_word(const char *noun, const char *word)
 /* Returns where to find a command that users know from another tool, or NULL. */
 static const char *find_elsewhere(const char *noun, const char *word)
 {
-    if (*noun ? strcmp(noun, "consumer") == 0 && !nearest_word(noun, word).data
+    if (*noun ? is_listed("consumer stream", noun) && !nearest_word(noun, word).data
               : is_listed("stream streams kv object obj bucket buckets request", word))
         return "use the nats tool for streams, consumers and buckets: nats stream ls, nats kv ls";
     if (!*noun && is_listed("registry subject", word))
