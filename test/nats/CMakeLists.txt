@@ -32,8 +32,6 @@ leat_talk(NAME talk_nats_routes SCRIPT routes.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_routes_topics SCRIPT routes_topics.py LABEL talk TIMEOUT 240 SERIAL)
 leat_talk(NAME talk_nats_routes_wire SCRIPT routes_wire.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_leaves SCRIPT leaves.py LABEL talk TIMEOUT 300)
-leat_talk(NAME talk_nats_leaves_guards SCRIPT leaves_guards.py LABEL talk TIMEOUT 240
-          ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_nats_slow SCRIPT slow.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_subscriptions SCRIPT subscriptions.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_nats_advisories SCRIPT advisories.py LABEL talk TIMEOUT 120)
@@ -61,6 +59,7 @@ endif()
 if(TARGET leat)
   leat_talk(NAME talk_nats_jetstream_kafka SCRIPT jetstream_kafka.py LABEL talk TIMEOUT 240
             ENV LEAT=$<TARGET_FILE:leat>)
+  leat_talk(NAME talk_nats_leaves_guards SCRIPT leaves_guards.py LABEL talk TIMEOUT 240)
 endif()
 # The same answers while streams and connections keep moving between three cores.
 foreach(name batches external runs)

@@ -86,6 +86,7 @@ BASES = {
                   "authorization": {"users": users("g") + users("h")}},
     "mqtt": {"mqtt": {"listen": "127.0.0.1:@MQTT@"},
              "authorization": {"users": users("g") + users("h")}},
+    "leafnodes": {"leafnodes": {"listen": "127.0.0.1:@LEAF@"}},
     "cluster": {"cluster": {"name": "c", "listen": "127.0.0.1:@ROUTE@"}},
 }
 
@@ -234,6 +235,8 @@ NATS = within("plain", {
     "tls": alone(KEYS, OTHER_KEYS),
     "websocket": alone(*({"listen": each, "no_tls": True} for each in addresses())),
     "mqtt": alone(*({"listen": each} for each in addresses())),
+    "leafnodes": alone(*({"listen": each} for each in addresses())),
+    "default_js_domain": unstarted({"$G": "one"}, {"$G": "two"}),
     "jetstream": alone(False, {"domain": "d"}),
     "cluster": alone(*({"name": "c", "listen": each} for each in addresses())),
     "queue_groups": ({"balance": "least_loaded"}, {"balance": "random"}),
@@ -315,6 +318,16 @@ MQTT = within("mqtt", {
     "consumer_replicas": (1, 2), "consumer_memory_storage": SWITCH,
 })
 
+LEAF_RELOAD = elsewhere("nats/leaves.py::test_a_reload_changes_only_the_links_that_it_concerns")
+LEAFNODES = within("leafnodes", {
+    "listen": addresses(), "authorization": LEAF_RELOAD, "remotes": LEAF_RELOAD,
+    "tls": Row(KEYS, OTHER_KEYS, is_refused=True, start="alone"),
+    "advertise": ("one", "two"), "no_advertise": SWITCH,
+    "min_version": ("2.8.0", "2.9.0"),
+    "isolate_leafnode_interest": SWITCH, "reconnect": Row("1s", "2s", proof=UNOBSERVED),
+    "dial_timeout": ("1s", "2s"), "write_deadline": ("1s", "2s"), "compression": ("off", "s2_auto"),
+})
+
 CLUSTER = within("cluster", {
     "name": ("one", "two"), "listen": addresses(),
     "routes": elsewhere("nats/routes.py::test_reload_adds_a_route_and_an_account"),
@@ -357,6 +370,7 @@ TABLES = {
     "The block tls": (("tls",), TLS),
     "The block websocket": (("websocket",), WEBSOCKET),
     "The block mqtt": (("mqtt",), MQTT),
+    "The block leafnodes": (("leafnodes",), LEAFNODES),
     "The block cluster": (("cluster",), CLUSTER),
     "The block jetstream": (("jetstream",), JETSTREAM),
 }

@@ -271,6 +271,9 @@ class ReloadTest(unittest.TestCase):
     def test_mqtt(self):
         self.check("The block mqtt")
 
+    def test_leafnodes(self):
+        self.check("The block leafnodes")
+
     def test_routes(self):
         self.check("The block cluster")
 
