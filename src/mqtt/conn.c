@@ -8,8 +8,9 @@
 #include "nats/delivery/foreign.h"
 #include "nats/view/view.h"
 
-#define STEPS_MAX 64 /* packets and deliveries between two looks at the clock */
-#define LINGER_MS 2000
+#define STEPS_MAX         64 /* packets and deliveries between two looks at the clock */
+#define LINGER_MS         2000
+#define SHORT_PACKET_SIZE 2048 /* up to which an unfinished packet keeps no whole buffer */
 
 /* Why a connection ends, in the terms of NATS and of MQTT. The first match counts. */
 static const struct {
@@ -247,6 +248,15 @@ static size_t frame(struct mqtt_conn *conn, struct slice input)
     return size <= size_max ? size : 0;
 }
 
+/* An unfinished packet keeps a buffer that counts as small, so many of them could take the last
+ * memory, which the routes and the requests to the controllers need. */
+static void await_rest(struct mqtt_conn *conn, size_t size)
+{
+    const struct budget *budget = budget_of(conn);
+    if (size > SHORT_PACKET_SIZE && budget_used(budget) > budget->size_max - budget->spare_size / 4)
+        mqtt_conn_fail(conn, WIRE_MQTT_QUOTA, "no memory is left for an unfinished packet");
+}
+
 static struct conn_taken input(struct conn *socket, struct buf_range range)
 {
     struct mqtt_conn *conn = conn_state(socket);
@@ -262,6 +272,7 @@ static struct conn_taken input(struct conn *socket, struct buf_range range)
         size_t size = frame(conn, rest);
         if (size == 0 || size > rest.size) {
             taken.wanted = size;
+            await_rest(conn, size);
             break;
         }
         taken.consumed += size;

@@ -186,18 +186,20 @@ class ChangesTest(client.Case):
         case.eventually(lambda: sender.publish("t") == client.NO_SUBSCRIBERS, device.TIMEOUT_S, 0.1)
 
     def test_memory_bounds_unfinished_packets(self):
-        unfinished = b"\x30" + device.varint(1 << 20) + bytes(1000000)
-        bystander = self.connect().subscribe("alive", 0)
-        senders = [self.connect() for _ in range(100)]
-        for sender in senders:
+        bystander, other = self.connect().subscribe("alive", 0), self.connect()
+        senders = [self.connect() for _ in range(300)]
+        for sender, size in zip(senders, [1 << 20] * 100 + [50000] * 200):
             sender.socket.settimeout(0.02)
             with contextlib.suppress(ConnectionError, TimeoutError):
-                sender.socket.sendall(unfinished)
+                sender.socket.sendall(b"\x30" + device.varint(size) + bytes(size - 100))
+        self.expect_log("no memory is left for an unfinished packet")
+        self.assertEqual(other.publish("alive"), 0)
+        self.assertEqual(bystander.next().topic, "alive")
         if leatd.SLOWER == 1:  # a sanitizer has memory of its own
             self.assertLess(self.server.rss_peak_bytes(), 90 << 20)
         for sender in senders:
             sender.close()
-        case.eventually(lambda: self.page("/varz")["connections"] <= 1, device.TIMEOUT_S)
+        case.eventually(lambda: self.page("/varz")["connections"] <= 2, device.TIMEOUT_S)
         self.connect().post("alive")
         self.assertEqual(bystander.next().topic, "alive")
 
