@@ -143,8 +143,10 @@ static void ended(void *owner, enum wire_mqtt_reason reason)
     mqtt_conn_fail(owner, reason,
                    reason == WIRE_MQTT_TAKEN_OVER       ? "another connection has the client id"
                    : reason == WIRE_MQTT_ADMINISTRATIVE ? "the session was deleted"
-                   : reason == WIRE_MQTT_QUOTA          ? "there is no room for the session"
-                                                        : "the sessions are not available");
+                   : reason == WIRE_MQTT_BAD_CLIENT_ID
+                       ? "the client id has a session of another user"
+                   : reason == WIRE_MQTT_QUOTA ? "there is no room for the session"
+                                               : "the sessions are not available");
 }
 
 static const struct mqtt_session_ops session_ops = {

@@ -41,6 +41,15 @@ class AccountsTest(client.Case):
         a.publish("shared/1")
         self.assertEqual(b.next().topic, "from/shared/1")
 
+    def test_a_persistent_session_belongs_to_its_user(self):
+        self.connect("own", user="a", session_expiry=600).subscribe("mine", 1).leave()
+        self.connect(user="a").publish("mine")
+        for clean in False, True:
+            self.assertEqual([self.dial(version).log_in("own", "guest", clean=clean).reason
+                              for version in (4, 5)], [2, 0x85])
+        self.assertEqual(self.connect("own", user="a", clean=False).next().topic, "mine")
+        self.connect("own", user="guest")  # The last connection had no expiry interval.
+
     def test_permissions(self):
         owner = self.connect(user="a")
         owner.publish("open/secret", retain=True)

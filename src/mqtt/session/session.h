@@ -100,8 +100,9 @@ struct mqtt_session_ops {
     void (*release)(void *owner, uint16_t id, enum wire_mqtt_reason reason);
     /* mqtt_session_is_catching_up() has become false. May be NULL. */
     void (*caught_up)(void *owner);
-    /* The connection must end, with CONNACK or DISCONNECT: TAKEN_OVER, ADMINISTRATIVE, QUOTA or
-     * UNAVAILABLE. This is the last callback; the owner still calls mqtt_session_close(). */
+    /* The connection must end, with CONNACK or DISCONNECT: TAKEN_OVER, ADMINISTRATIVE, QUOTA,
+     * BAD_CLIENT_ID or UNAVAILABLE. This is the last callback; the owner still calls
+     * mqtt_session_close(). */
     void (*ended)(void *owner, enum wire_mqtt_reason reason);
 };
 
@@ -109,7 +110,7 @@ struct mqtt_session_options {
     const struct mqtt_session_ops *ops;
     void *owner;
     struct slice account; /* its name */
-    struct slice user;    /* another user with the same client identifier gets an empty session */
+    struct slice user;    /* another user cannot take over a session that has an expiry interval */
     struct slice run_as;  /* opaque; stored with the will */
     /* Uses client_id, which must not be empty, version, is_clean, will, will_delay_s,
      * session_expiry_s (UINT32_MAX: never) and receive_max. For 3.1.1, set session_expiry_s to 0

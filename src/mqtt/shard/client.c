@@ -387,11 +387,21 @@ static struct mqtt_client *take_over(struct mqtt_shard *shard, struct mqtt_clien
 }
 
 static struct mqtt_client *connection_begin(struct mqtt_shard *shard,
-                                            const struct mqtt_item *request)
+                                            const struct mqtt_item *request,
+                                            enum wire_mqtt_reason *out_refusal)
 {
     struct mqtt_account *account = mqtt_shard_account(shard, request->account);
     struct mqtt_client *client =
         account ? mqtt_client_find(&account->clients, request->name) : NULL;
+    *out_refusal = WIRE_MQTT_QUOTA;
+    /* Another user must neither read nor delete the queue of a session that has not expired. */
+    if (client && client->expiry_s > 0 && !slice_equal(client->user, request->user)) {
+        if (client->token || absence_check(shard, client)) {
+            *out_refusal = WIRE_MQTT_BAD_CLIENT_ID;
+            return NULL;
+        }
+        client = NULL;
+    }
     /* A known client may always return, because only that empties its queue. */
     if (!account || (!client && !mqtt_shard_admits(shard)))
         return NULL;
@@ -417,11 +427,11 @@ void mqtt_client_connect(struct mqtt_shard *shard, struct mqtt_front *front,
 {
     /* A known token means that the front repeats a request whose answer was lost. */
     struct mqtt_client *client = map_get_u64(&shard->by_token, request->token);
-    if (!client && !(client = connection_begin(shard, request))) {
+    enum wire_mqtt_reason refusal;
+    if (!client && !(client = connection_begin(shard, request, &refusal))) {
         mqtt_chunk_event(shard, front,
-                         &(struct mqtt_item){.kind = MQTT_ITEM_ENDED,
-                                             .token = request->token,
-                                             .flags = WIRE_MQTT_QUOTA});
+                         &(struct mqtt_item){
+                             .kind = MQTT_ITEM_ENDED, .token = request->token, .flags = refusal});
         return;
     }
     mqtt_client_attach(shard, client, front, request);

@@ -182,8 +182,9 @@ static void test_a_will_needs_its_rights_and_a_session_its_user(void **state)
     JOIN(&f, 11, .account = SLICE_LITERAL("other"));
     assert_int_equal(mqtt_shard_stats(f.shard)->queued, 1);
     JOIN(&f, 21, .user = SLICE_LITERAL("eve"));
-    assert_int_equal(take(&f, MQTT_ITEM_CONNECTED, 21, &event), 1);
-    assert_int_equal(event.flags + f.wills.size + mqtt_shard_stats(f.shard)->queued, 0);
+    assert_true(take(&f, MQTT_ITEM_ENDED, 21, &event) == 1 &&
+                event.flags == WIRE_MQTT_BAD_CLIENT_ID);
+    assert_true(f.wills.size == 0 && mqtt_shard_stats(f.shard)->queued == 1);
     fixture_deinit(&f);
 }
 
