@@ -60,5 +60,22 @@ class ClusterTest(unittest.TestCase):
             self.assertEqual([each for each in stored if each in payloads], payloads)
 
 
+class LocalTopicTest(unittest.TestCase):
+    def test_a_message_is_stored_once_if_the_peers_bind_its_subject_too(self):
+        ports = {node: leatd.free_port() for node in (1, 2, 3)}
+        cluster = trio.start(self, config=lambda node: (
+            f"mqtt {{ listen: 127.0.0.1:{ports[node]} }}\n"
+            'kafka { topics { t { nats.subjects: ["t.>"] } } }'))
+        for words in ("create", "t"), ("config", "t", "nats.subjects=t.>"):
+            self.assertEqual(command.run(cluster[1].address, "topic", *words).code, command.OK)
+        cluster.barrier()
+        sender = self.enterContext(contextlib.closing(client.Client(ports[1])))
+        self.assertEqual(sender.log_in().reason, 0)
+        for qos in 1, 2, 1:
+            self.assertEqual(sender.publish("t/a", b"%d" % qos, qos), 0)
+        self.assertEqual(command.run(cluster[1].address, "consume", "t", "-e", "-f", "%v").out,
+                         "121")
+
+
 if __name__ == "__main__":
     unittest.main()

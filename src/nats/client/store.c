@@ -190,8 +190,12 @@ void nats_store_spread(struct nats_conn *conn, enum nats_store store,
         return; /* its subscribers read the log */
     if (store == NATS_STORE_STREAM || store == NATS_STORE_ON_CORE_0)
         message.via |= NATS_VIA_STORED;
+    /* Only a full match has the binding, without which a peer would be asked to store a copy. */
+    const struct interest_match *match;
     if (conn->account != 0)
         (void)nats_account_import_publish(conn->home, &message);
+    else if (interest_match(conn->acc->interest, request->subject, &match) == ERR_OK)
+        (void)nats_publish_to_match(conn->home, &message, match);
     else
-        (void)nats_publish_spread(conn->home, &message);
+        metric_add(&conn->home->counters.dropped, 1);
 }
