@@ -33,6 +33,8 @@ class MessagesTest(client.Case):
             self.assertEqual((nats.next(sid).subject, reader.next().topic), (subject, topic))
             nats.publish(subject)
             self.assertEqual((nats.next(sid).subject, reader.next().topic), (subject, topic))
+        nats.publish("T.a/b")
+        self.assertEqual(reader.next().topic, "T/a%2Fb")
 
     def test_filters(self):
         sender, reader = self.connect(), self.connect()
@@ -258,6 +260,7 @@ class TransportsTest(client.Case):
         cls.authority, cls.websocket_port = str(authority.certificate), leatd.free_port()
         cls.block = authority.block("server", "verify_and_map: true")
         cls.config = (f"websocket {{ listen: 127.0.0.1:{cls.websocket_port}\n"
+                      "no_auth_user: web\n"
                       f"{authority.block('server')} }}\nauthorization {{ users: [\n"
                       '{user: "sensor@example.com"}, {user: web, password: web}\n'
                       "{user: app, password: app, allowed_connection_types: [MQTT]}] }")
@@ -305,7 +308,7 @@ class TransportsTest(client.Case):
     def test_each_port_checks_its_logins(self):
         self.assertIn("not authorised",
                       self.mosquitto("pub", "stranger", "-t", "t", "-n").stderr)
-        for user in "app", "nobody":
+        for user in "app", "nobody", None:
             self.assertFalse(self.browser(paho.MQTTv311, user)[1]())
         with self.assertRaises(ConnectionError):  # without TLS
             self.dial().log_in(user="web")

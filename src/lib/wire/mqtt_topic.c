@@ -140,7 +140,7 @@ uint8_t *wire_mqtt_topic_put_topic(uint8_t *at, struct slice subject)
             *at++ = hidden ? hidden : '.';
             i += hidden ? 3 : 1;
         } else if (next != '.' || (i > 0 && subject.data[i - 1] != '.')) {
-            *at++ = '/';
+            at = put_hex(at, '/'); /* a further level would not match the filter */
         }
     }
     return at;

@@ -17,12 +17,13 @@ static bool add_websocket(struct nats_config *config, struct nats_config_websock
     return true;
 }
 
-/* An `mqtt` block without logins must not open a WebSocket port that has some. */
+/* An MQTT port without logins must not open a WebSocket port that has some. */
 static bool add_mqtt_over_websocket(struct nats_config *config, struct nats_config *first)
 {
     struct nats_config_access *own = &first->mqtt.access;
-    if (!add(config, NATS_KIND_MQTT_WS,
-             nats_config_has_logins(own) ? own : &first->websocket.access))
+    bool is_open =
+        !nats_config_has_logins(own) && (!nats_config_needs_login(config) || config->no_auth_user);
+    if (!add(config, NATS_KIND_MQTT_WS, is_open ? &first->websocket.access : own))
         return false;
     nats_config_view(config, NATS_KIND_MQTT_WS)->tls = first->websocket.access.tls;
     return true;
