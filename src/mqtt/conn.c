@@ -248,7 +248,7 @@ static size_t frame(struct mqtt_conn *conn, struct slice input)
     return size <= size_max ? size : 0;
 }
 
-/* An unfinished packet keeps a buffer that counts as small, so many of them could take the last
+/* An unfinished packet keeps a buffer that counts as small. Enough of them would take the last
  * memory, which the routes and the requests to the controllers need. */
 static void await_rest(struct mqtt_conn *conn, size_t size)
 {

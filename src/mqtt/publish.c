@@ -45,7 +45,8 @@ static bool store(const struct publishing *publishing, enum nats_store where)
     struct buf *buf =
         mqtt_message_request(mqtt_state_core(conn), &message, slice_text(line), &request);
     if (buf)
-        nats_store_append(&conn->client.conn, where, &request, buf, SLICE_NULL, publishing->number);
+        nats_store_append(&conn->client.conn, where, &request, buf,
+                          (struct nats_store_source){.ticket = publishing->number});
     buf_unref(buf);
     return buf != NULL;
 }

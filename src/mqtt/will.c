@@ -93,7 +93,9 @@ void mqtt_will_publish(void *arg, const struct mqtt_service_will *will)
     struct buf *buf =
         where != NATS_STORE_NONE ? mqtt_message_request(here, &stored, SLICE_NULL, &request) : NULL;
     if (buf)
-        nats_store_append(conn, where, &request, buf, nats_creator_identity(will->run_as), 0);
+        nats_store_append(
+            conn, where, &request, buf,
+            (struct nats_store_source){.run_as = nats_creator_identity(will->run_as)});
     buf_unref(buf);
     struct slice mark = mqtt_message_mark(arg, will->account, message.subject, &original, memory);
     buf = mqtt_message_request(here, &message, mark, &request);

@@ -269,7 +269,7 @@ void mqtt_client_schedule(struct mqtt_shard *shard, struct mqtt_client *client);
 bool mqtt_client_check(struct mqtt_shard *shard, struct mqtt_client *client);
 struct mqtt_incoming *mqtt_client_incoming(struct mqtt_shard *shard, struct mqtt_client *client,
                                            uint16_t id);
-/* Returns the ticket for a new QoS 2 message. Those of a session share a lane. */
+/* Returns the ticket for a new QoS 2 message. A session always uses one lane. */
 uint64_t mqtt_client_ticket(struct mqtt_shard *shard, const struct mqtt_client *client);
 /* Applies and records an INCOMING. */
 void mqtt_client_set_incoming(struct mqtt_shard *shard, struct mqtt_client *client,

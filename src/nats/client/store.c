@@ -154,12 +154,13 @@ static void append_to_topic(struct nats_conn *conn, const struct wire_nats_reque
 
 void nats_store_append(struct nats_conn *conn, enum nats_store store,
                        const struct wire_nats_request *request, struct buf *buf,
-                       struct slice run_as, uint64_t ticket)
+                       struct nats_store_source source)
 {
+    struct slice run_as = source.run_as;
     struct nats_core *home = conn->home;
     CHECK(store != NATS_STORE_NONE);
     if (store == NATS_STORE_TOPIC) {
-        append_to_topic(conn, request, buf, ticket);
+        append_to_topic(conn, request, buf, source.ticket);
         return;
     }
     struct nats_message plain = message_of(conn, request, buf), message = plain;

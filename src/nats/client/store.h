@@ -15,15 +15,18 @@ enum nats_store {
     NATS_STORE_ON_CORE_0, /* only core 0 knows whether a stream captures the subject */
 };
 
+struct nats_store_source {
+    struct slice run_as; /* null: the identity of the connection, which otherwise needs no socket */
+    uint64_t ticket;     /* a topic appends only one message with this ticket; 0: none */
+};
+
 /* Finds what stores the subject in the connection's account, on this server or in its cluster. */
 enum nats_store nats_store_find(struct nats_conn *conn, struct slice subject);
 /* Gives the message to that store alone. Its reply subject, if any, gets a PubAck or status 503, or
- * an empty message if no stream has taken it after all; possibly inside the call. run_as is null
- * for the identity of the connection, which otherwise needs no socket. A topic appends only one of
- * the messages with the same ticket, unless that is 0. */
+ * an empty message if no stream has taken it after all; possibly inside the call. */
 void nats_store_append(struct nats_conn *conn, enum nats_store store,
                        const struct wire_nats_request *request, struct buf *buf,
-                       struct slice run_as, uint64_t ticket);
+                       struct nats_store_source source);
 /* Gives the message to all but that store, including the accounts that import it. */
 void nats_store_spread(struct nats_conn *conn, enum nats_store store,
                        const struct wire_nats_request *request, struct buf *buf);

@@ -36,7 +36,7 @@ void nats_view_publish_handle(struct nats_conn *conn, const struct wire_nats_req
 void nats_view_publish_bound(struct nats_conn *conn, const struct wire_nats_request *request,
                              const struct broker_topic *topic);
 /* Like the two above, where topic is NULL for a message below the prefix. A repetition with the
- * same ticket (lib/record/ticket.h) is confirmed, but not appended. 0 is no ticket. */
+ * same ticket (lib/record/ticket.h) is confirmed, but not appended. The ticket may be 0. */
 void nats_view_publish_once(struct nats_conn *conn, const struct wire_nats_request *request,
                             struct buf *buf, const struct broker_topic *topic, uint64_t ticket);
 /* Appends the gathered messages; call at the end of an input. */
