@@ -2,6 +2,7 @@
 """Leaf nodes with Leat or nats-server on each side, alone and in clusters."""
 # SPDX-License-Identifier: Apache-2.0
 import json
+import signal
 import tempfile
 import unittest
 
@@ -230,6 +231,16 @@ class LeatToLeat(Pair, leaves.Case):
         self.assert_joined(self.client(hub), self.client(spoke))
         self.assertEqual([node.links()[0]["is_spoke"] for node in (hub, spoke)], [True, False])
 
+    def test_a_subject_that_may_not_be_received_is_still_sent(self):
+        hub = self.hub(config=ACCOUNTS)
+        spoke = self.spoke(hub.remote("site:site@", 'deny_imports: "down.kept"'))
+        publisher, subscriber = self.client(spoke), self.client(hub, "a")
+        subscriber.subscribe("down.*")
+        received = meet(publisher, subscriber)
+        for subject in "down.no", "down.kept":
+            publisher.publish(subject)
+        self.assertEqual([got[0] for got in received()], ["down.no", "down.kept"])
+
     def test_a_websocket_port_with_logins_admits_no_anonymous_leaf(self):
         port = leatd.free_port()
         hub = self.hub(config=f"websocket {{ listen: 127.0.0.1:{port}, no_tls: true\n"
@@ -376,14 +387,44 @@ class Clusters(leaves.Case):
         self.check_everyone_gets_it_once("LN", "NL")
 
     def test_a_spoke_moves_to_a_node_that_the_hub_has_advertised(self):
-        for is_leat in True, False:
+        kill, stop = signal.SIGKILL, signal.SIGINT
+        for is_leat, ending in (True, kill), (False, kill), (True, stop), (False, stop):
             one, two = self.group("H", "LL", listens=True)
             spoke, subscriber = self.spoke(one.remote(), is_leat=is_leat), self.client(two)
             publisher = self.client(spoke)
             meet(publisher, subscriber)
-            one.kill()
+            one.process.send_signal(ending)
+            self.assertEqual(one.process.wait(), 0 if ending == stop else -ending)
             two.wait_links(1)
             meet(publisher, subscriber)
+
+    def test_the_other_nodes_forget_the_subscriptions_of_a_lost_link(self):
+        one, two = self.group("H", "LL", listens=True)
+        witness = self.leaf(two, name="witness")
+        for cluster in "c", "a-cluster-with-a-longer-name":
+            leaf = self.leaf(one, name="lost", cluster=cluster)
+            leaf.say("LS+ service", "LS+ service q 1")
+            witness.wait_interest("service q")
+            leaf.close()
+            witness.wait_for(lambda _: not {"service", "service q"} & witness.interest.keys())
+
+    def test_a_queue_message_that_links_refuse_reaches_another_link_once(self):
+        hub = self.hub(cores=4)
+        spoke = self.spoke(hub.remote(), config=domain("edge"))
+        hub.wait_links(1)
+        for number in range(3):
+            self.leaf(hub, name=f"no{number}", deny_pub=["work.a"]).say("LS+ work.* q 9")
+        publisher, plain, member = self.client(hub), self.client(spoke), self.client(spoke)
+        api(plain, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["work.a"]})
+        plain.subscribe("work.a")
+        plain.subscribe("work.a", "other")
+        member.subscribe("work.a", "q")
+        inboxes = [meet(publisher, client) for client in (plain, member)]
+        for number in range(100):
+            publisher.publish("work.a", b"%d" % number)
+        self.assertEqual(sorted(int(member.next()[2]) for _ in range(100)), list(range(100)))
+        self.assertEqual([len(inbox()) for inbox in inboxes], [200, 0])
+        self.assertEqual(api(self.client(spoke), "work.a")["seq"], 101)
 
     def test_a_loop_through_a_route_is_broken(self):
         middle = self.node()

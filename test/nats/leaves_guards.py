@@ -75,6 +75,8 @@ class Hub(leaves.Case):
                             (b"HMSG a 9 3\r\nabc\r\n", b"Unknown Protocol Operation"),
                             (b"LS+ a g -1\r\n", b"Unknown Protocol Operation"),
                             (b"CONNECT {}\r\n", b"Unknown Protocol Operation"),
+                            (b"INFO {\r\n", b"Invalid INFO"),
+                            (b"INFO garbage\r\n", b"Invalid INFO"),
                             (b"LMSG a 1025\r\n", b"Maximum Payload Violation"),
                             (b"LS+ " + b"a" * 65532, b"maximum control line exceeded")):
             leaf = self.leaf(server, name="bad")
@@ -89,7 +91,8 @@ class Hub(leaves.Case):
             leaf = self.leaf(server)
             leaf.send(text)
             self.assertIn(words, leaf.until_closed(), text)
-        self.assertEqual(witness.say("LS+ a..b"), [("-ERR 'Invalid Subscription'", None)])
+        self.assertEqual(witness.say("INFO {}", "LS+ a..b"),
+                         [("-ERR 'Invalid Subscription'", None)])
 
     def test_logins_limits_and_duplicates(self):
         server = self.serve('min_version: "2.9.0"\n'

@@ -275,6 +275,27 @@ static bool pass_on(const struct choice *before, enum nats_queue_scope scope, ui
     return true;
 }
 
+/* The rules of a link can refuse a message, so chance may never find the link that takes it. After
+ * the usual hops, the message visits in turn the other cores that have members of a far group. */
+static bool pass_around(const struct choice *choice)
+{
+    struct nats_core *home = choice->home;
+    const struct interest_group *group = choice->group;
+    uint32_t core_count = home->nats->core_count, own = core_id(home->core);
+    uint32_t step = core_count, count = 0;
+    if (!nats_leaves_is_far(group->name) || choice->message->hops < NATS_HOPS_MAX)
+        return false;
+    for (uint32_t i = 0; i < group->remote_count; i++) {
+        if (group->remotes[i].core >= core_count)
+            continue;
+        step = MIN(step, (group->remotes[i].core + core_count - own) % core_count);
+        count++;
+    }
+    struct nats_message message = *choice->message;
+    return message.hops++ < NATS_HOPS_MAX + count &&
+           nats_parcel_add(home, (own + step) % core_count, &message, group->name);
+}
+
 /* The core that chose this one cannot see that the members here are silent or do not read. */
 static bool is_unfit(const struct choice *choice)
 {
@@ -300,7 +321,8 @@ bool nats_queue_send(struct nats_core *home, struct nats_message *message,
         if (choice.is_local ? send_to_member(&choice, scope) : send_to_place(&choice, scope))
             return true;
     }
-    return pass_on(&choice, scope, RANK_NONE) || nats_deliver_group_last(home, message, group);
+    return pass_on(&choice, scope, RANK_NONE) || pass_around(&choice) ||
+           nats_deliver_group_last(home, message, group);
 }
 
 /* --- the groups of a match -------------------------------------------------------------------- */
@@ -319,8 +341,9 @@ static bool has_foreign_member(const struct nats_core *home, const struct intere
 static bool is_due(const struct nats_core *home, const struct nats_message *message,
                    const struct interest_match *match, const struct interest_group *group)
 {
-    if ((message->via & NATS_VIA_LEAF) && !nats_peers_is_own_group(group->name) &&
-        !nats_leaves_is_named(home, group->name))
+    if ((message->via & NATS_VIA_LEAF) &&
+        (nats_peers_is_own_group(group->name) ? message->via & NATS_VIA_GROUPS_ONLY
+                                              : !nats_leaves_is_named(home, group->name)))
         return false;
     if (!home->peers)
         return true;

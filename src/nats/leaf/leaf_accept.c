@@ -56,6 +56,7 @@ static void write_server(struct nats_leaf *leaf, struct json_writer *w)
         json_string(w, "cluster", conn->home->peers->bus.cluster_name);
     json_string_nonempty(w, "domain", nats->options.domain);
     json_bool(w, "info_on_connect", true);
+    json_bool(w, NATS_LEAF_GROUPS_ONLY, true);
     add_urls(conn, &urls);
     leaf->urls_digest = digest_of(&urls);
     json_array(w, "leafnode_urls");
@@ -105,7 +106,9 @@ static void send_info(struct nats_leaf *leaf, enum info which)
 void nats_leaf_accept_update_urls(struct nats_leaf *leaf)
 {
     struct text urls = {0};
-    if (leaf->spec || !nats_conn_is_open(&leaf->client.conn))
+    /* A server that stops closes its routes, but its spokes must keep the peers' addresses. */
+    if (leaf->spec || !nats_conn_is_open(&leaf->client.conn) ||
+        conn_is_shutdown(core_reactor(leaf->client.conn.home->core)))
         return;
     add_urls(&leaf->client.conn, &urls);
     if (digest_of(&urls) != leaf->urls_digest)
@@ -190,6 +193,7 @@ static bool read_connect(struct nats_leaf *leaf, const struct json_node *json)
 {
     const struct nats_config_leaf *own = leaf->client.conn.config->leaf;
     leaf->is_spoke = is_true(json, "is_hub");
+    leaf->reads_groups_only = is_true(json, NATS_LEAF_GROUPS_ONLY);
     leaf->is_isolated = own->is_isolated || is_true(json, "isolate");
     leaf->payload_size_max = (size_t)MAX(json_get_int(json, "max_payload"), (int64_t)0);
     return nats_leaf_rules_keep(leaf, json_get_string(json, "name"), &leaf->name) &&
@@ -237,6 +241,16 @@ void nats_leaf_accept_connect(struct nats_leaf *leaf, struct slice text)
         nats_leaf_link_fail(leaf, violation, "the address exceeds connection_creation_rate");
     else
         log_in(leaf, json);
+    arena_deinit(&arena);
+}
+
+void nats_leaf_accept_info(struct nats_leaf *leaf, struct slice text)
+{
+    struct json_node *json = NULL;
+    struct arena arena;
+    arena_init(&arena, NATS_LEAF_ARENA_SIZE_MAX);
+    if (json_parse(text, JSON_TREE_UNIQUE, &arena, &json) != ERR_OK || json->kind != JSON_OBJECT)
+        nats_leaf_link_fail(leaf, NATS_REASON_PROTOCOL_VIOLATION, "Invalid INFO");
     arena_deinit(&arena);
 }
 

@@ -139,6 +139,8 @@ static void act(struct nats_leaf *leaf, const struct wire_nats_route_frame *fram
     case WIRE_NATS_ROUTE_INFO:
         if (leaf->spec)
             nats_leaf_solicit_info(leaf, frame->args);
+        else
+            nats_leaf_accept_info(leaf, frame->args);
         break;
     case WIRE_NATS_ROUTE_ERR:
         nats_leaf_solicit_error(leaf, frame->args);
@@ -363,8 +365,10 @@ static void on_close(struct conn *socket, enum conn_close_reason reason)
     security_tls_unref(leaf->tls);
     nats_config_unref(leaf->spec_config);
     text_deinit(&leaf->groups);
-    arena_deinit(&leaf->arena);
+    /* This may free the link, but needs the name of its cluster to withdraw the subscriptions. */
+    struct arena arena = leaf->arena;
     nats_conn_closed(socket, reason);
+    arena_deinit(&arena);
 }
 
 const struct conn_ops nats_leaf_link_ops = {

@@ -230,7 +230,8 @@ static struct buf *rewrite(struct nats_core *home, const struct wire_nats_route_
     return NULL;
 }
 
-/* Publishes a consumer's message, which goes to one subject and shows another. */
+/* Publishes a message that no mapping or topic gets. It is either a consumer's, which goes to one
+ * subject and shows another, or only for the queue groups of its frame, or both. */
 static void publish_delivery(struct nats_conn *conn, const struct wire_nats_request *request,
                              struct slice shown, struct buf *buf)
 {
@@ -247,8 +248,9 @@ static void publish_delivery(struct nats_conn *conn, const struct wire_nats_requ
     nats_conn_message_init(&message, conn,
                            (struct buf_range){buf, (uint32_t)(request->payload.data - buf->data),
                                               (uint32_t)request->payload.size});
-    message.to = request->subject;
-    message.subject = shown;
+    message.to = shown.data ? request->subject : SLICE_NULL;
+    message.subject = shown.data ? shown : request->subject;
+    message.hops = (conn->via & NATS_VIA_GROUPS_ONLY) != 0; /* routes keep the restriction then */
     message.reply = request->reply;
     message.size_text = request->size_text;
     message.header_text = request->header_text;
@@ -260,7 +262,7 @@ static void publish_delivery(struct nats_conn *conn, const struct wire_nats_requ
         (void)nats_account_import_publish(home, &message);
     } else {
         nats_authorizer_write_run_as(conn, &run_as);
-        const struct nats_account_changes changes = {.subject = message.to,
+        const struct nats_account_changes changes = {.subject = request->subject,
                                                      .reply = message.reply,
                                                      .trailer = text_slice(&run_as),
                                                      .account = message.account};
@@ -305,8 +307,10 @@ static void publish(struct nats_leaf *leaf, const struct wire_nats_route_frame *
     leaf->was_denied = false;
     if (shown.data)
         publish_delivery(conn, &request, shown, buf);
-    else
+    else if (!(conn->via & NATS_VIA_GROUPS_ONLY))
         nats_publish_handle(conn, &request, buf);
+    else if (nats_publish_admit(conn, &request))
+        publish_delivery(conn, &request, SLICE_NULL, buf);
     if (!leaf->was_denied)
         return;
     metric_add(&conn->home->counters.dropped, 1);
@@ -334,8 +338,14 @@ void nats_leaf_receive_message(struct nats_leaf *leaf, const struct wire_nats_ro
         violate(leaf, "Publish to", frame->subject);
         return;
     }
+    bool is_passed_on =
+        leaf->reads_groups_only && names(frame->groups, SLICE_LITERAL(NATS_LEAF_GROUPS_ONLY));
+    if (is_passed_on && !nats_leaf_rules_may_pass_on(frame->subject))
+        return;
     conn->via &= (uint16_t)~NATS_VIA_UNCHOSEN;
-    if (leaf->shared_group.data && !names(frame->groups, leaf->shared_group))
+    if (is_passed_on)
+        conn->via |= NATS_VIA_GROUPS_ONLY | NATS_VIA_UNCHOSEN;
+    else if (leaf->shared_group.data && !names(frame->groups, leaf->shared_group))
         conn->via |= NATS_VIA_UNCHOSEN;
     home->named_groups = frame->groups;
     if (frame->header_size == 0 ||
@@ -348,4 +358,5 @@ void nats_leaf_receive_message(struct nats_leaf *leaf, const struct wire_nats_ro
         metric_add(&home->counters.dropped, 1);
     }
     home->named_groups = SLICE_NULL;
+    conn->via &= (uint16_t)~NATS_VIA_GROUPS_ONLY;
 }

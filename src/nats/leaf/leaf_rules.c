@@ -45,6 +45,12 @@ bool nats_leaf_rules_is_confined(struct slice subject)
             slice_has_prefix_text(subject, "$OBJ.") || slice_has_prefix_text(subject, "$NRG."));
 }
 
+/* A request to the server's own services needs the identity that only an ordinary frame gets. */
+bool nats_leaf_rules_may_pass_on(struct slice subject)
+{
+    return !slice_has_prefix_text(subject, "$JS") && !slice_has_prefix_text(subject, "$SYS.");
+}
+
 /* The servers of a JetStream cluster talk on these subjects of the system account. */
 static bool is_confined(const struct nats_leaf *leaf, struct slice subject)
 {

@@ -43,7 +43,8 @@ static bool is_allowed(const struct nats_leaf *leaf, const struct nats_message *
             security_permissions_deliver(conn->principal->permissions, message->subject, queue));
 }
 
-/* Every frame also reaches the subscribers outside groups, who have had the message already. */
+/* An ordinary frame also reaches the subscribers outside groups, who have had a message that was
+ * passed on. */
 static bool would_repeat(const struct nats_leaf *leaf, const struct nats_message *message)
 {
     struct nats_sids_walk walk = {0};
@@ -88,8 +89,13 @@ static bool deliver(struct nats_conn *conn, const struct nats_sub *sub,
         leaf->has_plain = true;
         return true;
     }
-    if (would_repeat(leaf, message))
-        return false;
+    if (would_repeat(leaf, message)) {
+        if (!leaf->reads_groups_only || nats_peers_is_own_group(queue) ||
+            !nats_leaf_rules_may_pass_on(nats_conn_address(message)))
+            return false;
+        if (leaf->groups.size == 0)
+            text_add_text(&leaf->groups, " " NATS_LEAF_GROUPS_ONLY);
+    }
     text_add_text(&leaf->groups, " ");
     text_add(&leaf->groups, queue);
     return true;

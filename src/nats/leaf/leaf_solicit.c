@@ -107,6 +107,7 @@ static void write_connect(const struct nats_leaf *leaf, struct json_writer *w)
     json_string(w, "remote_account", spec->account);
     json_uint(w, "max_payload", conn->config->payload_size_max);
     json_uint(w, "protocol", 1);
+    json_bool(w, NATS_LEAF_GROUPS_ONLY, true);
     json_end(w);
 }
 
@@ -157,6 +158,7 @@ static const char *read_first(struct nats_leaf *leaf, const struct json_node *js
 {
     struct slice name = json_get_string(json, "server_name");
     leaf->awaits_acceptance = is_true(json, "info_on_connect");
+    leaf->reads_groups_only = is_true(json, NATS_LEAF_GROUPS_ONLY);
     if (json_get_int(json, "client_id") == 0 ||
         !(leaf->awaits_acceptance || json_get(json, "leafnode_urls")))
         return "the port is not one for leaf nodes";

@@ -20,6 +20,9 @@ enum nats_leaf_limit {
 };
 
 #define NATS_LEAF_LOOP_PREFIX "$LDS."
+/* A Leat sets this field in its INFO or CONNECT. It then takes the same word among the groups of a
+ * frame to mean that only those groups get the message. Clients cannot give a group this name. */
+#define NATS_LEAF_GROUPS_ONLY "_leat_groups_only"
 
 struct nats_leaf_remote;
 struct nats_leaf_table;
@@ -102,7 +105,8 @@ struct nats_leaf {
     uint64_t urls_digest;
     bool is_spoke; /* this side is */
     bool is_isolated;
-    bool has_info; /* the first INFO was sent */
+    bool reads_groups_only; /* the other side does */
+    bool has_info;          /* the first INFO was sent */
     bool has_warned;
     bool was_denied; /* the message that is being published */
 
@@ -164,6 +168,8 @@ void nats_leaf_accept_open(struct conn *conn, void *arg);
 void nats_leaf_accept_probe(struct nats_leaf *leaf, uint8_t first);
 void nats_leaf_accept_secured(struct nats_leaf *leaf);
 void nats_leaf_accept_connect(struct nats_leaf *leaf, struct slice json);
+/* Closes the link if the INFO is malformed. Nothing in it concerns the side that has accepted. */
+void nats_leaf_accept_info(struct nats_leaf *leaf, struct slice json);
 void nats_leaf_accept_logged_in(struct nats_conn *conn);
 /* Closes the link if a reload has changed the rules that were sent in INFO. */
 void nats_leaf_accept_renewed(struct nats_conn *conn);
@@ -203,6 +209,8 @@ bool nats_leaf_rules_may_send(const struct nats_leaf *leaf, struct slice subject
 bool nats_leaf_rules_may_receive(struct nats_leaf *leaf, struct slice subject);
 /* Returns whether the subject belongs to one JetStream domain, and so never crosses a link. */
 bool nats_leaf_rules_is_confined(struct slice subject);
+/* Returns whether a frame on the subject may have NATS_LEAF_GROUPS_ONLY. */
+bool nats_leaf_rules_may_pass_on(struct slice subject);
 /* Returns whether interest in the filter is announced to the other side. */
 bool nats_leaf_rules_may_announce(const struct nats_leaf *leaf, struct slice filter);
 /* Adds "import" and "export" for the link's user. */
