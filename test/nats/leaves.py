@@ -10,6 +10,7 @@ from lib import leatd
 from lib import leaves
 from lib import nkey
 from lib import pki
+from lib import routes
 from lib.leaves import api
 from lib.leaves import ask
 from lib.leaves import domain
@@ -425,6 +426,37 @@ class Clusters(leaves.Case):
         self.assertEqual(sorted(int(member.next()[2]) for _ in range(100)), list(range(100)))
         self.assertEqual([len(inbox()) for inbox in inboxes], [200, 0])
         self.assertEqual(api(self.client(spoke), "work.a")["seq"], 101)
+
+    def test_a_message_that_was_passed_on_is_not_repeated_by_routes_or_imports(self):
+        config = """accounts {
+          A { users: [{user: a, password: a}], exports: [{stream: work}]
+              imports: [{service: {account: B, subject: work}, to: work}] }
+          B { users: [{user: b, password: b}], exports: [{service: work}] }
+          C { users: [{user: c, password: c}], imports: [{stream: {account: A, subject: work}}] }
+        }"""
+        one, two = nodes = self.node(), self.node()
+        for node in nodes:
+            node.write(config=config, listens=True, cluster=("H", *nodes)).start()
+        routes.wait_mesh(nodes)
+        middle = self.hub(f"remotes: [{one.remote('a:a@')}]")
+        middle.wait_links(1)
+        self.leaf(middle, name="no", deny_pub=["work"]).say("LS+ * q 9")
+        publisher, member = self.client(middle), self.client(two, "a")
+        others = [self.client(node, user) for node in nodes for user in "abc"]
+        for client, user in zip(others, "abcabc", strict=True):
+            client.subscribe("work")
+            meet(self.client(one, user), client)
+        member.subscribe("work", "q")
+        received = meet(publisher, member)
+        for _ in range(50):
+            publisher.publish("work")
+        for _ in range(50):
+            member.next()
+        publisher.publish("work", b"end")
+        self.assertEqual((member.next()[2], received()), (b"end", []))
+        for client in others:
+            self.assertEqual([client.next()[2].endswith(b"end") for _ in range(51)],
+                             [False] * 50 + [True])
 
     def test_a_loop_through_a_route_is_broken(self):
         middle = self.node()

@@ -239,6 +239,17 @@ class Rights(leaves.Case, masked.MaskedCase):
             self.assertEqual(api(admin, f"{topic}.out", b"open")["offset"], 2)
             self.assertEqual(client.next()[2], b"open")
 
+    def test_acls_apply_to_a_frame_that_is_only_for_groups(self):
+        self.leat("topic", "create", "guarded")
+        self.leat("topic", "config", "guarded", "nats.subjects=guarded")
+        member = self.client(self, "admin")
+        member.subscribe("*", "q")
+        leaf = self.leaf(self, name="passer", user="ana", _leat_groups_only=True, **{"pass": "ana"})
+        leaf.wait_interest("* q")
+        leaf.say(*(message(subject, reply="| _leat_groups_only q")
+                   for subject in ("guarded", "free")))
+        self.assertEqual(member.next()[0], "free")
+
     def test_a_stream_is_denied_or_masked(self):
         admin = self.client(self, "admin")
         for number, client in enumerate(self.behind_links()):
