@@ -43,7 +43,7 @@ static bool is_allowed(const struct nats_leaf *leaf, const struct nats_message *
             security_permissions_deliver(conn->principal->permissions, message->subject, queue));
 }
 
-/* An ordinary frame also reaches the subscribers outside groups, who have had a message that was
+/* An ordinary frame also reaches the subscribers outside groups, which have had a message that was
  * passed on. */
 static bool would_repeat(const struct nats_leaf *leaf, const struct nats_message *message)
 {
