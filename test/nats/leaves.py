@@ -171,6 +171,29 @@ class Pair:
             exporter.publish(exporter.next()[1], b"!")
             self.assertEqual(importer.next(), ("answer", "", b"!"))
 
+    def check_opposite_imports(self, kind):
+        def accounts(exporter, importer):
+            return f"""accounts {{
+              {exporter} {{ users: [{{user: {exporter}, password: {exporter}}}]
+                            exports: [{{{kind}: round}}] }}
+              {importer} {{ users: [{{user: {importer}, password: {importer}}}]
+                            imports: [{{{kind}: {{account: {exporter}, subject: round}}}}] }} }}"""
+        hub, spoke = self.sides()
+        hub.write(config=accounts("a", "b"), listens=True).start()
+        remotes = (hub.remote(f"{name}:{name}@", f"account: {name}") for name in "ab")
+        spoke.write(f"remotes: [{', '.join(remotes)}]", accounts("b", "a")).start()
+        name = "b" if kind == "stream" else "a"
+        client = self.client(spoke, name)
+        client.subscribe("round")
+        ways = [meet(self.client(here, user), self.client(there, user))
+                for user in "ab" for here, there in ((spoke, hub), (hub, spoke))]
+        received = meet(self.client(hub, name), client)
+        client.publish("round")
+        self.assertEqual([client.next()[0] for _ in range(2)], ["round"] * 2)
+        for way in ways * 4:  # enough for several rounds
+            way()
+        self.assertEqual(received(), [])
+
     def test_tls_with_certificates_at_both_ends(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("both")
@@ -223,6 +246,10 @@ class Pair:
 class LeatToLeat(Pair, leaves.Case):
     kinds = "LL"
 
+    def test_opposite_imports_do_not_send_a_message_round(self):
+        for kind in "stream", "service":
+            self.check_opposite_imports(kind)
+
     def test_tls_first_with_an_nkey_and_reversed_roles(self):
         authority = pki.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         authority.sign("both")
@@ -241,6 +268,31 @@ class LeatToLeat(Pair, leaves.Case):
         for subject in "down.no", "down.kept":
             publisher.publish(subject)
         self.assertEqual([got[0] for got in received()], ["down.no", "down.kept"])
+
+    def test_an_import_joins_two_hubs(self):
+        one, two = self.hub(), self.hub()
+        spoke = self.spoke(one.remote(more="account: A"), two.remote(more="account: B"), config="""
+            accounts { A { exports: [{stream: ">"}] }
+                       B { imports: [{stream: {account: A, subject: ">"}}] } }""")
+        spoke.wait_links(2)
+        meet(self.client(one), self.client(two))
+
+    def test_a_delivery_between_two_links_is_checked_by_its_deliver_subject(self):
+        hub = self.hub(config=ACCOUNTS)
+        one, two = (self.leaf(hub, name=name, user="site", **{"pass": "site"}) for name in "ab")
+        two.say("LS+ *.*")
+        one.wait_interest("*.*")
+        ack = "$JS.ACK.S.c.1.1.1.1.0"
+        one.say(f"LMSG down.no {ack}@free 0", "", f"LMSG to.me {ack}@down.no 0", "")
+        self.assertEqual(two.wait_for(bool), [(f"LMSG to.me {ack}@down.no 0", b"")])
+
+    def test_the_no_auth_user_of_a_websocket_port_admits_a_leaf_only_there(self):
+        port = leatd.free_port()
+        hub = self.hub(config=f"{ACCOUNTS}websocket {{ listen: 127.0.0.1:{port}, no_tls: true\n"
+                              "no_auth_user: b }")
+        self.spoke(f'{{ url: "ws://127.0.0.1:{port}" }}').wait_links(1)
+        self.assertEqual([link["account"] for link in hub.links()], ["B"])
+        self.assertIn(b"Authorization Violation", self.leaf(hub, name="plain").answer)
 
     def test_a_websocket_port_with_logins_admits_no_anonymous_leaf(self):
         port = leatd.free_port()
@@ -327,6 +379,10 @@ class LeatAsHub(Pair, leaves.Case):
 
 class LeatAsSpoke(Pair, leaves.Case):
     kinds = "NL"
+
+    def test_opposite_imports_do_not_send_a_message_round(self):
+        for kind in "stream", "service":
+            self.check_opposite_imports(kind)
 
     def test_a_request_from_another_cluster_of_the_hub_is_answered(self):
         hub, far = self.node(is_leat=False), self.node(is_leat=False)
@@ -457,6 +513,16 @@ class Clusters(leaves.Case):
         for client in others:
             self.assertEqual([client.next()[2].endswith(b"end") for _ in range(51)],
                              [False] * 50 + [True])
+
+    def test_links_that_a_hub_has_opened_are_isolated_across_its_nodes(self):
+        sites = self.hub(), self.hub()
+        more = "hub: true, isolate_leafnode_interest: true"
+        hubs = self.group("H", "LL", lambda i: f"remotes: [{sites[i].remote(more=more)}]")
+        subscriber = self.client(sites[0])
+        subscriber.subscribe("east")
+        meet(self.client(hubs[1]), subscriber)
+        meet(self.client(sites[1]), self.client(hubs[1]))
+        self.assertFalse(sites[1].knows("east"))
 
     def test_a_loop_through_a_route_is_broken(self):
         middle = self.node()

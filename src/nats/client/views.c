@@ -42,6 +42,9 @@ static bool add_leaf(struct nats_config *config, struct nats_config *first, enum
     struct nats_config *view = nats_config_view(config, kind);
     view->leaf = own;
     view->tls = kind == NATS_KIND_LEAF ? first->leaf->access.tls : first->websocket.access.tls;
+    struct slice no_auth_name = first->websocket.access.no_auth_name;
+    if (kind == NATS_KIND_LEAF_WS && own->user_count == 0 && no_auth_name.data)
+        view->no_auth_user = nats_config_user(view, no_auth_name);
     if (own->user_count == 0 || view->has_own_users)
         return true;
     nats_config_forget_users(view);

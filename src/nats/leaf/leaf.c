@@ -90,11 +90,12 @@ static bool is_account_full(const struct nats_leaf *leaf, const struct nats_leaf
     return count >= account->leaves_max;
 }
 
-/* A connection that this server has opened cannot change cores. */
+/* A connection that this server has opened cannot change cores. Links to hubs share one core, which
+ * compares them in returns_to_hub(). */
 static unsigned choose_core(const struct nats_leaves *leaves, const struct nats_leaf *leaf)
 {
     unsigned best = 0;
-    for (unsigned i = 1; !leaf->spec && i < leaves->nats->leaf_core_count; i++)
+    for (unsigned i = 1; !leaf->spec && !leaf->is_spoke && i < leaves->nats->leaf_core_count; i++)
         if (leaves->cores[i].assigned_count < leaves->cores[best].assigned_count)
             best = i;
     return best;

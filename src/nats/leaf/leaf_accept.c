@@ -91,6 +91,7 @@ static void send_info(struct nats_leaf *leaf, enum info which)
         json_string(w, "remote_account", client->conn.principal->account);
     if (which == INFO_ACCEPTED) {
         json_bool(w, "connect_info", true);
+        json_flag(w, "acc_is_sys", client->conn.principal->is_system);
         nats_leaf_rules_write(leaf, w);
     }
     json_end(w);
@@ -193,7 +194,7 @@ static bool read_connect(struct nats_leaf *leaf, const struct json_node *json)
 {
     const struct nats_config_leaf *own = leaf->client.conn.config->leaf;
     leaf->is_spoke = is_true(json, "is_hub");
-    leaf->reads_groups_only = is_true(json, NATS_LEAF_GROUPS_ONLY);
+    leaf->is_leat = is_true(json, NATS_LEAF_GROUPS_ONLY);
     leaf->is_isolated = own->is_isolated || is_true(json, "isolate");
     leaf->payload_size_max = (size_t)MAX(json_get_int(json, "max_payload"), (int64_t)0);
     return nats_leaf_rules_keep(leaf, json_get_string(json, "name"), &leaf->name) &&

@@ -351,7 +351,10 @@ static void on_close(struct conn *socket, enum conn_close_reason reason)
         return;
     struct nats_leaf *leaf = nats_state_leaf(conn);
     bool is_notable = leaf->record || (!leaf->spec && leaf->why.text[0]);
-    log_event(leaf, is_notable ? LOG_INFO : LOG_DEBUG, "closed: ", why_closed(leaf, reason));
+    enum log_level level = is_notable ? LOG_INFO : LOG_DEBUG;
+    if (leaf->record && leaf->delay_ms > 0) /* a circle or a violation needs an administrator */
+        level = LOG_WARN;
+    log_event(leaf, level, "closed: ", why_closed(leaf, reason));
     if (leaf->remote)
         nats_leaf_remote_lost(leaf->remote, leaf->delay_ms, why_closed(leaf, reason));
     if (leaf->record)

@@ -338,8 +338,7 @@ void nats_leaf_receive_message(struct nats_leaf *leaf, const struct wire_nats_ro
         violate(leaf, "Publish to", frame->subject);
         return;
     }
-    bool is_passed_on =
-        leaf->reads_groups_only && names(frame->groups, SLICE_LITERAL(NATS_LEAF_GROUPS_ONLY));
+    bool is_passed_on = leaf->is_leat && names(frame->groups, SLICE_LITERAL(NATS_LEAF_GROUPS_ONLY));
     if (is_passed_on && !nats_leaf_rules_may_pass_on(frame->subject))
         return;
     conn->via &= (uint16_t)~NATS_VIA_UNCHOSEN;

@@ -23,7 +23,8 @@ bool nats_leaf_rules_begin(struct nats_leaf *leaf)
     else
         text_add_format(&text, "%s %llu", conn->home->nats->id, (unsigned long long)conn->id);
     conn->leaf = nats_leaves_origin(text_slice(&text), conn->account, leaf->is_spoke);
-    conn->leaf_cluster = leaf->cluster;
+    /* Without a name, the peers would count the subscriptions as those of local clients. */
+    conn->leaf_cluster = leaf->cluster.data ? leaf->cluster : SLICE_LITERAL(NATS_LEAVES_UNNAMED);
     if (leaf->is_spoke && peers) {
         text_clear(&text);
         text_add_text(&text, NATS_PEERS_GROUP_PREFIX "leaf_");

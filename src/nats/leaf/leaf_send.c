@@ -8,12 +8,30 @@
 
 #define LINE_SIZE_FIXED (16 + 2 * DIGITS_MAX)
 
+/* The nodes of a nats-server cluster without a configured name announce none. */
+static bool may_be_same_hub(const struct nats_leaf *one, const struct nats_leaf *two)
+{
+    if (one->cluster.data && two->cluster.data)
+        return slice_equal(one->cluster, two->cluster);
+    return !(one->is_leat || two->is_leat) || slice_equal(one->name, two->name);
+}
+
+/* If the hub got its message back in another account, opposite imports on the two sides would send
+ * it round forever. All links to hubs are on core 0, so the message still has its publisher. */
+static bool returns_to_hub(const struct nats_leaf *leaf, const struct nats_message *message)
+{
+    const struct nats_conn *from = message->publisher;
+    return leaf->is_spoke && (message->via & (NATS_VIA_IMPORT | NATS_VIA_SERVICE_IMPORT)) && from &&
+           from->leaf && nats_state_leaf(from)->is_spoke &&
+           may_be_same_hub(leaf, nats_state_leaf(from));
+}
+
 /* Returns whether the link is the right way for the message. */
 static bool is_on_the_way(const struct nats_leaf *leaf, const struct nats_message *message)
 {
     const struct nats_conn *conn = &leaf->client.conn;
     const struct nats_peers *peers = conn->home->peers;
-    if (message->leaf == conn->leaf)
+    if (message->leaf == conn->leaf || returns_to_hub(leaf, message))
         return false;
     if (!leaf->is_spoke || !peers)
         return true;
@@ -33,13 +51,14 @@ static bool is_for_own_domain(const struct nats *nats, struct slice subject)
            slice_has_prefix_text(slice_make(subject.data + size, subject.size - size), ".API.");
 }
 
+/* As in nats-server, the stored subject of a delivery is checked only in its own cluster. */
 static bool is_allowed(const struct nats_leaf *leaf, const struct nats_message *message,
                        struct slice queue)
 {
     const struct nats_conn *conn = &leaf->client.conn;
     struct slice to = nats_conn_address(message);
     return nats_leaf_rules_may_send(leaf, to, queue) && !is_for_own_domain(conn->home->nats, to) &&
-           (!message->to.data ||
+           (!message->to.data || message->leaf ||
             security_permissions_deliver(conn->principal->permissions, message->subject, queue));
 }
 
@@ -90,7 +109,7 @@ static bool deliver(struct nats_conn *conn, const struct nats_sub *sub,
         return true;
     }
     if (would_repeat(leaf, message)) {
-        if (!leaf->reads_groups_only || nats_peers_is_own_group(queue) ||
+        if (!leaf->is_leat || nats_peers_is_own_group(queue) ||
             !nats_leaf_rules_may_pass_on(nats_conn_address(message)))
             return false;
         if (leaf->groups.size == 0)

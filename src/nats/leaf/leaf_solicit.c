@@ -158,7 +158,7 @@ static const char *read_first(struct nats_leaf *leaf, const struct json_node *js
 {
     struct slice name = json_get_string(json, "server_name");
     leaf->awaits_acceptance = is_true(json, "info_on_connect");
-    leaf->reads_groups_only = is_true(json, NATS_LEAF_GROUPS_ONLY);
+    leaf->is_leat = is_true(json, NATS_LEAF_GROUPS_ONLY);
     if (json_get_int(json, "client_id") == 0 ||
         !(leaf->awaits_acceptance || json_get(json, "leafnode_urls")))
         return "the port is not one for leaf nodes";

@@ -105,8 +105,8 @@ struct nats_leaf {
     uint64_t urls_digest;
     bool is_spoke; /* this side is */
     bool is_isolated;
-    bool reads_groups_only; /* the other side does */
-    bool has_info;          /* the first INFO was sent */
+    bool is_leat;  /* the other side has set NATS_LEAF_GROUPS_ONLY */
+    bool has_info; /* the first INFO was sent */
     bool has_warned;
     bool was_denied; /* the message that is being published */
 
