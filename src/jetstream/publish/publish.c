@@ -251,6 +251,7 @@ static void publish_run(struct core *core, struct core_task *task)
     if (stream->publishing->inbox_count == 0) {
         jetstream_counters_trim(stream);
         jetstream_batch_rewrites_clear(&stream->publishing->rewrites);
+        return;
     }
     memmove(stream->publishing->inbox, stream->publishing->inbox + at,
             stream->publishing->inbox_count * sizeof(*stream->publishing->inbox));
