@@ -267,6 +267,9 @@ class Idle:
     """Each device has a persistent session with one QoS 1 subscription, and sends nothing."""
 
     metrics = IDLE
+    # Each server gets other client addresses. The closed sockets of the previous one would
+    # otherwise slow the search for free ports.
+    network = 0
 
     @staticmethod
     def exchange(bench: Any, devices: list[socket.socket], requests: list[bytes],
@@ -283,7 +286,7 @@ class Idle:
 
     def add(self, bench: Any, devices: list[socket.socket], stack: contextlib.ExitStack) -> None:
         numbers = range(len(devices), len(devices) + DEVICES_AT_ONCE)
-        source = (f"127.0.0.{2 + len(devices) // DEVICES_PER_ADDRESS}", 0)
+        source = (f"127.0.{self.network}.{2 + len(devices) // DEVICES_PER_ADDRESS}", 0)
         new = [stack.enter_context(socket.create_connection(
             ("127.0.0.1", bench.port), natsbench.READY_S, source)) for _ in numbers]
         self.exchange(bench, new, [packet(0x10, "MQTT", b"\4\0\x0e\x10", f"device-{number}")
@@ -294,6 +297,7 @@ class Idle:
 
     def run(self, server: Any, wanted: int) -> dict[str, float]:
         bench, devices = server.bench, []
+        self.network = self.network % 255 + 1
         publish(bench, "-t", "warm")
         before_mb, began_s = server.rss_mb(), time.monotonic()
         with contextlib.ExitStack() as stack:
