@@ -179,8 +179,9 @@ class PublishedTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_the_report_is_short(self) -> None:
-        lines = (results.ROOT / "bench/README.md").read_text(encoding="utf-8").splitlines()
-        self.assertLessEqual(len(lines), 215)
+        text = (results.ROOT / "bench/README.md").read_text(encoding="utf-8")
+        written = re.sub(r"<!-- generated: .*?<!-- end: ", "", text, flags=re.DOTALL)
+        self.assertLessEqual(len(written.splitlines()), 110)
 
 
 if __name__ == "__main__":
