@@ -48,3 +48,41 @@ const char *cluster_verdict_health(const struct cluster *cluster)
         return "the controllers do not count this node as a live broker";
     return NULL;
 }
+
+static bool has_id(const int32_t *ids, size_t count, int32_t id)
+{
+    for (size_t i = 0; i < count; i++)
+        if (ids[i] == id)
+            return true;
+    return false;
+}
+
+static bool is_controller_behind(const struct cluster_voters *voters, int32_t node_id)
+{
+    for (size_t i = 0; i < voters->count; i++)
+        if (voters->list[i].id == node_id + CLUSTER_VOTERS_ID_BASE)
+            return !voters->list[i].is_current;
+    return voters->count == 0;
+}
+
+const char *cluster_verdict_lag(const struct cluster *cluster)
+{
+    const struct cluster_image *image = cluster_state_image(cluster);
+    const struct kafka_partition_record *partition;
+    struct cluster_image_walk walk;
+    int32_t node_id = cluster->options.node_id;
+    if (!image || !cluster->lifecycle ||
+        cluster_lifecycle_state(cluster->lifecycle) != CLUSTER_STATE_RUNNING)
+        return "this node is not a running broker of its cluster";
+    const char *why = cluster_verdict_health(cluster);
+    if (why)
+        return why;
+    if (cluster->voters && is_controller_behind(cluster->voters, node_id))
+        return "this node's controller is not current";
+    cluster_image_walk_begin(image, &walk);
+    while ((partition = cluster_image_walk_next(&walk)))
+        if (partition->leader >= 0 && !has_id(partition->isr, partition->isr_count, node_id) &&
+            has_id(partition->replicas, partition->replicas_count, node_id))
+            why = "a replica on this node is not in sync";
+    return why;
+}

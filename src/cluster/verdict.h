@@ -23,3 +23,6 @@ enum cluster_verdict cluster_verdict_stop(const struct cluster *cluster,
 const char *cluster_verdict_waiting(const struct cluster *cluster);
 /* Returns why the node cannot take part in a cluster whose controllers Leat runs, or NULL. */
 const char *cluster_verdict_health(const struct cluster *cluster);
+/* Returns what the node lacks before the next one may be restarted, or NULL. A partition without a
+ * leader does not count, because its replica cannot catch up. */
+const char *cluster_verdict_lag(const struct cluster *cluster);

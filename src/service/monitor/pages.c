@@ -9,6 +9,7 @@
 #include "broker/registry/registry.h"
 #include "broker/staleness.h"
 #include "broker/tenant.h"
+#include "cluster/verdict.h"
 #include "jetstream/report.h"
 #include "lib/base/subject.h"
 #include "nats/leaf/leaf.h"
@@ -484,6 +485,9 @@ static void healthz(void *arg, struct slice query, struct admin_call *call)
     if (!words && !options.is_server_only && broker_authorizer_is_enabled(core) &&
         broker_staleness_is_stale(core))
         words = BROKER_STALENESS_REASON;
+    const struct cluster *cluster = ((struct monitor_pages *)arg)->options.cluster;
+    if (!words && cluster && read_flag(query, "caught-up"))
+        words = cluster_verdict_lag(cluster);
     if (words) {
         answer_health(arg, 503, words, call);
         return;
