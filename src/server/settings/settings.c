@@ -17,6 +17,7 @@
 #include "server/settings/settings_nats_cluster.h"
 #include "server/settings/settings_options.h"
 #include "server/settings/settings_providers.h"
+#include "server/settings/settings_quorum.h"
 #include "server/settings/settings_setup.h"
 #include "server/settings/settings_topics.h"
 #include "server/settings/settings_unsupported.h"
@@ -126,6 +127,9 @@ static enum err apply_properties(struct server_settings_load *load,
         return err;
     settings->java.inter_broker_listener =
         conf_properties_get(properties, "inter.broker.listener.name");
+    err = server_settings_quorum_apply(settings, properties, load->diag);
+    if (err)
+        return err;
     settings->properties_map = conf_properties_map(properties, name);
     struct server_kafka_source source = {.map = &settings->properties_map, .is_java = true};
     err = server_settings_kafka_apply(settings, &source, load->diag);

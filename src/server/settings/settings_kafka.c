@@ -345,8 +345,9 @@ static enum err check_cluster(struct walk *walk, const struct conf_pair *pair)
     if (is_quorum && memchr(value->text.data, ',', value->text.size))
         return conf_complain(
             walk->diag, &value->place,
-            "%s names several controllers, but this is a standalone server: name one, or join "
-            "their cluster with process.roles=broker and leat.cluster.member=broker",
+            "%s names several controllers, but this is a standalone server: name one, join "
+            "their cluster with process.roles=broker and leat.cluster.member=broker, or found a "
+            "cluster with three nodes that have process.roles=broker,controller",
             (const char *)pair->key.data);
     if (conf_key_equal(pair->key, "process.roles") &&
         !memmem(value->text.data, value->text.size, "broker", 6))
