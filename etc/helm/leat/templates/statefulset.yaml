@@ -1,0 +1,124 @@
+{{- $name := include "leat.name" . }}
+{{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls.secretName) }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "leat.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-pods
+  # No pod is healthy before the first three run. An upgrade still replaces one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{- include "leat.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "leat.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ print (include "leat.config" (list . 0)) .Values.external.hosts | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # The pod's first process then collects the processes that a controller leaves.
+      shareProcessNamespace: true
+      # At SIGTERM, a node hands over its partitions and then stops its controller.
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: {{ .Values.spread }}
+          labelSelector:
+            matchLabels: {{- include "leat.selector" . | nindent 14 }}
+      containers:
+        - name: leat
+          image: "{{ required "image.repository must name your copy of the image leat:cluster" .Values.image.repository }}:{{ .Values.image.tag }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [leatd, --config, "/etc/leat/config/$(POD_NAME).conf"]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # leatd parses the value of a variable, so each password is passed on in quotes.
+            - name: ROUTE_SECRET
+              valueFrom: {secretKeyRef: {name: {{ include "leat.secret" . | quote }}, key: route}}
+            - {name: ROUTE_PASSWORD, value: "'$(ROUTE_SECRET)'"}
+            {{- range $number, $user := ternary .Values.auth.users list .Values.auth.enabled }}
+            - name: SECRET_{{ $number }}
+              valueFrom: {secretKeyRef: {name: {{ include "leat.secret" $ | quote }}, key: {{ quote $user }}}}
+            - {name: PASSWORD_{{ $number }}, value: "'$(SECRET_{{ $number }})'"}
+            {{- end }}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            {{- if .Values.external.enabled }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
+            - {name: nats, containerPort: 4222}
+            - {name: console, containerPort: 8222}
+            - {name: registry, containerPort: 8081}
+            - {name: routes, containerPort: 6222}
+            - {name: controller, containerPort: 6223}
+            - {name: replication, containerPort: 6224}
+          # This holds an upgrade back until the pod's replicas are in sync, which can take hours
+          # for an empty volume. The other probes ignore the majority, which no restart restores.
+          startupProbe:
+            httpGet: {path: "/healthz?js-server-only=true&caught-up=true", port: console, scheme: {{ $scheme }}}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 17280
+          readinessProbe:
+            httpGet: {path: "/healthz?js-server-only=true", port: console, scheme: {{ $scheme }}}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          # A node with a full disk is unhealthy, but must run so that records can be deleted.
+          livenessProbe:
+            tcpSocket: {port: console}
+            periodSeconds: 20
+            timeoutSeconds: 10
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/leat}
+            - {name: tmp, mountPath: /tmp}
+            - {name: config, mountPath: /etc/leat/config, readOnly: true}
+            {{- if .Values.tls.secretName }}
+            - {name: tls, mountPath: /etc/leat/tls, readOnly: true}
+            {{- end }}
+            {{- if .Values.tls.nodesSecretName }}
+            - {name: nodes, mountPath: /etc/leat/nodes, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - {name: config, configMap: {name: {{ $name }}}}
+        {{- with .Values.tls.secretName }}
+        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
+        {{- with .Values.tls.nodesSecretName }}
+        - {name: nodes, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

@@ -1,0 +1,73 @@
+# The values of Leat's chart. docs/kubernetes.md has examples.
+
+image:
+  # The image that `docker build --target cluster` builds, in your own registry.
+  repository: ""
+  tag: cluster
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The number of nodes, at least 3. Empty a node before you lower it.
+replicas: 3
+
+storage:
+  size: 20Gi
+  className: ""
+
+# leatd's settings of these names. The container also needs 300 MB for the controller.
+cores: 2
+memory: 512mib
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+
+auth:
+  # Requires a login on every port for clients.
+  enabled: true
+  # The names of the users, who can log in with both protocols and in the console.
+  users: [admin]
+  # With acls, the other users can use only the topics that `leat acl allow` grants them.
+  admins: [admin]
+  acls: true
+  # A secret with one key for each user, and the key `route` for the password between the nodes.
+  # Without it, the chart generates the passwords and keeps them in upgrades. A password must not
+  # contain a single quote.
+  existingSecret: ""
+
+tls:
+  # A secret with tls.crt and tls.key, which encrypts every port for clients.
+  secretName: ""
+  # A secret with tls.crt, tls.key and ca.crt, which encrypts the ports between the nodes.
+  nodesSecretName: ""
+
+# Clients outside Kubernetes. Each pod gets a service, because Kafka clients connect to each node.
+external:
+  enabled: false
+  # LoadBalancer or NodePort.
+  type: LoadBalancer
+  # The host by which clients reach each pod. With NodePort, one host can stand for all pods.
+  hosts: []
+  # With NodePort, the ports of the first pod. Each further pod has the next ones.
+  kafkaNodePort: 31092
+  natsNodePort: 31222
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# Admits only the cluster's own pods to the ports between the nodes.
+networkPolicy: true
+
+# Two stopped nodes would leave a cluster of three without a majority.
+disruptionBudget: true
+
+# More lines for leat.conf, at its top level and in its block `kafka`.
+config: ""
+kafkaConfig: ""
+
+# More variables, which these lines can use as $NAME.
+env: []
+
+# DoNotSchedule keeps the pods on different machines. Use ScheduleAnyway to try the chart on one.
+spread: DoNotSchedule
+clusterDomain: cluster.local
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
