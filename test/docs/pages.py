@@ -3,12 +3,10 @@
 import os
 import pathlib
 import shlex
-import subprocess
 import tempfile
 import unittest
 
 import runner
-import yaml
 
 from lib import leatd
 
@@ -89,28 +87,6 @@ class PagesTest(Case):
 
     def test_sizing(self):
         self.follow("sizing.md")
-
-    def test_compose_file(self):
-        """test/package/life.py runs the file's command and health check in the image."""
-        text = (ROOT / "etc/compose.yaml").read_text(encoding="utf-8")
-        compose = yaml.safe_load(text)
-        service = compose["services"]["leat"]
-        self.assertLessEqual(service.keys(), {"image", "command", "environment", "ports", "volumes",
-                                              "healthcheck", "restart"})
-        self.assertEqual([volume.split(":") for volume in service["volumes"]],
-                         [[*compose["volumes"], "/var/lib/leat"]])
-        program, *arguments = service["command"]
-        self.assertEqual(program, "leatd")
-        settings = subprocess.run(
-            [leatd.BINARY, *arguments, "--check"], env=service["environment"], check=True,
-            capture_output=True, text=True).stdout
-        self.assertNotRegex(settings, "without effect|unknown")
-        self.assertRegex(settings, r"(?m)^data +/var/lib/leat ")
-        self.assertEqual(len(service["ports"]), 2)
-        for mapping in service["ports"]:
-            host, published, port = mapping.split(":")
-            self.assertEqual((host, published), ("127.0.0.1", port))
-            self.assertRegex(settings, rf"(?m)^listen(ers)? +\S*(0\.0\.0\.0|\[::\]):{port}\b")
 
 
 class MigrationTest(Case):

@@ -26,17 +26,18 @@ def unpack(layout, root):
 def check(host, path):
     """The nodes share one network, so each listens on its own loopback address."""
     compose = yaml.safe_load(path.read_text(encoding="utf-8"))
-    text = compose["configs"]["nats-server"]["content"].replace("$$", "$")
+    text = compose["configs"]["node"]["content"].replace("$$", "$")
     host.path("etc/hosts").write_text(
         "127.0.0.1 localhost\n" + "".join(f"127.0.0.1{i} n{i}\n" for i in (1, 2, 3)))
     lines = []
     for name, service in compose["services"].items():
         port = service["environment"]["ADVERTISED"].strip('"').rpartition(":")[2]
-        host.path(f"etc/{name}.conf").write_text(f"host: {name}\n" + text.replace(
+        host.path(f"etc/{name}.conf").write_text(text.replace("0.0.0.0:", f"{name}:").replace(
             "/var/lib/leat", f"/var/lib/leat/{name}").replace(
             "port: 6222", f'listen: "{name}:6222"').replace(
             "HOST://:9092,CONTAINERS://:", f"HOST://127.0.0.1:{port},CONTAINERS://{name}:"))
-        process = host.start("/entrypoint", "--config", f"/etc/{name}.conf", user=USER,
+        process = host.start("/entrypoint", *service["command"][:-1], f"/etc/{name}.conf",
+                             user=USER,
                              environment={"PATH": "/usr/bin", **service["environment"]})
         threading.Thread(target=lines.extend, args=(process.stdout,), daemon=True).start()
     deadline = time.monotonic() + DEADLINE_S

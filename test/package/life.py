@@ -346,8 +346,11 @@ class ImageTest(LifeTest):
                       self.host.run("leat", "doctor").stdout)
 
     def test_compose_file(self):
-        compose = yaml.safe_load((files.clone / "etc/compose.yaml").read_text(encoding="utf-8"))
+        compose = yaml.safe_load((files.clone / "compose.yaml").read_text(encoding="utf-8"))
         service = compose["services"]["leat"]
+        (config,) = service["configs"]
+        self.host.path(config["target"][1:]).write_text(
+            compose["configs"][config["source"]]["content"])
         # Compose resolves the name of a service.
         self.host.path("etc/hosts").write_text("127.0.0.1 localhost leat\n")
         _, lines = self.start(*service["command"], **service["environment"])
