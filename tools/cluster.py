@@ -1,138 +1,105 @@
-"""Runs three leatd as brokers under a controller of Apache Kafka, on loopback, until Ctrl-C."""
+"""Runs a cluster of three leatd on loopback until Ctrl-C, configured as on three machines."""
 # SPDX-License-Identifier: Apache-2.0
-import json
 import pathlib
 import signal
 import subprocess
 import sys
 import time
-import urllib.error
 import urllib.request
 
-CONTROLLER_PORT = 19092
-BROKERS = (1, 2, 3)
-KAFKA_PORT, NATS_PORT, HTTP_PORT = 9091, 4221, 8221  # each broker adds its id
-START_S = 60
-JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp")
+NODES = (0, 1, 2)
+KAFKA_PORT, NATS_PORT, HTTP_PORT, REGISTRY_PORT = 9092, 4222, 8222, 8081  # of the first node
+ROUTE_PORTS = (6222, 6225, 6228)  # the next two are for the controller and for replication
+START_S = 240
 
-CONTROLLER = """process.roles=controller
-node.id=100
-controller.quorum.bootstrap.servers=127.0.0.1:{port}
-controller.listener.names=CONTROLLER
-listeners=CONTROLLER://127.0.0.1:{port}
-log.dirs={folder}/controller
-default.replication.factor=3
-min.insync.replicas=2
-"""
-BROKER = """process.roles=broker
-node.id={node}
-controller.quorum.bootstrap.servers=127.0.0.1:{controller}
-controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://127.0.0.1:{port}
-log.dirs={folder}/{node}
-offsets.topic.replication.factor=3
-transaction.state.log.replication.factor=3
-transaction.state.log.min.isr=2
-share.coordinator.state.topic.replication.factor=3
-share.coordinator.state.topic.min.isr=2
-leat.cluster.member=broker
-"""
-OWN = """listen: "127.0.0.1:{nats}"
+NODE = """server_name: {name}
+listen: "127.0.0.1:{nats}"
 http: "127.0.0.1:{http}"
+schema_registry: "127.0.0.1:{registry}"
+jetstream {{ store_dir: {name} }}
+cluster {{
+  name: leat
+  listen: "127.0.0.1:{route}"
+  routes: [{routes}]
+}}
+kafka {{ listen: "127.0.0.1:{kafka}" }}
 """
+
+
+def name_of(node: int) -> str:
+    return f"n{node + 1}"
+
+
+def is_healthy(node: int) -> bool:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        with opener.open(f"http://127.0.0.1:{HTTP_PORT + node}/healthz", timeout=5):
+            return True
+    except OSError:
+        return False
 
 
 class Cluster:
     """The cluster's processes. Its data stays in the directory and is reused at the next start."""
 
-    def __init__(self, leatd: str, jars: str, folder: pathlib.Path) -> None:
-        self.leatd, self.java, self.folder = leatd, (*JAVA, jars), folder
+    def __init__(self, leatd: str, folder: pathlib.Path) -> None:
+        self.leatd, self.folder = pathlib.Path(leatd).resolve(), folder
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         folder.mkdir(parents=True, exist_ok=True)
 
-    def write(self, name: str, text: str, **values: object) -> str:
-        path = self.folder / name
-        path.write_text(text.format(folder=self.folder, **values), encoding="utf-8")
-        return str(path)
-
-    def tool(self, *arguments: str) -> str:
-        done = subprocess.run([*self.java, "kafka.tools.StorageTool", *arguments],
-                              capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            sys.exit(f"cluster: Kafka's StorageTool has failed: {done.stdout}{done.stderr}")
-        return done.stdout
-
-    def launch(self, name: str, command: tuple[str, ...]) -> None:
-        """Starts a process in its own session, so that Ctrl-C reaches only this program."""
+    def start(self, node: int) -> None:
+        """Starts a node in its own session, so that Ctrl-C reaches only this program."""
+        name = name_of(node)
+        (self.folder / f"{name}.conf").write_text(NODE.format(
+            name=name, nats=NATS_PORT + node, http=HTTP_PORT + node, kafka=KAFKA_PORT + node,
+            registry=REGISTRY_PORT + node, route=ROUTE_PORTS[node],
+            routes=", ".join(f'"nats://127.0.0.1:{port}"' for port in ROUTE_PORTS)), "utf-8")
         with open(self.folder / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log,
-                                                    start_new_session=True)
-
-    def start(self) -> None:
-        controller = self.write("controller.properties", CONTROLLER, port=CONTROLLER_PORT)
-        if not (self.folder / "controller" / "meta.properties").exists():
-            identity = self.tool("random-uuid").split()[-1]
-            self.tool("format", "--standalone", "-t", identity, "-c", controller)
-        self.launch("controller", (*self.java, "kafka.Kafka", controller))
-        for node in BROKERS:
-            settings = self.write(f"{node}.properties", BROKER, node=node,
-                                  controller=CONTROLLER_PORT, port=KAFKA_PORT + node)
-            more = self.write(f"{node}.conf", OWN, nats=NATS_PORT + node, http=HTTP_PORT + node)
-            self.launch(str(node), (self.leatd, "--kafka-config", settings, "--config", more))
-
-    def is_live(self, node: int) -> bool:
-        try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{HTTP_PORT + node}/clusterz",
-                                        timeout=5) as answer:
-                return bool(json.load(answer)["state"] == "running")
-        except (urllib.error.URLError, ConnectionError, TimeoutError, ValueError, KeyError):
-            return False
+            self.processes[name] = subprocess.Popen(
+                (self.leatd, "--config", f"{name}.conf"), cwd=self.folder, stdout=log, stderr=log,
+                start_new_session=True)
 
     def wait(self) -> None:
         until = time.monotonic() + START_S
-        while not all(self.is_live(node) for node in BROKERS):
-            self.look()
-            if time.monotonic() > until:
-                self.fail("the brokers are not live after a minute", str(BROKERS[0]))
-            time.sleep(0.2)
+        for node in NODES:
+            while not is_healthy(node):
+                self.check(time.monotonic() > until, name_of(node), f"is not ready in {START_S} s")
+                for name, process in self.processes.items():
+                    self.check(process.poll() is not None, name, "has ended")
+                time.sleep(0.2)
 
-    def look(self) -> None:
-        for name, process in self.processes.items():
-            if process.poll() is not None:
-                self.fail("it has ended", name)
-
-    def fail(self, why: str, name: str) -> None:
-        path = self.folder / f"{name}.log"
-        last = path.read_text(encoding="utf-8", errors="replace").splitlines()[-10:]
-        self.stop()
-        sys.exit("\n".join((f"cluster: {name}: {why}; the end of {path}:", *last)))
+    def check(self, has_failed: bool, name: str, why: str) -> None:
+        if has_failed:
+            path = self.folder / f"{name}.log"
+            last = path.read_text(encoding="utf-8", errors="replace").splitlines()[-10:]
+            sys.exit("\n".join((f"cluster: {name} {why}; the end of {path}:", *last)))
 
     def stop(self) -> None:
-        """Stops the brokers first, since a clean shutdown needs the controller."""
-        names = [name for name in self.processes if name != "controller"]
-        for some in (names, ["controller"]):
-            for name in some:
-                self.processes[name].terminate()
-            for name in some:
-                self.processes[name].wait()
+        for process in self.processes.values():
+            process.terminate()
+        for process in self.processes.values():
+            process.wait()
 
 
 def main() -> None:
-    cluster = Cluster(sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3]))
+    cluster = Cluster(sys.argv[1], pathlib.Path(sys.argv[2]))
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    cluster.start()
     try:
+        for node in NODES:
+            cluster.start(node)
         cluster.wait()
-        print("Three brokers are live; Ctrl-C stops them, and what they have stays in",
-              cluster.folder)
-        for node in BROKERS:
-            print(f"  broker {node}: Kafka on 127.0.0.1:{KAFKA_PORT + node}, NATS on "
-                  f"127.0.0.1:{NATS_PORT + node}, console at http://127.0.0.1:{HTTP_PORT + node}/")
-        sys.stdout.flush()
-        while True:
-            cluster.look()
-            time.sleep(1)
+        print("Three nodes are ready. Ctrl-C stops them, and their data stays in", cluster.folder)
+        for node in NODES:
+            print(f"  {name_of(node)}: Kafka on 127.0.0.1:{KAFKA_PORT + node}, NATS on "
+                  f"127.0.0.1:{NATS_PORT + node}, schemas on 127.0.0.1:{REGISTRY_PORT + node}, "
+                  f"console at http://127.0.0.1:{HTTP_PORT + node}/, "
+                  f"process {cluster.processes[name_of(node)].pid}", flush=True)
+        # The other nodes continue when one is killed, so that a failover can be tried.
+        for process in cluster.processes.values():
+            process.wait()
     except KeyboardInterrupt:
+        pass
+    finally:
         cluster.stop()
 
 

@@ -76,10 +76,14 @@ need_for_image() {
     esac
 }
 
+need_for_debootstrap() {
+    need_command debootstrap debootstrap
+}
+
 need_for_life() {
     need_for_image
     need_for_filter
-    need_command debootstrap debootstrap
+    need_for_debootstrap
     need_command lintian lintian
     need_module yaml python3-yaml
     need_command unshare util-linux

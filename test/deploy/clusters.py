@@ -1,0 +1,192 @@
+"""Every way to a cluster gives the same features. These tests need Java, helm and validators."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+import declared
+import features
+import hosts
+import yaml
+from hosts import ROOT
+from hosts import run
+
+from lib import leatd
+
+# Three JVMs that start at once on a small machine can delay a heartbeat for seconds.
+SESSION = "broker.session.timeout.ms: 9000"
+JAVA = {name: value for name, value in os.environ.items()
+        if name in ("LEAT_KAFKA_JARS", "JAVA_HOME")}
+
+
+def values(*starts):
+    """Merges the examples of the manual that begin with these comments."""
+    merged = {}
+    for start in ("# values.yaml", *starts):
+        merged |= yaml.safe_load(declared.block("kubernetes.md", start))
+    return merged
+
+
+class Case(features.Case):
+
+    def folder(self):
+        return pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+
+class FilesTest(Case):
+
+    def test_dockerfile(self):
+        self.assertEqual(run("dockerfile-utils", "lint", ROOT / "Dockerfile"), "")
+        script = "".join(f"{line[4:]}\n" for line in re.findall(
+            r"(?m)^RUN (?:.*\\\n)*.*$", (ROOT / "Dockerfile").read_text()))
+        run("shellcheck", "--shell=sh", "-", input=script)
+
+    def test_compose_files(self):
+        for name in ("compose.yaml", "etc/compose.yaml", "etc/compose-cluster.yaml"):
+            model = yaml.safe_load(run("docker-compose", "--file", ROOT / name, "config"))
+            self.assertEqual({each["build"]["context"] for each in model["services"].values()
+                              if "build" in each}, {str(ROOT)})
+        run("docker-compose", "--file", "-", "config",
+            input=declared.block("containers.md", "x-kafka:"))
+
+    def test_chart(self):
+        folder = self.folder()
+        for each in (values(), values("# Logins", "# TLS", "# Load balancers", "# Settings"),
+                     values("# Node ports") | {"replicas": 5},
+                     values() | {"auth": {"enabled": False}, "disruptionBudget": False}):
+            (folder / "values.yaml").write_text(yaml.safe_dump(each))
+            run("helm", "lint", "--strict", declared.CHART, "--values", folder / "values.yaml")
+            (folder / "all.yaml").write_text(declared.render(each))
+            output = run("kubernetes-validate", "--strict", folder / "all.yaml")
+            self.assertEqual(output.count("INFO"),
+                             len(declared.Release(declared.render(each), {}).resources), output)
+
+    def test_chart_refuses_mistakes(self):
+        for words, change in (
+                ("image.repository must name", {"image": {"repository": ""}}),
+                ("replicas", {"replicas": 2}),
+                ("replicaCount", {"replicaCount": 3}),
+                ("not in auth.users", {"auth": {"users": ["shop"]}}),
+                ("one host for each", {"external": {"enabled": True, "hosts": ["a"]}}),
+                ("needs auth.enabled", values("# Node ports") | {"auth": {"enabled": False}})):
+            with self.subTest(words), self.assertRaisesRegex(AssertionError, words):
+                declared.render(values() | change)
+
+    def test_only_a_change_of_the_settings_replaces_the_pods(self):
+        def template(**change):
+            return declared.Release(declared.render(values() | change), {}).set["spec"]["template"]
+        self.assertEqual(template(), template(replicas=5))
+        self.assertNotEqual(template(), template(kafkaConfig="num.partitions: 3"))
+
+    def test_chart_has_the_version_of_leat(self):
+        chart = yaml.safe_load((declared.CHART / "Chart.yaml").read_text())
+        self.assertIn(f"project(leat VERSION {chart['appVersion']} ",
+                      (ROOT / "CMakeLists.txt").read_text())
+
+
+class ClusterTest(Case):
+
+    def start(self, containers):
+        for container in containers:
+            container.files = {name: re.sub(r"(?m)^kafka \{", f"kafka {{ {SESSION}\n", text)
+                               for name, text in container.files.items()}
+        self.hosts = hosts.start(self, containers, JAVA)
+
+    def check_through_loopback(self, kafka_port):
+        """These nodes have their HTTP port on their own loopback address."""
+        self.check_features([features.Node(
+            kafka_port(index), f"{host.container.names[0]}:4222", "localhost:8222",
+            "localhost:8222", host.enter) for index, host in enumerate(self.hosts)])
+
+    def test_packages(self):
+        text = declared.block("cluster.md", "server_name: n1")
+        self.start([hosts.Container(
+            [name], ["leatd", "--config", "/etc/leat/leat.conf"], {},
+            {"/etc/leat/leat.conf": text.replace("server_name: n1", f"server_name: {name}")})
+            for name in ("n1", "n2", "n3")])
+        self.check_through_loopback(lambda index: f"n{index + 1}:9092")
+
+    def test_dev_cluster(self):
+        pathlib.Path("/etc/hosts").write_text("127.0.0.1 localhost\n")
+        with subprocess.Popen([sys.executable, ROOT / "tools/cluster.py", leatd.BINARY,
+                               self.folder()], stdout=subprocess.PIPE, text=True) as process:
+            try:
+                self.assertIn("Three nodes are ready", process.stdout.readline())
+                self.check_features([features.local(index) for index in range(3)])
+            finally:
+                process.terminate()
+        self.assertEqual(process.returncode, 0)
+
+    def test_compose(self):
+        self.start(declared.compose((ROOT / "etc/compose-cluster.yaml").read_text()))
+        self.check_features([features.local(index) for index in range(3)])
+
+    def test_kraft_variables(self):
+        containers = declared.compose(declared.block("containers.md", "x-kafka:"))
+        for container in containers:
+            container.environment["KAFKA_BROKER_SESSION_TIMEOUT_MS"] = SESSION.split()[-1]
+        self.start(containers)
+        self.check_through_loopback(lambda index: f"localhost:{9092 + index}")
+
+    def certificates(self):
+        """Runs the manual's commands, and returns the secrets that its kubectl would create."""
+        folder, secrets = self.folder(), {}
+        script = declared.block("kubernetes.md", "leat cert create").replace("\\\n", "")
+        output = run("sh", "-ec", 'leat() { "$LEAT" "$@" >&2; }; kubectl() { echo "$@"; }\n'
+                     + script.replace("kafka.example.org", "localhost"), cwd=folder)
+        for line in output.splitlines():
+            secrets[re.search(r"secret generic (\S+)", line)[1]] = {
+                key: (folder / name).read_text()
+                for key, name in re.findall(r"--from-file=(\S+?)=(\S+)", line)}
+        self.authority = str(folder / "ca.crt")
+        return secrets
+
+    def start_chart(self):
+        chosen = values("# Logins", "# TLS", "# Node ports", "# Settings")
+        chosen["external"]["hosts"] = ["localhost"]
+        release = declared.Release(declared.render(chosen), self.certificates())
+        self.login = ("admin", release.data["Secret", "leat"]["admin"])
+        self.start(release.containers())
+        return release, [features.Node(*(f"{host.container.names[0]}:{release.port(name)}"
+                                         for name in ("kafka", "nats", "console", "registry")))
+                         for host in self.hosts]
+
+    def test_chart(self):
+        """Uses logins, TLS and node ports, and restarts the pods as an upgrade does."""
+        release, nodes = self.start_chart()
+        self.check_features(nodes)
+        outside = features.Node("localhost:31093", "localhost:31223", "", "")
+        self.assertEqual(self.request(outside, "kafka.orders", "outside")["offset"], 2)
+        self.assertIn("localhost", self.leat(outside, "cluster", "status"))
+        admin = self.login
+        self.login = ("shop", release.data["Secret", "leat"]["shop"])
+        with self.assertRaisesRegex(AssertionError, "not authorized|authorization failed"):
+            self.leat(outside, "produce", "orders", "forged")
+        self.login = None
+        with self.assertRaisesRegex(AssertionError, "Authorization Violation"):
+            self.request(outside, "kafka.orders", "forged")
+        for host, node in reversed(list(zip(self.hosts, nodes, strict=True))):
+            self.login = None
+            host.process.terminate()
+            self.assertEqual(host.process.wait(release.pod["terminationGracePeriodSeconds"]), 0)
+            host.start()
+            for probe in ("startupProbe", "readinessProbe"):
+                path = node.http + release.container[probe]["httpGet"]["path"]
+                self.until(lambda node=node, path=path: self.http(node, path))
+            self.login = admin
+            self.assertTrue(self.is_in_sync(node))
+            self.leat(outside, "produce", "orders", "later")
+        self.assertEqual(self.leat(outside, "consume", "orders", "-e", "-q").split(),
+                         ["kafka", "nats", "outside", "later", "later", "later"])
+
+    def is_in_sync(self, node):
+        return "short=0" in self.http(node, f"{node.http}/api/v1/sql", {
+            "sql": "SELECT 'short=' || count(*) AS found FROM sys.partitions "
+                   "WHERE json_array_length(isr) < 3 AND topic IN ('orders', 'EVENTS')"})
+
+
+if __name__ == "__main__":
+    hosts.main()
