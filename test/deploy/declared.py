@@ -39,7 +39,7 @@ def render(values, *options):
 
 
 class Release:
-    """Does with a chart's output what Kubernetes does. `secrets` are those that a user creates."""
+    """Does with a chart's output what Kubernetes does. `secrets` has the user's own secrets."""
 
     def __init__(self, rendered, secrets):
         self.resources = [each for each in yaml.safe_load_all(rendered) if each]

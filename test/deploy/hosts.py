@@ -51,7 +51,7 @@ def main():
 
 @dataclasses.dataclass
 class Container:
-    """What a compose file or a chart declares. `ports` maps a published host and port to a port."""
+    """A service or a pod. `ports` maps a published host and port to a port of the container."""
 
     names: list
     command: list
