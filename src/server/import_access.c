@@ -159,14 +159,59 @@ static void types_add(const struct import_log_dirs *source, bool about_nodes, co
         if (source->omitted[type] == 0 || is_about_nodes(type) != about_nodes)
             continue;
         text_add_format(line, "%s%zu ", line->size > 0 ? ", " : title, source->omitted[type]);
-        if (type == CLUSTER_RECORD_CONFIG)
-            text_add_text(line, "CONFIG (settings of brokers, groups and client metrics)");
-        else if (name)
+        if (name)
             text_add_text(line, name);
         else
             text_add_format(line, "of the unknown type %u%s", type,
                             type + 1 == COUNT_OF(source->omitted) ? " or above" : "");
     }
+}
+
+/* These are the settings that Kafka declares as passwords. */
+static bool is_secret(struct slice name)
+{
+    static const char *const parts[] = {"password", "secret", "jaas", ".key", "certificate"};
+    for (size_t i = 0; i < COUNT_OF(parts); i++)
+        if (memmem(name.data, name.size, parts[i], strlen(parts[i])))
+            return true;
+    return false;
+}
+
+static void config_add(const struct kafka_config_record *config, struct text *line)
+{
+    enum { RESOURCE_BROKER = 4, RESOURCE_CLIENT_METRICS = 16, RESOURCE_GROUP = 32 };
+    bool is_default = config->resource_type == RESOURCE_BROKER && config->resource_name.size == 0;
+    text_add_text(line, "a setting of ");
+    text_add_text(line, is_default                                         ? "all brokers"
+                        : config->resource_type == RESOURCE_BROKER         ? "broker "
+                        : config->resource_type == RESOURCE_GROUP          ? "group "
+                        : config->resource_type == RESOURCE_CLIENT_METRICS ? "client metrics "
+                                                                           : "the resource ");
+    text_add(line, config->resource_name);
+    text_add_text(line, " is not imported: ");
+    text_add(line, config->name);
+    text_add_text(line, "=");
+    text_add(line, is_secret(config->name) ? SLICE_LITERAL("(hidden)") : config->value);
+}
+
+static void configs_print(const struct server_import_options *options,
+                          const struct import_log_dirs *source, struct text *line)
+{
+    const struct import_record *each;
+    size_t position = 0;
+    struct arena arena;
+    arena_init(&arena, 0);
+    while ((each = map_next(&source->configs, &position))) {
+        struct cluster_record record;
+        if (cluster_record_decode(each->value, &arena, &record, NULL) == ERR_OK)
+            config_add(&record.config, line);
+        else
+            text_add_format(line, "a setting is not imported: %.*s", (int)each->name.size,
+                            (const char *)each->name.data);
+        line_print(options, line);
+        arena_reset(&arena);
+    }
+    arena_deinit(&arena);
 }
 
 void server_import_access_omissions(const struct server_import_options *options,
@@ -178,6 +223,7 @@ void server_import_access_omissions(const struct server_import_options *options,
     line_print(options, &line);
     types_add(source, false, "metadata records that are not imported, set them again: ", &line);
     line_print(options, &line);
+    configs_print(options, source, &line);
     if (source->absent_topic_count > 0)
         text_add_format(&line,
                         "topics that have no partition in these directories are not imported: %zu",

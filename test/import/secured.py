@@ -165,6 +165,8 @@ class SecuredTest(unittest.TestCase):
         self.assertRegex(words, r"are not imported, .*\b1 CLIENT_QUOTA")
         self.assertRegex(words, r"does not need: \d+ REGISTER_BROKER, .*\d+ PARTITION\b")
         self.assertRegex(words, "the resource 'by-name' has the host .* matches no client")
+        self.assertIn("a setting of all brokers is not imported: min.insync.replicas=1", words)
+        self.assertNotIn("CONFIG", words)
         self.assertIn("70 bytes of the metadata log", words)
 
     def test_a_new_volume_is_accepted(self):

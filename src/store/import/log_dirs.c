@@ -292,6 +292,7 @@ enum err import_log_dirs_read(struct import_log_dirs *source, struct os *os,
     map_init(&source->by_id, seed);
     map_init(&source->acls, seed);
     map_init(&source->credentials, seed);
+    map_init(&source->configs, seed);
     enum err err = ERR_OK;
     for (size_t i = 0; i < count && err == ERR_OK; i++)
         err = dir_read(source, dirs[i], diag);
@@ -308,6 +309,7 @@ void import_log_dirs_deinit(struct import_log_dirs *source)
     map_deinit(&source->by_id);
     map_deinit(&source->acls);
     map_deinit(&source->credentials);
+    map_deinit(&source->configs);
     arena_deinit(&source->arena);
 }
 

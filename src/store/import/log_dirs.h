@@ -33,7 +33,7 @@ struct import_topic {
 
 /* An ACL or a SCRAM credential. */
 struct import_record {
-    struct slice name;  /* the ACL's resource name, or the user name */
+    struct slice name;  /* the ACL's resource name, the user name, or the setting's name */
     struct slice value; /* the whole metadata record */
 };
 
@@ -47,6 +47,7 @@ struct import_log_dirs {
     struct map by_id;       /* import_topic from the metadata log, even if it has no directory */
     struct map acls;        /* import_record by the ACL's id */
     struct map credentials; /* import_record by user and mechanism */
+    struct map configs;     /* import_record by resource and name, except the topics' settings */
     int64_t producer_next;  /* first producer id that the controllers have not allocated */
     size_t omitted[IMPORT_RECORD_TYPE_COUNT]; /* unused metadata records, by type */
     size_t absent_topic_count;                /* topics in the metadata that have no directory */

@@ -90,18 +90,6 @@ static enum err setting_put(struct import_log_dirs *source, struct import_topic 
     return (*at)->name.data && (*at)->value.data ? ERR_OK : ERR_NO_MEMORY;
 }
 
-static enum err config_take(struct import_log_dirs *source, struct wire_reader *r)
-{
-    int8_t type = wire_reader_int8(r);
-    struct slice resource = wire_reader_string(r), name = wire_reader_string(r);
-    struct slice value = wire_reader_string_nullable(r, true);
-    if (r->error != ERR_OK)
-        return r->error;
-    struct import_topic *topic = type == RESOURCE_IS_TOPIC ? topic_named(source, resource) : NULL;
-    source->omitted[METADATA_CONFIG] += type != RESOURCE_IS_TOPIC;
-    return topic ? setting_put(source, topic, name, value) : ERR_OK;
-}
-
 /* A null value removes the record. */
 static enum err record_put(struct import_log_dirs *source, struct map *map, struct slice key,
                            struct slice name, struct slice value)
@@ -118,6 +106,23 @@ static enum err record_put(struct import_log_dirs *source, struct map *map, stru
     record->value = arena_copy(&source->arena, value);
     bool is_copied = key.data && (record->name.data || name.size == 0) && record->value.data;
     return is_copied && map_put(map, key, record, NULL) ? ERR_OK : ERR_NO_MEMORY;
+}
+
+static enum err config_take(struct import_log_dirs *source, struct wire_reader *r,
+                            struct slice record)
+{
+    const uint8_t *type = wire_reader_take(r, 1);
+    struct slice resource = wire_reader_string(r), name = wire_reader_string(r);
+    struct slice value = wire_reader_string_nullable(r, true);
+    if (r->error != ERR_OK)
+        return r->error;
+    if (*type != RESOURCE_IS_TOPIC) {
+        /* The type, the resource and the name are adjacent in the record. */
+        struct slice key = slice_make(type, (size_t)(name.data + name.size - type));
+        return record_put(source, &source->configs, key, name, value.data ? record : SLICE_NULL);
+    }
+    struct import_topic *topic = topic_named(source, resource);
+    return topic ? setting_put(source, topic, name, value) : ERR_OK;
 }
 
 static enum err acl_take(struct import_log_dirs *source, struct wire_reader *r, struct slice value)
@@ -156,7 +161,7 @@ static enum err record_take(struct import_log_dirs *source, struct slice value)
         return ERR_CORRUPT;
     switch (type) {
     case METADATA_CONFIG:
-        return config_take(source, &r);
+        return config_take(source, &r, value);
     case METADATA_TOPIC: {
         struct slice name = wire_reader_string(&r);
         struct uuid id = wire_reader_uuid(&r);
