@@ -61,6 +61,16 @@ static void row_take(struct cli_produce_input *input, struct cli_record *record)
         record->key = cli_csv_cell(&input->csv, input->key_column);
 }
 
+/* A value may contain CR, so only an input without any LF looks like lines that end with CR. */
+static void line_ends_check(struct cli_produce_input *input, struct slice value)
+{
+    if (input->count == 1 && input->stream.is_over && input->stream.line_count == 0 &&
+        !cli_flags_has(&input->cli->flags, CLI_FLAG_FMT) && value.size > 1 &&
+        memchr(value.data, '\r', value.size - 1))
+        cli_note(input->cli, "The input has carriage returns but no line feed, so it is one "
+                             "record. To end a record at each of them, add -f '%%v\\r'.");
+}
+
 enum cli_exit cli_produce_input_next(struct cli_produce_input *input, struct cli_record *record,
                                      bool *out_is_over)
 {
@@ -80,6 +90,7 @@ enum cli_exit cli_produce_input_next(struct cli_produce_input *input, struct cli
     if (err)
         return *out_is_over ? CLI_OK
                             : fail(input, "leat produce --help explains formats", diag.text);
+    line_ends_check(input, record->value);
     enum cli_exit result = encode(input, &record->key, true);
     return result ? result : encode(input, &record->value, false);
 }

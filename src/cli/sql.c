@@ -80,6 +80,9 @@ static enum cli_exit explain(struct session *session, struct slice query, struct
     int status = session->http.status;
     if (status == 401)
         return cli_http_fail_login(&session->http);
+    /* The rule on clients without a login is stated as a line of plain text. */
+    if (!message.data && status == 403 && body.size > 1 && body.data[0] != '<')
+        message = slice_make(body.data, body.size - (body.data[body.size - 1] == '\n'));
     if (!message.data)
         return cli_fail(cli, CLI_FAILED, NULL, "the server responded with HTTP status %d%s", status,
                         status == 404 ? ": it does not support SQL" : "");

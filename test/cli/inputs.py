@@ -26,6 +26,28 @@ class InputsTest(sql.SqlCase, command.CommandCase):
             self.leat("produce", "table", "-f", "csv", "--key-column", "zip", stdin=file)
         self.assertEqual(self.leat("consume", "table", "-e", "-f", "%k %v\\n"), ROWS * len(files))
 
+    def test_lines_that_end_with_cr_are_pointed_out(self):
+        def produce(text, *args):
+            return self.leat_both("produce", "ends", "--report", "%v|", *args, stdin=text)
+        done = produce("1\r2\r")
+        self.assertRegex(done.err, r"so it is one record.* -f '%v\\r'")
+        self.assertEqual(produce("1\r2\r", "-f", r"%v\r").out, "1|2|")
+        for text in "1\r\n2\r\n", "1\r2\n", "1\r":
+            self.assertNotIn("carriage", produce(text).err)
+
+    def test_a_no_break_space_in_sql_is_named(self):
+        for query in "SELECT\xa01", "SELECT name FROM\xa0sys.topics", "SELECT 1\xa0+ 2":
+            done = self.over_http("sql", query, code=command.FAILED)
+            self.assertEqual(done.err.count("a no-break space (U+00A0)"), 1, done.err)
+        done = self.over_http("sql", "SELECT '\xa0', nothing", code=command.FAILED)
+        self.assertNotIn("no-break", done.err)
+
+    def test_sql_repeats_why_a_stranger_is_refused(self):
+        # The server trusts a local client only if that asks for localhost or a loopback address.
+        done = self.leat_both("sql", "SELECT 1", "--http", f"127.1:{self.http_port}",
+                              code=command.DENIED)
+        self.assertIn("trusted_networks", done.err)
+
     def test_a_column_of_doubtful_numbers_is_named(self):
         done = self.leat_both("produce", "doubt", "-f", "csv", "--report", "%v",
                               stdin='a, b, c\n1, x, "1,500"\nn/a, y, 2\n')

@@ -8,6 +8,7 @@
 #include "service/query/hints.h"
 #include "service/query/tables.h"
 #include "service/query/topic.h"
+#include "service/syntax/token.h"
 
 /* Returns the rest of message after the prefix, or NULL if it does not start with the prefix. */
 static const char *after_prefix(const char *message, const char *beginning)
@@ -144,6 +145,7 @@ void query_error_explain(struct query_engine *engine, const char *message)
     struct text reason;
     text_init(&reason);
     explain(engine, message, &reason);
+    add_hint(syntax_token_invisible(engine->sql), &reason);
     diag_set(&engine->meter->diag, "%s", reason.failed ? err_text(ERR_NO_MEMORY) : reason.data);
     text_deinit(&reason);
 }

@@ -314,6 +314,23 @@ static bool interval_take(struct syntax_token *token, struct slice *rest)
     return true;
 }
 
+const char *syntax_token_invisible(struct slice text)
+{
+    static const char *const known[][2] = {
+        {"\xc2\xa0", "The query has a no-break space (U+00A0). Replace it by a space."},
+        {"\xe2\x80\xaf", "The query has a no-break space (U+202F). Replace it by a space."},
+        {"\xe2\x80\x8b", "The query has a zero-width space (U+200B). Remove it."},
+    };
+    while (text.size > 0) {
+        struct syntax_token token = syntax_token_next(&text);
+        bool is_bare = token.kind == SYNTAX_WORD || token.kind == SYNTAX_NUMBER;
+        for (size_t i = 0; is_bare && i < COUNT_OF(known); i++)
+            if (memmem(token.text.data, token.text.size, known[i][0], strlen(known[i][0])))
+                return known[i][1];
+    }
+    return NULL;
+}
+
 /* --- lists ------------------------------------------------------------------------------------ */
 
 enum err syntax_token_fail(const struct syntax_tokens *tokens, uint32_t at, const char *format, ...)
@@ -322,6 +339,11 @@ enum err syntax_token_fail(const struct syntax_tokens *tokens, uint32_t at, cons
     va_start(arguments, format);
     (void)vsnprintf(tokens->error->diag.text, sizeof(tokens->error->diag.text), format, arguments);
     va_end(arguments);
+    const char *hint = syntax_token_invisible(tokens->text);
+    if (hint) {
+        const struct diag plain = tokens->error->diag;
+        diag_set(&tokens->error->diag, "%s %s", plain.text, hint);
+    }
     tokens->error->offset = (size_t)(tokens->list[at].text.data - tokens->text.data);
     return ERR_INVALID;
 }

@@ -59,6 +59,9 @@ struct syntax_tokens {
 };
 /* Fills list and count from the other members. Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err syntax_token_list(struct syntax_tokens *tokens);
+/* Returns a sentence about the first invisible character outside quotes and comments, which SQLite
+ * takes for a letter, or NULL if there is none. It explains an error. */
+const char *syntax_token_invisible(struct slice text);
 /* Describes an error at a token, and returns ERR_INVALID. */
 enum err syntax_token_fail(const struct syntax_tokens *tokens, uint32_t at, const char *format, ...)
     PRINTF_LIKE(3, 4);
