@@ -179,6 +179,16 @@ static bool check_certificates(const struct program *program,
     return is_fine;
 }
 
+/* A node that is no voter needs Java too, because it may have to replace one. */
+static bool lacks_controller(const struct program *program, const struct server_settings *settings,
+                             struct diag *diag)
+{
+    struct server_controller_programs programs;
+    return settings->cluster.is_self_managed &&
+           !server_controller_is_external(program->input.source) &&
+           server_controller_find(program->input.source, &programs, diag) != ERR_OK;
+}
+
 static int check(const struct program *program, const struct server_settings *settings)
 {
     const char *file = settings->file ? settings->file : settings->kafka_file;
@@ -194,9 +204,13 @@ static int check(const struct program *program, const struct server_settings *se
         text_deinit(&words);
         return 1;
     }
-    printf("%s: %s\n", file ? file : "no configuration file",
-           settings->report.empty_file ? "valid, but empty: all settings have their defaults"
-                                       : "fine");
+    /* The exit code stays 0, because a file is often checked on another machine than its node. */
+    struct diag diag = {""};
+    const char *verdict =
+        lacks_controller(program, settings, &diag) ? "valid, but it cannot start on this machine: "
+        : settings->report.empty_file ? "valid, but empty: all settings have their defaults"
+                                      : "fine";
+    printf("%s: %s%s\n", file ? file : "no configuration file", verdict, diag.text);
     text_deinit(&words);
     return 0;
 }
@@ -445,14 +459,10 @@ static int serve_from(struct program *program, struct os *os,
     os_exit_now(has_failed);
 }
 
-/* A node that is no voter needs Java too, because it may have to replace one. */
 static bool has_controller(const struct program *program, const struct server_settings *settings)
 {
-    struct server_controller_programs programs;
     struct diag diag = {""};
-    if (!settings->cluster.is_self_managed || settings->act != SERVER_ACT_RUN ||
-        server_controller_is_external(program->input.source) ||
-        server_controller_find(program->input.source, &programs, &diag) == ERR_OK)
+    if (settings->act != SERVER_ACT_RUN || !lacks_controller(program, settings, &diag))
         return true;
     fprintf(stderr, "%s: %s\n", settings->is_nats_server ? "nats-server" : "leatd", diag.text);
     return false;

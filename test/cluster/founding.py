@@ -377,6 +377,9 @@ class SettingsTest(FakeJavaCase):
         self.refused(node, "java was not found: install the package leat-controller")
         node.variables = {"JAVA_HOME": self.home, "LEAT_KAFKA_JARS": self.home / "bin"}
         self.refused(node, "jars are not in .*/bin: install the package leat-controller")
+        checked = subprocess.run([*node.command(), "-t"], capture_output=True, text=True,
+                                 check=True, timeout=self.timeout_s)
+        self.assertRegex(checked.stdout, "valid, but it cannot start .* jars are not in")
         (self.home / "release").write_text('IMPLEMENTOR="Debian"\nJAVA_VERSION="11.0.24"\n')
         node.variables = {"JAVA_HOME": self.home, "LEAT_KAFKA_JARS": self.home}
         self.refused(node, "needs Java 17 or later")
@@ -387,12 +390,16 @@ class SettingsTest(FakeJavaCase):
 
     @unittest.skipUnless(os.environ.get("LEAT"), "this build has no leat")
     def test_doctor_names_the_reason_to_wait(self):
-        node = self.nodes()[0].start()
-        self.until_why(node, "routes")
+        node, *others = self.nodes(kafka='listen: "KAFKA_ADDRESS"')
+        self.until_why(node.start(), "2 of the configured routes")
         done = subprocess.run([os.environ["LEAT"], "doctor", "-b", node.address, "--http",
                                f"127.0.0.1:{node.http_port}"], capture_output=True, text=True,
                               check=False, timeout=self.timeout_s)
         self.assertRegex(done.stdout, "problem .* of the configured routes have not answered")
+        for other in others:
+            self.assertIn(f"127.0.0.1:{other.route_port}", done.stdout)
+        self.assertIn("waiting for its cluster", done.stderr)
+        self.assertNotIn("login", done.stderr)
 
     def test_open_ports_are_named(self):
         (node,) = self.nodes(1, more="authorization { token: t }")

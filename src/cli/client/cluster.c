@@ -5,10 +5,44 @@
 #include "cli/client/error.h"
 #include "cli/client/sasl.h"
 #include "cli/client/tls.h"
+#include "lib/wire/kafka_error.h"
 #include "lib/wire/kafka_find_coordinator.h"
+#include "lib/wire/kafka_sasl_handshake.h"
 
 static const char unreachable_fix[] =
     "start a server (leatd), or specify another one with -b HOST:PORT or LEAT_BOOTSTRAP";
+
+/* Returns true if the listener says that it has no logins. */
+static bool is_without_logins(struct cli *cli, const struct cli_cluster *cluster)
+{
+    struct kafka_sasl_handshake_request request = {.mechanism = SLICE_LITERAL("PLAIN")};
+    struct kafka_sasl_handshake_response response;
+    struct cli_ask_call call = {.key = KAFKA_API_SASL_HANDSHAKE,
+                                .request = &request,
+                                .response = &response,
+                                .arena = &cli->arena};
+    struct cli_ask_address address;
+    struct cli_ask *ask = NULL;
+    struct diag diag = {""};
+    if (!cli_ask_parse_address(slice_text(cluster->bootstrap_name), "9092", &cli->arena, &address))
+        return false;
+    address.tls = cluster->tls;
+    address.sasl = NULL;
+    bool has_answered = cli_ask_open(&address, cli->timeout_ms, &ask, &diag) == ERR_OK &&
+                        cli_ask_call(ask, &call, &diag) == ERR_OK;
+    cli_ask_close(ask);
+    return has_answered && response.error_code == KAFKA_ILLEGAL_SASL_STATE;
+}
+
+/* A SASL listener closes the connection at the first request other than ApiVersions, and so does a
+ * node that has no metadata yet. */
+static const char *closed_fix(struct cli *cli, const struct cli_cluster *cluster)
+{
+    return cluster->sasl || is_without_logins(cli, cluster)
+               ? "the node may be waiting for its cluster: leat doctor --http HOST:PORT shows why"
+               : "the listener may require a login: set -X security.protocol=sasl_plaintext (or "
+                 "sasl_ssl), sasl.mechanism, sasl.username and sasl.password";
+}
 
 static enum cli_exit learn(struct cli *cli, struct cli_cluster *cluster)
 {
@@ -24,12 +58,7 @@ static enum cli_exit learn(struct cli *cli, struct cli_cluster *cluster)
                                 .arena = &cli->arena};
     struct diag diag = {""};
     enum err err = cli_ask_call(cluster->bootstrap, &call, &diag);
-    /* A SASL listener closes the connection at the first request other than ApiVersions. */
-    const char *fix =
-        err == ERR_CLOSED && !cluster->sasl
-            ? "the listener may require a login: set -X security.protocol=sasl_plaintext (or "
-              "sasl_ssl), sasl.mechanism, sasl.username and sasl.password"
-            : NULL;
+    const char *fix = err == ERR_CLOSED ? closed_fix(cli, cluster) : NULL;
     if (err)
         return cli_fail(cli, CLI_UNREACHABLE, fix, "%s: %s", cluster->bootstrap_name, diag.text);
     cluster->id = response.cluster_id;

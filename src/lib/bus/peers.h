@@ -82,6 +82,7 @@ enum bus_send_result {
 };
 
 struct bus_peers;
+struct text;
 
 struct bus_peers_ops {
     /* These run on the core of the bus. Each core learns of a peer shortly after core 0. */
@@ -113,8 +114,9 @@ struct bus_peers_ops {
     enum err (*set_address)(struct bus_peers *peers, int32_t node_id, struct slice host,
                             uint16_t port);
     /* Returns how many configured routes lead neither to this server nor to a current peer. When
-     * the count falls, listeners get BUS_PEER_CHANGED, with this server if the route led to it. */
-    size_t (*missing_count)(struct bus_peers *peers);
+     * the count falls, listeners get BUS_PEER_CHANGED, with this server if the route led to it.
+     * Appends their addresses to the text, between commas. */
+    size_t (*missing_count)(struct bus_peers *peers, struct text *addresses);
 };
 
 /* Each core has one; see bus.peers. */

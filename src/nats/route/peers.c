@@ -299,9 +299,9 @@ static enum err set_address(struct bus_peers *bus, int32_t node_id, struct slice
     return nats_route_seed_register(routes_of(bus), node_id, host, port);
 }
 
-static size_t missing_count(struct bus_peers *bus)
+static size_t missing_count(struct bus_peers *bus, struct text *addresses)
 {
-    return nats_route_seed_missing_count(routes_of(bus));
+    return nats_route_seed_missing_count(routes_of(bus), addresses);
 }
 
 static const struct bus_peers_ops ops = {

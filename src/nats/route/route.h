@@ -326,7 +326,7 @@ void nats_route_seed_closed(struct nats_route *route);
 const struct nats_config_route *nats_route_seed_entry(const struct nats_seed *seed);
 /* Returns the host of the configured route that leads to the server, or a null slice. */
 struct slice nats_route_seed_host(const struct nats_routes *routes, struct slice id);
-size_t nats_route_seed_missing_count(const struct nats_routes *routes);
+size_t nats_route_seed_missing_count(const struct nats_routes *routes, struct text *addresses);
 NODISCARD enum err nats_route_seed_register(struct nats_routes *routes, int32_t node_id,
                                             struct slice host, uint16_t port);
 

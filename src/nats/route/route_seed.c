@@ -268,15 +268,22 @@ struct slice nats_route_seed_host(const struct nats_routes *routes, struct slice
 }
 
 /* An address of a single server need not answer: the server may listen on another one. */
-size_t nats_route_seed_missing_count(const struct nats_routes *routes)
+size_t nats_route_seed_missing_count(const struct nats_routes *routes, struct text *addresses)
 {
     size_t count = routes->self.port == 0 ? routes->config->cluster.route_count : 0;
     list_for_each (node, &routes->seeds) {
         const struct nats_seed *seed = LIST_ENTRY(node, struct nats_seed, node);
+        bool is_missing = false;
         if (seed->kind == NATS_SEED_CONFIGURED)
-            count += !nats_route_seed_is_connected(seed) || seed->name.is_pending;
+            is_missing = !nats_route_seed_is_connected(seed) || seed->name.is_pending;
         else if (seed->kind == NATS_SEED_ADDRESS)
-            count += !nats_route_seed_is_connected(seed) && nats_route_name_is_shared(seed);
+            is_missing = !nats_route_seed_is_connected(seed) && nats_route_name_is_shared(seed);
+        if (!is_missing)
+            continue;
+        const char *host = seed->kind == NATS_SEED_ADDRESS ? seed->address : seed->host;
+        text_add_format(addresses, strchr(host, ':') ? "%s[%s]:%u" : "%s%s:%u",
+                        addresses->size > 0 ? ", " : "", host, seed->port);
+        count++;
     }
     return count;
 }

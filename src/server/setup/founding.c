@@ -44,8 +44,9 @@ static bool has_missing(const struct server_founding_view *view, struct diag *wh
     if (view->missing_count > 0)
         diag_set(why,
                  "%zu of the configured routes %s not answered; a cluster is founded only when "
-                 "all have",
-                 view->missing_count, view->missing_count == 1 ? "has" : "have");
+                 "all have%s%s",
+                 view->missing_count, view->missing_count == 1 ? "has" : "have",
+                 view->missing.text[0] ? "; waiting for " : "", view->missing.text);
     return view->missing_count > 0;
 }
 

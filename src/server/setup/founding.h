@@ -17,6 +17,7 @@ struct server_founding_view {
     const struct server_node *peers; /* the connected nodes that set up their own controllers */
     size_t peer_count;
     size_t missing_count; /* configured routes that have not answered */
+    struct diag missing;  /* their addresses, for the message */
     bool is_settled;      /* no peer has come or gone for a while */
     const char *required; /* the only cluster id that the node may have; NULL: any */
     struct uuid fresh;    /* a random id for a new cluster */

@@ -109,13 +109,17 @@ static bool view_take(struct server_setup *setup, struct server_founding_view *o
         if (peer->info.size > 0)
             peer_read(setup, peer, &peers[count++]);
     os->ops->random(os, random, sizeof(random));
+    struct text missing = {0};
     *out = (struct server_founding_view){.self = &setup->node,
                                          .peers = peers,
                                          .peer_count = count,
-                                         .missing_count = bus->ops->missing_count(bus),
+                                         .missing_count = bus->ops->missing_count(bus, &missing),
                                          .is_settled = !core_timer_is_set(&setup->settle_timer),
                                          .required = setup->required,
                                          .fresh = uuid_from_random(random)};
+    if (missing.size > 0)
+        diag_set(&out->missing, "%s", missing.data);
+    text_deinit(&missing);
     return true;
 }
 
