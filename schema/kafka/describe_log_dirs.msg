@@ -8,6 +8,8 @@ request
     partitions  []int32
   # Leat's own: the response is to have `logs`.
   wants_logs    bool  2+  tag=10000
+  # Likewise: the response is to have `node_names`.
+  wants_names   bool  2+  tag=10001
 
 response
   throttle_time_ms       int32
@@ -54,3 +56,7 @@ response
     current_voter_count  int16  2+  tag=10005
     # Likewise: the registered nodes that are being emptied, whether they are live or not.
     leaving_nodes        []int32  2+  tag=10006
+    # Likewise: the server names of the registered nodes, whether they are live or not.
+    node_names           []node_name  2+  tag=10007
+      node_id            int32
+      name               string  is=none

@@ -9,6 +9,7 @@
 #include "cli/client/conn.h"
 #include "cli/client/error.h"
 #include "cli/client/http.h"
+#include "cli/client/names.h"
 #include "cli/client/nats.h"
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
@@ -147,8 +148,8 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
     }
     if (found.err && c->lacks_quorum) {
         report(c, CLI_ADVICE_PROBLEM,
-               cli_words(cli, "broker %d does not respond at %s:%s", node->id, address.host,
-                         address.port),
+               cli_words(cli, "broker %s does not respond at %s:%s", cli_names_label(cli, node->id),
+                         address.host, address.port),
                "start it; without a controller, a broker that is down remains in the metadata");
         cli_ask_close(ask);
         return;
@@ -156,7 +157,7 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
     struct text what, fix;
     text_init(&what);
     text_init(&fix);
-    text_add_format(&what, "broker %d ", node->id);
+    text_add_format(&what, "broker %s ", cli_names_label(cli, node->id));
     enum cli_advice_level level = cli_advice_address(&found, &what, &fix);
     report_texts(c, level, &what, &fix);
     if (!found.err && !found.other_cluster) {
@@ -250,7 +251,7 @@ static void check_disks(struct checkup *c, int32_t node)
         struct text what, fix;
         text_init(&what);
         text_init(&fix);
-        text_add_format(&what, "broker %d: the disk of %s ", node, name);
+        text_add_format(&what, "broker %s: the disk of %s ", cli_names_label(c->cli, node), name);
         enum cli_advice_level level = CLI_ADVICE_PROBLEM;
         if (folder->error_code) {
             text_add_format(&what, "has failed: %s", cli_error_of(folder->error_code)->what);
@@ -527,8 +528,8 @@ static void check_leaving(struct checkup *c)
     struct cli_replicas_voters nodes = cli_replicas_voters_fetch(c->cli);
     for (size_t i = 0; i < nodes.leaving_count; i++)
         report(c, CLI_ADVICE_WARNING,
-               cli_words(c->cli, "broker %d is leaving the cluster, and gets no new streams",
-                         nodes.leaving[i]),
+               cli_words(c->cli, "broker %s is leaving the cluster, and gets no new streams",
+                         cli_names_label(c->cli, nodes.leaving[i])),
                cli_words(c->cli,
                          "when it has no replicas, stop and unregister it; leat cluster leave %d "
                          "--cancel keeps it",

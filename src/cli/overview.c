@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/overview.h"
 
+#include "cli/client/names.h"
 #include "cli/client/topics.h"
 #include "cli/term/doc.h"
 #include "lib/wire/kafka_api_versions.h"
@@ -13,6 +14,7 @@ static void add_brokers(struct cli *cli, struct cli_doc *record)
         const struct cli_cluster_node *node = &cli->cluster->nodes[i];
         struct cli_doc *row = cli_doc_row(cli, list);
         cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, node->id);
+        cli_names_add(cli, row, node->id);
         cli_doc_add_text(cli, row, "host", node->host);
         cli_doc_add(cli, row, "port", CLI_DOC_NUMBER, node->port);
         cli_doc_add_text(cli, row, "rack", node->rack);
@@ -57,7 +59,8 @@ enum cli_exit cli_overview_show(struct cli *cli)
     struct cli_doc *record = cli_doc_record(cli);
     cli_doc_add_text(cli, record, "cluster", cli->cluster->id);
     cli_doc_add_text(cli, record, "asked", slice_text(cli->cluster->bootstrap_name));
-    cli_doc_add(cli, record, "controller", CLI_DOC_NUMBER, cli->cluster->controller);
+    cli_names_show(
+        cli, cli_doc_add(cli, record, "controller", CLI_DOC_NUMBER, cli->cluster->controller));
     cli_doc_add(cli, record, "topics", CLI_DOC_NUMBER, topic_count);
     cli_doc_add(cli, record, "partitions", CLI_DOC_NUMBER, partitions);
     cli_doc_add(cli, record, "internal_partitions", CLI_DOC_NUMBER, internal);

@@ -7,6 +7,7 @@
 
 #include "cli/client/error.h"
 #include "cli/client/lookup.h"
+#include "cli/client/names.h"
 #include "cli/client/topics.h"
 #include "cli/replicas.h"
 #include "cli/term/doc.h"
@@ -301,18 +302,20 @@ static enum cli_exit print(const struct moves *moves)
 {
     struct cli *cli = moves->cli;
     struct cli_doc *list = cli_doc_list(cli);
-    list->no_rows = cli_words(cli, "Broker %" PRId32 " has no replicas%s.", moves->from,
-                              moves->is_chosen    ? " of these topics"
-                              : moves->is_leaving ? " of the topics that you can see"
-                              : moves->has_hidden ? " in your account"
-                                                  : "");
+    list->no_rows =
+        cli_words(cli, "Broker %s has no replicas%s.", cli_names_label(cli, moves->from),
+                  moves->is_chosen    ? " of these topics"
+                  : moves->is_leaving ? " of the topics that you can see"
+                  : moves->has_hidden ? " in your account"
+                                      : "");
     for (size_t i = 0; i < moves->count; i++) {
         const struct entry *entry = &moves->entries[i];
         struct cli_doc *row = cli_doc_row(cli, list);
         cli_doc_add_text(cli, row, "topic", entry->topic->name);
         cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, entry->partition);
-        cli_doc_add(cli, row, "from", CLI_DOC_NUMBER, moves->from);
-        cli_doc_add(cli, row, "to", entry->to < 0 ? CLI_DOC_NULL : CLI_DOC_NUMBER, entry->to);
+        cli_names_show(cli, cli_doc_add(cli, row, "from", CLI_DOC_NUMBER, moves->from));
+        cli_names_show(cli, cli_doc_add(cli, row, "to",
+                                        entry->to < 0 ? CLI_DOC_NULL : CLI_DOC_NUMBER, entry->to));
         cli_doc_add_text(cli, row, "state", slice_text(entry->state));
         cli_doc_add_text(cli, row, "why", slice_text(entry->why));
     }
@@ -353,13 +356,14 @@ static enum cli_exit run(struct moves *moves, const char *what)
         cli_note(cli, "Nothing was changed (--dry-run).");
         return result;
     }
-    if (count > 0 &&
-        !cli_confirm(cli, cli_words(cli, "move %zu replica%s of broker %" PRId32 " to %s", count,
-                                    count == 1 ? "" : "s", moves->from, what)))
+    if (count > 0 && !cli_confirm(cli, cli_words(cli, "move %zu replica%s of broker %s to %s",
+                                                 count, count == 1 ? "" : "s",
+                                                 cli_names_label(cli, moves->from), what)))
         return CLI_USAGE;
     bool empties = moves->to == NO_BROKER;
     if (count == 0 && empties && moves->has_hidden &&
-        !cli_confirm(cli, cli_words(cli, "move all replicas off broker %" PRId32, moves->from)))
+        !cli_confirm(cli, cli_words(cli, "move all replicas off broker %s",
+                                    cli_names_label(cli, moves->from))))
         return CLI_USAGE;
     result = submit(moves);
     /* A leaving node gets no new streams, so one that must keep replicas is not marked. */
@@ -379,16 +383,6 @@ static enum cli_exit run(struct moves *moves, const char *what)
     return moves->done > 0 ? CLI_PARTIAL : CLI_FAILED;
 }
 
-enum cli_exit cli_reassign_parse_broker(struct cli *cli, size_t argument, int32_t *out)
-{
-    int64_t id;
-    const char *text = cli->arguments[argument];
-    if (!text_parse_i64(slice_text(text), &id) || id < 0 || id > INT32_MAX)
-        return cli_fail(cli, CLI_USAGE, NULL, "invalid broker id '%s'", text);
-    *out = (int32_t)id;
-    return CLI_OK;
-}
-
 /* The source broker may be down, but the target broker must be live. */
 enum cli_exit cli_reassign_move(struct cli *cli)
 {
@@ -397,9 +391,9 @@ enum cli_exit cli_reassign_move(struct cli *cli)
     struct slice *names = cli_alloc(cli, count + 1, sizeof(*names));
     for (size_t i = 0; i < count; i++)
         names[i] = slice_text(cli->arguments[i + 2]);
-    enum cli_exit result = cli_reassign_parse_broker(cli, 0, &moves.from);
+    enum cli_exit result = cli_names_parse(cli, cli->arguments[0], &moves.from);
     if (!result)
-        result = cli_reassign_parse_broker(cli, 1, &moves.to);
+        result = cli_names_parse(cli, cli->arguments[1], &moves.to);
     if (!result && moves.from == moves.to)
         return cli_fail(cli, CLI_USAGE,
                         "leat cluster leave chooses the target brokers automatically",
@@ -411,7 +405,8 @@ enum cli_exit cli_reassign_move(struct cli *cli)
     if (!result && node_index(cli->cluster, moves.to) == cli->cluster->node_count)
         return cli_fail(cli, CLI_NOT_FOUND, "leat cluster info lists the live brokers",
                         "broker %" PRId32 " was not found", moves.to);
-    return result ? result : run(&moves, cli_words(cli, "broker %" PRId32, moves.to));
+    return result ? result
+                  : run(&moves, cli_words(cli, "broker %s", cli_names_label(cli, moves.to)));
 }
 
 static enum cli_exit leaving_cancel(struct moves *moves)
@@ -435,7 +430,7 @@ static enum cli_exit leaving_cancel(struct moves *moves)
 enum cli_exit cli_reassign_leave(struct cli *cli)
 {
     struct moves moves = {.cli = cli, .to = NO_BROKER};
-    enum cli_exit result = cli_reassign_parse_broker(cli, 0, &moves.from);
+    enum cli_exit result = cli_names_parse(cli, cli->arguments[0], &moves.from);
     if (!result && cli_flags_has(&cli->flags, CLI_FLAG_CANCEL))
         return leaving_cancel(&moves);
     if (!result)

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "cli/client/lookup.h"
+#include "cli/client/names.h"
 #include "cli/client/topics.h"
 #include "cli/term/doc.h"
 #include "lib/base/text.h"
@@ -309,6 +310,7 @@ static void add_broker(const struct status *status, const struct cli_cluster_nod
         }
     }
     cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, node->id);
+    cli_names_add(cli, row, node->id);
     cli_doc_add_text(cli, row, "host", node->host);
     cli_doc_add(cli, row, "port", CLI_DOC_NUMBER, node->port)->wide = true;
     cli_doc_add_text(cli, row, "rack", node->rack)->wide = true;
@@ -346,9 +348,11 @@ static void add_missing(const struct status *status, const struct entry *entry, 
                                                : lag_explain(cli, lag);
     cli_doc_add_text(cli, row, "topic", entry->topic->name);
     cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, entry->partition->partition_index);
-    cli_doc_add(cli, row, "leader", known(entry->partition->leader_id, CLI_DOC_NUMBER),
-                entry->partition->leader_id);
+    cli_names_show(cli, cli_doc_add(cli, row, "leader",
+                                    known(entry->partition->leader_id, CLI_DOC_NUMBER),
+                                    entry->partition->leader_id));
     cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, broker);
+    cli_names_add(cli, row, broker);
     cli_doc_add(cli, row, "lag", known(lag.records, CLI_DOC_NUMBER), lag.records);
     cli_doc_add(cli, row, "behind_ms", known(lag.behind_ms, CLI_DOC_DURATION), lag.behind_ms);
     cli_doc_add_text(cli, row, "why", slice_text(why));
@@ -400,6 +404,7 @@ static void add_leaving(const struct status *status, struct cli_doc *record)
         struct cli_doc *row = cli_doc_row(cli, list);
         int32_t id = status->voters.leaving[i];
         cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, id);
+        cli_names_add(cli, row, id);
         cli_doc_add_text(
             cli, row, "note",
             slice_text(cli_words(
@@ -409,7 +414,7 @@ static void add_leaving(const struct status *status, struct cli_doc *record)
     }
 }
 
-static enum cli_exit print_status(const struct status *status, int64_t only)
+static enum cli_exit print_status(const struct status *status, int32_t only)
 {
     struct cli *cli = status->cli;
     struct cli_doc *record = cli_doc_record(cli);
@@ -420,9 +425,7 @@ static enum cli_exit print_status(const struct status *status, int64_t only)
         const struct kafka_metadata_response_partition *partition = status->entries[i].partition;
         without_leader += partition->leader_id < 0;
         under_replicated += partition->isr_nodes_count < partition->replica_nodes_count;
-        has_replicas |=
-            only <= INT32_MAX &&
-            contains(partition->replica_nodes, partition->replica_nodes_count, (int32_t)only);
+        has_replicas |= contains(partition->replica_nodes, partition->replica_nodes_count, only);
     }
     cli_doc_add(cli, record, "partitions", CLI_DOC_NUMBER, (int64_t)status->count);
     cli_doc_add(cli, record, "without_leader", CLI_DOC_NUMBER, without_leader);
@@ -443,10 +446,10 @@ static enum cli_exit print_status(const struct status *status, int64_t only)
     }
     if (!is_known && has_replicas)
         return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists its replicas",
-                        "broker %" PRId64 " is down", only);
+                        "broker %s is down", cli_names_label(cli, only));
     if (!is_known)
         return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists the live brokers",
-                        "broker %" PRId64 " was not found", only);
+                        "broker %" PRId32 " was not found", only);
     add_out_of_sync(status, record);
     add_warnings(status, record);
     add_leaving(status, record);
@@ -457,11 +460,11 @@ static enum cli_exit print_status(const struct status *status, int64_t only)
 enum cli_exit cli_replicas_status(struct cli *cli)
 {
     struct status status = {.cli = cli};
-    int64_t only = -1;
-    if (cli->argument_count > 0 &&
-        (!text_parse_i64(slice_text(cli->arguments[0]), &only) || only < 0))
-        return cli_fail(cli, CLI_USAGE, NULL, "invalid broker id '%s'", cli->arguments[0]);
-    enum cli_exit result = cli_topics_fetch(cli, NULL, 0, &status.topics);
+    int32_t only = -1;
+    enum cli_exit result =
+        cli->argument_count > 0 ? cli_names_parse(cli, cli->arguments[0], &only) : CLI_OK;
+    if (!result)
+        result = cli_topics_fetch(cli, NULL, 0, &status.topics);
     if (result)
         return result;
     cli_lookup_init(&status.lookup, (uint64_t)cli_now_ms());

@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 
 #include "cli/client/error.h"
+#include "cli/client/names.h"
 #include "cli/client/topics.h"
 #include "cli/config.h"
 #include "cli/term/doc.h"
@@ -89,12 +90,13 @@ enum cli_exit cli_topic_list(struct cli *cli)
     return cli_doc_print(cli, list);
 }
 
-static void add_numbers(struct cli *cli, struct cli_doc *row, const char *name,
-                        const int32_t *numbers, size_t count)
+static void add_nodes(struct cli *cli, struct cli_doc *row, const char *name,
+                      const int32_t *numbers, size_t count)
 {
     struct cli_doc *list = cli_doc_add_list(cli, row, name);
     for (size_t i = 0; i < count; i++)
         cli_doc_push_number(cli, list, numbers[i]);
+    cli_names_show(cli, list);
 }
 
 /* The part of describe that is about partitions; places are those of this topic. */
@@ -113,10 +115,11 @@ static void add_partitions(struct cli *cli, struct cli_doc *record,
         int64_t size =
             cli_topics_size_of(sizes, size_count, topic->name, partition->partition_index);
         cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, partition->partition_index);
-        cli_doc_add(cli, row, "leader", known(partition->leader_id, CLI_DOC_NUMBER),
-                    partition->leader_id);
-        add_numbers(cli, row, "replicas", partition->replica_nodes, partition->replica_nodes_count);
-        add_numbers(cli, row, "in_sync", partition->isr_nodes, partition->isr_nodes_count);
+        cli_names_show(cli,
+                       cli_doc_add(cli, row, "leader", known(partition->leader_id, CLI_DOC_NUMBER),
+                                   partition->leader_id));
+        add_nodes(cli, row, "replicas", partition->replica_nodes, partition->replica_nodes_count);
+        add_nodes(cli, row, "in_sync", partition->isr_nodes, partition->isr_nodes_count);
         cli_doc_add(cli, row, "epoch", CLI_DOC_NUMBER, partition->leader_epoch)->wide = true;
         cli_doc_add(cli, row, "start", known(start, CLI_DOC_NUMBER), start);
         cli_doc_add(cli, row, "end", known(end, CLI_DOC_NUMBER), end);

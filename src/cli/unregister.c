@@ -2,11 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/unregister.h"
 
-#include <inttypes.h>
-
 #include "cli/client/error.h"
+#include "cli/client/names.h"
 #include "cli/client/topics.h"
-#include "cli/reassign.h"
 #include "lib/wire/kafka_error.h"
 #include "lib/wire/kafka_unregister_broker.h"
 
@@ -27,12 +25,12 @@ enum cli_exit cli_unregister_run(struct cli *cli)
     struct kafka_unregister_broker_request request = {0};
     struct kafka_unregister_broker_response response;
     struct kafka_metadata_response topics;
-    enum cli_exit result = cli_reassign_parse_broker(cli, 0, &request.broker_id);
+    enum cli_exit result = cli_names_parse(cli, cli->arguments[0], &request.broker_id);
     if (!result)
         result = cli_topics_fetch(cli, NULL, 0, &topics);
     if (result)
         return result;
-    const char *name = cli_words(cli, "broker %" PRId32, request.broker_id);
+    const char *name = cli_words(cli, "broker %s", cli_names_label(cli, request.broker_id));
     for (size_t i = 0; i < cli->cluster->node_count; i++)
         if (cli->cluster->nodes[i].id == request.broker_id)
             return cli_fail(cli, CLI_FAILED, "stop it first; leat cluster leave moves its replicas",

@@ -3,6 +3,7 @@
 #include "cluster/describe.h"
 #include "cluster/leaving.h"
 #include "cluster/metadata/image.h"
+#include "cluster/names.h"
 #include "cluster/replication/positions.h"
 #include "cluster/state.h"
 #include "cluster/verdict.h"
@@ -161,6 +162,9 @@ void cluster_describe_log_dirs(struct cluster_call *call)
     logs->log_dir.is_cordoned = options->is_cordoned;
     logs->log_dir.leaving_nodes =
         cluster_leaving_list(call->cluster, call->arena, &logs->log_dir.leaving_nodes_count);
+    const struct kafka_describe_log_dirs_request *asked = call->asked;
+    logs->has_failed =
+        asked->wants_names && !cluster_names_describe(call->cluster, call->arena, &logs->log_dir);
     verdict_add(call, &logs->log_dir);
     cluster_homes_survey(options->homes, &logs->survey);
 }

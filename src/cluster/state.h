@@ -72,6 +72,8 @@ struct cluster {
     bool is_fencing;  /* the lifecycle has been told that the node must be fenced */
     bool is_assigned; /* replicas are assigned to this node */
     bool (*is_node_leaving)(struct core *core, int32_t node); /* cluster/leaving.h; may be NULL */
+    /* cluster/names.h; may be NULL */
+    struct slice (*name_of)(struct core *core, int32_t node, struct arena *arena);
     char name[16];
     char observer_name[32];
 };

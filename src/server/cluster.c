@@ -10,9 +10,11 @@
 #include "broker/features.h"
 #include "broker/leader.h"
 #include "broker/registry/local.h"
+#include "broker/registry/node.h"
 #include "broker/registry/registry.h"
 #include "cluster/create.h"
 #include "cluster/leaving.h"
+#include "cluster/names.h"
 #include "kafka/kafka.h"
 #include "lib/base/data_format.h"
 #include "server/cluster_quotas.h"
@@ -52,6 +54,15 @@ static void creation_prepare(struct cluster *cluster, const struct server_settin
 static bool is_node_leaving(struct core *core, int32_t node)
 {
     return broker_registry_is_leaving(broker_registry_of(core), node);
+}
+
+static struct slice node_name(struct core *core, int32_t id, struct arena *arena)
+{
+    char key[BROKER_REGISTRY_NODE_KEY_SIZE];
+    struct broker_registry_node node;
+    const struct broker_registry_entry *entry = broker_registry_get(
+        broker_registry_of(core), broker_registry_node_key(BROKER_REGISTRY_NODE_PREFIX, id, key));
+    return entry && !broker_registry_node_parse(entry, arena, &node) ? node.name : SLICE_NULL;
 }
 
 enum err server_cluster_open(const struct server_options *options,
@@ -121,6 +132,7 @@ enum err server_cluster_open(const struct server_options *options,
         return ERR_OK;
     broker_cluster_join(parts->broker, *out, &cluster_ops);
     cluster_leaving_set(*out, is_node_leaving);
+    cluster_names_set(*out, node_name);
     broker_registry_local_guard(reactor_core(cluster.reactor, 0));
     return ERR_OK;
 }

@@ -27,6 +27,7 @@ struct cli_cluster {
     int32_t controller;
     struct cli_cluster_node *nodes;
     size_t node_count;
+    const struct kafka_describe_log_dirs_response_result *names; /* cached by names.c */
 };
 
 /* Connects to the first bootstrap server that answers and learns the cluster; once. */

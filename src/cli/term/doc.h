@@ -7,7 +7,7 @@
 enum cli_doc_kind {
     CLI_DOC_NULL,
     CLI_DOC_BOOL,
-    CLI_DOC_NUMBER,
+    CLI_DOC_NUMBER,   /* text: the member `text` instead, if that is set */
     CLI_DOC_BYTES,    /* a number; text: "1.5 MiB" */
     CLI_DOC_TIME,     /* ms since 1970; text: "2026-01-02T03:04:05.678Z" */
     CLI_DOC_DURATION, /* ms; text: "3 min 20 s" */

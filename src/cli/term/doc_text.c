@@ -17,7 +17,7 @@ static bool is_shown(const struct cli_doc *doc, const struct cli_doc_style *styl
 
 static bool is_number(const struct cli_doc *doc)
 {
-    return doc->kind == CLI_DOC_NUMBER || doc->kind == CLI_DOC_BYTES ||
+    return (doc->kind == CLI_DOC_NUMBER && !doc->text.data) || doc->kind == CLI_DOC_BYTES ||
            doc->kind == CLI_DOC_DURATION;
 }
 
@@ -40,7 +40,10 @@ static void add_value(const struct cli_doc *doc, const struct cli_doc_style *sty
         text_add_text(out, doc->number ? "yes" : "no");
         break;
     case CLI_DOC_NUMBER:
-        text_add_format(out, "%" PRId64, doc->number);
+        if (doc->text.data)
+            add_words(doc->text, style, out);
+        else
+            text_add_format(out, "%" PRId64, doc->number);
         break;
     case CLI_DOC_BYTES:
         cli_stamp_add_size(out, doc->number);

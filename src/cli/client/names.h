@@ -1,0 +1,20 @@
+// The server names of a cluster's nodes, which stand for their broker ids.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "cli/client/cluster.h"
+#include "cli/term/doc.h"
+
+/* The first call asks the bootstrap server. Only Leat nodes with clustered JetStream have names,
+ * and only a user who may describe the cluster learns them. */
+
+/* Returns the node's name, or a null slice. */
+struct slice cli_names_of(struct cli *cli, int32_t id);
+/* Takes a broker id or a name; digits are always an id. */
+enum cli_exit cli_names_parse(struct cli *cli, const char *text, int32_t *out);
+/* Adds the member "name" to the row of a node, if any node has a name. */
+void cli_names_add(struct cli *cli, struct cli_doc *row, int32_t id);
+/* Has a terminal show names for an id or a list of ids. Scripts still get the ids. */
+void cli_names_show(struct cli *cli, struct cli_doc *ids);
+/* Returns "2 (n2)" for a message on a terminal, and otherwise "2". */
+const char *cli_names_label(struct cli *cli, int32_t id);
