@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 // Packages are in the current directory. The sources are beside this file and are not modified.
@@ -28,27 +28,37 @@ function page(script, style) {
     .replace('main.css', style)
 }
 
-/** Returns a comment with the licences of the bundled packages, which must accompany their code. */
-function notices() {
-  const licences = ['preact', '@preact/signals', '@preact/signals-core', '@noble/hashes'].map(
-    (name) => `${name}\n\n${readFileSync(join('node_modules', name, 'LICENSE'), 'utf8')}`,
+/** Returns a comment with the licences of a script's packages, which must accompany their code. */
+function notices({ inputs }) {
+  const names = Object.keys(inputs).flatMap(
+    (path) => /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? [],
   )
-  return `/*!\n${licences.join('\n')}*/`
+  const licences = [...new Set(names)]
+    .sort()
+    .map((name) => `${name}\n\n${readFileSync(join('node_modules', name, 'LICENSE'), 'utf8')}`)
+  return `/*!\n${licences.join('\n')}*/\n`
 }
 
+/** The SQL editor is larger than all pages together, so it is a script that only its page loads. */
 async function build() {
-  const output = { outdir: 'build', minify: true, write: false, footer: { js: notices() } }
-  const result = await esbuild.build({ ...options, ...output })
-  const names = {}
+  const output = { outdir: 'build', minify: true, write: false, metafile: true }
+  const chunks = { splitting: true, chunkNames: '[name]' }
+  const { outputFiles, metafile } = await esbuild.build({ ...options, ...output, ...chunks })
+  if (outputFiles.length !== 3) throw new Error('src/editor.ts must share no code with the pages')
+  const textOf = (name) =>
+    outputFiles.find(({ path }) => basename(path) === name).text +
+    (name.endsWith('.js') ? notices(metafile.outputs[`build/${name}`]) : '')
+  const save = (name, kind, text) => {
+    const file = `${name}-${createHash('sha256').update(text).digest('hex').slice(0, 12)}.${kind}`
+    writeFileSync(join('build/assets', file), text)
+    return file
+  }
   rmSync('build', { recursive: true, force: true })
   mkdirSync('build/assets', { recursive: true })
-  for (const { path, contents } of result.outputFiles) {
-    const kind = path.endsWith('.css') ? 'css' : 'js'
-    const hash = createHash('sha256').update(contents).digest('hex').slice(0, 12)
-    names[kind] = `assets/console-${hash}.${kind}`
-    writeFileSync(join('build', names[kind]), contents)
-  }
-  writeFileSync('build/index.html', page(names.js, names.css))
+  const editor = save('editor', 'js', textOf('editor.js'))
+  const script = save('console', 'js', textOf('main.js').replace('./editor.js', `./${editor}`))
+  const style = save('console', 'css', textOf('main.css'))
+  writeFileSync('build/index.html', page(`assets/${script}`, `assets/${style}`))
 }
 
 if (process.argv[2] === '--serve') {

@@ -134,10 +134,10 @@ class ActionsTest(unittest.TestCase):
         for node in self.cluster:
             about = Console(node).get("console")
             self.assertEqual(about["node_id"], node.id)
-            self.assertCountEqual(about["nodes"],
-                                  [{"id": each.id, "name": each.name} for each in self.cluster])
+            self.assertCountEqual(about["nodes"], [
+                {"id": each.id, "name": each.name, "connected": True} for each in self.cluster])
             self.assertEqual(Console(node, "eve").get("console")["nodes"],
-                             [{"id": node.id, "name": node.name}])
+                             [{"id": node.id, "name": node.name, "connected": True}])
 
     def test_records_are_deleted_in_all_partitions(self):
         self.cluster.create_topic("trimmed", [[1, 2], [2, 3], [3, 1]])

@@ -92,8 +92,11 @@ async function search() {
 
 async function topics() {
   await go('#/topics/orders/settings')
-  await row(/^flush\.ms unlimited/).waitFor()
   await row(/^segment\.bytes 1 GiB/).waitFor()
+  assert.ok(await row(/^local\.retention\.bytes/).isHidden())
+  await page.getByText('settings that have no effect in Leat').click()
+  await row(/^local\.retention\.bytes same as retention\.bytes/).waitFor()
+  await row(/^flush\.ms unlimited/).waitFor()
   await button('Edit retention.ms…').click()
   await fill({ Value: '36' })
   await press('Save')
@@ -145,6 +148,7 @@ async function streams() {
   await look('streams')
   await link('MAIL').click()
   await row(/^4 .* mail\.cy to cy/).waitFor()
+  assert.deepEqual(await page.locator('tbody a').allInnerTexts(), ['4', '3', '2', '1'])
   await look('stream')
   await link('4').click()
   await act('Delete…', {}, 'Delete')
@@ -184,15 +188,30 @@ async function subscribe() {
   await press('Close')
   await button('Stop').click()
   await see('Stopped.')
+  await go('#/topics/orders')
+  await see('publish to kafka.orders, subscribe to kafka.orders.*')
+  await go('#/subscribe?subject=kafka.orders')
+  await see('This subject only takes records for the topic orders.')
+  await link('kafka.orders.*').click()
+  await see('Subscribed to kafka.orders.*')
 }
 
 async function schemas() {
   const fields = [{ name: 'sku', type: 'string' }, { name: 'cents', type: 'long', default: 0 }]
-  for (const count of [1, 2]) {
-    const schema = JSON.stringify({ type: 'record', name: 'Price', fields: fields.slice(0, count) })
-    await post('subjects/Prices-value/versions', JSON.stringify({ schema }))
-  }
-  await go('#/schemas/Prices-value')
+  const record = (some) => JSON.stringify({ type: 'record', name: 'Price', fields: some })
+  await go('#/schemas')
+  await act('New schema…', { Subject: 'Prices-value', Definition: record([fields[0]]) },
+    'Register')
+  await see('Avro, version 1')
+  await button('New version…').click()
+  await fill({ Definition: record([{ name: 'sku', type: 'long' }]) })
+  await press('Register')
+  await dialog.getByRole('alert').getByText(/incompatible/).waitFor()
+  forgive(409)
+  await look('register')
+  await fill({ Definition: record(fields) })
+  await press('Register')
+  await see('Avro, version 2')
   await page.getByLabel('Compare with').selectOption('1')
   await see('From version 1 to 2: 5 lines added, 0 lines removed.')
   await act('Change compatibility…', { Level: 'FULL' }, 'Save')
@@ -254,6 +273,26 @@ async function queries() {
   await see(/^Dropped .*revenue/)
 }
 
+/** A group commits 50 records every 5 seconds, and the page samples it twice as often. */
+async function rates() {
+  const start = Date.now()
+  let polls = 0
+  const answer = async (route) => {
+    if (!route.request().postData().includes('sum(committed)')) return route.continue()
+    await page.clock.setFixedTime(start + 2500 * ++polls)
+    const committed = 50 * (polls >> 1)
+    const body = JSON.stringify({ name: 'billing', topic: 'orders', committed, partitions: 9 })
+    await route.fulfill({ body })
+  }
+  await page.route('**/api/v1/sql', answer)
+  await go('#/queries')
+  const group = page.getByRole('link', { name: /^billing ?group, [\d.]+\/s/ })
+  await page.getByRole('link', { name: /^billing ?group, measuring/ }).waitFor()
+  assert.match(await group.textContent({ timeout: 60000 }), /group, 10\/s$/)
+  await page.unroute('**/api/v1/sql', answer)
+  await page.clock.setSystemTime(Date.now())
+}
+
 async function users() {
   await go('#/users')
   for (const name of ['Zoe', 'temp'])
@@ -300,13 +339,14 @@ async function masks() {
 async function cluster() {
   const partition = process.env.LEAT_PARTITION
   await go('#/cluster')
-  await row(/^7 127\.0\.0\.1:\d+ r7 \d+ \d+ active/).waitFor()
+  await page.getByLabel('Node 7').getByText(/^127\.0\.0\.1:\d+, id 7, rack r7$/).waitFor()
+  await see(/^Active controller \d+, outside Leat$/)
   await row(new RegExp(`^${partition} .*out of sync leader`)).waitFor()
   await see('0 of 1 new replica in sync')
   await see('Repair only advises')
   await look('cluster')
   await act(`Cancel the move of ${partition}…`, {}, 'Cancel the move')
-  await act(`Move ${partition}…`, { Nodes: '1, 7' }, 'Move')
+  await act(`Move ${partition}…`, { 'Preferred leader': '1' }, 'Move')
 }
 
 async function devices() {
@@ -334,13 +374,13 @@ async function devices() {
 async function outage() {
   await go('')
   for (const text of ['1 partition has no leader', '1 node is down or fenced',
-    '2 partitions are under-replicated', 'Node n2 (2)'])
+    '2 partitions are under-replicated', 'Node n2 of trio'])
     await see(text)
   await link('Cluster 3 issues').waitFor()
   await look('outage')
   await link('Show the cluster').first().click()
-  await see('Partitions without a leader: 1. Under-replicated: 2.')
-  await row(/^n1 \(1\) .* active/).waitFor()
+  await see('Outage: n3 is down; data of orders is unavailable')
+  await page.getByLabel('Node n1').getByText('up', { exact: true }).waitFor()
   await go('#/groups/idle')
   await see('The group has no members')
   await act('Delete group…', { Type: 'idle' }, 'Delete idle')
@@ -354,5 +394,5 @@ async function outage() {
   await see('Nothing can be deleted in partitions 0, 2')
 }
 
-await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, users],
-  [cluster, outage, masks, devices])
+await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, rates,
+  users], [cluster, outage, masks, devices])

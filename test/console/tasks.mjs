@@ -79,7 +79,23 @@ async function groups() {
 async function sql() {
   await go('#/sql')
   const counts = 'select status, count(*) as n from orders group by 1 order by 1'
-  await page.getByLabel('Query').fill(counts)
+  const editor = page.getByLabel('Query')
+  await page.getByRole('complementary', { name: 'Tables' }).getByText('_offset').first().waitFor()
+  await editor.fill('')
+  for (const [typed, offered] of [['sel', 'select'], [' 1 from ord', 'orders'],
+    [' where sta', 'status']]) {
+    await page.keyboard.type(typed)
+    const option = page.getByRole('option', { name: new RegExp(`^${offered}`), selected: true })
+    await option.waitFor()
+    if (offered === 'status') await look('completion')
+    await option.click()
+  }
+  await page.keyboard.type(" = 'go/?'") // These keys are shortcuts outside the editor.
+  assert.equal(await editor.innerText(), "select 1 from orders where status = 'go/?'")
+  const colourOf = (text) => editor.getByText(text, { exact: true })
+    .evaluate((element) => globalThis.getComputedStyle(element).color)
+  assert.notEqual(await colourOf('select'), await colourOf("'go/?'"))
+  await editor.fill(counts)
   await page.keyboard.press('Control+Enter')
   await see('4 rows')
   await page.getByRole('img', { name: 'n by status, 4 bars' }).waitFor()

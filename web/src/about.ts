@@ -16,14 +16,21 @@ type About = {
   cluster: boolean
   /** Whether the server has a listener for MQTT. */
   mqtt: boolean
+  /** Whether the server is configured for leaf nodes. */
+  leaves: boolean
   /** Whether ACLs are enforced. */
   acls: boolean
   /** Whether the user may describe the cluster. Otherwise the server's own tables appear empty. */
   may_describe: boolean
   read_only: boolean
   node_id: number
-  /** The server names of this node and, for a user who may describe the cluster, of its peers. */
-  nodes: { id: number; name: string }[]
+  /** The server names of this node and, for a user who may describe the cluster, of the others.
+      connected is false for a node to which this one has no route. */
+  nodes: { id: number; name: string; connected: boolean }[]
+  /** Empty without a cluster block. */
+  cluster_name: string
+  /** Whether there is a system account, through which a node asks others for their leaves. */
+  system_account: boolean
 }
 
 export const about = signal<About>({
@@ -35,20 +42,30 @@ export const about = signal<About>({
   member: false,
   cluster: false,
   mqtt: false,
+  leaves: false,
   acls: false,
   may_describe: true,
   read_only: true,
   node_id: 0,
   nodes: [],
+  cluster_name: '',
+  system_account: false,
 })
 /** Returns the title of an empty list about the server, which may be hidden from the user. */
 export const emptyTitle = (title: string) =>
   about.value.may_describe ? title : 'This list requires the right to describe the cluster'
-/** Returns a node's id, which Kafka's tools use, after its server name if that is known. */
+/** Returns a node's server name, or its id if the name is unknown. */
 export function nodeName(id: number): string {
-  const name = about.value.nodes.find((node) => node.id === id)?.name
-  return name ? `${name} (${id})` : String(id)
+  const { nodes } = about.value
+  const name = nodes.find((node) => node.id === id)?.name
+  if (!name) return String(id)
+  // A node that lost its disk returns with its name and another id.
+  return nodes.some((node) => node.name === name && node.id !== id) ? `${name} (${id})` : name
 }
+/** Ends the title of something that describes only this node of a cluster. */
+export const onThisNode = () => (about.value.member ? ` on ${nodeName(about.value.node_id)}` : '')
+/** A new stream or bucket gets three replicas, as a topic does, if there are that many nodes. */
+export const usualReplicas = () => (about.value.nodes.length >= 3 ? '3' : '1')
 export const kafkaAddress = () => `${location.hostname}:${about.value.kafka_port}`
 export const natsAddress = () => `${location.hostname}:${about.value.nats_port}`
 

@@ -1,7 +1,7 @@
 // Charts as SVG: a sparkline, and an area, lines or bars over time.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
-import { clock, short } from './words'
+import { clock, day, short } from './words'
 
 const HEIGHT = 140
 
@@ -69,6 +69,25 @@ const spread = (count: number) => {
   return Array.from({ length: Math.ceil(count / step) }, (_, index) => index * step)
 }
 
+const TICK_SECONDS = [
+  1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200,
+]
+const DAY_S = 86400
+
+/** Returns at most six round times of the local clock, as parts of the span with their labels. */
+function ticks(first: number, span: number): [number, string][] {
+  const least = span / 6000
+  const seconds = TICK_SECONDS.find((one) => one > least) ?? DAY_S * Math.ceil(least / DAY_S)
+  const step = seconds * 1000
+  const shift = new Date(first).getTimezoneOffset() * 60000
+  const label = (at: number) =>
+    seconds >= DAY_S ? day(at) : seconds >= 60 ? clock(at).slice(0, 5) : clock(at)
+  const found: [number, string][] = []
+  for (let at = Math.ceil((first - shift) / step) * step + shift; at <= first + span; at += step)
+    found.push([(at - first) / span, label(at)])
+  return found
+}
+
 export type Series = { name: string; values: number[]; bad?: boolean; isMain?: boolean }
 type ChartProps = {
   label: string
@@ -101,7 +120,7 @@ export function Chart({ label, at, series, kind, words = short }: ChartProps) {
   const marks: [number, string][] = isBars
     ? spread(at.length).map((index) => [(index + 0.5) / at.length, name(index)])
     : span > 0
-      ? [0, 0.25, 0.5, 0.75, 1].map((part) => [part, clock(first + part * span)])
+      ? ticks(first, span)
       : []
   const follow = (event: PointerEvent) => {
     const box = (event.currentTarget as Element).getBoundingClientRect()
@@ -149,9 +168,9 @@ export function Chart({ label, at, series, kind, words = short }: ChartProps) {
           {kind === 'area' &&
             series.map(
               ({ name: key, values }) =>
-                values.length > 1 && <path key={key} class="kafka" d={path(values).area} />,
+                values.length > 1 && <path key={key} class="kafka area" d={path(values).area} />,
             )}
-          {kind === 'lines' &&
+          {!isBars &&
             series.map(
               ({ name: key, values, bad, isMain }) =>
                 values.length > 1 && (
@@ -170,7 +189,7 @@ export function Chart({ label, at, series, kind, words = short }: ChartProps) {
             class={`axis ${index % 2 ? 'odd' : ''}`}
             x={`${part * 100}%`}
             y="160"
-            text-anchor={part === 0 ? 'start' : part === 1 ? 'end' : 'middle'}
+            text-anchor={part < 0.04 ? 'start' : part > 0.96 ? 'end' : 'middle'}
           >
             {words}
           </text>

@@ -14,6 +14,8 @@ export type Field = {
   kind: 'text' | 'list' | 'ns' | 'bytes' | 'count' | string[]
   /** The value of a quantity that stands for no limit. */
   unlimited?: bigint
+  /** Returns the text that the field has in a new stream or consumer. */
+  usual?: () => string
   /** The field cannot be changed after the creation. */
   isFixed?: boolean
   /** Describes what a lower limit deletes. */
@@ -59,7 +61,8 @@ export function ConfigForm({ what, fields, old, save, onClose }: FormProps) {
   const [name, setName] = useState('')
   const [typed, setTyped] = useState<Record<string, string>>({})
   const editable = fields.filter(({ isFixed }) => !old || !isFixed)
-  const current = (field: Field) => typed[field.name] ?? textOf(field, old ?? {})
+  const current = (field: Field) =>
+    typed[field.name] ?? (old ? textOf(field, old) : (field.usual?.() ?? textOf(field, {})))
   const changed = editable.filter((field) => !old || current(field) !== textOf(field, old))
   const losses = changed.filter((field) => old && field.loss && lowers(field, old, current(field)))
   const run = () =>

@@ -13,7 +13,7 @@ export const isWriting = (event: KeyboardEvent) =>
   event.ctrlKey ||
   event.metaKey ||
   event.altKey ||
-  (event.target as Element).closest?.('input, textarea, select, dialog, [contenteditable]') !== null
+  (event.target as Element).closest?.('input, textarea, select, dialog, .editor') !== null
 
 const places: Record<string, string> = {
   o: '#/',

@@ -84,9 +84,14 @@ function ClusterEntry() {
   return <Entry path="cluster" icon="cluster" name="Cluster" n={n} tone={tone} />
 }
 
+function thisNode() {
+  const { node_id: id, cluster_name: cluster } = about.value
+  return `Node ${nodeName(id)}${cluster && ` of ${cluster}`}`
+}
+
 function Side() {
   useLive(topics)
-  const { version, user, member, mqtt, acls, read_only: isReadOnly } = about.value
+  const { version, user, member, mqtt, leaves, acls, read_only: isReadOnly } = about.value
   const open = () => (isGoing.value = true)
   return (
     <header class="side">
@@ -141,6 +146,7 @@ function Side() {
           <Entry path="schemas" icon="schemas" name="Schemas" />
           <Entry path="users" icon="users" name="Users and ACLs" />
           {member && <ClusterEntry />}
+          {!member && leaves && <Entry path="cluster" icon="cluster" name="Leaf nodes" />}
           <Entry path="log" icon="log" name="Log" />
         </ul>
         {(session || (acls && !user)) && (
@@ -155,8 +161,7 @@ function Side() {
         )}
         <div class="where">
           <span class="name">
-            {member && <b>Node {nodeName(about.value.node_id)}</b>}
-            <b title={location.host}>{location.host}</b>
+            <b title={location.host}>{member ? thisNode() : location.host}</b>
             {version && `Leat ${version}`}
             {user && `, ${user}`}
             {isReadOnly && version && ', read-only'}

@@ -10,6 +10,7 @@ export type Schema = {
   id: number
   schemaType?: string
   schema: string
+  references?: object[]
 }
 export const schemas = new Live(async () => JSON.parse(await get('schemas')) as Schema[], 10000)
 
@@ -28,6 +29,11 @@ export const compatibilityOf = async (subject: string): Promise<string> =>
 
 export const setCompatibility = (subject: string, compatibility: string) =>
   sendJson('PUT', `config/${encodeURIComponent(subject)}`, { compatibility })
+
+type Definition = Pick<Schema, 'schemaType' | 'schema' | 'references'>
+/** Returns the schema's id. A schema that the subject already has gets no new version. */
+export const register = async (subject: string, definition: Definition): Promise<number> =>
+  (await sendJson('POST', `subjects/${encodeURIComponent(subject)}/versions`, definition)).id
 
 /** Returns the id that follows the magic byte of Confluent's wire format, if the bytes have one. */
 export function schemaIdOf(raw: Bytes | null): number | undefined {

@@ -26,12 +26,12 @@ export function few(value: number): string {
 export const plural = (value: number, one: string, many = `${one}s`) =>
   `${count(value)} ${value === 1 ? one : many}`
 
-/** Formats a size with three significant digits and a unit. */
+/** Formats a size with three significant digits, in the units of leat. */
 export function size(bytes: number): string {
-  const units = ['bytes', 'kB', 'MB', 'GB', 'TB', 'PB']
+  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
   let unit = 0
   while (bytes >= 999.5 && unit < units.length - 1) {
-    bytes /= 1000
+    bytes /= 1024
     unit++
   }
   return `${unit === 0 || bytes >= 99.95 ? count(bytes) : bytes.toPrecision(3)} ${units[unit]}`

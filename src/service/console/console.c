@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/tenant.h"
-#include "lib/bus/peers.h"
+#include "lib/bus/bus.h"
 #include "service/console/state.h"
 
 #define SMALL_BODY_SIZE_MAX ((size_t)1 << 20)
@@ -72,24 +72,6 @@ bool console_account(const struct console *console, const struct admin_call *cal
     return false;
 }
 
-/* Adds the server name of this node, and optionally of each node to which it has a route. */
-static void add_node_names(const struct console *console, bool with_peers, struct json_writer *w)
-{
-    struct bus_peers *peers = console->options.bus->peers;
-    const struct bus_peer *peer = peers ? peers->ops->self(peers) : NULL;
-    size_t position = 0;
-    json_array(w, "nodes");
-    for (; peer; peer = with_peers ? peers->ops->next(peers, &position) : NULL) {
-        if (peer->node_id == BUS_NODE_NONE || slice_equal(peer->name, peer->id))
-            continue;
-        json_object(w, NULL);
-        json_int(w, "id", peer->node_id);
-        json_string(w, "name", peer->name);
-        json_end(w);
-    }
-    json_end(w);
-}
-
 void console_about(void *arg, struct slice query, struct admin_call *call)
 {
     const struct console *console = arg;
@@ -111,10 +93,11 @@ void console_about(void *arg, struct slice query, struct admin_call *call)
     json_bool(w, "member", console->options.is_member);
     json_bool(w, "cluster", console->options.has_cluster);
     json_bool(w, "mqtt", console->options.has_mqtt);
+    json_bool(w, "leaves", console->options.has_leaves);
     json_bool(w, "acls", broker_authorizer_is_enabled(core));
     json_bool(w, "may_describe", may_describe);
     json_int(w, "node_id", broker_node_id(broker_of(core)));
-    add_node_names(console, may_describe, w);
+    console_nodes_add_names(console, may_describe, w);
     json_bool(w, "read_only", console->options.is_read_only);
     console_respond(call, w);
 }
@@ -136,6 +119,7 @@ static void add_api_pages(struct console *console)
         size_t body_size_max; /* 0: CONSOLE_BODY_SIZE_MAX for a change, and otherwise no POST */
     } all[CONSOLE_API_PAGES] = {
         {"/api/v1/console", console_about, {NULL}, 0},
+        {"/api/v1/cluster/leaves", console_nodes_leaves, {NULL}, 0},
         {"/api/v1/acls/why", console_acl_why, {NULL}, 0},
         {"/api/v1/groups/why", console_group_why, {NULL}, 0},
         {"/api/v1/publish/nats", console_nats_publish, {"write", "subject", "subject"}, 0},

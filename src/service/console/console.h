@@ -25,7 +25,8 @@ struct console_options {
     struct bus *bus;          /* for publishing NATS messages */
     struct slice base_path;   /* prefix of every page's path */
     struct slice view_prefix; /* first token of topic subjects: "kafka" */
-    uint16_t kafka_port;      /* client port; 0 if disabled */
+    struct slice system_account;
+    uint16_t kafka_port; /* client port; 0 if disabled */
     uint16_t nats_port;
     console_disconnect_fn disconnect;
     void *disconnect_arg;
@@ -35,6 +36,7 @@ struct console_options {
     bool is_member;    /* cluster member: node-local topics cannot be created */
     bool has_cluster;  /* cluster topics are also shown and created */
     bool has_mqtt;     /* the page of devices is offered */
+    bool has_leaves;   /* the configuration has a block for leaf nodes */
     bool is_read_only; /* endpoints that make changes are disabled */
 };
 

@@ -9,7 +9,7 @@
 
 enum console_limit {
     CONSOLE_BODY_SIZE_MAX = 64 << 20, /* each topic also enforces its own limit */
-    CONSOLE_API_PAGES = 18,           /* API endpoints, as opposed to static files */
+    CONSOLE_API_PAGES = 19,           /* API endpoints, as opposed to static files */
 };
 
 struct console_file {
@@ -34,6 +34,7 @@ void console_files_close(struct console_file *file);
 
 /* Page handlers; arg is the console. */
 void console_about(void *arg, struct slice query, struct admin_call *call);
+void console_nodes_leaves(void *arg, struct slice query, struct admin_call *call);
 void console_acl_why(void *arg, struct slice query, struct admin_call *call);
 void console_group_why(void *arg, struct slice query, struct admin_call *call);
 void console_nats_publish(void *arg, struct slice query, struct admin_call *call);
@@ -50,6 +51,11 @@ void console_kafka_relay_alter(void *arg, struct slice query, struct admin_call 
 void console_nats_relay_describe(void *arg, struct slice query, struct admin_call *call);
 void console_nats_relay_alter(void *arg, struct slice query, struct admin_call *call);
 void console_nats_relay_subscribe(void *arg, struct slice query, struct admin_call *call);
+
+/* Adds the members "cluster_name" and "nodes": the server name of this node, and optionally those
+ * of the others. */
+void console_nodes_add_names(const struct console *console, bool with_others,
+                             struct json_writer *w);
 
 /* URL-decodes a query parameter; *out is null if it is absent. The caller frees *out_memory.
  * Errors: ERR_INVALID, ERR_NO_MEMORY. */

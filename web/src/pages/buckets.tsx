@@ -1,7 +1,7 @@
 // The list of NATS key-value buckets and object stores.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
-import { about } from '../about'
+import { about, usualReplicas } from '../about'
 import { change } from '../api'
 import { Form, Text } from '../confirm'
 import { type Topic, topics, useLive } from '../live'
@@ -38,8 +38,7 @@ function Create({ onClose }: { onClose: () => void }) {
   const [bucket, setBucket] = useState('')
   const [holds, setHolds] = useState('keys')
   const [history, setHistory] = useState('1')
-  // Three replicas, as for topics, if this node knows of that many nodes.
-  const [replicas, setReplicas] = useState(about.value.nodes.length >= 3 ? '3' : '1')
+  const [replicas, setReplicas] = useState(usualReplicas)
   const create = async () => {
     await change(
       'api/v1/buckets/create',
@@ -111,7 +110,7 @@ export function Buckets() {
               <th class="grow">Bucket</th>
               <th>Type</th>
               <th class="num">Records</th>
-              <th class="num">Size</th>
+              <th class="num">On disk</th>
               <th class="only-wide">Topic</th>
             </tr>
           </thead>

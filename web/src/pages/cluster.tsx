@@ -1,19 +1,22 @@
 // The cluster: its nodes, the replicas of each partition, and the moves in progress.
 // SPDX-License-Identifier: Apache-2.0
-import { useState } from 'preact/hooks'
-import { about, learnAbout, nodeName } from '../about'
+import { useEffect, useState } from 'preact/hooks'
+import { about, nodeName } from '../about'
 import { rows } from '../api'
-import { Action, Confirm, Form, Text } from '../confirm'
+import { Action, Choice, Confirm, Form } from '../confirm'
 import { troubles } from '../health'
-import { describeCluster, listMoves, movePartition } from '../kafka'
+import { Icon } from '../icons'
+import { listMoves, movePartition } from '../kafka'
 import { Live, useLive } from '../live'
-import { Alert, Failed, Find, say, Waiting } from '../parts'
+import { Failed, Find, say, Waiting } from '../parts'
 import { link, place } from '../route'
-import { type Column, Loaded, PageHead, Section, Table } from '../table'
+import { type Column, PageHead, Section, Table } from '../table'
+import { type Node, topology } from '../topology'
 import { compareNames, count, known, plural, size } from '../words'
+import { ClusterMap } from './map'
 import { Repair } from './repair'
 
-type Partition = {
+export type Partition = {
   topic: string
   partition: number
   leader: number
@@ -25,21 +28,16 @@ type Move = Awaited<ReturnType<typeof listMoves>>[number]
 
 const PARTITIONS =
   'select topic, partition, leader, size, replicas, isr from sys.partitions ' +
-  'where topic in (select name from sys.topics where cluster = :cluster)'
+  'where topic in (select name from sys.topics where cluster)'
 
-const cluster = new Live(async () => {
-  const [{ id, brokers }, list] = await Promise.all([
-    describeCluster({ operations: false, endpointType: 1, fenced: true }),
-    rows<Partition>(PARTITIONS, { cluster: Number(about.value.member) }),
-    learnAbout(),
-  ])
-  const partitions = list.map((row) => ({
+const replicaSets = new Live(async (): Promise<Partition[]> => {
+  const list = await rows<Partition>(PARTITIONS)
+  return list.map((row) => ({
     ...row,
     size: row.size !== null && row.size >= 0 ? row.size : null,
     replicas: JSON.parse(String(row.replicas)) as number[],
     isr: JSON.parse(String(row.isr)) as number[],
   }))
-  return { id, nodes: brokers.sort((a, b) => a.id - b.id), partitions }
 }, 5000)
 const moves = new Live(listMoves, 5000)
 
@@ -48,7 +46,10 @@ const nameOf = ({ topic, partition }: Move | Partition) => `${topic}/${partition
 const severity = ({ leader, replicas, isr }: Partition) =>
   leader < 0 ? 2 : Number(isr.length < replicas.length)
 
-const renew = () => void Promise.all([cluster.now(), moves.now()])
+const isInternal = ({ topic }: Partition) => topic.startsWith('__')
+const named = (nodes: number[]) => nodes.map(nodeName).join(', ')
+
+const renew = () => void Promise.all([replicaSets.now(), moves.now()])
 
 function Role({ node, item: { leader, replicas, isr } }: { node: number; item: Partition }) {
   if (!replicas.includes(node)) return null
@@ -62,36 +63,48 @@ function Role({ node, item: { leader, replicas, isr } }: { node: number; item: P
 }
 
 function MoveForm({ item, onClose }: { item: Partition; onClose: () => void }) {
-  const [text, setText] = useState(item.replicas.join(', '))
-  const replicas = (text.match(/\d+/g) ?? []).map(Number)
+  const [replicas, setReplicas] = useState(item.replicas)
+  const nodes = new Set([...topology.value.value!.nodes.map(({ id }) => id), ...item.replicas])
   const leaving = item.replicas.filter((node) => !replicas.includes(node))
+  const without = (node: number) => replicas.filter((other) => other !== node)
   const run = async () => {
     await movePartition(item.topic, item.partition, replicas)
     say(`Started to move ${nameOf(item)}`)
     renew()
   }
+  const title = `Move ${nameOf(item)}`
   return (
-    <Form title={`Move ${nameOf(item)}`} verb="Move" run={run} onClose={onClose}>
-      <Text
-        label="Nodes"
-        value={text}
-        onInput={setText}
-        pattern="\d+([, ]+\d+)*"
-        hint="The first node is the preferred leader."
-        isFirst
+    <Form title={title} verb="Move" isReady={replicas.length > 0} run={run} onClose={onClose}>
+      <fieldset>
+        <legend>Nodes with a replica</legend>
+        {[...nodes].map((node) => (
+          <label key={node} class="check">
+            <input
+              type="checkbox"
+              checked={replicas.includes(node)}
+              onChange={() =>
+                setReplicas(replicas.includes(node) ? without(node) : [...replicas, node])
+              }
+            />
+            {nodeName(node)}
+          </label>
+        ))}
+      </fieldset>
+      <Choice
+        label="Preferred leader"
+        value={String(replicas[0])}
+        options={replicas.map((node) => [String(node), nodeName(node)])}
+        onPick={(node) => setReplicas([Number(node), ...without(Number(node))])}
       />
       {leaving.length > 0 && (
-        <p>
-          The copy on node {leaving.join(' and node ')} will be deleted when the new replicas are in
-          sync.
-        </p>
+        <p>The copies on {named(leaving)} will be deleted when the new replicas are in sync.</p>
       )}
     </Form>
   )
 }
 
 function Moves({ partitions }: { partitions: Partition[] }) {
-  useLive(moves)
+  const list = useLive(moves) ?? []
   const byName = new Map(partitions.map((item) => [nameOf(item), item]))
   const progress = (move: Move) => {
     const done = move.adding.filter((node) => byName.get(nameOf(move))?.isr.includes(node))
@@ -111,24 +124,22 @@ function Moves({ partitions }: { partitions: Partition[] }) {
       )}
     </Action>
   )
+  if (list.length === 0) return <Failed fault={moves.fault.value} retry={() => moves.now()} />
   return (
     <Section title="Moves">
-      <Loaded live={moves} empty="No partition is being moved">
-        {(list) => (
-          <Table
-            items={list}
-            class="snug"
-            keyOf={nameOf}
-            columns={[
-              ['Partition', 'grow', nameOf],
-              ['Adding', '', ({ adding }) => adding.join(', ')],
-              ['Removing', '', ({ removing }) => removing.join(', ')],
-              ['Progress', 'only-wide', progress],
-              ['(Actions)', '', cancel],
-            ]}
-          />
-        )}
-      </Loaded>
+      <Failed fault={moves.fault.value} retry={() => moves.now()} />
+      <Table
+        items={list}
+        class="snug"
+        keyOf={nameOf}
+        columns={[
+          ['Partition', 'grow', nameOf],
+          ['Adding', '', ({ adding }) => named(adding)],
+          ['Removing', '', ({ removing }) => named(removing)],
+          ['Progress', 'only-wide', progress],
+          ['(Actions)', '', cancel],
+        ]}
+      />
     </Section>
   )
 }
@@ -139,7 +150,11 @@ function Replicas({ nodes, partitions }: { nodes: number[]; partitions: Partitio
     .filter((item) => nameOf(item).toLowerCase().includes(wanted))
     .sort(
       (a, b) =>
-        severity(b) - severity(a) || compareNames(a.topic, b.topic) || a.partition - b.partition,
+        Number(b.leader < 0) - Number(a.leader < 0) ||
+        Number(isInternal(a)) - Number(isInternal(b)) ||
+        severity(b) - severity(a) ||
+        compareNames(a.topic, b.topic) ||
+        a.partition - b.partition,
     )
   const move = (item: Partition) => (
     <Action label="Move…" name={`Move ${nameOf(item)}…`} class="link">
@@ -161,12 +176,12 @@ function Replicas({ nodes, partitions }: { nodes: number[]; partitions: Partitio
             ['Size', 'num', (item) => known(item.size, size)],
             ...nodes.map(
               (node): Column<Partition> => [
-                `Node ${nodeName(node)}`,
+                nodeName(node),
                 'apart',
                 (item) => <Role node={node} item={item} />,
               ],
             ),
-            ['(Actions)', 'rest apart', (item) => about.value.member && move(item)],
+            ['(Actions)', 'rest apart', move],
           ]}
         />
       </div>
@@ -174,68 +189,91 @@ function Replicas({ nodes, partitions }: { nodes: number[]; partitions: Partitio
   )
 }
 
-/** Counts as `leat cluster status` does, to which the registry is invisible. */
-function summary(partitions: Partition[]): string {
-  const listed = partitions.filter(({ topic }) => topic !== '__leat_metadata')
-  const offline = listed.filter(({ leader }) => leader < 0).length
-  const behind = listed.filter(({ isr, replicas }) => isr.length < replicas.length).length
-  if (offline + behind === 0) return 'Every partition has a leader, and all replicas are in sync.'
-  return `Partitions without a leader: ${count(offline)}. Under-replicated: ${count(behind)}.`
+const NAMES_SHOWN = 3
+
+/** Returns "n1, n2 and n3", or the number of names if there are many. */
+const listed = (names: string[], noun: string) =>
+  names.length > NAMES_SHOWN
+    ? plural(names.length, noun)
+    : names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
+
+/** The state of the cluster in one line, and below it the problems. */
+function Verdict({ nodes, partitions }: { nodes: Node[]; partitions: Partition[] | null }) {
+  const found = useLive(troubles)
+  // The side bar's polls are too slow to agree with the map.
+  useEffect(() => void troubles.now(), [nodes])
+  const failures = (['down', 'fenced', 'unreachable'] as const).map((state) => {
+    const names = nodes
+      .filter((node) => node.state === state)
+      .map(({ id, name }) => (name === String(id) ? `node ${id}` : name))
+    const verb = names.length > 1 ? 'are' : 'is'
+    return names.length > 0 && `${listed(names, 'node')} ${verb} ${state}`
+  })
+  const offline = partitions?.filter(({ leader }) => leader < 0) ?? []
+  const topics = [...new Set(offline.map(({ topic }) => topic))]
+  const worst = found?.find(({ isBad }) => isBad)?.title
+  const lost = topics.length > 0 ? `data of ${listed(topics, 'topic')} is unavailable` : ''
+  const headline =
+    [...failures, lost || worst?.toLowerCase()].filter(Boolean).join('; ') || found?.[0]?.title
+  const tone = lost || worst ? 'bad' : headline ? 'warn' : 'good'
+  if (!headline && !(found && partitions)) return null
+  return (
+    <section class={`verdict is-${tone}`} aria-label="Health" aria-live="polite">
+      {tone !== 'good' && <Icon name={tone} />}
+      <div>
+        <h2 class={tone === 'good' ? 'dot' : ''}>
+          {tone === 'bad' ? `Outage: ${headline}` : (headline ?? 'The cluster is healthy')}
+        </h2>
+        {tone === 'good' && (
+          <p>
+            {count(nodes.length)} of {plural(nodes.length, 'node')} up. Every partition has a
+            leader, and all replicas are in sync.
+          </p>
+        )}
+        {found?.map(({ title, words }) => (
+          <p key={title}>
+            <b>{title}.</b> {words}
+          </p>
+        ))}
+      </div>
+    </section>
+  )
+}
+
+function Member({ nodes }: { nodes: Node[] }) {
+  const partitions = useLive(replicaSets)
+  const ids = new Set(nodes.map(({ id }) => id))
+  for (const { replicas } of partitions ?? []) for (const id of replicas) ids.add(id)
+  return (
+    <>
+      <Failed fault={replicaSets.fault.value} retry={() => replicaSets.now()} />
+      <Verdict nodes={nodes} partitions={partitions} />
+      <ClusterMap partitions={partitions} />
+      <Moves partitions={partitions ?? []} />
+      <Repair />
+      {partitions && <Replicas nodes={[...ids]} partitions={partitions} />}
+    </>
+  )
 }
 
 export function Cluster() {
-  const state = useLive(cluster)
-  const found = useLive(troubles) ?? []
-  const { nodes = [], partitions = [] } = state ?? {}
-  const tally = (test: (item: Partition) => boolean) => count(partitions.filter(test).length)
-  const ids = new Set([...nodes.map(({ id }) => id), ...partitions.flatMap((item) => item.replicas)])
+  const state = useLive(topology)
+  const { member, leaves, node_id: self, cluster_name: name } = about.value
   return (
     <main class="page">
       <PageHead
-        title="Cluster"
+        title={member ? `Cluster ${name}`.trim() : leaves ? 'Leaf nodes' : 'Cluster'}
         about={
           state &&
-          (about.value.member
-            ? `${plural(nodes.length, 'node')} in cluster ${state.id}. ${summary(partitions)}`
+          (member
+            ? `As seen by node ${nodeName(self)}. Kafka's tools know it as ${state.clusterId}.`
             : 'This server is not a member of a cluster.')
         }
       />
-      <Failed fault={cluster.fault.value} retry={() => cluster.now()} />
-      {!state && !cluster.fault.value && <Waiting />}
-      {state && about.value.member && (
-        <>
-          {found.length > 0 && (
-            <section class="alerts" aria-label="Warnings">
-              {found.map(({ title, words, isBad }) => (
-                <Alert key={title} title={title} bad={isBad}>
-                  {words}
-                </Alert>
-              ))}
-            </section>
-          )}
-          <Section title="Nodes">
-            <Table
-              items={nodes}
-              class="snug"
-              columns={[
-                ['Node', 'nowrap', ({ id }) => nodeName(id)],
-                ['Address', 'grow', ({ host, port }) => `${host}:${port}`],
-                ['Rack', 'only-wide', ({ rack }) => rack ?? '–'],
-                ['Leaders', 'num', ({ id }) => tally(({ leader }) => leader === id)],
-                ['Replicas', 'num', ({ id }) => tally(({ replicas }) => replicas.includes(id))],
-                [
-                  'State',
-                  'apart',
-                  ({ isFenced }) => (isFenced ? <strong class="bad">fenced</strong> : 'active'),
-                ],
-              ]}
-            />
-          </Section>
-          <Repair />
-          <Moves partitions={partitions} />
-          <Replicas nodes={[...ids].sort((a, b) => a - b)} partitions={partitions} />
-        </>
-      )}
+      <Failed fault={topology.fault.value} retry={() => topology.now()} />
+      {!state && !topology.fault.value && <Waiting />}
+      {state && member && <Member nodes={state.nodes} />}
+      {state && !member && leaves && <ClusterMap partitions={null} />}
     </main>
   )
 }

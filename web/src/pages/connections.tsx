@@ -1,7 +1,7 @@
 // The client connections of all protocols, busiest first.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
-import { about } from '../about'
+import { about, onThisNode } from '../about'
 import { change } from '../api'
 import { Spark } from '../chart'
 import { type Connection, connections, inTrails, outTrails, useLive } from '../live'
@@ -71,7 +71,10 @@ export function Connections() {
     <main class="page">
       <div class="head">
         <div>
-          <h1>{list ? plural(all, 'connection') : 'Connections'}</h1>
+          <h1>
+            {list ? plural(all, 'connection') : 'Connections'}
+            {onThisNode()}
+          </h1>
           <p>
             {about.value.may_describe
               ? `The clients${about.value.member ? ' of this node' : ''} in one list.`

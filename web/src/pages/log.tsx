@@ -1,6 +1,6 @@
 // The newest warnings and errors of the server's log.
 // SPDX-License-Identifier: Apache-2.0
-import { emptyTitle } from '../about'
+import { emptyTitle, onThisNode } from '../about'
 import { rows } from '../api'
 import { Live, useLive } from '../live'
 import { Empty, Failed, Waiting } from '../parts'
@@ -18,7 +18,7 @@ export function Log() {
     <main class="page">
       <div class="head">
         <div>
-          <h1>Log</h1>
+          <h1>Log{onThisNode()}</h1>
           <p>
             {list?.length
               ? `The newest ${plural(list.length, 'warning or error', 'warnings and errors')}.`

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { about } from '../about'
+import { about, onThisNode } from '../about'
 import { Chart, Spark } from '../chart'
 import {
   type Group,
@@ -111,22 +111,24 @@ function Sentence({
   groupCount,
   clients,
 }: {
-  warnings: number
+  warnings: Warning[]
   topicCount: number
   groupCount: number
   clients: number
 }) {
+  const isBad = warnings.some((warning) => warning.isBad)
   return (
     <div>
-      <h1>
-        {warnings === 0 ? (
+      <h1 class={isBad ? 'bad' : ''}>
+        {warnings.length === 0 ? (
           'No problems found.'
         ) : (
           <>
             <span class="nowrap">
-              {few(warnings)} {warnings === 1 ? 'issue needs' : 'issues need'} attention.
+              {few(warnings.length)} {warnings.length === 1 ? 'issue needs' : 'issues need'}{' '}
+              attention.
             </span>{' '}
-            <span class="nowrap">Everything else is fine.</span>
+            {!isBad && <span class="nowrap">Everything else is fine.</span>}
           </>
         )}
       </h1>
@@ -162,7 +164,7 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
     },
     {
       key: 'sent',
-      name: 'Sent',
+      name: `Sent${onThisNode()}`,
       value: sent,
       unit: `${sentUnit}/s`,
       trail: trails.sent,
@@ -170,7 +172,7 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
     },
     {
       key: 'commit',
-      name: 'Commit latency',
+      name: `Commit latency${onThisNode()}`,
       value: now.commit === null ? '–' : now.commit.toFixed(1),
       trail: trails.commit,
       kind: 'lines',
@@ -179,14 +181,14 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
     },
     {
       key: 'connections',
-      name: 'Connections',
+      name: `Connections${onThisNode()}`,
       value: count(clients),
       trail: trails.connections,
       unit: `(${count(now.kafka)} Kafka, ${count(now.nats)} NATS)`,
     },
     {
       key: 'free',
-      name: 'Disk free',
+      name: `Disk free${onThisNode()}`,
       value: free,
       unit: `${unit} of ${size(now.diskSize)}`,
       trail: trails.free,
@@ -240,7 +242,7 @@ const Busiest = ({ list }: { list: Topic[] }) => (
           <th>
             <span class="sr">In the last half hour</span>
           </th>
-          <th class="num">Size</th>
+          <th class="num">On disk</th>
         </tr>
       </thead>
       <tbody>
@@ -278,7 +280,7 @@ export function Overview() {
       <div class="head">
         {now && topicList && groupList && seesServer && about.value.version ? (
           <Sentence
-            warnings={warnings.length}
+            warnings={warnings}
             topicCount={topicList.length}
             groupCount={groupList.length}
             clients={clients}

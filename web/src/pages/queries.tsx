@@ -4,8 +4,9 @@ import { useState } from 'preact/hooks'
 import { about } from '../about'
 import { type Fault, query, quoted, rows } from '../api'
 import { Action } from '../confirm'
-import { Live, topics, topicTrails, Trails, useLive } from '../live'
+import { Live, topics, topicTrails, useLive } from '../live'
 import { Output } from '../output'
+import { Pace } from '../pace'
 import { Alert, Empty, Failed, say, Waiting } from '../parts'
 import { Pipeline, type Stage } from '../pipeline'
 import { go, link } from '../route'
@@ -41,19 +42,34 @@ const EXAMPLE = `CREATE MATERIALIZED VIEW revenue AS
 
 const queries = new Live(() => rows<Query>('select * from sys.queries order by name'))
 
-type Reading = { name: string; topic: string; committed: number | null; lag: number | null }
-const readTrails = new Trails()
+type Reading = { name: string; topic: string; committed: number | null; partitions: number }
+/** By group. A partition that comes or goes changes the sum, so the measurement restarts. */
+let paces = new Map<string, { partitions: number; pace: Pace }>()
 const readings = new Live(async () => {
   const list = await rows<Reading>(
-    'select group_name as name, topic, sum(committed) as committed, sum(lag) as lag ' +
-      'from sys.lag group by 1, 2',
+    'select group_name as name, topic, sum(committed) as committed, ' +
+      'count(committed) as partitions from sys.lag group by 1, 2',
   )
-  const totals = new Map<string, number>()
-  for (const { name, committed } of list) totals.set(name, (totals.get(name) ?? 0) + (committed ?? 0))
-  for (const [name, total] of totals) readTrails.of(name).addTotal(Date.now(), total)
-  readTrails.keep(new Set(totals.keys()))
+  const sums = new Map<string, [total: number, partitions: number]>()
+  for (const { name, committed, partitions } of list) {
+    const [total, seen] = sums.get(name) ?? [0, 0]
+    sums.set(name, [total + (committed ?? 0), seen + partitions])
+  }
+  const before = paces
+  paces = new Map()
+  for (const [name, [total, partitions]] of sums) {
+    const old = before.get(name)
+    const pace = old?.partitions === partitions ? old.pace : new Pace()
+    pace.add(Date.now(), total)
+    paces.set(name, { partitions, pace })
+  }
   return list
-}, 5000)
+})
+
+function readRate(group: string): string {
+  const value = paces.get(group)?.pace.rate ?? null
+  return value === null ? 'measuring…' : `${rate(value)}/s`
+}
 
 const sourcesOf = ({ sources }: Query) => JSON.parse(sources) as string[]
 const objectOf = ({ kind, name }: Query) =>
@@ -87,7 +103,7 @@ function stagesOf(list: Query[], read: Reading[]): Stage[] {
     id: `group ${name}`,
     kind: 'group',
     name,
-    detail: `group, ${rate(readTrails.of(name).now)}/s`,
+    detail: `group, ${readRate(name)}`,
     address: link(['groups', name]),
     inputs: mine.filter((item) => item.name === name).map(({ topic }) => `topic ${topic}`),
   })

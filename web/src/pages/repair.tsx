@@ -1,5 +1,6 @@
-// Repair and balancing on the cluster page: the nodes' load, the plan, and recent actions.
+// Repair and balancing on the cluster page: the plan and recent actions.
 // SPDX-License-Identifier: Apache-2.0
+import { nodeName } from '../about'
 import { get } from '../api'
 import { Live, useLive } from '../live'
 import { Failed } from '../parts'
@@ -38,7 +39,10 @@ type Status = {
   actions: Move[]
 }
 
-const status = new Live(async () => JSON.parse(await get('api/v1/cluster/repair')) as Status, 5000)
+export const repairStatus = new Live(
+  async () => JSON.parse(await get('api/v1/cluster/repair')) as Status,
+  5000,
+)
 
 const MODES: Record<string, string> = {
   off: 'Repair is off.',
@@ -57,11 +61,11 @@ const REASONS: Record<string, string> = {
 }
 const BADGES: Record<string, string> = { started: 'on', failed: 'bad', blocked: 'bad', cancelled: 'warn' }
 
-function describe({ reason, from, to }: Move): string {
+function describe({ reason, from = -1, to }: Move): string {
   if (to === undefined) return '–'
-  if (to < 0) return `Remove the replica on ${from}`
+  if (to < 0) return `Remove the replica on ${nodeName(from)}`
   const what = reason === 'preferred' || reason === 'leaders' ? 'Leader' : 'Replica'
-  return `${what} from ${from} to ${to}`
+  return `${what} from ${nodeName(from)} to ${nodeName(to)}`
 }
 
 function State({ move: { state = 'planned', size: total, copied } }: { move: Move }) {
@@ -73,7 +77,7 @@ function State({ move: { state = 'planned', size: total, copied } }: { move: Mov
   )
 }
 
-function Disk({ node }: { node: Node }) {
+export function Disk({ node }: { node: Node }) {
   if (node.disk_bytes === 0) return <>–</>
   const used = `${Math.round((100 * node.disk_used_bytes) / node.disk_bytes)}% of ${size(node.disk_bytes)}`
   if (node.disk_full_in_ms < 0) return <>{used}</>
@@ -98,11 +102,11 @@ function summary({ mode, requested, hold, planned_count, blocked_count }: Status
 }
 
 export function Repair() {
-  const state = useLive(status)
+  const state = useLive(repairStatus)
   // A node that holds no partitions has no planner.
   if (!state)
-    return status.fault.value?.status === 404 ? null : (
-      <Failed fault={status.fault.value} retry={() => status.now()} />
+    return repairStatus.fault.value?.status === 404 ? null : (
+      <Failed fault={repairStatus.fault.value} retry={() => repairStatus.now()} />
     )
   const moves = [
     ...state.blocked.map((move) => ({ ...move, state: 'blocked' })),
@@ -112,36 +116,22 @@ export function Repair() {
   ]
   const reason = (move: Move) => [REASONS[move.reason ?? ''], move.why].filter(Boolean).join('; ')
   return (
-    <>
-      <Section title="Load">
-        <Table
-          items={state.nodes}
-          class="snug"
-          columns={[
-            ['Node', '', ({ id }) => id],
-            ['Disk', 'grow', (node) => <Disk node={node} />],
-            ['Size', 'num', ({ before }) => size(before.bytes)],
-            ['Written', 'num', ({ before }) => `${size(before.write_rate)}/s`],
-          ]}
-        />
-      </Section>
-      <Section title="Repair and balancing">
-        <p>{summary(state)}</p>
-        {moves.length > 0 && (
-          <div class="across" tabIndex={0} role="group" aria-label="Repair and balancing">
-            <Table
-              items={moves}
-              columns={[
-                ['Partition', 'name', (move) => `${move.topic}/${move.partition}`],
-                ['State', '', (move) => <State move={move} />],
-                ['Move', '', describe],
-                ['Reason', 'grow', reason],
-                ['Time', 'only-wide', ({ time_ms }) => (time_ms ? moment(time_ms) : '–')],
-              ]}
-            />
-          </div>
-        )}
-      </Section>
-    </>
+    <Section title="Repair and balancing">
+      <p>{summary(state)}</p>
+      {moves.length > 0 && (
+        <div class="across" tabIndex={0} role="group" aria-label="Repair and balancing">
+          <Table
+            items={moves}
+            columns={[
+              ['Partition', 'name', (move) => `${move.topic}/${move.partition}`],
+              ['State', '', (move) => <State move={move} />],
+              ['Move', '', describe],
+              ['Reason', 'grow', reason],
+              ['Time', 'only-wide', ({ time_ms }) => (time_ms ? moment(time_ms) : '–')],
+            ]}
+          />
+        </div>
+      )}
+    </Section>
   )
 }

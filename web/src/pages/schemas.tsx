@@ -1,13 +1,13 @@
 // The schemas of the registry: subjects, their versions and their definitions.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
-import { Action, Choice, Form } from '../confirm'
+import { Action, Choice, Form, Text } from '../confirm'
 import { diff } from '../diff'
 import { parse, stringify } from '../exact'
 import { useLive, useOwnLive } from '../live'
 import { copy, Empty, Failed, say, Select, Waiting } from '../parts'
-import { compatibilityOf, type Schema, schemas, setCompatibility } from '../registry'
-import { ask, link, place } from '../route'
+import { compatibilityOf, register, type Schema, schemas, setCompatibility } from '../registry'
+import { ask, go, link, place } from '../route'
 import { plural } from '../words'
 import { Window } from '../window'
 
@@ -21,8 +21,13 @@ const levels: Record<string, string> = {
   NONE: 'New versions are not checked.',
 }
 
-const kindOf = ({ schemaType }: Schema) =>
-  ({ AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' })[schemaType ?? 'AVRO'] ?? schemaType
+const kinds: Record<string, string> = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' }
+const kindOf = ({ schemaType = 'AVRO' }: Schema) => kinds[schemaType] ?? schemaType
+const examples: Record<string, string> = {
+  AVRO: '{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}',
+  JSON: '{"type": "object", "properties": {"id": {"type": "integer"}}}',
+  PROTOBUF: 'syntax = "proto3";\nmessage Order { int64 id = 1; }',
+}
 
 /** Pretty-prints Avro and JSON Schema, which are JSON; Protobuf is left unchanged. */
 function laidOut(text: string) {
@@ -40,6 +45,48 @@ function bySubject(list: Schema[]) {
   return [...subjects.values()].map((versions) => versions.sort((a, b) => b.version - a.version))
 }
 
+/** A new version begins as a copy of old, and keeps its references. */
+function Register({ old, onClose }: { old?: Schema; onClose: () => void }) {
+  const [subject, setSubject] = useState(old?.subject ?? '')
+  const [schemaType, setType] = useState(old?.schemaType ?? 'AVRO')
+  const [schema, setSchema] = useState(old ? laidOut(old.schema) : '')
+  const run = async () => {
+    const id = await register(subject, { schemaType, schema, references: old?.references })
+    await schemas.now()
+    say(`Registered schema ${id} in ${subject}`)
+    go(link(['schemas', subject]))
+  }
+  const title = old ? `New version of ${subject}` : 'New schema'
+  return (
+    <Form title={title} verb="Register" isWide run={run} onClose={onClose}>
+      <div class="halves">
+        {!old && (
+          <Text
+            label="Subject"
+            value={subject}
+            onInput={setSubject}
+            hint="Serializers use TOPIC-value and TOPIC-key."
+            isFirst
+          />
+        )}
+        <Choice label="Type" value={schemaType} options={Object.entries(kinds)} onPick={setType} />
+      </div>
+      <label>
+        Definition
+        <textarea
+          class="input full area mono"
+          rows={12}
+          required
+          spellcheck={false}
+          placeholder={examples[schemaType]}
+          value={schema}
+          onInput={(event) => setSchema(event.currentTarget.value)}
+        />
+      </label>
+    </Form>
+  )
+}
+
 export function Schemas() {
   const list = useLive(schemas)
   const { q = '' } = place.value.query
@@ -50,9 +97,12 @@ export function Schemas() {
       <div class="head">
         <div>
           <h1>{list ? plural(all.length, 'schema') : 'Schemas'}</h1>
-          <p>
-            Schemas registered by Confluent serializers. Records that use one are shown as JSON.
-          </p>
+          <p>The schema registry. Records that use one of its schemas are shown as JSON.</p>
+        </div>
+        <div class="act">
+          <Action label="New schema…" class="btn main">
+            {(close) => <Register onClose={close} />}
+          </Action>
         </div>
       </div>
       <Failed fault={schemas.fault.value} retry={() => schemas.now()} />
@@ -167,6 +217,9 @@ export function SchemaOf({ subject }: { subject: string }) {
         </div>
         {schema && (
           <div class="act">
+            <Action label="New version…">
+              {(close) => <Register old={schema} onClose={close} />}
+            </Action>
             {level && (
               <Action label="Change compatibility…">
                 {(close) => (

@@ -29,14 +29,17 @@ const choices: Record<string, string[]> = {
 const measureOf = (name: string) =>
   ({ ms: 'ms', bytes: 'bytes', messages: 'count' })[name.split('.').at(-1)!] as Measure | undefined
 const unlimitedOf = (name: string) =>
-  name.startsWith('retention.') ? -1n : measureOf(name) === 'bytes' ? undefined : INT64_MAX
+  /^(local\.)?retention\./.test(name) ? -1n : measureOf(name) === 'bytes' ? undefined : INT64_MAX
 
 function shown(name: string, value: string | null | undefined): string {
+  if (name.startsWith('local.') && value === '-2') return `same as ${name.slice('local.'.length)}`
   const measure = measureOf(name)
   return measure && /^-?\d+$/.test(value ?? '')
     ? quantityText(BigInt(value!), measure, unlimitedOf(name))
     : (value ?? '')
 }
+
+const isIgnored = ({ documentation }: Setting) => !!documentation?.startsWith('Without effect')
 
 /** Converts typed text into the value of the setting. Throws a Fault if it is invalid. */
 export function settingValue(name: string, text: string): string {
@@ -144,30 +147,41 @@ export function Settings({ topic }: { topic: string }) {
       {(close) => <Edit topic={topic} setting={setting} onDone={() => live.now()} onClose={close} />}
     </Action>
   )
+  const table = (list: Setting[]) => (
+    <Table
+      items={list}
+      class="tall"
+      keyOf={({ name }) => name}
+      columns={[
+        ['Setting', 'mono wraps', ({ name }) => name],
+        [
+          'Value',
+          'wraps',
+          ({ name, value, is_default: isDefault }) => (
+            <span class={isDefault ? '' : 'own'} title={value ?? ''}>
+              {shown(name, value)}
+            </span>
+          ),
+        ],
+        ['Set by', 'only-wide', (item) => (item.is_default ? 'default' : 'this topic')],
+        ['(Actions)', '', edit],
+        ['Description', 'grow quiet only-large', ({ documentation }) => documentation],
+      ]}
+    />
+  )
   return (
     <section class="sect">
       <Loaded live={live} empty="The settings require the right describe-configs on this topic">
         {(list) => (
-          <Table
-            items={list}
-            class="tall"
-            keyOf={({ name }) => name}
-            columns={[
-              ['Setting', 'mono wraps', ({ name }) => name],
-              [
-                'Value',
-                'wraps',
-                ({ name, value, is_default: isDefault }) => (
-                  <span class={isDefault ? '' : 'own'} title={value ?? ''}>
-                    {shown(name, value)}
-                  </span>
-                ),
-              ],
-              ['Set by', 'only-wide', (item) => (item.is_default ? 'default' : 'this topic')],
-              ['(Actions)', '', edit],
-              ['Description', 'grow quiet only-large', ({ documentation }) => documentation],
-            ]}
-          />
+          <>
+            {table(list.filter((setting) => !isIgnored(setting)))}
+            {list.some(isIgnored) && (
+              <details class="more spaced">
+                <summary>Kafka's settings that have no effect in Leat</summary>
+                {table(list.filter(isIgnored))}
+              </details>
+            )}
+          </>
         )}
       </Loaded>
     </section>

@@ -4,6 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Column, Fault, type Result, type Row, query, quoted } from '../api'
 import { Chart } from '../chart'
 import { Confirm } from '../confirm'
+import type { Editor } from '../editor'
 import { Decimal } from '../exact'
 import { Mark } from '../icons'
 import { topics, useLive } from '../live'
@@ -13,6 +14,8 @@ import { count, csv, isNumber, jsonLines, moment, number, plural, size, textOf }
 import { Window } from '../window'
 
 const SHOWN_MAX = 10000
+/** The first tables of the list show their columns without a click. */
+const OPEN_MAX = 2
 const DRAW_MS = 100
 const EXAMPLE = 'select name, records, size from sys.topics order by size desc'
 const SYSTEM = [
@@ -114,19 +117,38 @@ function Rows({ result }: { result: Result }) {
   )
 }
 
+const written = (name: string) => (/^[a-z_]\w*$/i.test(name) ? name : quoted(name))
+const tableNames = () => [
+  ...(topics.value.value ?? []).flatMap(({ name, internal }) => (internal ? [] : written(name))),
+  ...SYSTEM.map((name) => `sys.${name}`),
+]
+
+/** Each table is asked once during a visit of the page, unless that fails. */
+const described = new Map<string, Promise<Column[]>>()
+function columnsOf(table: string): Promise<Column[]> {
+  const columns =
+    described.get(table) ??
+    query({ sql: `select * from ${table} limit 0` }).then(
+      (found) =>
+        found.columns.map(({ name, type }) => ({ name: written(name), type: type.toLowerCase() })),
+      () => (described.delete(table), []),
+    )
+  described.set(table, columns)
+  return columns
+}
+
 /** The tables and their columns; a click inserts the name. */
 function Tables({ insert }: { insert: (text: string) => void }) {
   const list = useLive(topics) ?? []
   const [wanted, setWanted] = useState('')
   const [columns, setColumns] = useState<{ [table: string]: Column[] }>({})
   const open = async (table: string) => {
-    if (columns[table]) return
-    const found = await query({ sql: `select * from ${table} limit 0` }).catch(() => null)
-    if (found) setColumns((old) => ({ ...old, [table]: found.columns }))
+    const found = await columnsOf(table)
+    setColumns((old) => ({ ...old, [table]: found }))
   }
-  const item = (name: string, table: string) => (
+  const item = (name: string, table: string, isOpen = false) => (
     <li key={table}>
-      <details onToggle={(event) => event.currentTarget.open && open(table)}>
+      <details open={isOpen} onToggle={(event) => event.currentTarget.open && open(table)}>
         <summary>{name}</summary>
         <ul>
           <li>
@@ -137,15 +159,10 @@ function Tables({ insert }: { insert: (text: string) => void }) {
           </li>
           {columns[table]?.map((column) => (
             <li key={column.name}>
-              <button
-                type="button"
-                onClick={() =>
-                  insert(/^[a-z_]\w*$/i.test(column.name) ? column.name : quoted(column.name))
-                }
-              >
+              <button type="button" onClick={() => insert(column.name)}>
                 {column.name}
               </button>
-              <span>{column.type.toLowerCase()}</span>
+              <span>{column.type}</span>
             </li>
           ))}
         </ul>
@@ -166,9 +183,7 @@ function Tables({ insert }: { insert: (text: string) => void }) {
       />
       {named.length > 0 && <h2>Topics</h2>}
       <ul>
-        {named
-          .slice(0, 200)
-          .map(({ name }) => item(name, /^[a-z_]\w*$/i.test(name) ? name : quoted(name)))}
+        {named.slice(0, 200).map(({ name }, index) => item(name, written(name), index < OPEN_MAX))}
       </ul>
       {named.length > 200 && (
         <p class="quiet">{plural(named.length - 200, 'more topic', 'more topics')}</p>
@@ -215,8 +230,8 @@ const isChange = (sql: string) => /^(create|alter|drop)\b/i.test(bare(sql))
 type ConfirmProps = { sql: string; run: (sql: string) => Promise<void>; onClose: () => void }
 /** Says what a DROP statement removes, and asks before it runs. */
 export function ConfirmStatement({ sql, run, onClose }: ConfirmProps) {
-  const [, kind, written] = DROP.exec(bare(sql))!
-  const name = written.replace(/^"(.*)"$/s, '$1').replaceAll('""', '"')
+  const [, kind, target] = DROP.exec(bare(sql))!
+  const name = target.replace(/^"(.*)"$/s, '$1').replaceAll('""', '"')
   const topic = useLive(topics)?.find((item) => item.name === name)
   const isView = /view/i.test(kind)
   return (
@@ -257,7 +272,9 @@ export function Sql() {
   const [running, setRunning] = useState<AbortController | null>(null)
   const [isDropping, setDropping] = useState(false)
   const [changed, setChanged] = useState<Row | null>(null)
-  const editor = useRef<HTMLTextAreaElement>(null)
+  const host = useRef<HTMLDivElement>(null)
+  const editor = useRef<Editor | null>(null)
+  const [runs, setRuns] = useState(0)
   const current = useRef<AbortController | null>(null)
   useEffect(() => () => current.current?.abort(), [])
   const execute = async () => {
@@ -305,12 +322,20 @@ export function Sql() {
     current.current?.abort()
     setRunning(null)
   }
-  const insert = (name: string) => {
-    const area = editor.current!
-    area.setRangeText(name, area.selectionStart, area.selectionEnd, 'end')
-    setText(area.value)
-    area.focus()
-  }
+  // The editor's key asks for a run through the state, so that the run has the newest text.
+  useEffect(() => void (runs > 0 && run()), [runs])
+  useEffect(() => {
+    const onRun = () => setRuns((old) => old + 1)
+    const options = { text, tables: tableNames, columnsOf, onInput: setText, onRun }
+    import('../editor').then(
+      ({ openEditor }) => host.current && (editor.current = openEditor(host.current, options)),
+      () => setFault(new Fault('The editor could not be loaded. Reload the page.')),
+    )
+    return () => {
+      editor.current?.close()
+      described.clear()
+    }
+  }, [])
   const names = result?.columns.map(({ name }) => name) ?? []
   const exportAll = async (kind: 'csv' | 'jsonl') => {
     const isShown = result!.end || /\bemit\s+changes[\s;]*$/i.test(text)
@@ -322,18 +347,7 @@ export function Sql() {
     <main class="page sqlpage">
       <div class="work">
         <h1 class="sr">SQL</h1>
-        <textarea
-          ref={editor}
-          class="editor"
-          aria-label="Query"
-          spellcheck={false}
-          value={text}
-          rows={Math.min(Math.max(text.split('\n').length + 1, 5), 20)}
-          onInput={(event) => setText(event.currentTarget.value)}
-          onKeyDown={(event) => {
-            if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) run()
-          }}
-        />
+        <div ref={host} class="editor" />
         <div class="runbar">
           {running ? (
             <button type="button" class="btn" onClick={cancel}>
@@ -396,7 +410,7 @@ export function Sql() {
           </div>
         )}
       </div>
-      <Tables insert={insert} />
+      <Tables insert={(name) => editor.current?.insert(name)} />
     </main>
   )
 }

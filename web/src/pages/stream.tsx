@@ -103,7 +103,7 @@ function Messages({ info, onDone }: StreamProps) {
       <Loaded live={live} empty="No messages here">
         {() => (
           <Table
-            items={list}
+            items={list.toReversed()}
             class="spaced"
             columns={[
               ['Sequence', 'num', (item) => <a href={address(item)}>{item.seq}</a>],
@@ -246,7 +246,7 @@ export function Stream({ name }: { name: string }) {
           <Facts
             items={[
               ['Messages', count(info.state.messages)],
-              ['Size', size(info.state.bytes)],
+              ['Message size', size(info.state.bytes)],
               ['First sequence', info.state.first_seq],
               ['Last sequence', info.state.last_seq],
               ['Subjects in use', count(info.state.num_subjects ?? 0)],

@@ -1,6 +1,7 @@
 // The list of JetStream streams, and the fields of their configuration.
 // SPDX-License-Identifier: Apache-2.0
 import { signal } from '@preact/signals'
+import { usualReplicas } from '../about'
 import { ConfigForm, type Field } from '../configuration'
 import { Action } from '../confirm'
 import { alter, type Config, listStreams, nodesOf, type StreamInfo } from '../jetstream'
@@ -15,7 +16,7 @@ export const streamFields: Field[] = [
   { name: 'description', label: 'Description', kind: 'text' },
   { name: 'storage', label: 'Storage', kind: ['file', 'memory'], isFixed: true },
   { name: 'retention', label: 'Retention', kind: ['limits', 'interest', 'workqueue'], isFixed: true },
-  { name: 'num_replicas', label: 'Replicas', kind: 'count' },
+  { name: 'num_replicas', label: 'Replicas', kind: 'count', usual: usualReplicas },
   { name: 'discard', label: 'Discard policy', kind: ['old', 'new'] },
   {
     name: 'max_age',
@@ -108,7 +109,7 @@ export function Streams() {
                   ({ config }) => <a href={link(['streams', config.name])}>{config.name}</a>,
                 ],
                 ['Messages', 'num', ({ state }) => count(state.messages)],
-                ['Size', 'num only-wide', ({ state }) => size(state.bytes)],
+                ['Message size', 'num only-wide', ({ state }) => size(state.bytes)],
                 ['Consumers', 'num', ({ state }) => count(state.consumer_count)],
                 ['Retention', 'apart only-wide', ({ config }) => String(config.retention)],
                 ['Storage', 'only-large', ({ config }) => String(config.storage)],

@@ -1,13 +1,14 @@
 // A live subscription to any NATS subject.
 // SPDX-License-Identifier: Apache-2.0
 import { useEffect, useState } from 'preact/hooks'
-import { natsAddress } from '../about'
+import { natsAddress, ownSubject } from '../about'
 import { Fault, lines, send } from '../api'
 import { Mark } from '../icons'
 import { Fields } from '../json'
+import { topics, useLive } from '../live'
 import { Command, Empty, Failed } from '../parts'
 import { decoded, Payload } from '../payload'
-import { ask, place } from '../route'
+import { ask, link, place } from '../route'
 import { PageHead, Table } from '../table'
 import { count, fullTime, moment, plural, shell, size, zone } from '../words'
 
@@ -91,6 +92,7 @@ export function Subscribe() {
   const { messages, received, skipped, isLive, gaps, fault } = useFeed(subject, isOn)
   useEffect(() => setTyped(subject), [subject])
   useEffect(() => void (fault && setOn(false)), [fault])
+  const topic = useLive(topics)?.find(({ name }) => subject && ownSubject(name) === subject)
   const stops = isOn && typed.trim() === subject
   const submit = (event: Event) => {
     event.preventDefault()
@@ -136,6 +138,13 @@ export function Subscribe() {
             {skipped > 0 && ` ${count(skipped)} more were skipped because they arrived too fast.`}
             {gaps > 0 && ' The connection was interrupted, so messages may be missing.'}
           </span>
+        </p>
+      )}
+      {topic && (
+        <p class="warn">
+          This subject only takes records for the topic {topic.name}. To receive them, subscribe
+          to{' '}
+          <a href={link(['subscribe'], { subject: `${subject}.*` })}>{subject}.*</a>
         </p>
       )}
       <div class="spaced">

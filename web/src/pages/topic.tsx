@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { about, ownSubject } from '../about'
+import { about, nodeName, ownSubject } from '../about'
 import { Live, type Topic as Item, topics, useLive } from '../live'
 import { change, rows } from '../api'
 import { Action, Confirm, Form, Text } from '../confirm'
@@ -33,6 +33,7 @@ export function useIsStream(topic: string) {
 export function TopicHead({ name, children }: { name: string; children?: ComponentChildren }) {
   const topic = useLive(topics)?.find((item) => item.name === name)
   const isOfStream = useIsStream(name)
+  const subject = ownSubject(name)
   const here = place.value.path[2] ?? ''
   return (
     <>
@@ -47,17 +48,20 @@ export function TopicHead({ name, children }: { name: string; children?: Compone
             <span>
               <span class="via kafka">Kafka</span> topic <code>{name}</code>
             </span>
-            <span>
-              <span class="via nats">NATS</span>{' '}
-              {topic?.subjects ? (
-                <>
-                  subjects <code>{topic.subjects}</code> and{' '}
-                </>
-              ) : (
-                'subject '
-              )}
-              <code>{ownSubject(name)}</code>
-            </span>
+            {topic?.subjects && (
+              <span>
+                <span class="via nats">NATS</span> subjects <code>{topic.subjects}</code>
+              </span>
+            )}
+            {subject && (
+              <span>
+                <span class="via nats">NATS</span> publish to <code>{subject}</code>, subscribe
+                to{' '}
+                <a href={link(['subscribe'], { subject: `${subject}.*` })}>
+                  <code>{subject}.*</code>
+                </a>
+              </span>
+            )}
             {isOfStream && <a href={link(['streams', name])}>JetStream stream {name}</a>}
           </p>
         </div>
@@ -149,7 +153,7 @@ const Partitions = ({ name }: { name: string }) => (
       { title: 'Start', num: true },
       { title: 'End', num: true },
       { title: 'Offsets', num: true, onlyWide: true },
-      { title: 'Size', num: true },
+      { title: 'On disk', num: true },
       ...(about.value.cluster
         ? [
             { title: 'Leader', num: true },
@@ -168,7 +172,7 @@ const Partitions = ({ name }: { name: string }) => (
         <td class="num">{known(end < 0 ? null : bytes, size)}</td>
         {about.value.cluster && (
           <>
-            <td class="num">{leader < 0 ? <strong>none</strong> : leader}</td>
+            <td class="num">{leader < 0 ? <strong>none</strong> : nodeName(leader)}</td>
             <td class="num">
               {among(nodes.isr)} of {among(nodes.replicas)}
             </td>

@@ -156,7 +156,7 @@ export function Topics() {
                 Records
               </Head>
               <Head by="size" order={order} onOrder={onOrder} class="num only-wide">
-                Size
+                On disk
               </Head>
               <Head by="partitions" order={order} onOrder={onOrder} class="num only-large">
                 Partitions
