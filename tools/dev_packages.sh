@@ -47,6 +47,7 @@ need_for_build() {
     need_header openssl/ssl.h libssl-dev
     need_header sodium.h libsodium-dev
     need_header sqlite3.h libsqlite3-dev
+    need_header curl/curl.h libcurl4-openssl-dev
 }
 
 # The pages of the console; without npm, leatd has none.

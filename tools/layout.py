@@ -156,7 +156,7 @@ class Tree:
         rooms = {}
         path = self.root / "src/ROOMS"
         for line in path.read_text().splitlines() if path.exists() else []:
-            if match := re.fullmatch(r"([a-z/]+):\s*(.*)", line):  # rooms, and single headers
+            if match := re.fullmatch(r"([a-z0-9/]+):\s*(.*)", line):  # rooms, and single headers
                 rooms[match[1]] = set(match[2].split()) | {match[1]}
         return rooms
 
@@ -556,7 +556,7 @@ def check_architecture(tree: Tree, functions: list[Function]) -> Iterator[Findin
         elif not file and len(found) > 1:
             yield Finding(path, number, "document", f"{name}() is ambiguous: add 'in `FILE`'")
     for number, line in enumerate(text.splitlines(), 1):
-        for name in re.findall(r"`((?:[a-z]+/)+\w+\.(?:c|h|def))`", line):
+        for name in re.findall(r"`((?:[a-z0-9]+/)+\w+\.(?:c|h|def))`", line):
             if not (tree.root / "src" / name).exists():
                 yield Finding(path, number, "document", f"there is no file src/{name}")
     for room in tree.rooms:

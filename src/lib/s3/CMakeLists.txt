@@ -1,0 +1,1 @@
+leat_room(s3 LIBS crypto)

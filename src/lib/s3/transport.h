@@ -1,0 +1,55 @@
+// One blocking HTTP exchange, behind a table that simulations replace.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/err.h"
+#include "lib/base/text.h"
+
+/* Fills data with the bytes at the offset. Any other result than ERR_OK ends the request. */
+typedef enum err (*s3_read_fn)(void *arg, uint64_t offset, void *data, size_t size);
+
+struct s3_exchange {
+    const char *method;
+    const char *url;
+    const char *headers; /* lines of the form "name:value\n" */
+    uint64_t body_size;
+    s3_read_fn read; /* NULL without a body */
+    void *read_arg;
+    const char *ca_file; /* NULL: the system's authorities */
+    uint32_t timeout_ms; /* without progress */
+    size_t response_size_max;
+
+    /* The results */
+    int status;
+    struct text *response; /* appended to */
+    char content_range[80];
+};
+
+/* The first member of an implementation's state for one client. */
+struct s3_session {
+    const struct s3_session_ops *ops;
+};
+
+struct s3_session_ops {
+    /* Returns ERR_OK for a complete response with any status. Errors, described in diag: OFFLINE,
+     * TIMEOUT, CANCELLED, TOO_LARGE, NO_MEMORY, ACCESS (a certificate), and those of read. */
+    enum err (*perform)(struct s3_session *session, struct s3_exchange *exchange,
+                        struct diag *diag);
+    /* Waits before a retry. Returns false if the session is cancelled. */
+    bool (*pause)(struct s3_session *session, uint32_t duration_ms);
+    /* Ends the current and all later calls. Any thread may call it. */
+    void (*cancel)(struct s3_session *session);
+    void (*close)(struct s3_session *session);
+};
+
+struct s3_transport {
+    /* Returns NULL if there is no memory. Any thread may call it. */
+    struct s3_session *(*open)(struct s3_transport *transport);
+};
+
+struct os;
+
+/* Loads libcurl. Returns ERR_UNSUPPORTED with a message if it is not installed. */
+NODISCARD enum err s3_transport_load(struct os *os, struct s3_transport **out, struct diag *diag);
+/* Call after all its sessions have closed. NULL is allowed. */
+void s3_transport_unload(struct s3_transport *transport);
