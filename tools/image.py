@@ -93,7 +93,9 @@ class Builder:
             layer.link(name, f"usr/{name}")
             layer.folder(f"usr/{name}")
         programs = [self.stage / "usr/bin" / name for name in ("leatd", "leat")]
-        for path in self.sysroot.libraries(self.triplet, programs):
+        curl = f"usr/lib/{self.triplet}/libcurl.so.4"  # leatd loads it for a bucket
+        programs.append(self.sysroot.folder / self.sysroot.resolve(curl))
+        for path in (curl, *self.sysroot.libraries(self.triplet, programs)):
             self.copy(layer, path, 0o755)
         # OpenSSL loads this module for key stores with outdated ciphers.
         self.copy(layer, f"usr/lib/{self.triplet}/ossl-modules/legacy.so", 0o755)

@@ -456,6 +456,38 @@ static void check_masks(struct checkup *c)
         report(c, CLI_ADVICE_OK, "every mask is valid, and no masked user also has READ", NULL);
 }
 
+/* A server without a bucket does not have the route. */
+static void check_bucket(struct checkup *c)
+{
+    struct cli *cli = c->cli;
+    struct cli_http http;
+    struct slice body;
+    struct json_node *node;
+    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP") || cli_http_init(cli, &http) ||
+        cli_http_call(&http, "GET /api/v1/bucket/test", SLICE_NULL, &body) || http.status != 405)
+        return;
+    if (cli_http_call(&http, "POST /api/v1/bucket/test", SLICE_LITERAL("{}"), &body) ||
+        http.status != 200 || json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &node)) {
+        report(c, CLI_ADVICE_WARNING, "the bucket could not be tested",
+               "run leat doctor with a longer --timeout, as a user with Describe on the cluster");
+        return;
+    }
+    const char *url = cli_string(cli, json_get_string(node, "url"));
+    struct slice problem = json_get_string(node, "problem");
+    if (problem.data)
+        report(c, CLI_ADVICE_PROBLEM,
+               cli_words(cli, "the bucket %s fails: %s", url, cli_string(cli, problem)),
+               "check the block bucket and the rights of its credentials (docs/object-storage.md)");
+    else if (!json_is(json_get(node, "conditional_write"), JSON_TRUE))
+        report(c, CLI_ADVICE_WARNING,
+               cli_words(cli, "the bucket %s ignores conditional writes", url),
+               "tiered storage works without them; for Iceberg tables, upgrade the store");
+    else
+        report(c, CLI_ADVICE_OK,
+               cli_words(cli, "the bucket %s serves writes, reads, listings and deletions", url),
+               NULL);
+}
+
 static void report_no_quorum(struct checkup *c)
 {
     c->lacks_quorum = true;
@@ -623,6 +655,7 @@ enum cli_exit cli_doctor_run(struct cli *cli)
         check_disks(&c, cli->cluster->nodes[i].id);
     check_transactions(&c);
     check_masks(&c);
+    check_bucket(&c);
     check_local_topics(&c);
     check_nats(&c);
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE)

@@ -14,6 +14,7 @@
 #include "nats/leaf/leaf.h"
 #include "nats/nats.h"
 #include "server/backup.h"
+#include "server/bucket.h"
 #include "server/certs/keystore.h"
 #include "server/certs/staple.h"
 #include "server/certs/tls_reload.h"
@@ -414,6 +415,8 @@ static enum err open_http(struct server *server, struct diag *diag)
 {
     const struct server_settings *settings = server->options.settings;
     enum err err = server_http_open(&server->http, server->reactor, server->nats, settings, diag);
+    if (server->http.admin && server->bucket)
+        admin_add(server->http.admin, bucket_pages(server->bucket));
     if (!err && server->http.admin && settings->http_is_secure)
         err = server_secure_add(server, server->http.admin, &settings->http_tls, diag);
     if (!err && server->http.postgres && settings->postgres.is_secure)
@@ -591,7 +594,7 @@ void server_reload(struct server *server, struct server_settings *take_settings)
 enum err server_open(const struct server_options *options, struct server **out, struct diag *diag)
 {
     static enum err (*const steps[])(struct server *, struct diag *) = {
-        open_reactor,       open_signals, open_store,     open_backup,      open_broker,
+        open_reactor,       open_signals, open_store, server_bucket_open,     open_backup,      open_broker,
         server_secure_open, open_kafka,   open_setup,     open_cluster,     open_nats,
         server_leaves_open, open_routes,  open_jetstream, server_mqtt_open, open_http,
         open_repair,        open_pages,   start_setup,    open_doors,
@@ -655,6 +658,7 @@ bool server_close(struct server *server)
 {
     struct os *os = server->options.os;
     server_stop_listeners(server);
+    bucket_stop(server->bucket);
     if (server->has_files)
         server_nats_remove_files(&server->options, &server->pid_file);
     server_staple_close(&server->staples);
@@ -687,6 +691,7 @@ bool server_close(struct server *server)
     if (server->reactor)
         reactor_close(server->reactor);
     mqtt_free(server->mqtt);
+    bucket_close(server->bucket);
     server_setup_close(server->setup);
     server_reload_close(&server->loading);
     server_pins_close(&server->pins);

@@ -15,6 +15,7 @@
 #include "server/server.h"
 #include "server/settings/sasl.h"
 #include "server/topics.h"
+#include "service/bucket/bucket.h"
 #include "service/monitor/system.h"
 #include "service/repair/repair.h"
 
@@ -23,6 +24,7 @@ struct server {
     struct budget budget;
     struct reactor *reactor;
     struct store *store;
+    struct bucket *bucket; /* NULL unless one is configured */
     struct broker *broker;
     struct kafka *kafka;
     struct listener *listeners[SERVER_SETTINGS_LISTENERS_MAX];

@@ -4,6 +4,7 @@
 
 #include "lib/conf/conf_encoding.h"
 #include "lib/conf/conf_properties.h"
+#include "server/settings/settings_bucket.h"
 #include "server/settings/settings_cluster.h"
 #include "server/settings/settings_console.h"
 #include "server/settings/settings_effective.h"
@@ -31,6 +32,8 @@ static enum err apply_known(struct server_settings_load *load, const struct conf
     enum err err = server_settings_options_pair(load, pair);
     if (err == ERR_NOT_FOUND)
         err = server_settings_masking(load->settings, pair, load->diag);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_bucket(load->settings, pair, load->diag);
     if (err != ERR_NOT_FOUND)
         return err;
     if (conf_key_equal(pair->key, "kafka"))
@@ -332,6 +335,9 @@ static enum err finish(struct server_settings_load *load)
     if (!err)
         err = server_diagnostics_absorb(
             report, server_settings_masking_finish(settings, load->input->source, diag), diag);
+    if (!err)
+        err = server_diagnostics_absorb(
+            report, server_settings_bucket_finish(settings, load->input->source, diag), diag);
     if (!err)
         err = server_settings_console_finish(settings, diag);
     if (!err && settings->has_kafka_variables)

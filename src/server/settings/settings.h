@@ -10,6 +10,7 @@
 #include "lib/base/log.h"
 #include "lib/base/uuid.h"
 #include "lib/conf/conf.h"
+#include "lib/s3/s3.h"
 #include "nats/auth/config.h"
 #include "server/settings/address.h"
 #include "server/settings/diagnostics.h"
@@ -182,6 +183,13 @@ struct server_settings {
         struct server_key_source previous;
         bool is_chacha; /* the cipher that wraps the data key */
     } encryption;
+    struct {
+        bool is_on;
+        struct conf_place place;
+        struct s3_options s3; /* without os and transport */
+        const char *key_file; /* NULL: objects are stored in clear */
+        struct slice key;     /* the content of that file */
+    } bucket;
     bool is_nats_server;    /* started as nats-server: its options, its words, no Kafka */
     const char *signal;     /* for SERVER_ACT_SIGNAL, as nats-server takes it */
     const char *file;       /* of the configuration; NULL: none */

@@ -8,6 +8,7 @@
 #include "lib/base/text.h"
 #include "lib/conf/conf_scalar.h"
 #include "server/settings/settings_authorizer.h"
+#include "server/settings/settings_bucket.h"
 #include "server/settings/settings_cluster.h"
 #include "server/settings/settings_encryption.h"
 #include "server/settings/settings_hint.h"
@@ -439,6 +440,8 @@ static enum err apply_pair(struct walk *walk, const struct conf_pair *pair)
         err = server_settings_authorizer_apply(walk->settings, pair, walk->diag);
     if (err == ERR_NOT_FOUND)
         err = server_settings_masking(walk->settings, pair, walk->diag);
+    if (err == ERR_NOT_FOUND)
+        err = server_settings_bucket(walk->settings, pair, walk->diag);
     if (err != ERR_NOT_FOUND)
         return err;
     if (!server_settings_security_is_known(pair->key))

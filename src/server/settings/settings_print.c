@@ -176,6 +176,8 @@ void server_settings_print(const struct server_settings *settings, struct text *
     add_number(settings, "scrub_rate", settings->scrub_bytes_per_second, out);
     if (settings->encryption.key.kind != SERVER_KEY_NONE)
         add(settings, "encryption", "AES-256-XTS", out);
+    if (settings->bucket.is_on)
+        add(settings, "bucket", settings->bucket.s3.url, out);
     add(settings, "log_level", levels[settings->log_level], out);
     add(settings, "log_file", settings->log_file ? settings->log_file : "(stderr)", out);
     add(settings, "pid_file", settings->pid_file ? settings->pid_file : "(none)", out);

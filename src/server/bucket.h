@@ -1,0 +1,8 @@
+// Opens the bucket that the settings describe.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "server/server.h"
+
+/* Does nothing without a bucket. Call after the store has opened, and before the broker. */
+NODISCARD enum err server_bucket_open(struct server *server, struct diag *diag);

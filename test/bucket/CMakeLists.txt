@@ -1,0 +1,7 @@
+# Object storage, against a mock bucket.
+if(NOT TARGET leatd OR NOT TARGET leat)
+  return()
+endif()
+include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
+
+leat_talk(NAME talk_bucket_client SCRIPT client.py LABEL talk TIMEOUT 120)
