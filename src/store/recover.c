@@ -187,12 +187,10 @@ static enum err take(struct store_log *log, const struct journal_found *found,
     log->committed = head->next_offset;
     if (log->transactions)
         transactions_commit(log->transactions, log->committed);
-    if (found->type == JOURNAL_LOG_START) {
-        log->start = MAX(log->start, head->start);
-        epochs_truncate_start(&log->epochs, log->start);
-        if (log->transactions)
-            transactions_truncate_start(log->transactions, log->start);
-    }
+    if (found->type == JOURNAL_LOG_START)
+        log_tier_start_apply(
+            log, head->start,
+            slice_make(found->body.data + LOG_HEAD_SIZE, found->body.size - LOG_HEAD_SIZE));
     return ERR_OK;
 }
 

@@ -1,5 +1,5 @@
-// Tests signatures against Amazon's examples, and retries and credentials against scripted
-// responses. SPDX-License-Identifier: Apache-2.0
+// Tests signatures against Amazon's examples, and retries and credentials against a script.
+// SPDX-License-Identifier: Apache-2.0
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

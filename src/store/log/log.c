@@ -111,6 +111,7 @@ void log_destroy(struct store_log *log)
     CHECK(!log->job); /* invariant 18: no worker thread uses the log any more */
     compact_drop(log);
     log_truncate_drop(log);
+    log_tier_forget(log);
     if (log->home) {
         scrub_forget(log);
         log_turn_remove(log);
@@ -307,6 +308,7 @@ enum err store_log_new(struct store *store, struct core *core, struct store_log_
                   log_name(&key).text);
     log->config = config;
     home_set(log, core);
+    log_tier_notice(log);
     *out = log;
     return ERR_OK;
 }
@@ -321,6 +323,7 @@ void store_log_config_set(struct store_log *log, const struct store_log_config *
 {
     bool was_async = log->config->async;
     log->config = config;
+    log_tier_notice(log);
     if (log->home)
         log_retain_check(log);
     if (!config->compact)
@@ -340,7 +343,7 @@ void store_log_free(struct store_log *log)
 
 int64_t store_log_start(const struct store_log *log)
 {
-    return log->start;
+    return log_tier_first(log);
 }
 
 int64_t store_log_end(const struct store_log *log)

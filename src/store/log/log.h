@@ -20,6 +20,7 @@
 #include "store/log/log_pieces.h"
 #include "store/log/log_retain.h"
 #include "store/log/log_siblings.h"
+#include "store/log/log_tier.h"
 #include "store/log/log_wake.h"
 #include "store/log/options.h"
 #include "store/log/scrub.h"
@@ -89,7 +90,7 @@ struct store_log {
     bool is_used;          /* written or read since turn_span began */
     uint8_t turn_span;
     struct log_commit commit;
-    int64_t start;          /* durable */
+    int64_t start;          /* durable: the first offset on this node's disk */
     int64_t end;            /* offset of the next batch */
     int64_t committed;      /* all below is in the journal or deeper */
     struct log_place next;  /* where the next batch goes */
@@ -106,6 +107,7 @@ struct store_log {
     struct log_pieces pieces;
     struct log_retention retention;
 
+    struct log_tier tier;
     struct store_log_key key;
     uint32_t behind_until_s; /* until then a client may read what has left the memory */
     struct producers producers;
@@ -210,6 +212,8 @@ struct store {
     void *damage_arg;
     store_damage_fn replica_damage_fn; /* replica.c */
     void *replica_damage_arg;
+    const struct log_tier_ops *tier_ops; /* NULL without a bucket */
+    struct tier *tier;
     struct core_timer space_timer;
     struct space_work *space;
     _Atomic bool is_full;

@@ -17,6 +17,7 @@ static void check_offsets(const struct store_log *log)
 {
     const struct log_place *place = &log->place, *next = &log->next;
     CHECK(log->start >= 0 && log->start <= log->committed && log->committed <= log->end);
+    CHECK(log->tier.depth >= 0 && log->tier.depth <= log->start);
     CHECK(place->segment_base <= log->committed && next->segment_base <= log->end);
     CHECK(next->segment_base > place->segment_base ||
           (next->segment_base == place->segment_base && next->size >= place->size));

@@ -61,6 +61,12 @@ static void make_append(struct log_entry *entry)
     journal->known_size = entry->size - BATCH_CRC_BEGIN;
 }
 
+static struct slice extra_of(const struct log_entry *entry)
+{
+    size_t count = entry->kind == LOG_ENTRY_HOLES ? entry->offset_count : entry->extra != NULL;
+    return slice_make(entry->extra, count * sizeof(int64_t));
+}
+
 static void make_control(struct log_entry *entry)
 {
     struct journal_entry *journal = &entry->journal;
@@ -73,8 +79,7 @@ static void make_control(struct log_entry *entry)
     log_head_put(entry->head, &head);
     journal->type = entry->kind == LOG_ENTRY_START ? JOURNAL_LOG_START : JOURNAL_HOLES;
     journal->parts[0] = slice_make(entry->head, LOG_HEAD_SIZE);
-    if (entry->kind == LOG_ENTRY_HOLES)
-        journal->parts[1] = slice_make(entry->extra, entry->offset_count * sizeof(int64_t));
+    journal->parts[1] = extra_of(entry);
 }
 
 /* The last size bytes of the extent's batches. */
@@ -483,11 +488,8 @@ static void control_committed(struct store_log *log, struct log_entry *entry)
 {
     if (entry->kind == LOG_ENTRY_START) {
         CHECK(entry->start <= log->committed); /* invariant 9: the start passes only durable data */
-        log->start = MAX(log->start, entry->start);
-        epochs_truncate_start(&log->epochs, log->start);
-        if (log->transactions)
-            transactions_truncate_start(log->transactions, log->start);
-        if (log->events && log->events->on_start)
+        log_tier_start_apply(log, entry->start, extra_of(entry));
+        if (!entry->extra && log->events && log->events->on_start)
             log->events->on_start(log->events_arg, log);
         return;
     }
@@ -669,8 +671,10 @@ static void finish_log(struct store_log *log)
     if ((!list_empty(&log->commit.queue) && !log->commit.is_dirty) ||
         log->checkpoint.state == LOG_CP_CUT)
         log_mark_dirty(log);
-    if (log->commit.has_sealed)
+    if (log->commit.has_sealed) {
+        log_tier_notice(log);
         log_retain_check(log);
+    }
     log->commit.has_sealed = false;
     log_retain_unlink(log);
     DCHECK(log_check(log));

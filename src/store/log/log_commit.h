@@ -45,7 +45,7 @@ struct log_entry {
     int64_t start;             /* START */
     int64_t *offsets;          /* HOLES; owned */
     size_t offset_count;
-    uint8_t *extra; /* HOLES; owned */
+    uint8_t *extra; /* HOLES, and a START that is only local; owned */
     store_done_fn done;
     void *arg;
 };

@@ -164,6 +164,8 @@ static void batch_run(struct core_work *work)
 static void finish(struct find_job *job, enum err err)
 {
     struct store_lookup *lookup = job->lookup;
+    if (job->log->tier.depth > 0 && job->log->start > job->start)
+        err = ERR_LOADING; /* a segment has left the disk during the search */
     lookup->result = err == ERR_NOT_FOUND ? ERR_OK : err;
     lookup->offset = err == ERR_OK ? job->offset : -1;
     lookup->found_timestamp_ms = err == ERR_OK ? job->found_ms : -1;
@@ -329,7 +331,7 @@ void log_find_wake(struct store_log *log)
     }
 }
 
-static void start(struct store_log *log, struct store_lookup *lookup, bool want_max)
+void log_find_local(struct store_log *log, struct store_lookup *lookup, bool want_max)
 {
     log_decode(log);
     struct find_job *job = calloc(1, sizeof(*job));
@@ -356,6 +358,19 @@ static void start(struct store_log *log, struct store_lookup *lookup, bool want_
         log_wake(log);
     else if (!log->compaction.is_swapping)
         log_find_wake(log);
+}
+
+static void start(struct store_log *log, struct store_lookup *lookup, bool want_max)
+{
+    if (MAX(log_tier_first(log), lookup->offset_min) >= log->start) {
+        log_find_local(log, lookup, want_max);
+    } else if (log->tier.state) {
+        log->store->tier_ops->find(log, lookup, want_max);
+    } else {
+        lookup->result = ERR_IO;
+        lookup->offset = lookup->found_timestamp_ms = -1;
+        lookup->done(lookup);
+    }
 }
 
 void store_log_find_time(struct store_log *log, struct store_lookup *lookup)

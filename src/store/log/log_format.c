@@ -17,8 +17,9 @@
 //   60 zero u32
 // APPEND goes on with the carried bytes and one batch; EXTENT with a header of 61 bytes a batch,
 // the bytes up to the first whole block and those behind the last; HOLES with deleted offsets, i64
-// each. A position of 0 tells that a segment begins, so SEGMENT_ADD and SEGMENT_DROP are not
-// written: what lies wholly below the log's start is dropped.
+// each; LOG_START, if it moves only the local start of a tiered log, with its claim i64
+// (log_tier.h). A position of 0 tells that a segment begins, so SEGMENT_ADD and SEGMENT_DROP are
+// not written: what lies wholly below the log's start is dropped.
 //
 // A checkpoint is the value of the key 'c', topic (16 bytes), partition u32 in the catalogue:
 //    0 version u32 = 1     24 end i64              48 oldest_ms i64      68 epochs_size u32
@@ -27,7 +28,8 @@
 //   16 start i64           76 holes_size u32      80 epochs, producers, holes, transactions
 // and behind those, of a log that was ever compacted: clean_end i64, clean_bytes u64,
 // clean_horizon_ms i64, dirty_ms i64. The value "gone" stands for a log without a checkpoint that
-// is being deleted.
+// is being deleted. A log that has used a bucket has version 2, and ends with depth i64 and
+// claimed i64; its start is the local one.
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
@@ -36,6 +38,8 @@
 
 #define CHECKPOINT_VERSION   1u
 #define CHECKPOINT_HEAD_SIZE 80u
+#define TIERED_VERSION       2u
+#define TIER_SIZE            16u
 #define CLEAN_SIZE           32u
 
 void log_head_put(uint8_t out[LOG_HEAD_SIZE], const struct log_head *head)
@@ -103,10 +107,33 @@ static void clean_encode(struct store_log *log, struct text *out)
     text_add(out, slice_make(bytes, sizeof(bytes)));
 }
 
+static bool is_tiered(const struct store_log *log)
+{
+    return log->tier.depth > 0 || log->tier.claimed > 0;
+}
+
+static void tier_encode(const struct store_log *log, struct text *out)
+{
+    uint8_t bytes[TIER_SIZE];
+    le64_put(bytes, (uint64_t)log->tier.depth);
+    le64_put(bytes + 8, (uint64_t)log->tier.claimed);
+    if (is_tiered(log))
+        text_add(out, slice_make(bytes, sizeof(bytes)));
+}
+
+/* Returns the size of the tier's fields at the end, or -1 if the value is no checkpoint. */
+static int tier_size(struct slice value)
+{
+    uint32_t version = value.size < CHECKPOINT_HEAD_SIZE ? 0 : le32_get(value.data);
+    if (version == TIERED_VERSION && value.size >= CHECKPOINT_HEAD_SIZE + TIER_SIZE)
+        return TIER_SIZE;
+    return version == CHECKPOINT_VERSION ? 0 : -1;
+}
+
 enum err log_checkpoint_encode(struct store_log *log, struct text *out)
 {
     uint8_t head[CHECKPOINT_HEAD_SIZE] = {0};
-    le32_put(head, CHECKPOINT_VERSION);
+    le32_put(head, is_tiered(log) ? TIERED_VERSION : CHECKPOINT_VERSION);
     le32_put(head + 4, log->place.size);
     le64_put(head + 8, log->commit.lsn);
     le64_put(head + 16, (uint64_t)log->start);
@@ -118,7 +145,8 @@ enum err log_checkpoint_encode(struct store_log *log, struct text *out)
     size_t at = out->size;
     text_add(out, slice_make(head, sizeof(head)));
     size_t mark = out->size;
-    enum err err = epochs_encode_below(&log->epochs, log->committed, out);
+    /* A restore begins an epoch that has no batch yet. */
+    enum err err = epochs_encode_below(&log->epochs, log->committed + (log->tier.claimed > 0), out);
     size_t epochs_size = out->size - mark;
     mark = out->size;
     if (err == ERR_OK)
@@ -133,6 +161,7 @@ enum err log_checkpoint_encode(struct store_log *log, struct text *out)
         err = transactions_encode(log->transactions, log->committed, out);
     size_t transactions_size = out->size - mark;
     clean_encode(log, out);
+    tier_encode(log, out);
     if (err != ERR_OK || out->failed)
         return err != ERR_OK ? err : ERR_NO_MEMORY;
     if (epochs_size > UINT32_MAX || producers_size > UINT32_MAX || holes_size > UINT32_MAX ||
@@ -148,9 +177,14 @@ enum err log_checkpoint_encode(struct store_log *log, struct text *out)
 
 enum err log_checkpoint_read(struct store_log *log, struct slice value)
 {
-    if (value.size < CHECKPOINT_HEAD_SIZE || le32_get(value.data) != CHECKPOINT_VERSION)
+    if (tier_size(value) < 0)
         return ERR_CORRUPT;
     const uint8_t *in = value.data;
+    if (tier_size(value) > 0) {
+        value.size -= TIER_SIZE;
+        log->tier.depth = (int64_t)le64_get(in + value.size);
+        log->tier.claimed = (int64_t)le64_get(in + value.size + 8);
+    }
     log->place.size = le32_get(in + 4);
     log->checkpoint.lsn = le64_get(in + 8);
     log->start = (int64_t)le64_get(in + 16);
@@ -162,9 +196,9 @@ enum err log_checkpoint_read(struct store_log *log, struct slice value)
     uint64_t size =
         (uint64_t)le32_get(in + 64) + le32_get(in + 68) + le32_get(in + 72) + le32_get(in + 76);
     uint64_t rest = value.size - CHECKPOINT_HEAD_SIZE;
-    if ((size != rest && size + CLEAN_SIZE != rest) || log->start < 0 ||
-        log->start > log->committed || log->place.segment_base > log->committed ||
-        log->place.size > LOG_SEGMENT_SIZE_MAX)
+    if ((size != rest && size + CLEAN_SIZE != rest) || log->tier.depth < 0 ||
+        log->start < log->tier.depth || log->start > log->committed ||
+        log->place.segment_base > log->committed || log->place.size > LOG_SEGMENT_SIZE_MAX)
         return ERR_CORRUPT;
     log->checkpoint.encoded = slice_make(in + 64, value.size - 64);
     if (size != rest) {
@@ -179,7 +213,7 @@ enum err log_checkpoint_read(struct store_log *log, struct slice value)
 
 bool log_checkpoint_span(struct slice value, int64_t *out_start, int64_t *out_end)
 {
-    if (value.size < CHECKPOINT_HEAD_SIZE || le32_get(value.data) != CHECKPOINT_VERSION)
+    if (tier_size(value) < 0)
         return false;
     *out_start = (int64_t)le64_get(value.data + 16);
     *out_end = (int64_t)le64_get(value.data + 24);

@@ -58,6 +58,7 @@ static void detached(struct store_log *log)
         list_remove(&log->pieces.live_node);
         list_remove(&log->all_node);
         log_turn_remove(log);
+        log_tier_forget(log);
         scrub_forget(log);
         log->home = NULL;
     } else {
@@ -98,6 +99,7 @@ void store_log_attach(struct store_log *log, struct core *core)
     log->home = log_core_of(log->store, core);
     list_push_back(&log->home->all, &log->all_node);
     log_turn_add(log);
+    log_tier_notice(log);
 }
 
 /* --- deletion --- */

@@ -17,10 +17,14 @@ enum err store_log_read(struct store_log *log, struct store_read *read)
     list_init(&read->node);
     log_decode(log);
     log->is_used = true;
-    if (read->offset < log->start || read->offset > log->end)
+    if (read->offset < log_tier_first(log) || read->offset > log->end)
         return ERR_OUT_OF_RANGE;
     if (read->offset >= MIN(read->offset_limit, log->end))
         return ERR_OK;
+    if (read->offset < log->start && read->size_max == 0 && !read->want_one)
+        return ERR_OK;
+    if (read->offset < log->start)
+        return log->tier.state ? log->store->tier_ops->read(log, read) : ERR_IO;
     const struct tail *tail = &log->tail;
     bool in_tail =
         tail->next > tail->first && tail_at(tail, tail->first)->base_offset <= read->offset;

@@ -140,7 +140,7 @@ void store_log_start_set(struct store_log *log, int64_t offset, store_done_fn do
         offset = durable;
     if (err == ERR_OK && (offset < 0 || offset > durable))
         err = ERR_OUT_OF_RANGE;
-    if (err != ERR_OK || offset <= log->start) {
+    if (err != ERR_OK || offset <= log_tier_first(log)) {
         done(arg, err);
         return;
     }
@@ -155,7 +155,33 @@ void store_log_start_set(struct store_log *log, int64_t offset, store_done_fn do
     control_queue(log, entry);
 }
 
+void log_retain_local_set(struct store_log *log, int64_t start, int64_t claimed, store_done_fn done,
+                          void *arg)
+{
+    CHECK(start <= log->committed && claimed <= log->committed);
+    enum err err = control_admit(log);
+    uint8_t *extra = err ? NULL : malloc(sizeof(int64_t));
+    struct log_entry *entry = extra ? control_new(log, LOG_ENTRY_START, done, arg) : NULL;
+    if (!entry) {
+        free(extra);
+        done(arg, err ? err : ERR_NO_MEMORY);
+        return;
+    }
+    if (start == log->end)
+        roll(log);
+    le64_put(extra, (uint64_t)claimed);
+    entry->extra = extra;
+    entry->start = start;
+    control_queue(log, entry);
+}
+
 /* --- retention --- */
+
+struct limits {
+    int64_t ms;    /* -1: none */
+    int64_t bytes; /* -1: none */
+    int64_t end;   /* the start may not pass this offset */
+};
 
 static bool is_indexed(const struct segment *segment)
 {
@@ -176,21 +202,20 @@ int64_t log_retain_oldest_ms(const struct store_log *log)
     return segment_ms(log->segments.items[0]);
 }
 
-static bool is_expired(const struct store_log *log, const struct segment *segment,
-                       uint64_t total_bytes)
+static bool is_expired(const struct store_log *log, const struct limits *limits,
+                       const struct segment *segment, uint64_t total_bytes)
 {
-    const struct store_log_config *config = log->config;
     int64_t now_ms = core_wall_ms(log->home->core);
     int64_t ms = segment_ms(segment);
-    if (config->retention_ms >= 0 && ms > 0 && now_ms > config->retention_ms &&
-        now_ms - config->retention_ms > ms)
+    if (limits->ms >= 0 && ms > 0 && now_ms > limits->ms && now_ms - limits->ms > ms)
         return true;
-    return config->retention_bytes >= 0 && segment->base != log->place.segment_base &&
-           total_bytes - segment->size >= (uint64_t)config->retention_bytes;
+    return limits->bytes >= 0 && segment->base != log->place.segment_base &&
+           total_bytes - segment->size >= (uint64_t)limits->bytes;
 }
 
 /* Where the log may start; *out_is_blind: the index of the next segment must be loaded first. */
-static int64_t start_allowed(const struct store_log *log, bool *out_is_blind)
+static int64_t start_allowed(const struct store_log *log, const struct limits *limits,
+                             bool *out_is_blind)
 {
     uint64_t total_bytes = store_log_size(log);
     int64_t start = log->start;
@@ -199,15 +224,15 @@ static int64_t start_allowed(const struct store_log *log, bool *out_is_blind)
         const struct segment *segment = log->segments.items[i];
         bool is_last = i + 1 == log->segments.count;
         int64_t next = is_last ? log->end : log->segments.items[i + 1]->base;
-        if (segment->size == 0 || next > MIN(log->committed, log->retention.high) ||
+        if (segment->size == 0 || next > MIN(log->committed, limits->end) ||
             (is_last && log->commit.queue_bytes > 0))
             break;
         if (next <= log->start) { /* its file goes by itself */
             total_bytes -= segment->size;
             continue;
         }
-        *out_is_blind = !is_indexed(segment) && log->config->retention_ms >= 0;
-        if (*out_is_blind || !is_expired(log, segment, total_bytes))
+        *out_is_blind = !is_indexed(segment) && limits->ms >= 0;
+        if (*out_is_blind || !is_expired(log, limits, segment, total_bytes))
             break;
         total_bytes -= segment->size;
         start = next;
@@ -244,6 +269,32 @@ static void indexed(struct store_lookup *lookup)
         log_wake_undo(log);
 }
 
+static void indexes_load(struct store_log *log)
+{
+    struct retain_look *look = calloc(1, sizeof(*look));
+    if (!look)
+        return; /* at its next turn */
+    log->retention.is_running = true;
+    look->log = log;
+    look->lookup.done = indexed;
+    log_find_local(log, &look->lookup, true);
+}
+
+int64_t log_retain_local_wanted(struct store_log *log, int64_t limit)
+{
+    const struct store_log_config *config = log->config;
+    struct limits limits = {config->local_retention_ms, config->local_retention_bytes,
+                            MIN(limit, log->retention.high)};
+    bool is_blind;
+    CHECK(log->state == LOG_OPEN);
+    if (log_disk_is_full(log->store))
+        limits = (struct limits){-1, 0, limits.end};
+    int64_t start = start_allowed(log, &limits, &is_blind);
+    if (is_blind && !log->retention.is_running)
+        indexes_load(log);
+    return start;
+}
+
 /* may_index: an index that is missing is made, and then it is checked again, once. */
 static void check(struct store_log *log, bool may_index)
 {
@@ -252,8 +303,12 @@ static void check(struct store_log *log, bool may_index)
         log->state != LOG_OPEN || log->refuses != ERR_OK || log->retention.is_running ||
         log->store->is_draining)
         return;
+    if (log->tier.depth > 0) /* the oldest records are in the bucket, and store/tier decides */
+        return;
+    const struct limits limits = {config->retention_ms, config->retention_bytes,
+                                  log->retention.high};
     bool is_blind;
-    int64_t start = start_allowed(log, &is_blind);
+    int64_t start = start_allowed(log, &limits, &is_blind);
     log->retention.oldest_ms = log_retain_oldest_ms(log);
     if (start > log->start) {
         CHECK(start <= log->retention.high && start <= log->committed); /* invariant 21 */
@@ -262,13 +317,7 @@ static void check(struct store_log *log, bool may_index)
                  log_name(&log->key).text, (long long)start);
         store_log_start_set(log, start, retained, log);
     } else if (is_blind && may_index) {
-        struct retain_look *look = calloc(1, sizeof(*look));
-        if (!look)
-            return; /* at its next turn */
-        log->retention.is_running = true;
-        look->log = log;
-        look->lookup.done = indexed;
-        store_log_find_max_time(log, &look->lookup);
+        indexes_load(log);
     }
 }
 
@@ -289,7 +338,7 @@ void log_retain_turn(struct store_log *log)
     }
     /* with bytes in the journal its checkpoint wakes it soon */
     bool is_due = config->retain && config->retention_ms >= 0 && log->committed > log->start &&
-                  log->pieces.count == 0 &&
+                  log->pieces.count == 0 && log->tier.depth == 0 &&
                   log->retention.oldest_ms < now_ms - config->retention_ms;
     log->retention.is_due = is_due;
     if (is_due)

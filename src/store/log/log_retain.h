@@ -9,6 +9,7 @@ struct log_core;
 struct log_retention {
     bool is_running;
     bool is_due;           /* the log is being opened in order to apply retention */
+    bool is_leader;        /* of a replica */
     unsigned unlink_count; /* jobs that remove files */
     int64_t oldest_ms;     /* greatest timestamp of the oldest segment; -1 if unknown */
     int64_t high;          /* a replica's high watermark; INT64_MAX if not a replica */

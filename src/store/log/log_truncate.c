@@ -28,8 +28,10 @@ struct log_truncation {
     enum truncation_step step;
     enum err err;
     int64_t offset;
-    bool is_restart;      /* remove everything and restart the log at offset */
-    int64_t segment_base; /* later segments are removed */
+    bool is_restart;           /* remove everything and restart the log at offset */
+    bool keeps_remote;         /* with is_restart: the records before offset are in the bucket */
+    struct log_tier_base base; /* with is_restart; zero unless the bucket supplies the state */
+    int64_t segment_base;      /* later segments are removed */
     char dir[LOG_PATH_SIZE];
     struct rewind rewind;
     store_done_fn done;
@@ -46,6 +48,7 @@ void log_truncate_drop(struct store_log *log)
     if (log->quiet.purpose != LOG_IS_TRUNCATED)
         return;
     rewind_deinit(&truncation_of(log)->rewind);
+    log_tier_base_deinit(&truncation_of(log)->base);
     free(truncation_of(log));
     log->quiet = (struct log_quiet){.purpose = LOG_STAYS};
 }
@@ -58,6 +61,7 @@ static void end(struct store_log *log, enum err err)
     log_refuses_update(log);
     log_mark_dirty(log);
     log_mark_finished(log);
+    log_tier_notice(log);
     done(arg, err);
 }
 
@@ -135,10 +139,17 @@ static enum err producers_rewind(struct store_log *log, const struct rewind *rew
 }
 
 /* Makes the log empty, starting at offset. */
-static void clear(struct store_log *log, int64_t offset)
+static void clear(struct store_log *log, int64_t offset, bool keeps_remote)
 {
-    epochs_deinit(&log->epochs);
-    producers_deinit(&log->producers);
+    if (keeps_remote) {
+        epochs_truncate_end(&log->epochs, offset);
+        producers_truncate(&log->producers, offset);
+    } else {
+        epochs_deinit(&log->epochs);
+        producers_deinit(&log->producers);
+    }
+    log->tier.depth = keeps_remote ? MAX(offset - log_tier_first(log), 0) : 0;
+    log->tier.claimed = 0;
     transactions_free(log->transactions);
     log->transactions = NULL;
     holes_deinit(&log->holes);
@@ -147,6 +158,18 @@ static void clear(struct store_log *log, int64_t offset)
     log->compaction.clean_end = 0;
     log->compaction.clean_bytes = 0;
     log->compaction.horizon_ms = log->compaction.dirty_ms = -1;
+}
+
+static enum err resume(struct store_log *log, struct log_tier_base *base)
+{
+    log->tier.depth = base->end - base->first;
+    log->tier.claimed = base->claimed;
+    log->epochs = base->epochs;
+    epochs_init(&base->epochs);
+    enum err err = producers_decode(&log->producers, text_slice(&base->producers),
+                                    core_wall_ms(log->home->core));
+    producers_truncate(&log->producers, base->end);
+    return err;
 }
 
 static enum err shorten(struct store_log *log, const struct rewind *rewind)
@@ -199,10 +222,13 @@ static void cut(struct store_log *log)
     uint64_t before = log->tail.cached_bytes;
     tail_clear(log);
     tail_cache_account(log, before);
+    log_tier_forget(log);
     if (truncation->is_restart)
-        clear(log, truncation->offset);
+        clear(log, truncation->offset, truncation->keeps_remote);
     else
         err = shorten(log, rewind);
+    if (truncation->base.end > 0)
+        err = resume(log, &truncation->base);
     log->end = log->commit.durable_reported = log->committed;
     log->next = log->place;
     segments_forget(log);
@@ -271,6 +297,9 @@ static void settled(struct store_log *log)
     if (err == ERR_OK && (log->pieces.count > 0 || log->state != LOG_OPEN))
         err = ERR_BUSY; /* no checkpoint was possible */
     truncation->err = ERR_OK;
+    /* No local record remains. The local start may have moved since the call. */
+    if (!truncation->is_restart && log->tier.depth > 0 && truncation->offset <= log->start)
+        truncation->is_restart = truncation->keeps_remote = true;
     if (err == ERR_OK)
         err = rewind_fill(truncation);
     if (err != ERR_OK)
@@ -317,7 +346,7 @@ static void start(struct store_log *log, struct log_truncation *truncation, stor
 void store_log_truncate(struct store_log *log, int64_t offset, store_done_fn done, void *arg)
 {
     log_decode(log);
-    if (offset >= log->end || offset < log->start) {
+    if (offset >= log->end || offset < log_tier_first(log)) {
         done(arg, offset >= log->end ? ERR_OK : ERR_OUT_OF_RANGE);
         return;
     }
@@ -344,5 +373,23 @@ void store_log_restart(struct store_log *log, int64_t offset, store_done_fn done
     }
     truncation->offset = offset;
     truncation->is_restart = true;
+    start(log, truncation, done, arg);
+}
+
+void log_truncate_resume(struct store_log *log, struct log_tier_base *take_base, store_done_fn done,
+                         void *arg)
+{
+    struct log_truncation *truncation = calloc(1, sizeof(*truncation));
+    CHECK(take_base->first <= take_base->end && take_base->end > 0);
+    log_decode(log);
+    if (!truncation) {
+        log_tier_base_deinit(take_base);
+        done(arg, ERR_NO_MEMORY);
+        return;
+    }
+    truncation->offset = take_base->end;
+    truncation->is_restart = true;
+    truncation->base = *take_base;
+    *take_base = (struct log_tier_base){0};
     start(log, truncation, done, arg);
 }

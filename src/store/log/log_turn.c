@@ -27,6 +27,7 @@ static void timer_set(struct log_core *home)
 static void turn(struct store_log *log)
 {
     uint8_t span = (uint8_t)(core_now_ns(log->home->core) / TURN_UNUSED_NS + 1);
+    log_tier_notice(log); /* an earlier attempt may have lacked memory */
     log_retain_turn(log);
     log_wake_undo(log);
     if (span == log->turn_span)

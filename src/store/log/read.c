@@ -71,6 +71,11 @@ void store_read_release(struct store_read *read)
 
 static void finish(struct store_log *log, struct store_read *read, enum err err)
 {
+    /* The records have left the disk meanwhile, and so may have their aborted transactions. */
+    if (read->offset < log->start && read->offset >= log_tier_first(log) && err != ERR_CANCELLED) {
+        store_read_release(read);
+        err = ERR_LOADING;
+    }
     read->result = err == ERR_OK ? read_aborted_add(log, read) : err;
     read->done(read);
 }
@@ -426,7 +431,7 @@ static void job_results(struct read_job *job)
 {
     struct store_log *log = job->log;
     struct segment *segment = segment_find(log, job->scope.base);
-    if (job->damage_first >= 0)
+    if (job->damage_first >= 0 && (segment || log->tier.depth == 0))
         store_damage_add(log->store, log->home->core, &log->key, job->damage_first,
                          job->damage_next);
     if (!segment || !job->file)

@@ -30,6 +30,11 @@ struct store_log_config {
     int64_t compact_lag_min_ms;  /* younger segments are not compacted */
     int64_t compact_lag_max_ms;  /* older dirty segments are, whatever the ratio */
     int64_t delete_retention_ms; /* lifetime of a tombstone that is the last record of its key */
+    bool remote;                 /* old records go to the bucket; see store_remote.h */
+    bool remote_is_paused;       /* no further records are copied */
+    bool remote_is_dropped;      /* without remote: the records that are only there are deleted */
+    int64_t local_retention_ms;  /* with remote: the limits for the disk; -1: none */
+    int64_t local_retention_bytes;
 };
 
 struct store_log_events {

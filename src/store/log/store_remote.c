@@ -1,0 +1,44 @@
+// The interface of a log's remote part.
+// SPDX-License-Identifier: Apache-2.0
+#include "store/log/store_remote.h"
+
+#include "store/log/log.h"
+
+int64_t store_remote_local_start(const struct store_log *log)
+{
+    return log->start;
+}
+
+int64_t store_remote_copied(const struct store_log *log)
+{
+    return log->tier.state ? MAX(log->start, log->store->tier_ops->copied(log)) : log->start;
+}
+
+void store_remote_lead_set(struct store_log *log, bool is_leader)
+{
+    log->retention.is_leader = is_leader;
+    log_tier_forget(log);
+    log_tier_notice(log);
+}
+
+enum err store_remote_prepare(struct store_log *log, const struct store_remote_range *range)
+{
+    return log->tier.state ? log->store->tier_ops->prepare(log, range) : ERR_UNSUPPORTED;
+}
+
+void store_remote_resume(struct store_log *log, store_done_fn done, void *arg)
+{
+    CHECK(log->tier.state);
+    log->store->tier_ops->resume(log, done, arg);
+}
+
+void store_remote_restore(struct store_log *log, struct store_remote_restore *restore)
+{
+    if (log->tier.state) {
+        log->store->tier_ops->restore(log, restore);
+        return;
+    }
+    restore->err = ERR_UNSUPPORTED;
+    diag_set(&restore->diag, "the topic exists without remote.storage.enable");
+    restore->done(restore);
+}

@@ -1,0 +1,42 @@
+// The store's operations on logs whose old records are in a bucket.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "store/log/store_log.h"
+
+/* Returns the first offset on this node's disk. Records from store_log_start() up to it are only in
+ * the bucket: a read or lookup that has to wait too long for them ends with ERR_LOADING, and is to
+ * be repeated. */
+int64_t store_remote_local_start(const struct store_log *log);
+/* Returns an offset below which the bucket is known to have all of the log's records. */
+int64_t store_remote_copied(const struct store_log *log);
+/* Whether the log's settings ask for copies, or records are only in the bucket. */
+bool store_remote_is_used(const struct store_log *log);
+/* Only the leader among the replicas writes to the bucket. A log that is no replica always does. */
+void store_remote_lead_set(struct store_log *log, bool is_leader);
+
+/* A leader's statement that the bucket has its records [start, end). */
+struct store_remote_range {
+    int64_t start;
+    int64_t end;
+    int32_t epoch; /* of the record before end */
+};
+/* For a follower that is behind its leader's local start: loads the epochs and producers at the
+ * end of the range. Returns ERR_AGAIN until they, or those of an earlier call, have arrived. Any
+ * other error means that the attempt has failed, and ERR_UNSUPPORTED that there is no bucket. */
+NODISCARD enum err store_remote_prepare(struct store_log *log,
+                                        const struct store_remote_range *range);
+/* Call directly after store_remote_prepare() has succeeded. As store_log_restart(), but the empty
+ * log continues the range in the bucket. */
+void store_remote_resume(struct store_log *log, store_done_fn done, void *arg);
+
+/* Lets a log that is no replica continue after the records that the bucket has for its key. */
+struct store_remote_restore {
+    void (*done)(struct store_remote_restore *restore); /* possibly synchronously */
+    enum err err;
+    struct diag diag;   /* the reason for err */
+    bool is_changed;    /* false if the log was not behind the bucket */
+    uint64_t gap_count; /* ranges between start and end that no object has */
+    struct diag gaps;   /* the first of them, as text */
+};
+void store_remote_restore(struct store_log *log, struct store_remote_restore *restore);

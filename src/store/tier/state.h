@@ -1,0 +1,171 @@
+// The state that the files of the room share.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "store/log/log.h"
+#include "store/tier/tier.h"
+#include "store/tier/tier_walk.h"
+
+#define TIER_DELETE_COUNT_MAX 1000 /* in one job */
+
+struct tier_core {
+    struct tier *tier;
+    struct core *core;
+    struct list logs;
+    struct list ready; /* logs that tier_step() is to look at */
+    struct core_task task;
+    struct core_timer tick;
+    unsigned busy_count;         /* logs with a step in progress */
+    unsigned wake_count;         /* logs that were opened since the last tick */
+    struct tier_status sent;     /* the last status that was sent to core 0 */
+    struct tier_status received; /* belongs to core 0 */
+    /* tier_read.c */
+    struct list entries; /* least recently used first */
+    struct list waiters;
+    struct core_timer wait_timer;
+};
+
+struct tier {
+    struct store *store;
+    struct tier_pool *pool;
+    struct tier_key key;
+    char owner[UUID_TEXT_SIZE + 1];
+    _Atomic bool is_paused;
+    size_t cache_size_max;
+    _Atomic size_t cache_size; /* of the blocks of all cores */
+    unsigned core_count;
+    struct tier_core cores[];
+};
+
+enum tier_duty { TIER_DUTY_STEP, TIER_DUTY_READ, TIER_DUTY_COUNT };
+
+/* The knowledge about one log's objects. All of it can be learned again. */
+struct tier_log {
+    struct store_log *log; /* NULL once the log has dropped this state */
+    struct tier_core *home;
+    unsigned refs;           /* the log, its jobs and its waiting reads */
+    _Atomic bool is_dropped; /* lets a copy end early */
+    struct list node;
+    struct list ready_node;
+    struct diag *problems[TIER_DUTY_COUNT]; /* NULL if the last attempt has succeeded */
+    uint64_t read_failed_ns;
+    int64_t read_failed; /* the offset of that read */
+
+    /* tier_step.c */
+    bool is_held; /* the log refuses appends, because the room is paused */
+    bool is_busy;
+    bool is_surveyed;
+    bool is_flushed;   /* a checkpoint was requested for the next copy */
+    unsigned failures; /* consecutive steps that have failed */
+    unsigned misses;   /* consecutive surveys that have let no segment go */
+    uint64_t retry_ns; /* no step begins before this time */
+    uint64_t survey_ns;
+    int64_t copied;
+    int64_t seen_end;
+    uint64_t grown_ns;   /* when seen_end has changed */
+    uint64_t pending_ns; /* since when the active segment has records without a copy; 0: none */
+
+    /* tier_tidy.c */
+    int64_t tidied;        /* the start below which the bucket has nothing; -1 if unknown */
+    int64_t counted;       /* the start to which the next three fields apply; -1 if unknown */
+    int64_t remote_bytes;  /* below the local start; -1 if they were not counted */
+    int64_t oldest_ms;     /* of the first object */
+    uint64_t oldest_bytes; /* likewise */
+
+    struct list entries;          /* tier_read.c */
+    struct tier_prepared *resume; /* tier_resume.c */
+};
+
+/* The first member of every job for a log. It comes from calloc(). */
+struct tier_work {
+    struct tier_job job;
+    struct tier_log *owner; /* one reference */
+    const struct tier *tier;
+    struct tier_scope scope;
+    const struct tier_work_ops *ops;
+    size_t charged;
+};
+
+struct tier_work_ops {
+    enum tier_lane lane;
+    enum err (*run)(struct tier_work *work); /* on a thread of the pool */
+    /* Called if the log still has the state. It must free the work, or keep it. */
+    void (*done)(struct tier_work *work);
+    /* Frees the members that follow the head. May be NULL. */
+    void (*release)(struct tier_work *work);
+};
+
+/* --- tier.c --- */
+/* Returns NULL if out of memory. size includes the head. */
+void *tier_work_new(struct tier_log *state, const struct tier_work_ops *ops, size_t size);
+/* Charges the budget until the work is freed. */
+NODISCARD bool tier_work_charge(struct tier_work *work, size_t size);
+void tier_work_submit(struct tier_work *work);
+void tier_work_free(struct tier_work *work);
+/* Returns this server as the owner of the work's log. */
+struct tier_owner tier_work_self(const struct tier_work *work);
+void tier_log_unref(struct tier_log *state);
+/* Records the result of an attempt, and logs a change. problem is NULL after a success. */
+void tier_log_report(struct tier_log *state, enum tier_duty duty, const char *problem);
+/* Has tier_step() called soon. */
+void tier_log_wake(struct tier_log *state);
+static inline uint64_t tier_state_now_ns(const struct tier_log *state)
+{
+    return core_now_ns(state->home->core);
+}
+static inline bool tier_state_is_replica(const struct store_log *log)
+{
+    return log->retention.high != INT64_MAX;
+}
+
+/* --- tier_step.c --- */
+/* Starts the most urgent work of a log that has none in progress. */
+void tier_step(struct tier_log *state);
+/* A step also ends when the state is dropped. problem is NULL after a success. */
+void tier_step_begin(struct tier_log *state);
+void tier_step_end(struct tier_log *state, const char *problem);
+/* Ends the step with the result of the work, and frees the work. */
+void tier_step_finish(struct tier_work *take_work);
+/* A store_done_fn that ends a step. Its argument is the state, with one reference. */
+void tier_step_stored(void *arg, enum err err);
+
+/* --- tier_copy.c, tier_tidy.c --- */
+/* Each returns whether it has begun a step. The log is open. */
+bool tier_copy_start(struct tier_log *state, bool has_active);
+bool tier_tidy_start(struct tier_log *state);
+bool tier_tidy_is_due(const struct tier_log *state);
+/* Returns the bytes of an open log's segments that have offsets from its local start to `end`. */
+uint64_t tier_tidy_local_bytes(const struct store_log *log, int64_t end);
+
+/* --- tier_read.c --- */
+void tier_read_init(struct tier_core *home);
+/* Frees the entries that are no longer used. */
+void tier_read_tick(struct tier_core *home);
+void tier_read_forget(struct tier_log *state);
+void tier_read_stop(struct tier_core *home);
+enum err tier_read(struct store_log *log, struct store_read *read);
+void tier_read_lookup(struct store_log *log, struct store_lookup *lookup, bool want_max);
+
+/* --- tier_find.c --- */
+struct tier_find {
+    int64_t timestamp_ms;
+    int64_t offset_min;
+    bool want_max;
+    bool is_rough;
+    /* out */
+    int64_t offset; /* -1: none */
+    int64_t found_ms;
+    int32_t epoch;
+};
+/* Searches the records below the scope's local start, on a thread of the pool. */
+NODISCARD enum err tier_find(const struct tier_scope *scope, struct tier_find *find);
+/* Completes the lookup with that result, after a search of the disk if it needs one. */
+void tier_find_finish(struct store_log *log, struct store_lookup *lookup,
+                      const struct tier_find *find);
+void tier_find_fail(struct store_lookup *lookup, enum err err);
+
+/* --- tier_resume.c --- */
+enum err tier_resume_prepare(struct store_log *log, const struct store_remote_range *range);
+void tier_resume(struct store_log *log, store_done_fn done, void *arg);
+void tier_resume_forget(struct tier_log *state);
+void tier_resume_restore(struct store_log *log, struct store_remote_restore *restore);

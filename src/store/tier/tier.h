@@ -1,0 +1,48 @@
+// Tiered storage for the logs of a store.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "store/journal/log_key.h"
+#include "store/tier/tier_pool.h"
+#include "store/tier/tier_seal.h"
+
+struct store;
+struct tier;
+
+struct tier_options {
+    struct store *store;
+    struct tier_pool *pool;
+    struct slice secret; /* encrypts the objects; null: they are stored in clear */
+};
+
+/* Call before the store has its first log. It makes no request. */
+NODISCARD enum err tier_open(const struct tier_options *options, struct tier **out);
+/* Sets the cluster id with which this server owns restored logs. Call before the reactor runs. */
+void tier_owner_set(struct tier *tier, const char *id);
+/* While paused, tiered logs refuse appends with ERR_BUSY, and neither copy nor delete anything. A
+ * pause begins before the first log, and may end on any core. */
+void tier_pause(struct tier *tier, bool is_paused);
+/* Call after tier_pool_stop(). Reads that wait get no callback. NULL is allowed. */
+void tier_stop(struct tier *tier);
+/* Call after reactor_close(). NULL is allowed. */
+void tier_close(struct tier *tier);
+
+const struct tier_key *tier_key(const struct tier *tier);
+
+/* The tiered logs of this node, as of at most a second ago. */
+struct tier_status {
+    uint64_t log_count;
+    uint64_t failing_count;
+    struct store_log_key failing; /* one of the failing logs */
+    struct diag problem;          /* of that log */
+};
+/* On core 0. */
+void tier_status(const struct tier *tier, struct tier_status *out);
+
+/* The functions below are for jobs of the pool. They return ERR_FENCED, described in diag, if
+ * another server has restored the topic. */
+NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
+                                    const struct uuid *topic, struct diag *diag);
+/* Deletes the objects of a deleted topic. Returns ERR_AGAIN after a thousand. */
+NODISCARD enum err tier_topic_purge(const struct tier *tier, struct s3_client *client,
+                                    const struct uuid *topic, struct diag *diag);

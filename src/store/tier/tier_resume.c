@@ -1,0 +1,339 @@
+// Lets an empty log continue after objects: on a new follower, and in a restore.
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "store/tier/state.h"
+
+#define PREPARED_NS    (10 * NS_PER_S) /* after which the leader's statement is too old */
+#define GAPS_NAMED_MAX 8
+
+/* --- followers -------------------------------------------------------------------------------- */
+
+struct tier_prepared {
+    struct tier_work work;
+    struct store_remote_range range;
+    bool is_loading;
+    uint64_t loaded_ns;
+    struct tier_object object; /* end is 0 until it is found */
+    struct log_tier_base base;
+};
+
+static enum err last_found(void *arg, const struct tier_piece *piece)
+{
+    ((struct tier_prepared *)arg)->object = piece->object;
+    return ERR_OK;
+}
+
+static enum err prepare_run(struct tier_work *work)
+{
+    struct tier_prepared *prepared = CONTAINER_OF(work, struct tier_prepared, work);
+    const struct store_remote_range *range = &prepared->range;
+    struct log_tier_base *base = &prepared->base;
+    struct tier_walk walk = {.scope = &work->scope,
+                             .cursor = range->end - 1,
+                             .to = range->end,
+                             .each = last_found,
+                             .arg = prepared};
+    /* The follower's own epochs end before the range, or belong to another history. */
+    epochs_deinit(&work->scope.epochs);
+    enum err err = epochs_add(&work->scope.epochs, range->epoch, walk.cursor);
+    if (!err)
+        err = tier_walk(&walk);
+    if (!err && walk.cursor < walk.to)
+        err = tier_walk_gap(&walk);
+    if (!err)
+        err = tier_walk_state(&work->scope, &prepared->object, &base->epochs, &base->producers);
+    epochs_truncate_end(&base->epochs, range->end);
+    epochs_truncate_start(&base->epochs, range->start);
+    base->first = range->start;
+    base->end = range->end;
+    return err;
+}
+
+static void prepare_done(struct tier_work *work)
+{
+    struct tier_prepared *prepared = CONTAINER_OF(work, struct tier_prepared, work);
+    prepared->is_loading = false;
+    prepared->loaded_ns = tier_state_now_ns(work->owner);
+    tier_log_report(work->owner, TIER_DUTY_READ, work->job.err ? work->job.diag.text : NULL);
+}
+
+static void prepare_release(struct tier_work *work)
+{
+    log_tier_base_deinit(&CONTAINER_OF(work, struct tier_prepared, work)->base);
+}
+
+void tier_resume_forget(struct tier_log *state)
+{
+    if (state->resume && !state->resume->is_loading)
+        tier_work_free(&state->resume->work);
+    state->resume = NULL;
+}
+
+enum err tier_resume_prepare(struct store_log *log, const struct store_remote_range *range)
+{
+    static const struct tier_work_ops ops = {TIER_LANE_READ, prepare_run, prepare_done,
+                                             prepare_release};
+    struct tier_log *state = log->tier.state;
+    struct tier_prepared *prepared = state->resume;
+    CHECK(range->start >= 0 && range->start < range->end);
+    if (prepared && prepared->is_loading)
+        return ERR_AGAIN;
+    enum err err = prepared ? prepared->work.job.err : ERR_OK;
+    if (prepared && !err && prepared->range.end > log->end && prepared->range.end <= range->end &&
+        tier_state_now_ns(state) - prepared->loaded_ns < PREPARED_NS)
+        return ERR_OK;
+    tier_resume_forget(state);
+    if (err)
+        return ERR_IO;
+    prepared = state->resume = tier_work_new(state, &ops, sizeof(*prepared));
+    if (!prepared)
+        return ERR_NO_MEMORY;
+    prepared->range = *range;
+    prepared->is_loading = true;
+    tier_work_submit(&prepared->work);
+    return ERR_AGAIN;
+}
+
+void tier_resume(struct store_log *log, store_done_fn done, void *arg)
+{
+    struct tier_prepared *prepared = log->tier.state->resume;
+    CHECK(prepared && !prepared->is_loading && !prepared->work.job.err);
+    struct log_tier_base base = prepared->base;
+    prepared->base = (struct log_tier_base){0};
+    tier_resume_forget(log->tier.state);
+    log_truncate_resume(log, &base, done, arg);
+}
+
+/* --- restoring -------------------------------------------------------------------------------- */
+
+struct restore {
+    struct tier_work work;
+    struct store_remote_restore *call;
+    int64_t claimed;
+    bool has_history;        /* the first job has ended */
+    struct store_read probe; /* of the last batch that both the log and the bucket should have */
+    bool has_last;
+    struct batch_header last;
+    bool is_match; /* the bucket has that batch too */
+    struct tier_object newest;
+    struct tier_start start;
+    struct log_tier_base base;
+    uint64_t gap_count;
+    struct diag gaps;
+};
+
+static enum err newest_found(void *arg, const struct tier_piece *whole)
+{
+    struct tier_object *newest = arg;
+    if (newest->end == 0 || whole->object.epoch >= newest->epoch)
+        *newest = whole->object;
+    return ERR_OK;
+}
+
+static enum err start_found(void *arg, struct tier_start start)
+{
+    struct restore *restore = arg;
+    int64_t first, next;
+    tier_walk_epoch(&restore->base.epochs, start.epoch, &first, &next);
+    if (start.epoch >= restore->newest.epoch || (first < next && start.offset <= next))
+        restore->start = start;
+    return ERR_OK;
+}
+
+static enum err last_compare(void *arg, const struct tier_piece *piece)
+{
+    struct restore *restore = arg;
+    const struct tier_scope *scope = &restore->work.scope;
+    struct text bytes = {0};
+    struct tier_index index;
+    struct tier_block block;
+    struct batch_header header;
+    enum err err = tier_walk_index(scope, &piece->object, &bytes, &index);
+    if (!err) {
+        block = tier_object_block_at(&index, tier_object_block_find(&index, piece->first));
+        err = tier_walk_block(scope, &piece->object, &block, &bytes);
+    }
+    for (struct slice rest = text_slice(&bytes); !err && !batch_header_read(rest, &header);
+         rest = slice_make(rest.data + header.size, rest.size - header.size))
+        restore->is_match |=
+            header.base_offset == restore->last.base_offset && header.crc == restore->last.crc;
+    text_deinit(&bytes);
+    return err;
+}
+
+/* Invariant 6: the log continues the bucket only if their common records are the same. `whole` is
+ * the log as the bucket has it. */
+static enum err local_check(struct restore *restore, const struct tier_scope *whole)
+{
+    const struct tier_scope *scope = &restore->work.scope;
+    int64_t end = MIN(scope->end, restore->base.end);
+    struct tier_walk last = {
+        .scope = whole, .cursor = end - 1, .to = end, .each = last_compare, .arg = restore};
+    struct tier_walk all = {
+        .scope = whole, .cursor = MAX(scope->start, restore->start.offset), .to = end};
+    if (scope->start == scope->end && scope->end <= restore->base.end)
+        return ERR_OK;
+    enum err err = restore->has_last ? tier_walk(&last) : ERR_OK;
+    if (!err)
+        err = tier_walk(&all);
+    if (err || (restore->is_match && all.cursor >= all.to))
+        return err;
+    diag_set(scope->diag,
+             "its records on disk, up to offset %" PRId64 ", cannot be confirmed as the same as "
+             "those in the bucket; restore into an empty data directory",
+             end - 1);
+    return ERR_EXISTS;
+}
+
+static enum err gaps_find(struct restore *restore, const struct tier_scope *whole)
+{
+    struct tier_walk walk = {
+        .scope = whole, .cursor = restore->base.first, .to = restore->base.end};
+    enum err err;
+    while (!(err = tier_walk(&walk)) && walk.cursor < walk.to) {
+        const struct diag earlier = restore->gaps;
+        if (walk.has_other_key)
+            return tier_walk_gap(&walk);
+        if (restore->gap_count++ < GAPS_NAMED_MAX)
+            diag_set(&restore->gaps, "%s%s%" PRId64 " to %" PRId64, earlier.text,
+                     earlier.text[0] ? ", " : "", walk.cursor, walk.gap_end - 1);
+        walk.cursor = walk.gap_end;
+    }
+    return err;
+}
+
+/* The newest history is that of the last object of the highest epoch. */
+static enum err history_find(struct restore *restore)
+{
+    const struct tier_scope *scope = &restore->work.scope;
+    struct log_tier_base *base = &restore->base;
+    struct tier_object *newest = &restore->newest;
+    newest->epoch = restore->start.epoch = -1;
+    enum err err = tier_walk_objects(scope, 0, newest_found, newest);
+    if (!err && newest->key_id != 0 && newest->key_id != scope->key->id)
+        err = tier_walk_gap(
+            &(struct tier_walk){.scope = scope, .cursor = newest->base, .has_other_key = true});
+    if (!err && newest->end > 0)
+        err = tier_walk_state(scope, newest, &base->epochs, NULL);
+    epochs_truncate_end(&base->epochs, newest->end);
+    if (!err)
+        err = tier_walk_starts(scope, start_found, restore);
+    base->first = MAX(restore->start.offset, scope->first);
+    base->claimed = base->end = MAX(newest->end, restore->start.offset);
+    return err;
+}
+
+static enum err restore_run(struct tier_work *work)
+{
+    struct restore *restore = CONTAINER_OF(work, struct restore, work);
+    struct log_tier_base *base = &restore->base;
+    struct tier_owner self = tier_work_self(work), owner;
+    struct tier_scope whole = work->scope;
+    if (!restore->has_history)
+        return history_find(restore);
+    whole.epochs = base->epochs;
+    enum err err = local_check(restore, &whole);
+    if (!err)
+        err = gaps_find(restore, &whole);
+    if (!err)
+        err = tier_walk_owner(&work->scope, &owner);
+    if (err || base->end < work->scope.end)
+        return err;
+    /* Offsets are used again, so consumers and the earlier owner must see a new epoch. */
+    if (base->end > 0)
+        self.epoch =
+            1 + MAX(MAX(self.epoch, owner.epoch), MAX(restore->newest.epoch, restore->start.epoch));
+    err = epochs_add(&base->epochs, self.epoch, base->end);
+    epochs_truncate_start(&base->epochs, base->first);
+    return err ? err : tier_walk_owner_put(&work->scope, &self);
+}
+
+static void restore_stored(void *arg, enum err err)
+{
+    struct store_remote_restore *call = arg;
+    call->err = err;
+    if (!call->diag.text[0])
+        diag_set(&call->diag, "%s", err_text(err));
+    call->done(call);
+}
+
+static void last_read(struct store_read *read)
+{
+    struct restore *restore = CONTAINER_OF(read, struct restore, probe);
+    restore->has_last = !read->result && read->chunk_count > 0 &&
+                        !batch_header_read(buf_range_slice(read->chunks->bytes), &restore->last);
+    store_read_release(read);
+    if (restore->work.owner->log)
+        tier_work_submit(&restore->work);
+    else
+        tier_work_free(&restore->work);
+}
+
+static void last_request(struct restore *restore, struct store_log *log)
+{
+    int64_t end = MIN(restore->work.scope.end, restore->base.end);
+    restore->has_history = true;
+    restore->probe = (struct store_read){.offset = end - 1,
+                                         .offset_limit = end,
+                                         .size_max = 1,
+                                         .want_one = true,
+                                         .want_memory = true,
+                                         .done = last_read};
+    if (end > log->start)
+        restore->probe.result = store_log_read(log, &restore->probe);
+    if (restore->probe.result != ERR_AGAIN)
+        last_read(&restore->probe);
+}
+
+static void restore_done(struct tier_work *work)
+{
+    struct restore *restore = CONTAINER_OF(work, struct restore, work);
+    struct store_remote_restore *call = restore->call;
+    struct store_log *log = work->owner->log;
+    struct log_tier_base base = restore->base;
+    enum err err = work->job.err;
+    bool is_behind = work->scope.end == 0 || base.end > MAX(restore->claimed, work->scope.first);
+    if (!err && (log->end != work->scope.end || log->store->is_draining))
+        err = ERR_BUSY;
+    if (!err && is_behind && !restore->has_history) {
+        last_request(restore, log);
+        return;
+    }
+    call->diag = work->job.diag;
+    call->is_changed = !err && is_behind && base.end > 0;
+    call->gap_count = restore->gap_count;
+    call->gaps = restore->gaps;
+    restore->base = (struct log_tier_base){0};
+    tier_work_free(work);
+    if (call->is_changed)
+        log_refuses_update(log); /* the pause has kept appends away until now */
+    if (!call->is_changed)
+        restore_stored(call, err);
+    else if (base.end < log->end)
+        log_retain_local_set(log, 0, base.end, restore_stored, call);
+    else
+        log_truncate_resume(log, &base, restore_stored, call);
+    log_tier_base_deinit(&base);
+}
+
+static void restore_release(struct tier_work *work)
+{
+    log_tier_base_deinit(&CONTAINER_OF(work, struct restore, work)->base);
+}
+
+void tier_resume_restore(struct store_log *log, struct store_remote_restore *call)
+{
+    static const struct tier_work_ops ops = {TIER_LANE_READ, restore_run, restore_done,
+                                             restore_release};
+    struct restore *restore = tier_work_new(log->tier.state, &ops, sizeof(*restore));
+    CHECK(!tier_state_is_replica(log));
+    if (!restore) {
+        restore_stored(call, log_is_offline(log) ? ERR_OFFLINE : ERR_NO_MEMORY);
+        return;
+    }
+    restore->call = call;
+    restore->claimed = log->tier.claimed;
+    tier_work_submit(&restore->work);
+}

@@ -1,0 +1,232 @@
+// Chooses a log's next step, surveys its objects, and removes the segments that they cover.
+// SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
+
+#include "lib/base/backoff.h"
+#include "store/tier/state.h"
+
+#define RETRY_NS       (NS_PER_S / 2)
+#define RETRY_NS_MAX   (30 * NS_PER_S)
+#define WAKE_COUNT_MAX 256 /* on one core in a tick */
+
+void tier_step_begin(struct tier_log *state)
+{
+    CHECK(!state->is_busy);
+    state->is_busy = true;
+    state->home->busy_count++;
+}
+
+void tier_step_end(struct tier_log *state, const char *problem)
+{
+    CHECK(state->is_busy);
+    state->is_busy = false;
+    state->home->busy_count--;
+    if (problem)
+        state->retry_ns =
+            tier_state_now_ns(state) + backoff_delay(RETRY_NS, RETRY_NS_MAX, state->failures++);
+    if (problem && !state->log->store->is_draining)
+        tier_log_report(state, TIER_DUTY_STEP, problem);
+    tier_log_wake(state);
+}
+
+/* Only a copy, or a log without work, shows that a problem is over. */
+static void rest(struct tier_log *state)
+{
+    state->failures = 0;
+    tier_log_report(state, TIER_DUTY_STEP, NULL);
+}
+
+void tier_step_finish(struct tier_work *take_work)
+{
+    if (!take_work->job.err && take_work->ops->lane == TIER_LANE_COPY)
+        rest(take_work->owner);
+    tier_step_end(take_work->owner, take_work->job.err ? take_work->job.diag.text : NULL);
+    tier_work_free(take_work);
+}
+
+void tier_step_stored(void *arg, enum err err)
+{
+    struct tier_log *state = arg;
+    if (err)
+        state->counted = -1;
+    if (state->log)
+        tier_step_end(state, err ? err_text(err) : NULL);
+    tier_log_unref(state);
+}
+
+/* --- the survey ------------------------------------------------------------------------------- */
+
+struct survey {
+    struct tier_work work;
+    int64_t claimed; /* -1 for a replica, whose epochs identify its objects */
+    int64_t copied;  /* out */
+};
+
+static enum err unclaimed_found(void *arg, const struct tier_piece *whole)
+{
+    const struct survey *survey = arg;
+    if (whole->object.epoch < epochs_last(&survey->work.scope.epochs))
+        return ERR_OK; /* from a server that has continued to write after the restore */
+    diag_set(survey->work.scope.diag,
+             "the bucket has records from offset %" PRId64 " on that this data directory has not "
+             "written; if it comes from a backup, start leatd once with --recover bucket",
+             MAX(survey->claimed, whole->first));
+    return ERR_FENCED;
+}
+
+static enum err survey_run(struct tier_work *work)
+{
+    struct survey *survey = CONTAINER_OF(work, struct survey, work);
+    struct tier_walk walk = {
+        .scope = &work->scope, .cursor = work->scope.start, .to = work->scope.end};
+    enum err err = survey->claimed < 0
+                       ? ERR_OK
+                       : tier_walk_objects(&work->scope, survey->claimed, unclaimed_found, survey);
+    if (!err)
+        err = tier_walk(&walk);
+    survey->copied = walk.cursor;
+    return err;
+}
+
+/* Invariant 2: this is the only place where a segment leaves the disk but not the log. */
+static void survey_done(struct tier_work *work)
+{
+    struct tier_log *state = work->owner;
+    struct store_log *log = state->log;
+    int64_t start = log->start;
+    state->is_surveyed = !work->job.err;
+    if (!work->job.err) {
+        state->copied = CONTAINER_OF(work, struct survey, work)->copied;
+        if (log->state == LOG_OPEN && log->config->remote)
+            start = log_retain_local_wanted(log, state->copied);
+    }
+    if (start <= log->start) {
+        state->survey_ns =
+            tier_state_now_ns(state) + backoff_delay(RETRY_NS, RETRY_NS_MAX, state->misses++);
+        tier_step_finish(work);
+        return;
+    }
+    state->misses = 0;
+    if (log->tier.depth == 0)
+        state->counted = -1;
+    else if (state->remote_bytes >= 0)
+        state->remote_bytes += (int64_t)tier_tidy_local_bytes(log, start);
+    state->refs++;
+    tier_work_free(work);
+    log_retain_local_set(log, start, 0, tier_step_stored, state);
+}
+
+static void survey_start(struct tier_log *state)
+{
+    static const struct tier_work_ops ops = {TIER_LANE_LIST, survey_run, survey_done, NULL};
+    struct survey *survey = tier_work_new(state, &ops, sizeof(*survey));
+    tier_step_begin(state);
+    if (!survey) {
+        tier_step_end(state, err_text(ERR_NO_MEMORY));
+        return;
+    }
+    survey->claimed = tier_state_is_replica(state->log) ? -1 : state->log->tier.claimed;
+    tier_work_submit(&survey->work);
+}
+
+/* --- the choice ------------------------------------------------------------------------------- */
+
+static bool has_passed(const struct tier_log *state, uint64_t since_ns, int64_t duration_ms)
+{
+    return duration_ms >= 0 &&
+           (tier_state_now_ns(state) - since_ns) / NS_PER_MS >= (uint64_t)duration_ms;
+}
+
+/* Timestamps may be anything, so the time at which this process has seen the records counts. */
+static bool active_is_due(struct tier_log *state)
+{
+    const struct store_log *log = state->log;
+    if (state->seen_end != log->committed)
+        state->grown_ns = tier_state_now_ns(state);
+    state->seen_end = log->committed;
+    if (MAX(state->copied, log->start) >= log->committed)
+        state->pending_ns = 0;
+    else if (state->pending_ns == 0)
+        state->pending_ns = tier_state_now_ns(state);
+    int64_t idle_ms = log->config->local_retention_ms;
+    return state->pending_ns != 0 &&
+           (has_passed(state, state->pending_ns, MAX(log->config->segment_ms, 1000)) ||
+            (idle_ms >= 0 && has_passed(state, state->grown_ns, MAX(idle_ms, 1000))));
+}
+
+/* Whether a segment may be beyond the local limits. The log need not be open. */
+static bool may_evict(const struct store_log *log)
+{
+    const struct store_log_config *config = log->config;
+    int64_t ms = config->local_retention_ms, bytes = config->local_retention_bytes;
+    if (!config->remote || log->start >= log->committed)
+        return false;
+    return (ms >= 0 && log_retain_oldest_ms(log) < core_wall_ms(log->home->core) - ms) ||
+           (log->segments.sealed_bytes > 0 &&
+            (log_disk_is_full(log->store) ||
+             (bytes >= 0 && store_log_size(log) > (uint64_t)bytes)));
+}
+
+/* Returns false if the log is not open yet. It closes again when it has been unused for long. */
+static bool open_log(struct tier_log *state)
+{
+    struct store_log *log = state->log;
+    if (log->state == LOG_CLOSED && state->home->wake_count++ < WAKE_COUNT_MAX)
+        log_wake(log);
+    log->waking.is_visit = false;
+    return log->state == LOG_OPEN;
+}
+
+static bool evict_start(struct tier_log *state, bool leads)
+{
+    struct store_log *log = state->log;
+    /* Only the leader knows without a listing that there are new objects. */
+    if (leads ? state->copied <= log->start : tier_state_now_ns(state) < state->survey_ns)
+        return false;
+    if (log_retain_local_wanted(log, leads ? state->copied : INT64_MAX) <= log->start)
+        return false;
+    survey_start(state);
+    return true;
+}
+
+void tier_step(struct tier_log *state)
+{
+    struct store_log *log = state->log;
+    const struct store_log_config *config = log->config;
+    bool leads = !tier_state_is_replica(log) || log->retention.is_leader;
+    if (atomic_load(&state->home->tier->is_paused))
+        return;
+    if (state->is_held)
+        log_refuses_update(log);
+    state->is_held = false;
+    if (state->is_busy || log->refuses != ERR_OK || log->store->is_draining ||
+        tier_state_now_ns(state) < state->retry_ns)
+        return;
+    if (leads && config->remote_is_dropped && log->tier.depth > 0) {
+        tier_step_begin(state);
+        state->refs++;
+        store_log_start_set(log, log->start, tier_step_stored, state);
+        return;
+    }
+    if (leads && !state->is_surveyed) {
+        survey_start(state);
+        return;
+    }
+    bool copies = leads && config->remote && !config->remote_is_paused;
+    bool has_active = copies && active_is_due(state);
+    bool has_copy =
+        has_active || (copies && MAX(state->copied, log->start) < log->place.segment_base);
+    bool has_tidy = leads && tier_tidy_is_due(state), has_evict = may_evict(log);
+    if ((has_copy || has_tidy || has_evict) && !open_log(state))
+        return;
+    /* The steps take turns, so that one that keeps failing does not stop the others. */
+    for (unsigned i = 0; i < 3; i++) {
+        unsigned kind = (state->failures + i) % 3;
+        if (kind == 0   ? has_tidy && tier_tidy_start(state)
+            : kind == 1 ? has_evict && evict_start(state, leads)
+                        : has_copy && tier_copy_start(state, has_active))
+            return;
+    }
+    if (leads || state->is_surveyed || !has_evict)
+        rest(state);
+}

@@ -1,0 +1,502 @@
+// Tests tiered logs with a power cut at each write, a failure at each request, and two histories.
+// SPDX-License-Identifier: Apache-2.0
+//
+// This file replaces the S3 client and the pool: jobs run at once, against a bucket in memory.
+#include "store/tier/tier.h"
+
+#include "store/log/log.h"
+#include "store/log_fixture.h"
+#include "store/replica.h"
+
+#define OBJECT_COUNT_MAX 256
+#define BATCH_COUNT      36 /* of two records each */
+#define TRIM_OFFSET      19 /* inside a batch of the second object */
+
+static struct {
+    struct {
+        char key[256];
+        struct text bytes;
+    } objects[OBJECT_COUNT_MAX]; /* sorted */
+    size_t count;
+    unsigned request_count;
+    unsigned failing; /* the number of the request that fails; 0: none */
+    bool has_effect;  /* that request takes effect all the same */
+} bucket;
+
+static bool is_stopped;
+
+static size_t place_of(const char *key)
+{
+    size_t at = 0;
+    while (at < bucket.count && strcmp(bucket.objects[at].key, key) < 0)
+        at++;
+    return at;
+}
+
+static const struct text *object_of(const char *key)
+{
+    size_t at = place_of(key);
+    return at < bucket.count && strcmp(bucket.objects[at].key, key) == 0 ? &bucket.objects[at].bytes
+                                                                         : NULL;
+}
+
+static void object_remove(size_t at)
+{
+    text_deinit(&bucket.objects[at].bytes);
+    memmove(&bucket.objects[at], &bucket.objects[at + 1],
+            (--bucket.count - at) * sizeof(bucket.objects[0]));
+}
+
+static enum err request(void)
+{
+    return ++bucket.request_count == bucket.failing ? ERR_OFFLINE : ERR_OK;
+}
+
+enum err s3_put(struct s3_client *client, const char *key, const struct s3_body *body)
+{
+    enum err result = request();
+    uint8_t *data = malloc(body->size + 1);
+    enum err err = body->read ? body->read(body->arg, 0, data, body->size) : ERR_OK;
+    if (!err && (!result || bucket.has_effect)) {
+        size_t at = place_of(key);
+        if (object_of(key))
+            object_remove(at);
+        assert_true(bucket.count < OBJECT_COUNT_MAX);
+        memmove(&bucket.objects[at + 1], &bucket.objects[at],
+                (bucket.count++ - at) * sizeof(bucket.objects[0]));
+        (void)snprintf(bucket.objects[at].key, sizeof(bucket.objects[at].key), "%s", key);
+        text_init(&bucket.objects[at].bytes);
+        text_add(&bucket.objects[at].bytes, slice_make(body->read ? data : body->data, body->size));
+    }
+    free(data);
+    return err ? err : result;
+}
+
+enum err s3_get_range(struct s3_client *client, const char *key, uint64_t offset, size_t size,
+                      struct text *out)
+{
+    const struct text *bytes = object_of(key);
+    enum err err = request();
+    if (err || !bytes)
+        return err ? err : ERR_NOT_FOUND;
+    assert_true(offset + size <= bytes->size);
+    text_clear(out);
+    text_add(out, slice_make(bytes->data + offset, size));
+    return ERR_OK;
+}
+
+enum err s3_get(struct s3_client *client, const char *key, size_t size_max, struct text *out)
+{
+    return s3_get_range(client, key, 0, object_of(key) ? object_of(key)->size : 0, out);
+}
+
+enum err s3_delete(struct s3_client *client, const char *key)
+{
+    enum err err = request();
+    if (object_of(key) && (!err || bucket.has_effect))
+        object_remove(place_of(key));
+    return err;
+}
+
+enum err s3_list(struct s3_client *client, const struct s3_listing *listing)
+{
+    char key[256];
+    enum err err = request();
+    (void)snprintf(key, sizeof(key), "%s", listing->after ? listing->after : listing->prefix);
+    while (!err) {
+        size_t at = place_of(key) + (object_of(key) != NULL);
+        if (at == bucket.count ||
+            strncmp(bucket.objects[at].key, listing->prefix, strlen(listing->prefix)) != 0)
+            break;
+        memcpy(key, bucket.objects[at].key, sizeof(key));
+        const struct s3_entry entry = {slice_text(key), false, bucket.objects[at].bytes.size, 0};
+        err = listing->each(listing->arg, &entry);
+    }
+    return err;
+}
+
+static void job_return(struct core *core, struct core_message *message)
+{
+    struct tier_job *job = CONTAINER_OF(message, struct tier_job, message);
+    job->done(job);
+}
+
+void tier_pool_submit(struct tier_pool *pool, struct core *core, enum tier_lane lane,
+                      struct tier_job *job)
+{
+    job->diag.text[0] = 0;
+    job->err = job->run(job, NULL);
+    job->message.run = job_return;
+    core_send(core, 0, &job->message);
+}
+
+bool tier_pool_is_stopped(const struct tier_pool *pool)
+{
+    return is_stopped;
+}
+
+/* --- a node ----------------------------------------------------------------------------------- */
+
+struct node {
+    struct log_fixture *f;
+    struct tier *tier;
+    struct store_log *log;
+    bool has_key;
+};
+
+static void node_open(struct node *node)
+{
+    struct log_fixture *f = node->f;
+    is_stopped = false;
+    assert_int_equal(log_fixture_replay(f), ERR_OK);
+    const struct tier_options options = {
+        f->store, NULL, node->has_key ? SLICE_LITERAL("the key of the bucket") : SLICE_NULL};
+    assert_int_equal(tier_open(&options, &node->tier), ERR_OK);
+    tier_owner_set(node->tier, "0123456789012345678901");
+    assert_int_equal(store_log_new(f->store, f->core, log_fixture_key(0), &f->config, &node->log),
+                     ERR_OK);
+    f->logs[0] = node->log;
+    store_logs_claimed(f->store);
+}
+
+static void node_close(struct node *node)
+{
+    log_fixture_turns(node->f, 20);
+    is_stopped = true;
+    tier_stop(node->tier);
+    log_fixture_close(node->f);
+    tier_close(node->tier);
+    is_stopped = false;
+}
+
+static struct node node_new(uint64_t seed, bool has_key)
+{
+    struct node node = {.f = log_fixture_new(seed), .has_key = has_key};
+    node.f->config.remote = true;
+    node.f->config.local_retention_ms = -1;
+    node.f->config.local_retention_bytes = 1;
+    node_open(&node);
+    return node;
+}
+
+static void node_free(struct node *node)
+{
+    node_close(node);
+    log_fixture_free(node->f);
+}
+
+static void pass(struct node *node, unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds; i++) {
+        os_fake_advance(node->f->fake, NS_PER_S);
+        log_fixture_turns(node->f, 40);
+    }
+}
+
+static void bucket_reset(void)
+{
+    while (bucket.count > 0)
+        object_remove(bucket.count - 1);
+    bucket.request_count = bucket.failing = 0;
+}
+
+static void ignore(void *arg, enum err err)
+{
+}
+
+static void succeeds(void *arg, enum err err)
+{
+    assert_int_equal(err, ERR_OK);
+}
+
+/* Five of them fill a segment. Two histories have other records from the same offset on. */
+static struct log_fixture_batch batch_of(int64_t number, int32_t epoch)
+{
+    return (struct log_fixture_batch){.count = 2,
+                                      .size = 1500,
+                                      .seed = (uint64_t)(number + INT64_C(1000) * epoch),
+                                      .timestamp_ms = 1000 + 10 * number,
+                                      .producer_id = number == 0 ? 7 : 0};
+}
+
+/* Returns whether the batch was acknowledged. */
+static bool append(struct node *node, int32_t epoch)
+{
+    int64_t end = store_log_end(node->log);
+    const struct log_fixture_batch batch = batch_of(end / 2, epoch);
+    struct log_fixture_append *call =
+        log_fixture_append_at(node->f, 0, &batch, &(struct log_fixture_place){end, epoch}, NULL);
+    for (unsigned i = 0; call && !call->is_done; i++) {
+        assert_true(i < 1000);
+        os_fake_advance(node->f->fake, NS_PER_MS);
+        log_fixture_turns(node->f, 1);
+    }
+    bool is_acknowledged = call && call->err == ERR_OK;
+    free(call);
+    return is_acknowledged;
+}
+
+static enum err read_one(struct node *node, int64_t offset, struct text *out)
+{
+    struct log_fixture_read r = {.read = {.offset = offset,
+                                          .offset_limit = INT64_MAX,
+                                          .size_max = 1,
+                                          .want_one = true,
+                                          .want_memory = true,
+                                          .done = log_fixture_read_done}};
+    enum err err = store_log_read(node->log, &r.read);
+    while (err == ERR_AGAIN && !r.is_done) {
+        os_fake_advance(node->f->fake, 20 * NS_PER_MS);
+        log_fixture_turns(node->f, 3);
+    }
+    err = err == ERR_AGAIN ? r.read.result : err;
+    text_clear(out);
+    if (!err)
+        text_add(out, buf_range_slice(r.read.chunks->bytes));
+    store_read_release(&r.read);
+    return err;
+}
+
+/* The offsets from `fork` on have the epoch, and the earlier ones epoch 0. */
+static void check_records(struct node *node, int64_t fork, int32_t epoch)
+{
+    struct text got = {0};
+    for (int64_t offset = store_log_start(node->log); offset < store_log_end(node->log);
+         offset = offset / 2 * 2 + 2) {
+        const struct log_fixture_batch batch = batch_of(offset / 2, offset < fork ? 0 : epoch);
+        uint32_t size;
+        struct buf *sent = log_fixture_batch(&batch, &size);
+        enum err err = ERR_LOADING;
+        for (unsigned i = 0; i < 30 && err == ERR_LOADING; i++)
+            err = read_one(node, offset, &got);
+        assert_int_equal(err, ERR_OK);
+        batch_stamp(sent->data, offset / 2 * 2, offset < fork ? 0 : epoch);
+        assert_true(slice_equal(text_slice(&got), slice_make(sent->data, size)));
+        buf_unref(sent);
+    }
+    text_deinit(&got);
+}
+
+/* --- faults ----------------------------------------------------------------------------------- */
+
+/* Returns the acknowledged end. */
+static int64_t work(struct node *node)
+{
+    int64_t end = store_log_end(node->log);
+    while (end < 2 * BATCH_COUNT && append(node, 0)) {
+        end += 2;
+        if (end % 12 == 0)
+            pass(node, 1);
+        if (end == 60)
+            store_log_start_set(node->log, TRIM_OFFSET, ignore, NULL);
+    }
+    return end;
+}
+
+static void finish(struct node *node)
+{
+    assert_int_equal(work(node), 2 * BATCH_COUNT);
+    store_log_start_set(node->log, TRIM_OFFSET, succeeds, NULL);
+    pass(node, 6);
+    check_records(node, 0, 0);
+    assert_int_equal(store_log_start(node->log), TRIM_OFFSET);
+    assert_int_equal(store_remote_local_start(node->log), 70);
+    assert_non_null(strstr(bucket.objects[0].key, "/00000000000000000020-"));
+}
+
+static void a_power_cut_at_each_write_loses_nothing(void **state)
+{
+    bool is_cut = true;
+    uint64_t cut = 1;
+    for (; is_cut; cut++) {
+        struct node node = node_new(cut, cut % 4 == 0);
+        struct os_fake *fake = node.f->fake;
+        os_fake_cut_power(fake, os_fake_operation_count(fake) + cut, cut % 3 == 0);
+        int64_t end = work(&node);
+        pass(&node, 3);
+        is_cut = os_fake_power_is_off(fake);
+        node_close(&node);
+        os_fake_cut_power(fake, 0, false);
+        os_fake_crash(fake, cut, OS_FAKE_CRASH_RANDOM);
+        node_open(&node);
+        assert_true(store_log_end(node.log) >= end);
+        assert_true(store_log_start(node.log) == 0 || store_log_start(node.log) == TRIM_OFFSET);
+        check_records(&node, 0, 0);
+        finish(&node);
+        node_free(&node);
+        bucket_reset();
+    }
+    print_message("%u power cuts\n", (unsigned)cut);
+    assert_true(cut > 100);
+}
+
+static void a_failure_of_each_request_loses_nothing(void **state)
+{
+    bool has_failed = true;
+    unsigned run = 2;
+    for (; has_failed; run++) {
+        struct node node = node_new(run, false);
+        bucket.failing = run / 2;
+        bucket.has_effect = run % 2;
+        finish(&node);
+        has_failed = bucket.request_count >= bucket.failing;
+        node_free(&node);
+        bucket_reset();
+    }
+    print_message("%u failures\n", run);
+    assert_true(run > 60);
+}
+
+static void a_missing_object_moves_no_start(void **state)
+{
+    struct node node = node_new(1, false);
+    struct tier_status status;
+    struct text got = {0};
+    while (store_log_end(node.log) < 40)
+        assert_true(append(&node, 0));
+    pass(&node, 3);
+    object_remove(1);
+    assert_int_equal(read_one(&node, 12, &got), ERR_LOADING);
+    assert_int_equal(read_one(&node, 22, &got), ERR_OK);
+    node.f->config.retention_ms = 1;
+    pass(&node, 10);
+    tier_status(node.tier, &status);
+    assert_int_equal(store_log_start(node.log), 10); /* the first object has expired */
+    assert_non_null(strstr(status.problem.text, "offsets 10 to 19"));
+    store_log_start_set(node.log, 20, succeeds, NULL);
+    pass(&node, 40);
+    assert_true(store_log_start(node.log) >= 30);
+    text_deinit(&got);
+    node_free(&node);
+    bucket_reset();
+}
+
+static void a_segment_stays_if_its_copy_is_gone(void **state)
+{
+    struct node node = node_new(1, false);
+    node.f->config.local_retention_bytes = -1;
+    while (store_log_end(node.log) < 40)
+        assert_true(append(&node, 0));
+    pass(&node, 3);
+    assert_int_equal(store_remote_copied(node.log), 30);
+    bucket.objects[1].bytes.size--;
+    node.f->config.remote_is_paused = true;
+    node.f->config.local_retention_bytes = 1;
+    pass(&node, 3);
+    assert_int_equal(store_remote_local_start(node.log), 10);
+    node.f->config.remote_is_paused = false;
+    pass(&node, 3);
+    assert_int_equal(store_remote_local_start(node.log), 30);
+    check_records(&node, 0, 0);
+    node_free(&node);
+    bucket_reset();
+}
+
+static void local_damage_costs_only_its_batch(void **state)
+{
+    struct node node = node_new(3, false);
+    struct text got = {0};
+    char path[LOG_PATH_SIZE];
+    node.f->config.remote_is_paused = true;
+    while (store_log_end(node.log) < 20)
+        assert_true(append(&node, 0));
+    segment_path(node.log, 0, ".log", path);
+    log_fixture_drain(node.f);
+    node_close(&node);
+    assert_int_equal(os_fake_flip(node.f->fake, path, 7000, 1), 0);
+    node.f->config.remote_is_paused = false;
+    node_open(&node);
+    pass(&node, 5);
+    assert_int_equal(store_remote_local_start(node.log), 10);
+    for (int64_t offset = 0; offset < 10; offset += 2)
+        assert_int_equal(read_one(&node, offset, &got), offset == 4 ? ERR_CORRUPT : ERR_OK);
+    text_deinit(&got);
+    node_free(&node);
+    bucket_reset();
+}
+
+/* --- replicas --------------------------------------------------------------------------------- */
+
+static void replica_fill(struct node *node, int64_t end, int32_t epoch)
+{
+    while (store_log_end(node->log) < end)
+        assert_true(append(node, epoch));
+    store_replica_high_watermark_set(node->log, end);
+    pass(node, 5);
+}
+
+static struct node replica_new(uint64_t seed, bool is_leader)
+{
+    struct node node = node_new(seed, false);
+    store_replica_high_watermark_set(node.log, 0);
+    store_remote_lead_set(node.log, is_leader);
+    return node;
+}
+
+static void a_new_follower_knows_the_producers_in_the_bucket(void **state)
+{
+    struct node leader = replica_new(1, true), follower = replica_new(2, false);
+    const struct store_remote_range range = {0, 30, 1};
+    replica_fill(&leader, 14, 0);
+    replica_fill(&leader, 40, 1);
+    assert_int_equal(store_remote_prepare(follower.log, &range), ERR_AGAIN);
+    pass(&follower, 1);
+    assert_int_equal(store_remote_prepare(follower.log, &range), ERR_OK);
+    store_remote_resume(follower.log, succeeds, NULL);
+    pass(&follower, 1);
+    node_close(&follower);
+    node_open(&follower);
+    replica_fill(&follower, 40, 1);
+    assert_int_equal(store_log_start(follower.log), 0);
+    check_records(&follower, 14, 1);
+    const struct log_fixture_batch first = batch_of(0, 0);
+    struct log_fixture_append *again = log_fixture_append(follower.f, 0, &first, NULL);
+    log_fixture_turns(follower.f, 10);
+    assert_int_equal(again->err, ERR_DUPLICATE);
+    free(again);
+    node_free(&leader);
+    node_free(&follower);
+    bucket_reset();
+}
+
+static void an_unclean_election_selects_the_objects_by_epoch(void **state)
+{
+    struct node old = replica_new(1, true), new = replica_new(2, false);
+    replica_fill(&new, 14, 0);
+    assert_int_equal(store_remote_local_start(new.log), 0);
+    replica_fill(&old, 40, 0);
+    store_remote_lead_set(old.log, false);
+    store_remote_lead_set(new.log, true);
+    replica_fill(&new, 50, 1);
+    assert_int_equal(store_remote_local_start(new.log), 40);
+    check_records(&new, 14, 1);
+    store_log_truncate(old.log, 14, succeeds, NULL); /* below its local start */
+    pass(&old, 1);
+    replica_fill(&old, 50, 1);
+    assert_int_equal(store_log_start(old.log), 0);
+    check_records(&old, 14, 1);
+    /* The leader deletes objects, and fails before its follower has learned the new start. */
+    store_log_start_set(new.log, 25, succeeds, NULL);
+    pass(&new, 2);
+    store_remote_lead_set(old.log, true);
+    pass(&old, 2);
+    assert_int_equal(store_log_start(old.log), 25);
+    check_records(&old, 14, 1);
+    node_free(&old);
+    node_free(&new);
+    bucket_reset();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_missing_object_moves_no_start),
+        cmocka_unit_test(a_segment_stays_if_its_copy_is_gone),
+        cmocka_unit_test(local_damage_costs_only_its_batch),
+        cmocka_unit_test(a_new_follower_knows_the_producers_in_the_bucket),
+        cmocka_unit_test(an_unclean_election_selects_the_objects_by_epoch),
+        cmocka_unit_test(a_failure_of_each_request_loses_nothing),
+        cmocka_unit_test(a_power_cut_at_each_write_loses_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,233 @@
+// Records a log's start in the bucket, deletes the objects below it, and applies retention there.
+// SPDX-License-Identifier: Apache-2.0
+#include "store/tier/state.h"
+
+struct tidy {
+    struct tier_work work;
+    bool must_delete;
+    int64_t retention_ms; /* -1: no limit */
+    int64_t retention_bytes;
+    int64_t now_ms;
+    uint64_t local_bytes;
+    /* in and out */
+    int64_t remote_bytes; /* -1 if not counted */
+    int64_t start;
+    /* out */
+    struct tier_start recorded;
+    unsigned delete_count;
+    int64_t oldest_ms;
+    uint64_t oldest_bytes; /* 0 if retention has found no object to keep */
+};
+
+/* --- on a thread of the pool ------------------------------------------------------------------ */
+
+static enum err start_found(void *arg, struct tier_start start)
+{
+    struct tidy *tidy = arg;
+    int64_t first, next;
+    /* A start from another history of the log says nothing about this one. */
+    tier_walk_epoch(&tidy->work.scope.epochs, start.epoch, &first, &next);
+    if (first <= start.offset && start.offset <= next && first < next)
+        tidy->recorded = start;
+    return ERR_OK;
+}
+
+static enum err start_delete(void *arg, struct tier_start start)
+{
+    const struct tier_scope *scope = arg;
+    return start.offset < scope->first
+               ? s3_delete(scope->client, tier_walk_start_name(scope->dir, start).text)
+               : ERR_OK;
+}
+
+static enum err object_delete(void *arg, const struct tier_piece *whole)
+{
+    struct tidy *tidy = arg;
+    const struct tier_scope *scope = &tidy->work.scope;
+    if (whole->next > scope->first || tidy->delete_count == TIER_DELETE_COUNT_MAX)
+        return TIER_WALK_STOP;
+    if (whole->object.epoch > epochs_last(&scope->epochs) && scope->epochs.count > 0)
+        return ERR_OK; /* a later leader has written it, and may have a lower start */
+    tidy->delete_count++;
+    return s3_delete(scope->client, tier_object_name(scope->dir, &whole->object).text);
+}
+
+/* Invariant 3. A successor that has not learned the new start finds it in the bucket. */
+static enum err delete_old(struct tidy *tidy)
+{
+    struct tier_scope *scope = &tidy->work.scope;
+    const struct tier_owner self = tier_work_self(&tidy->work);
+    const struct tier_start start = {scope->first, epochs_at(&scope->epochs, scope->first)};
+    enum err err = tier_walk_starts(scope, start_found, tidy);
+    tidy->start = MAX(scope->first, MIN(tidy->recorded.offset, scope->end));
+    if (err || tidy->start > scope->first || scope->first == 0)
+        return err;
+    err = tier_walk_owner_check(scope, &self);
+    if (!err && tidy->recorded.offset < scope->first)
+        err = s3_put(scope->client, tier_walk_start_name(scope->dir, start).text,
+                     &(struct s3_body){.data = ""});
+    if (!err)
+        err = tier_walk_objects(scope, 0, object_delete, tidy);
+    return err ? err : tier_walk_starts(scope, start_delete, scope);
+}
+
+/* The part of an object counts in proportion to its offsets. */
+static uint64_t bytes_of(const struct tier_piece *piece)
+{
+    return (uint64_t)((double)piece->object.data_size * (double)(piece->next - piece->first) /
+                      (double)(piece->object.end - piece->object.base));
+}
+
+static enum err piece_count(void *arg, const struct tier_piece *piece)
+{
+    ((struct tidy *)arg)->remote_bytes += (int64_t)bytes_of(piece);
+    return ERR_OK;
+}
+
+static bool is_expired(int64_t retention_ms, int64_t now_ms, int64_t ms)
+{
+    return retention_ms >= 0 && now_ms - retention_ms > ms;
+}
+
+static bool is_excess(int64_t retention_bytes, uint64_t total_bytes, uint64_t oldest_bytes)
+{
+    return retention_bytes >= 0 && total_bytes >= oldest_bytes + (uint64_t)retention_bytes;
+}
+
+static enum err piece_expire(void *arg, const struct tier_piece *piece)
+{
+    struct tidy *tidy = arg;
+    uint64_t bytes = bytes_of(piece);
+    int64_t ms = piece->object.max_ms > 0 ? piece->object.max_ms : piece->modified_ms;
+    uint64_t total_bytes = (uint64_t)MAX(tidy->remote_bytes, 0) + tidy->local_bytes;
+    if (!is_expired(tidy->retention_ms, tidy->now_ms, ms) &&
+        !is_excess(tidy->retention_bytes, total_bytes, bytes)) {
+        tidy->oldest_ms = ms;
+        tidy->oldest_bytes = MAX(bytes, 1u);
+        return TIER_WALK_STOP;
+    }
+    if (tidy->remote_bytes >= 0)
+        tidy->remote_bytes = MAX(tidy->remote_bytes - (int64_t)bytes, 0);
+    tidy->start = piece->next;
+    return ERR_OK;
+}
+
+static enum err tidy_run(struct tier_work *work)
+{
+    struct tidy *tidy = CONTAINER_OF(work, struct tidy, work);
+    const struct tier_scope *scope = &work->scope;
+    const struct tier_walk whole = {
+        .scope = scope, .cursor = scope->first, .to = scope->start, .arg = tidy};
+    struct tier_walk walk = whole;
+    enum err err = ERR_OK;
+    if (tidy->must_delete)
+        return delete_old(tidy);
+    if (tidy->retention_bytes >= 0 && tidy->remote_bytes < 0) {
+        tidy->remote_bytes = 0;
+        walk.each = piece_count;
+        err = tier_walk(&walk);
+        if (!err && walk.cursor < walk.to)
+            err = tier_walk_gap(&walk);
+    }
+    if (err)
+        return err;
+    walk = whole;
+    walk.each = piece_expire;
+    err = tier_walk(&walk);
+    /* Invariant 4. The next attempt reports a gap that follows expired objects. */
+    bool is_at_gap = tidy->oldest_bytes == 0 && walk.cursor < walk.to;
+    return !err && is_at_gap && tidy->start == scope->first ? tier_walk_gap(&walk) : err;
+}
+
+/* --- on the log's core ------------------------------------------------------------------------ */
+
+static int64_t limit_of(const struct store_log *log, int64_t value)
+{
+    return log->config->retain && log->tier.depth > 0 ? value : -1;
+}
+
+static void tidy_done(struct tier_work *work)
+{
+    const struct tidy *tidy = CONTAINER_OF(work, struct tidy, work);
+    struct tier_log *state = work->owner;
+    struct store_log *log = state->log;
+    bool is_current = !work->job.err && log_tier_first(log) == work->scope.first;
+    int64_t start = tidy->start;
+    if (tidy->must_delete) {
+        if (is_current && start == work->scope.first && tidy->delete_count < TIER_DELETE_COUNT_MAX)
+            state->tidied = start;
+    } else if (is_current && tidy->retention_ms == limit_of(log, log->config->retention_ms) &&
+               tidy->retention_bytes == limit_of(log, log->config->retention_bytes)) {
+        state->counted = tidy->oldest_bytes > 0 ? start : -1;
+        state->remote_bytes = tidy->remote_bytes;
+        state->oldest_ms = tidy->oldest_ms;
+        state->oldest_bytes = tidy->oldest_bytes;
+    } else {
+        is_current = false;
+    }
+    if (!is_current || start == work->scope.first) {
+        tier_step_finish(work);
+        return;
+    }
+    log_info(log->store->logger, "store", "%s advances the log start log=%s start=%lld",
+             tidy->must_delete ? "the bucket" : "retention", log_name(&log->key).text,
+             (long long)start);
+    state->refs++;
+    tier_work_free(work);
+    store_log_start_set(log, start, tier_step_stored, state);
+}
+
+uint64_t tier_tidy_local_bytes(const struct store_log *log, int64_t end)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < log->segments.count && log->segments.items[i]->base < end; i++)
+        if (i + 1 == log->segments.count || log->segments.items[i + 1]->base > log->start)
+            bytes += log->segments.items[i]->size;
+    return bytes;
+}
+
+/* A log that begins on the disk at offset 0 has nothing to delete, and no start to learn. */
+static bool must_delete(const struct tier_log *state)
+{
+    return state->log->start > 0 && state->tidied != log_tier_first(state->log);
+}
+
+static bool may_expire(const struct tier_log *state, uint64_t local_bytes)
+{
+    const struct store_log *log = state->log;
+    int64_t ms = limit_of(log, log->config->retention_ms);
+    int64_t bytes = limit_of(log, log->config->retention_bytes);
+    if (state->counted != log_tier_first(log) || (bytes >= 0 && state->remote_bytes < 0))
+        return ms >= 0 || bytes >= 0;
+    return is_expired(ms, core_wall_ms(log->home->core), state->oldest_ms) ||
+           is_excess(bytes, (uint64_t)state->remote_bytes + local_bytes, state->oldest_bytes);
+}
+
+bool tier_tidy_is_due(const struct tier_log *state)
+{
+    return must_delete(state) || may_expire(state, store_log_size(state->log));
+}
+
+bool tier_tidy_start(struct tier_log *state)
+{
+    static const struct tier_work_ops ops = {TIER_LANE_LIST, tidy_run, tidy_done, NULL};
+    const struct store_log *log = state->log;
+    uint64_t local_bytes = tier_tidy_local_bytes(log, INT64_MAX);
+    if (!must_delete(state) && !may_expire(state, local_bytes))
+        return false;
+    struct tidy *tidy = tier_work_new(state, &ops, sizeof(*tidy));
+    tier_step_begin(state);
+    if (!tidy) {
+        tier_step_end(state, err_text(ERR_NO_MEMORY));
+        return true;
+    }
+    tidy->must_delete = must_delete(state);
+    tidy->retention_ms = limit_of(log, log->config->retention_ms);
+    tidy->retention_bytes = limit_of(log, log->config->retention_bytes);
+    tidy->now_ms = core_wall_ms(log->home->core);
+    tidy->local_bytes = local_bytes;
+    tidy->start = log_tier_first(log);
+    tidy->remote_bytes = state->counted == tidy->start ? state->remote_bytes : -1;
+    tier_work_submit(&tidy->work);
+    return true;
+}

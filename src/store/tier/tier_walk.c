@@ -1,0 +1,298 @@
+// Lists the objects of a log, and reads their parts.
+// SPDX-License-Identifier: Apache-2.0
+#include "store/tier/tier_walk.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define START_PREFIX "start-"
+#define DIGIT_COUNT  20
+
+/* --- listings --------------------------------------------------------------------------------- */
+
+struct listing {
+    const struct tier_scope *scope;
+    enum err (*each_object)(void *arg, const struct tier_piece *whole);
+    enum err (*each_start)(void *arg, struct tier_start start);
+    void *arg;
+};
+
+static struct slice rest_of(struct slice text, size_t at)
+{
+    return slice_make(text.data + MIN(at, text.size), text.size - MIN(at, text.size));
+}
+
+static enum err object_listed(void *arg, const struct s3_entry *entry)
+{
+    const struct listing *listing = arg;
+    struct tier_piece whole = {.modified_ms = entry->modified_ms};
+    if (!tier_object_parse(rest_of(entry->key, strlen(listing->scope->dir)), &whole.object) ||
+        entry->size != tier_object_size(&whole.object))
+        return ERR_OK;
+    whole.first = whole.object.base;
+    whole.next = whole.object.end;
+    return listing->each_object(listing->arg, &whole);
+}
+
+enum err tier_walk_objects(const struct tier_scope *scope, int64_t offset,
+                           enum err (*each)(void *arg, const struct tier_piece *whole), void *arg)
+{
+    struct listing listing = {.scope = scope, .each_object = each, .arg = arg};
+    struct tier_name after;
+    /* The dot sorts after the hyphen that follows an object's end. */
+    (void)snprintf(after.text, sizeof(after.text), "%s%020" PRId64 ".", scope->dir, offset);
+    enum err err = s3_list(scope->client, &(struct s3_listing){.prefix = scope->dir,
+                                                               .after = after.text,
+                                                               .each = object_listed,
+                                                               .arg = &listing});
+    return err == TIER_WALK_STOP ? ERR_OK : err;
+}
+
+void tier_walk_epoch(const struct epochs *epochs, int32_t epoch, int64_t *out_first,
+                     int64_t *out_next)
+{
+    uint32_t at = 0, above = epochs->count;
+    while (at < above) {
+        uint32_t middle = at + (above - at) / 2;
+        if (epochs->entries[middle].epoch <= epoch)
+            at = middle + 1;
+        else
+            above = middle;
+    }
+    *out_next = at < epochs->count ? epochs->entries[at].start_offset : INT64_MAX;
+    if (at > 0 && epochs->entries[at - 1].epoch == epoch)
+        *out_first = epochs->entries[at - 1].start_offset;
+    else
+        *out_first = epoch < 0 ? 0 : *out_next;
+}
+
+static enum err piece_take(void *arg, const struct tier_piece *whole)
+{
+    struct tier_walk *walk = arg;
+    struct tier_piece piece = *whole;
+    tier_walk_epoch(&walk->scope->epochs, piece.object.epoch, &piece.first, &piece.next);
+    piece.first = MAX(MAX(piece.first, whole->first), walk->cursor);
+    piece.next = MIN(MIN(piece.next, whole->next), walk->to);
+    if (piece.first >= piece.next)
+        return ERR_OK;
+    if (piece.object.key_id != 0 && piece.object.key_id != walk->scope->key->id) {
+        walk->has_other_key |= piece.first == walk->cursor;
+        return ERR_OK;
+    }
+    if (piece.first > walk->cursor) {
+        walk->gap_end = MIN(walk->gap_end, piece.first);
+        return ERR_OK;
+    }
+    enum err err = walk->each ? walk->each(walk->arg, &piece) : ERR_OK;
+    if (err)
+        return err;
+    walk->cursor = piece.next;
+    walk->gap_end = walk->gap_end > walk->cursor ? walk->gap_end : walk->to;
+    walk->has_other_key = false;
+    /* After an unclean election, the next piece can be in an object that was listed earlier. */
+    walk->is_repeated = piece.next < whole->next;
+    return walk->is_repeated || walk->cursor == walk->to ? TIER_WALK_STOP : ERR_OK;
+}
+
+enum err tier_walk(struct tier_walk *walk)
+{
+    enum err err = ERR_OK;
+    walk->is_repeated = true;
+    while (!err && walk->is_repeated && walk->cursor < walk->to) {
+        walk->is_repeated = walk->has_other_key = false;
+        walk->gap_end = walk->to;
+        err = tier_walk_objects(walk->scope, walk->cursor, piece_take, walk);
+    }
+    return err;
+}
+
+enum err tier_walk_gap(const struct tier_walk *walk)
+{
+    if (walk->has_other_key)
+        diag_set(walk->scope->diag,
+                 "the object with offset %" PRId64 " needs another key than bucket.key_file",
+                 walk->cursor);
+    else
+        diag_set(walk->scope->diag,
+                 "the bucket has no complete object for the offsets %" PRId64 " to %" PRId64
+                 "; put it back, or trim the partition",
+                 walk->cursor, walk->gap_end - 1);
+    return ERR_NOT_FOUND;
+}
+
+/* --- the parts of an object ------------------------------------------------------------------- */
+
+static enum err frames_read(const struct tier_scope *scope, const struct tier_object *object,
+                            uint64_t position, size_t size, struct text *out)
+{
+    const struct tier_name name = tier_object_name(scope->dir, object);
+    uint64_t number = position / TIER_SEAL_FRAME_SIZE, from = number * TIER_SEAL_FRAME_SIZE;
+    uint64_t to = MIN((position + size + TIER_SEAL_FRAME_SIZE - 1) / TIER_SEAL_FRAME_SIZE *
+                          TIER_SEAL_FRAME_SIZE,
+                      tier_object_plain_size(object));
+    struct tier_key key;
+    size_t done = 0, skip = position - from;
+    if (!tier_seal_derive(scope->key, slice_text(name.text), &key))
+        return ERR_NO_MEMORY;
+    enum err err = s3_get_range(scope->client, name.text, tier_seal_size(from),
+                                tier_seal_size(to - from), out);
+    for (size_t at = 0; !err && done < size; skip = 0) {
+        uint8_t *frame = (uint8_t *)out->data + at;
+        size_t frame_size = MIN(out->size - at - TIER_SEAL_TAG_SIZE, (size_t)TIER_SEAL_FRAME_SIZE);
+        size_t part = MIN(frame_size - skip, size - done);
+        if (!tier_seal_frame_open(&key, number++, frame, frame_size))
+            return ERR_CORRUPT;
+        memmove(out->data + done, frame + skip, part);
+        done += part;
+        at += frame_size + TIER_SEAL_TAG_SIZE;
+    }
+    out->size = done;
+    return err;
+}
+
+static enum err part_read(const struct tier_scope *scope, const struct tier_object *object,
+                          uint64_t position, size_t size, struct text *out)
+{
+    if (object->key_id)
+        return frames_read(scope, object, position, size, out);
+    return s3_get_range(scope->client, tier_object_name(scope->dir, object).text, position, size,
+                        out);
+}
+
+/* Returns whether a part is read again: it may have been damaged on its way. */
+static bool is_repeated(const struct tier_scope *scope, const struct tier_object *object,
+                        enum err err, unsigned *attempts)
+{
+    if (err != ERR_CORRUPT)
+        return false;
+    if (++*attempts < 2)
+        return true;
+    diag_set(scope->diag, "the object %s is damaged; replace it, or trim the partition",
+             tier_object_name(scope->dir, object).text);
+    return false;
+}
+
+enum err tier_walk_index(const struct tier_scope *scope, const struct tier_object *object,
+                         struct text *out, struct tier_index *out_index)
+{
+    unsigned attempts = 0;
+    enum err err;
+    do {
+        err = part_read(scope, object, object->data_size, object->index_size, out);
+        if (!err && !tier_object_index_parse(object, text_slice(out), out_index))
+            err = ERR_CORRUPT;
+    } while (is_repeated(scope, object, err, &attempts));
+    return err;
+}
+
+enum err tier_walk_block(const struct tier_scope *scope, const struct tier_object *object,
+                         const struct tier_block *block, struct text *out)
+{
+    unsigned attempts = 0;
+    enum err err;
+    do {
+        err = part_read(scope, object, block->position, block->size, out);
+        if (!err && !tier_object_block_check(block, text_slice(out)))
+            err = ERR_CORRUPT;
+    } while (is_repeated(scope, object, err, &attempts));
+    return err;
+}
+
+enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
+                         struct epochs *out_epochs, struct text *out_producers)
+{
+    struct text bytes = {0};
+    struct slice producers = SLICE_NULL;
+    unsigned attempts = 0;
+    enum err err;
+    do {
+        err = part_read(scope, object, (uint64_t)object->data_size + object->index_size,
+                        object->state_size, &bytes);
+        if (!err)
+            err = tier_object_state_parse(text_slice(&bytes), out_epochs, &producers);
+    } while (is_repeated(scope, object, err, &attempts));
+    if (!err && out_producers) {
+        text_add(out_producers, producers);
+        err = out_producers->failed ? ERR_NO_MEMORY : ERR_OK;
+    }
+    text_deinit(&bytes);
+    return err;
+}
+
+/* --- the start and the owner ------------------------------------------------------------------ */
+
+struct tier_name tier_walk_start_name(const char *dir, struct tier_start start)
+{
+    struct tier_name name;
+    (void)snprintf(name.text, sizeof(name.text), "%s" START_PREFIX "%020" PRId64 "-%" PRId64, dir,
+                   start.offset, (int64_t)start.epoch + 1);
+    return name;
+}
+
+static enum err start_listed(void *arg, const struct s3_entry *entry)
+{
+    const struct listing *listing = arg;
+    struct slice name = rest_of(entry->key, strlen(listing->scope->dir) + strlen(START_PREFIX));
+    uint64_t offset, epoch;
+    if (name.size <= DIGIT_COUNT || !text_parse_u64(slice_make(name.data, DIGIT_COUNT), &offset) ||
+        !text_parse_u64(rest_of(name, DIGIT_COUNT + 1), &epoch) || offset > INT64_MAX ||
+        epoch > INT32_MAX)
+        return ERR_OK;
+    return listing->each_start(listing->arg,
+                               (struct tier_start){(int64_t)offset, (int32_t)epoch - 1});
+}
+
+enum err tier_walk_starts(const struct tier_scope *scope,
+                          enum err (*each)(void *arg, struct tier_start start), void *arg)
+{
+    struct listing listing = {.scope = scope, .each_start = each, .arg = arg};
+    struct tier_name prefix;
+    (void)snprintf(prefix.text, sizeof(prefix.text), "%s" START_PREFIX, scope->dir);
+    return s3_list(
+        scope->client,
+        &(struct s3_listing){.prefix = prefix.text, .each = start_listed, .arg = &listing});
+}
+
+static struct tier_name owner_name(const struct tier_scope *scope)
+{
+    struct tier_name name;
+    (void)snprintf(name.text, sizeof(name.text), "%sowner", scope->dir);
+    return name;
+}
+
+enum err tier_walk_owner(const struct tier_scope *scope, struct tier_owner *out)
+{
+    struct text text = {0};
+    uint64_t epoch = 0;
+    enum err err = s3_get(scope->client, owner_name(scope).text, 2 * sizeof(*out), &text);
+    *out = (struct tier_owner){.epoch = -1};
+    if (!err && (!text_parse_u64(rest_of(text_slice(&text), sizeof(out->id)), &epoch) ||
+                 epoch >= INT32_MAX - 1)) {
+        diag_set(scope->diag, "the object %s is damaged", owner_name(scope).text);
+        err = ERR_CORRUPT;
+    } else if (!err) {
+        memcpy(out->id, text.data, UUID_TEXT_SIZE);
+        out->epoch = (int32_t)epoch;
+    }
+    text_deinit(&text);
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
+enum err tier_walk_owner_put(const struct tier_scope *scope, const struct tier_owner *owner)
+{
+    char text[2 * sizeof(*owner)];
+    int size = snprintf(text, sizeof(text), "%s %d", owner->id, owner->epoch);
+    return s3_put(scope->client, owner_name(scope).text,
+                  &(struct s3_body){.size = (uint64_t)size, .data = text});
+}
+
+enum err tier_walk_owner_check(const struct tier_scope *scope, const struct tier_owner *self)
+{
+    struct tier_owner owner;
+    enum err err = tier_walk_owner(scope, &owner);
+    if (err || !owner.id[0] || (strcmp(owner.id, self->id) == 0 && owner.epoch <= self->epoch))
+        return err;
+    diag_set(scope->diag, "another server has restored it from the bucket, so this one neither "
+                          "copies nor deletes its records");
+    return ERR_FENCED;
+}

@@ -1,0 +1,86 @@
+// Blocking requests for the objects of one log. They run on the threads of the pool.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/uuid.h"
+#include "lib/s3/s3.h"
+#include "store/tier/tier_object.h"
+
+/* Returned by a callback to end a listing without an error. */
+#define TIER_WALK_STOP ERR_CLOSED
+
+/* A copy of a log's state, for one job. */
+struct tier_scope {
+    char dir[48];
+    struct epochs epochs;
+    int64_t first; /* the start of the whole log */
+    int64_t start; /* the local start */
+    int64_t end;   /* of the committed records */
+    const struct tier_key *key;
+    struct s3_client *client;
+    struct diag *diag; /* describes the errors that are not the client's */
+};
+
+/* The offsets [first, next) of an object, which belong to the log. */
+struct tier_piece {
+    struct tier_object object;
+    int64_t first;
+    int64_t next;
+    int64_t modified_ms;
+};
+
+/* Calls each for the complete objects that end after the offset, in the order of their ends. */
+NODISCARD enum err tier_walk_objects(const struct tier_scope *scope, int64_t offset,
+                                     enum err (*each)(void *arg, const struct tier_piece *whole),
+                                     void *arg);
+
+struct tier_walk {
+    const struct tier_scope *scope;
+    int64_t cursor; /* in: the first offset; out: the first that no piece has covered */
+    int64_t to;
+    enum err (*each)(void *arg, const struct tier_piece *piece); /* may be NULL */
+    void *arg;
+    /* out, if the walk has ended at a gap */
+    int64_t gap_end;
+    bool has_other_key; /* an object has the cursor's offset, but cannot be decrypted */
+    /* private */
+    bool is_repeated;
+};
+/* Passes adjacent pieces until `to` or a gap. A gap is no error. */
+NODISCARD enum err tier_walk(struct tier_walk *walk);
+/* Describes the gap at which the walk has ended, and returns ERR_NOT_FOUND. */
+NODISCARD enum err tier_walk_gap(const struct tier_walk *walk);
+/* Sets the offsets that the log has in the epoch; both are equal if there are none. */
+void tier_walk_epoch(const struct epochs *epochs, int32_t epoch, int64_t *out_first,
+                     int64_t *out_next);
+
+/* Each replaces the contents of out with the validated part. ERR_CORRUPT after two attempts. */
+NODISCARD enum err tier_walk_index(const struct tier_scope *scope, const struct tier_object *object,
+                                   struct text *out, struct tier_index *out_index);
+NODISCARD enum err tier_walk_block(const struct tier_scope *scope, const struct tier_object *object,
+                                   const struct tier_block *block, struct text *out);
+NODISCARD enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
+                                   struct epochs *out_epochs, struct text *out_producers);
+
+/* A start of the log that a leader has recorded. */
+struct tier_start {
+    int64_t offset;
+    int32_t epoch;
+};
+struct tier_name tier_walk_start_name(const char *dir, struct tier_start start);
+/* Calls each for the recorded starts, the highest last. */
+NODISCARD enum err tier_walk_starts(const struct tier_scope *scope,
+                                    enum err (*each)(void *arg, struct tier_start start),
+                                    void *arg);
+
+/* The server that has restored the log last. */
+struct tier_owner {
+    char id[UUID_TEXT_SIZE + 1]; /* empty if the log was never restored */
+    int32_t epoch;
+};
+NODISCARD enum err tier_walk_owner(const struct tier_scope *scope, struct tier_owner *out);
+NODISCARD enum err tier_walk_owner_put(const struct tier_scope *scope,
+                                       const struct tier_owner *owner);
+/* Returns ERR_FENCED if another server, or a later copy of this one, has restored the log. */
+NODISCARD enum err tier_walk_owner_check(const struct tier_scope *scope,
+                                         const struct tier_owner *self);
