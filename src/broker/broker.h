@@ -361,7 +361,8 @@ struct broker_replica {
 /* Reads visible records. */
 struct broker_read {
     struct broker_call
-        call; /* err: OUT_OF_RANGE, FENCED (old epoch), EPOCH_UNKNOWN, NOT_FOUND, CORRUPT */
+        call; /* err: OUT_OF_RANGE, FENCED (old epoch), EPOCH_UNKNOWN, NOT_FOUND, CORRUPT, LOADING
+                 (the records are in the bucket; a client repeats the read) */
     int64_t offset;
     int32_t epoch; /* the caller's leader epoch, or BROKER_EPOCH_ANY */
     size_t size_max;
@@ -441,6 +442,9 @@ enum broker_offset_kind {
     BROKER_OFFSET_EARLIEST,
     BROKER_OFFSET_LATEST, /* high watermark; with read_committed the last stable offset */
     BROKER_OFFSET_MAX_TIMESTAMP,
+    BROKER_OFFSET_EARLIEST_LOCAL,
+    BROKER_OFFSET_LAST_COPIED,    /* to the bucket */
+    BROKER_OFFSET_FIRST_UNCOPIED, /* none before the first copy */
 };
 struct broker_offset_find {
     struct broker_call call;

@@ -105,6 +105,8 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
     text_init(&ignored);
     struct topic_settings *settings =
         broker_cluster_settings_of(&here->broker->cluster_defaults, image, name, &ignored);
+    if (settings && settings->config.remote_storage_enable && !settings->has_tier)
+        text_add_format(&ignored, "%sremote.storage.enable", ignored.size > 0 ? ", " : "");
     if (settings && ignored.size > 0 && has_replica(image, id)) {
         settings->ignored_crc = crc32c(0, ignored.data, ignored.size);
         if (!old || broker_topic_version_of(old)->settings->ignored_crc != settings->ignored_crc)
@@ -112,8 +114,8 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
                      "these settings of topic %.*s have no effect on this node: %s%s",
                      (int)name.size, (const char *)name.data, ignored.data,
                      strstr(ignored.data, "remote.storage.enable")
-                         ? ". Leat has no tiered storage: it ignores local.retention.ms and "
-                           "local.retention.bytes, and keeps all retained records on its disk"
+                         ? ". It has no tiered storage without a bucket, or in a cluster that Leat "
+                           "has not founded, and keeps all retained records on its disk"
                          : "");
     }
     text_deinit(&ignored);
@@ -136,7 +138,7 @@ static struct topic_settings *stream_add(struct broker *broker, const struct uui
         broker_binding_change(&settings->binding, &change, &diag) != ERR_NO_MEMORY) {
         broker_stream_config_unref(settings->stream_config);
         settings->stream_config = broker_stream_config_new(text_slice(&config));
-        settings->log.async = false;
+        settings->log.async = settings->log.remote = false;
     }
     text_deinit(&config);
     text_deinit(&subjects);

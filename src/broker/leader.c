@@ -7,6 +7,7 @@
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "cluster/replication/offer.h"
+#include "store/log/store_remote.h"
 
 /* Interval for rechecking a trim: it also completes if a lagging follower is fenced. */
 #define TRIM_POLL_NS UINT64_C(250000000)
@@ -300,6 +301,7 @@ static void *leader_begin(struct core *core, struct cluster_replica *replica)
     leader->partition->is_stream = replica->partner != NULL;
     if (!replica->partner)
         store_log_config_set(replica->log, &leader->partition->settings->log);
+    store_remote_lead_set(replica->log, true);
     leader->partition->leader = leader;
     leader->partition->replication = &leader->replication;
     leader->partition->high_watermark = replica->isr->high_watermark;
@@ -366,6 +368,7 @@ void broker_leader_return(struct broker_partition *partition, bool is_stopped)
 {
     struct broker_leader *leader = partition->leader;
     store_log_events_set(partition->log, NULL, NULL);
+    store_remote_lead_set(partition->log, false);
     if (is_stopped)
         cluster_replicas_drop(leader->replica);
     else

@@ -1,6 +1,7 @@
 // Finds offsets by time, and the ends of a log and of its epochs.
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/leader_state.h"
+#include "store/log/store_remote.h"
 
 /* Kafka asks the whole log and leaves out what the reader may not have yet. */
 static bool is_beyond(const struct broker_partition *partition,
@@ -47,6 +48,15 @@ static void offset_look_up(struct broker_partition *partition, struct broker_off
         store_log_find_max_time(partition->log, &find->store);
 }
 
+static void offset_of_copy(const struct store_log *log, struct broker_offset_find *find)
+{
+    int64_t copied = store_remote_copied(log);
+    if (copied <= store_log_start(log))
+        return;
+    find->offset = copied - (find->kind == BROKER_OFFSET_LAST_COPIED);
+    find->leader_epoch = store_log_epoch_at(log, find->offset);
+}
+
 static void offset_serve(struct core *core, struct broker_call *call)
 {
     struct broker_offset_find *find = CONTAINER_OF(call, struct broker_offset_find, call);
@@ -66,12 +76,19 @@ static void offset_serve(struct core *core, struct broker_call *call)
         offset_look_up(partition, find);
         return;
     }
+    if (find->kind == BROKER_OFFSET_LAST_COPIED || find->kind == BROKER_OFFSET_FIRST_UNCOPIED) {
+        offset_of_copy(partition->log, find);
+        broker_call_finish(core, call, ERR_OK);
+        return;
+    }
     find->leader_epoch = broker_partition_epoch(partition);
     if (find->kind == BROKER_OFFSET_LATEST) {
         find->offset = find->is_replica ? broker_partition_replica_limit(partition)
                                         : broker_partition_limit(partition, find->read_committed);
     } else {
-        find->offset = store_log_start(partition->log);
+        find->offset = find->kind == BROKER_OFFSET_EARLIEST
+                           ? store_log_start(partition->log)
+                           : store_remote_local_start(partition->log);
         if (find->offset < store_log_end(partition->log)) /* else the leader's own, as Kafka says */
             find->leader_epoch = store_log_epoch_at(partition->log, find->offset);
     }

@@ -134,6 +134,9 @@ enum err broker_plan_settings(const struct broker_plan_topic *topic, const struc
         broker_topic_config_resolve(settings, base);
         err = broker_topic_config_check(settings, diag);
     }
+    if (!err && now)
+        err =
+            broker_topic_config_check_tier(broker_topic_version_of(now)->settings, settings, diag);
     if (err)
         broker_topic_config_unref(settings);
     else

@@ -8,6 +8,7 @@
 #include "broker/state.h"
 #include "cluster/replication/throttle.h"
 #include "lib/record/build.h"
+#include "store/log/store_remote.h"
 
 /* Limit on one masked read, so that it does not occupy a worker thread for long. */
 #define MASKED_SIZE_MAX ((size_t)1 << 20)
@@ -34,7 +35,7 @@ static void read_finish(struct core *core, struct broker_read *read, enum err er
     if (err == ERR_CORRUPT)
         err = damage_judge(read);
     usage->reads++;
-    usage->reads_failed += err != ERR_OK;
+    usage->reads_failed += err != ERR_OK && err != ERR_LOADING;
     if (!err && read->store.size > 0) {
         struct cluster_throttle *throttle = throttle_of(read);
         if (throttle)
@@ -67,6 +68,8 @@ static enum err read_judge(const struct broker_partition *partition, struct brok
         return ERR_OUT_OF_RANGE;
     if (!read->replica || read->replica == &broker_cluster_self)
         return ERR_OK;
+    if (read->offset < store_remote_local_start(partition->log))
+        return ERR_LOADING; /* the follower continues after the records in the bucket */
     return replication ? replication->ops->fetched(replication, read) : ERR_MOVED;
 }
 

@@ -14,8 +14,9 @@
 #include "cluster/sizes.h"
 
 #define RETRY_TIMEOUT_NS UINT64_C(3000000000)
-#define RETRY_NS         UINT64_C(50000000)  /* retry delay, while waiting for a new leader */
-#define CANCEL_NS        UINT64_C(100000000) /* interval for polling is_cancelled */
+#define LOAD_TIMEOUT_NS  UINT64_C(30000000000) /* for records in the bucket */
+#define RETRY_NS         UINT64_C(50000000)    /* retry delay, while waiting for a new leader */
+#define CANCEL_NS        UINT64_C(100000000)   /* interval for polling is_cancelled */
 
 /* --- leader and replicas ---------------------------------------------------------------------- */
 
@@ -120,8 +121,9 @@ static void routed_end(struct broker_routed_call *routed, enum err err)
 static void retry_or_end(struct broker_routed_call *routed, enum err err)
 {
     uint64_t now_ns = core_now_ns(routed->core);
-    if (err == ERR_MOVED && routed->may_retry && now_ns - routed->begun_ns < RETRY_TIMEOUT_NS &&
-        leader_of(routed) >= 0)
+    if ((err == ERR_LOADING && now_ns - routed->begun_ns < LOAD_TIMEOUT_NS) ||
+        (err == ERR_MOVED && routed->may_retry && now_ns - routed->begun_ns < RETRY_TIMEOUT_NS &&
+         leader_of(routed) >= 0))
         core_timer_set(routed->core, &routed->timer, now_ns + RETRY_NS);
     else
         routed_end(routed, err);
@@ -135,6 +137,8 @@ void broker_routed_explain(const struct broker_routed_call *routed, struct diag 
         diag_set(diag, "this node is its leader but does not yet know which records are committed");
     else if (routed->err == ERR_MOVED)
         diag_set(diag, "its leader, broker %d, does not respond", routed->leader);
+    else if (routed->err == ERR_LOADING)
+        diag_set(diag, "its old records do not arrive from the bucket; see /healthz");
     else if (routed->err == ERR_RECORD_INVALID)
         diag_set(diag, "a record cannot be parsed, and the mask stops at such records");
     else if (routed->err == ERR_ACCESS && routed->leader >= 0)
@@ -159,6 +163,8 @@ static enum err records_take(struct broker_routed_call *routed, struct cluster_r
         return result->err;
     if (result->records.buf)
         return broker_cluster_read_take(result, read);
+    if (read->offset < result->last_stable && read->size_max > 0)
+        return ERR_LOADING;
     /* A new leader may not yet know that the records are committed. */
     return result->last_stable <= read->offset && read->offset < routed->end ? ERR_MOVED : ERR_OK;
 }

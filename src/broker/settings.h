@@ -19,6 +19,7 @@ struct broker_settings {
 #define SETTING(kind, field, name, value, min, max, dynamic, doc) SETTING_TYPE_##kind field;
 #include "broker/settings.def" // IWYU pragma: keep
 #undef SETTING
+    bool has_tier; /* the server has a bucket, and is standalone or in a cluster that Leat runs */
 };
 
 void broker_settings_init(struct broker_settings *settings);

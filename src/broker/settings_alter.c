@@ -51,6 +51,15 @@ static enum err check_state_topic(const struct broker_topic *topic,
                                   struct broker_settings_alter *alter)
 {
     const struct store_log_config *before = &now->log, *after = &settings->log;
+    bool is_tiered = settings->config.remote_storage_enable;
+    if (is_tiered && topic->internal && !now->config.remote_storage_enable) {
+        diag_set(&alter->call.diag, "remote.storage.enable is not available for an internal topic");
+        return ERR_INVALID;
+    }
+    /* Java brokers may tier a topic that this node does not. */
+    if ((now->has_tier || !now->config.remote_storage_enable) &&
+        broker_topic_config_check_tier(now, settings, &alter->call.diag))
+        return ERR_INVALID;
     if (!broker_topic_name_is_internal(topic->name) || slice_equal_text(topic->name, "__audit_log"))
         return ERR_OK;
     /* A replacement of all settings resets the limits, which have no effect on compaction. */

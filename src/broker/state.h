@@ -40,6 +40,7 @@ struct topic_settings {
     struct store_log_config log;
     uint32_t
         ignored_crc; /* of a cluster's topic: of the names that a warning listed; core 0 only */
+    bool has_tier;   /* of the broker's settings */
     bool append_time;
     bool recode; /* batches must use codec */
     enum batch_codec codec;
@@ -70,6 +71,10 @@ void broker_topic_config_resolve(struct topic_settings *settings,
 /* Checks the effective values against each other. ERR_INVALID with a message. */
 NODISCARD enum err broker_topic_config_check(const struct topic_settings *settings,
                                              struct diag *diag);
+/* The part of that check which concerns the bucket. before: the earlier settings, or NULL. */
+NODISCARD enum err broker_topic_config_check_tier(const struct topic_settings *before,
+                                                  const struct topic_settings *settings,
+                                                  struct diag *diag);
 /* Applies one change to the explicit values; ERR_INVALID with a message. */
 NODISCARD enum err broker_topic_config_change(struct topic_settings *settings,
                                               const struct broker_setting_change *change,

@@ -7,6 +7,7 @@
 #include "lib/base/map.h"
 #include "store/index/producers.h"
 #include "store/index/transactions.h"
+#include "store/log/store_remote.h"
 #include "store/log/store_sync.h"
 #include "store/replica.h"
 
@@ -355,6 +356,30 @@ void store_log_attach(struct store_log *log, struct core *core)
 int64_t store_log_start(const struct store_log *log)
 {
     return log->start;
+}
+
+int64_t store_remote_local_start(const struct store_log *log)
+{
+    return log->start;
+}
+
+int64_t store_remote_copied(const struct store_log *log)
+{
+    return log->start;
+}
+
+void store_remote_lead_set(struct store_log *log, bool is_leader)
+{
+}
+
+enum err store_remote_prepare(struct store_log *log, const struct store_remote_range *range)
+{
+    return ERR_UNSUPPORTED;
+}
+
+void store_remote_resume(struct store_log *log, store_done_fn done, void *arg)
+{
+    done(arg, ERR_UNSUPPORTED);
 }
 
 int64_t store_log_end(const struct store_log *log)

@@ -27,20 +27,20 @@ static const struct config_rule topic_rules[] = {
      .doc = words_for_people},
 #include "broker/topic_config.def"
 #undef TOPIC_CONFIG
+#define TOPIC_SWITCH(field_name, text, words_for_people)                                           \
+    {.name = text,                                                                                 \
+     .type = CONFIG_TYPE_BOOL,                                                                     \
+     .dynamic = true,                                                                              \
+     .offset = offsetof(struct broker_topic_config, field_name),                                   \
+     .synonym = CONFIG_SYNONYM_NONE,                                                               \
+     .max = 1,                                                                                     \
+     .doc = words_for_people},
+#include "broker/topic_switches.def"
+#undef TOPIC_SWITCH
 };
 _Static_assert(COUNT_OF(topic_rules) <= CONFIG_RULES_MAX, "too many rules for config_set");
 
-struct topic_fixed {
-    const char *name;
-    const char *value;
-    enum config_type type;
-};
-
-static const struct topic_fixed topic_fixed[] = {
-#define TOPIC_FIXED(kind, text, only) {.name = text, .value = only, .type = CONFIG_TYPE_##kind},
-#include "broker/topic_fixed.def"
-#undef TOPIC_FIXED
-};
+static const struct broker_topic_config switches_off;
 
 struct config_rules broker_topic_config_rules(void)
 {
@@ -94,12 +94,31 @@ static void topic_config_codec(struct topic_settings *settings)
     }
 }
 
+static void topic_config_tier(struct topic_settings *settings, const struct settings_version *base)
+{
+    const struct broker_topic_config *config = &settings->config;
+    struct store_log_config *log = &settings->log;
+    settings->has_tier = base->values.has_tier;
+    log->remote = config->remote_storage_enable && settings->has_tier && !log->compact &&
+                  !settings->stream_config;
+    log->remote_is_paused = config->remote_log_copy_disable;
+    log->remote_is_dropped = settings->has_tier && config->remote_log_delete_on_disable &&
+                             !config->remote_storage_enable;
+    /* With -2, the limits of the whole log remove the segments. */
+    log->local_retention_ms = MAX(config->local_retention_ms, -1);
+    log->local_retention_bytes = MAX(config->local_retention_bytes, -1);
+}
+
 void broker_topic_config_resolve(struct topic_settings *settings,
                                  const struct settings_version *base)
 {
     struct broker_topic_config *config = &settings->config;
     for (unsigned i = 0; i < COUNT_OF(topic_rules); i++) {
-        if (!(settings->set & (config_set)1 << i))
+        if (settings->set & (config_set)1 << i)
+            continue;
+        if (topic_rules[i].synonym == CONFIG_SYNONYM_NONE)
+            broker_config_copy(&topic_rules[i], config, &switches_off, topic_rules[i].offset);
+        else
             broker_config_copy(&topic_rules[i], config, &base->values, topic_rules[i].synonym);
     }
     settings->generation = base->generation;
@@ -126,6 +145,7 @@ void broker_topic_config_resolve(struct topic_settings *settings,
         .compact_lag_max_ms = config->max_compaction_lag_ms,
         .delete_retention_ms = config->delete_retention_ms,
     };
+    topic_config_tier(settings, base);
     if (settings->stream_config) { /* the stream's hook counts messages, not segments */
         settings->log.retention_ms = -1;
         settings->log.retention_bytes = -1;
@@ -149,15 +169,6 @@ static enum err topic_config_note(struct broker_stream_config **stream_config,
     return ERR_OK;
 }
 
-static const struct topic_fixed *topic_config_fixed(struct slice name)
-{
-    for (unsigned i = 0; i < COUNT_OF(topic_fixed); i++) {
-        if (slice_equal_text(name, topic_fixed[i].name))
-            return &topic_fixed[i];
-    }
-    return NULL;
-}
-
 enum err broker_topic_config_change(struct topic_settings *settings,
                                     const struct broker_setting_change *change, struct diag *diag)
 {
@@ -173,17 +184,31 @@ enum err broker_topic_config_change(struct topic_settings *settings,
         return topic_config_note(&settings->stream_config, change, diag);
     enum err ignored = broker_ignored_config_change(
         &settings->ignored, broker_ignored_config_rules(true), change, diag);
-    if (ignored != ERR_NOT_FOUND)
-        return ignored;
-    const struct topic_fixed *fixed = topic_config_fixed(change->name);
-    if (!fixed)
-        return broker_config_change(&layer, change, diag);
-    if (change->op == BROKER_SETTING_DELETE || !change->value.data ||
-        slice_equal_text(change->value, fixed->value))
-        return ERR_OK;
-    diag_set(diag, "%s is not implemented: the only valid value is '%s'", fixed->name,
-             fixed->value);
-    return ERR_INVALID;
+    return ignored == ERR_NOT_FOUND ? broker_config_change(&layer, change, diag) : ignored;
+}
+
+enum err broker_topic_config_check_tier(const struct topic_settings *before,
+                                        const struct topic_settings *settings, struct diag *diag)
+{
+    const struct broker_topic_config *config = &settings->config;
+    const char *why = NULL;
+    if (!config->remote_storage_enable) {
+        if (before && before->log.remote && !config->remote_log_delete_on_disable)
+            why = "can become false only together with remote.log.delete.on.disable=true, which "
+                  "deletes the records that are only in the bucket; remote.log.copy.disable=true "
+                  "keeps them";
+    } else if (settings->stream_config || (before && before->stream_config)) {
+        why = "is not available for a JetStream stream, because a stream removes single messages, "
+              "which an object would keep";
+    } else if (settings->log.compact) {
+        why = "is not available for a compacted topic, because objects are never rewritten";
+    } else if (!settings->has_tier) {
+        why = "needs a server with the block bucket, standalone or in a cluster that Leat has "
+              "founded; Java brokers cannot read Leat's objects";
+    }
+    if (why)
+        diag_set(diag, "remote.storage.enable %s", why);
+    return why ? ERR_INVALID : ERR_OK;
 }
 
 enum err broker_topic_config_check(const struct topic_settings *settings, struct diag *diag)
@@ -195,7 +220,7 @@ enum err broker_topic_config_check(const struct topic_settings *settings, struct
         return ERR_INVALID;
     }
     if (config->min_compaction_lag_ms <= config->max_compaction_lag_ms)
-        return ERR_OK;
+        return broker_topic_config_check_tier(NULL, settings, diag);
     diag_set(diag, "min.compaction.lag.ms (%lld) is greater than max.compaction.lag.ms (%lld)",
              (long long)config->min_compaction_lag_ms, (long long)config->max_compaction_lag_ms);
     return ERR_INVALID;
@@ -290,7 +315,8 @@ void broker_topic_config_each_of(struct core *core, const struct topic_settings 
                                  config_entry_fn fn, void *arg)
 {
     for (unsigned i = 0; i < COUNT_OF(topic_rules); i++) {
-        struct config_own own = {.rule = &topic_rules[i], .source = CONFIG_SOURCE_TOPIC};
+        struct config_own own = {
+            .rule = &topic_rules[i], .source = CONFIG_SOURCE_TOPIC, .defaults = &switches_off};
         if (settings->set & (config_set)1 << i)
             own.values = &settings->config;
         broker_settings_synonyms(core, &own, fn, arg);
@@ -299,16 +325,4 @@ void broker_topic_config_each_of(struct core *core, const struct topic_settings 
     if (settings->stream_config)
         topic_config_note_entry(settings, fn, arg);
     topic_config_idle(settings, fn, arg);
-    for (unsigned i = 0; i < COUNT_OF(topic_fixed); i++) {
-        struct config_entry entry = {
-            .name = topic_fixed[i].name,
-            .value = topic_fixed[i].value,
-            .source = CONFIG_SOURCE_DEFAULT,
-            .type = topic_fixed[i].type,
-            .doc = "Not implemented: always Kafka's default.",
-            .synonyms = {{topic_fixed[i].name, topic_fixed[i].value, CONFIG_SOURCE_DEFAULT}},
-            .synonym_count = 1,
-        };
-        fn(arg, &entry);
-    }
 }

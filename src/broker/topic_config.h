@@ -4,12 +4,14 @@
 
 #include "broker/settings.h"
 
-/* Effective values: the topic's own, else the broker's default. Texts are words of the table. Kafka
- * settings that Leat does not honour are refused, see topic_fixed.def. */
+/* Effective values: the topic's own, else the broker's default. Texts are words of the table. */
 struct broker_topic_config {
 #define TOPIC_CONFIG(kind, field, name, synonym, value, min, max, doc) SETTING_TYPE_##kind field;
 #include "broker/topic_config.def" // IWYU pragma: keep
 #undef TOPIC_CONFIG
+#define TOPIC_SWITCH(field, name, doc) bool field;
+#include "broker/topic_switches.def" // IWYU pragma: keep
+#undef TOPIC_SWITCH
 };
 
 /* The source of a value; Kafka's numbers. */

@@ -325,7 +325,7 @@ static void add_broker(const struct status *status, const struct cli_cluster_nod
 static const char *lag_explain(struct cli *cli, struct lag lag)
 {
     if (lag.error == TIERED_STORAGE)
-        return "the missing records are in tiered storage, which Leat cannot read";
+        return "the missing records are in tiered storage, which this node cannot read";
     if (lag.error == KAFKA_KAFKA_STORAGE_ERROR)
         return "the leader cannot read the missing records";
     if (lag.error)
@@ -381,6 +381,8 @@ static void add_warnings(const struct status *status, struct cli_doc *record)
 {
     struct cli *cli = status->cli;
     struct cli_doc *list = NULL;
+    if (status->voters.count >= 0) /* Leat runs the controllers, and has tiered storage */
+        return;
     for (size_t i = 0; i < status->count; i++) {
         if (!status->entries[i].is_tiered)
             continue;

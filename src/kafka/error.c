@@ -105,6 +105,7 @@ int16_t kafka_error_of_read(enum err err)
     case ERR_TIMEOUT:
     case ERR_CANCELLED:
     case ERR_LIMIT:
+    case ERR_LOADING:
         return KAFKA_KAFKA_STORAGE_ERROR;
     default:
         return kafka_error_of(err);

@@ -69,7 +69,9 @@ static void part_answer(const struct fetch *fetch, struct fetch_part *part,
     out->error_code = part->error;
     out->high_watermark = -1;
     out->records.bytes = SLICE_LITERAL("");
-    if (fetch->replica && part->error == KAFKA_OFFSET_OUT_OF_RANGE && part->read.replica)
+    if (fetch->replica && part->read.replica &&
+        (part->error == KAFKA_OFFSET_OUT_OF_RANGE ||
+         part->error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE))
         out->log_start_offset = part->read.log_start;
     if (part->error)
         return;

@@ -104,7 +104,10 @@ static void part_done(struct broker_call *call)
         struct broker_span lost = {part->want.offset, part_limit(fetch, part)};
         call->err = broker_read_stand_in(fetch->request->core, part->partition, &part->read, lost);
     }
-    if (call->err == ERR_BUSY) {
+    if (call->err == ERR_LOADING && part->read.replica) {
+        part_fail(fetch, part, call->err);
+        part->error = KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
+    } else if (call->err == ERR_BUSY || call->err == ERR_LOADING) {
         fetch->cut_short =
             true; /* no memory to read into: nothing of it now, the client asks again */
     } else if (call->err) {

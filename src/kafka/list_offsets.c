@@ -51,22 +51,19 @@ static bool time_is_known(int64_t time, int16_t version)
     }
 }
 
-/* Nothing is tiered, nothing waits for it. */
-static bool time_is_never_found(int64_t time)
-{
-    return time == TIME_LATEST_TIERED || time == TIME_EARLIEST_PENDING;
-}
-
 static enum broker_offset_kind kind_of(int64_t time)
 {
     switch (time) {
     case TIME_LATEST:
-    case TIME_LATEST_TIERED: /* for the check of the epoch alone */
-    case TIME_EARLIEST_PENDING:
         return BROKER_OFFSET_LATEST;
+    case TIME_LATEST_TIERED:
+        return BROKER_OFFSET_LAST_COPIED;
+    case TIME_EARLIEST_PENDING:
+        return BROKER_OFFSET_FIRST_UNCOPIED;
     case TIME_EARLIEST:
-    case TIME_EARLIEST_LOCAL:
         return BROKER_OFFSET_EARLIEST;
+    case TIME_EARLIEST_LOCAL:
+        return BROKER_OFFSET_EARLIEST_LOCAL;
     case TIME_MAX:
         return BROKER_OFFSET_MAX_TIMESTAMP;
     default:
@@ -87,7 +84,7 @@ static void part_done(struct broker_call *call)
     struct offsets_part *part = CONTAINER_OF(call, struct offsets_part, find.call);
     if (call->err) {
         part->out->error_code = list_offsets_code(part->request, call->err);
-    } else if (!time_is_never_found(part->find.timestamp_ms)) {
+    } else {
         part->out->offset = part->find.offset;
         part->out->timestamp = part->find.found_timestamp_ms;
         part->out->leader_epoch = part->find.leader_epoch;
@@ -116,8 +113,7 @@ static int16_t part_judge(const struct kafka_request *request, const struct brok
     if (!partition)
         return kafka_topic_absence(request, topic, asked->partition_index,
                                    KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-    if (!time_is_never_found(asked->timestamp) || asked->current_leader_epoch >= 0)
-        *out_partition = partition;
+    *out_partition = partition;
     return KAFKA_NONE;
 }
 

@@ -7,6 +7,24 @@
 enum err server_bucket_open(struct server *server, struct diag *diag)
 {
     const struct server_settings *settings = server->options.settings;
-    const struct bucket_options options = {.reactor = server->reactor, .s3 = settings->bucket.s3};
+    const struct bucket_options options = {.reactor = server->reactor,
+                                           .store = server->store,
+                                           .secret = settings->bucket.key,
+                                           .restores = settings->bucket.recovers,
+                                           .s3 = settings->bucket.s3};
     return settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
+}
+
+static void restored(void *arg, const char *problem)
+{
+    struct server *server = arg;
+    if (!problem && !server->draining && server->options.settings->plan.count > 0)
+        server_topics_start(&server->topics, reactor_core(server->reactor, 0));
+    else
+        server->topics.done(server->topics.arg, problem);
+}
+
+void server_bucket_restore(struct server *server)
+{
+    bucket_restore(server->bucket, restored, server);
 }

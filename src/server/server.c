@@ -189,6 +189,8 @@ static enum err open_broker(struct server *server, struct diag *diag)
         .cluster_id = options->settings->has_cluster_id ? &options->settings->cluster_id : NULL,
     };
     enum err err = broker_open(&broker, &server->broker, diag);
+    if (!err && server->bucket)
+        bucket_start(server->bucket);
     if (err && !diag->text[0])
         diag_set(diag, "cannot start: %s", err_text(err));
     return err;
@@ -455,6 +457,7 @@ static enum err open_pages(struct server *server, struct diag *diag)
         .jetstream = server->jetstream,
         .cluster = server->cluster,
         .repair = server->repair,
+        .bucket = server->bucket,
         .mqtt = mqtt_service_of(server->mqtt),
         .draining = &server->sending_away,
         .starting = &server->is_waiting,
@@ -538,7 +541,8 @@ static enum err open_doors(struct server *server, struct diag *diag)
     struct core *core = reactor_core(server->reactor, 0);
     server->staples = (struct server_staples){&server->secure, core, server->options.data_dir,
                                               one_is_there, .arg = server};
-    server->waits = (settings->plan.count > 0) + server_staple_start(&server->staples);
+    server->waits = (settings->plan.count > 0 || settings->bucket.recovers) +
+                    server_staple_start(&server->staples);
     if (server->waits == 0)
         return let_in(server, diag);
     enum err err = listeners_each(server, listener_hold);
@@ -550,7 +554,9 @@ static enum err open_doors(struct server *server, struct diag *diag)
     server->topics.settings = settings;
     server->topics.done = one_is_there;
     server->topics.arg = server;
-    if (settings->plan.count > 0)
+    if (settings->bucket.recovers)
+        server_bucket_restore(server);
+    else if (settings->plan.count > 0)
         server_topics_start(&server->topics, core);
     return ERR_OK;
 }

@@ -34,7 +34,9 @@
 #define REQUEST_TIMEOUT_MS 30000
 #define EARLIEST           (-2)
 #define FETCH_MIN          13 /* the first version with topic ids */
-#define LIST_OFFSETS_MIN   4  /* the first version with the leader epoch */
+#define LATEST_TIERED      (-5)
+#define LATEST_TIERED_MIN  9 /* the first version of ListOffsets that has it */
+#define LIST_OFFSETS_MIN   4 /* the first version with the leader epoch */
 
 _Static_assert(sizeof(struct store_log_key) == 20, "keys of the map of parts have no padding");
 
@@ -135,13 +137,13 @@ static bool log_start_request(struct cluster_fetch_session *session,
     topic->partitions_count = 1;
     partition->partition_index = (int32_t)replica->key.partition;
     partition->current_leader_epoch = replica->leader_epoch;
-    partition->timestamp = EARLIEST;
+    partition->timestamp = replica->is_behind_disk ? LATEST_TIERED : EARLIEST;
     session->lost = replica->key;
     outgoing->request = &kafka_list_offsets_request_codec;
     outgoing->response = &kafka_list_offsets_response_codec;
     outgoing->message = request;
     outgoing->done = cluster_fetcher_listed;
-    outgoing->version_min = LIST_OFFSETS_MIN;
+    outgoing->version_min = replica->is_behind_disk ? LATEST_TIERED_MIN : LIST_OFFSETS_MIN;
     return true;
 }
 
@@ -202,7 +204,7 @@ static void part_aim(const struct cluster_fetch_session *session, struct fetch_p
     sent->log_start_offset = store_log_start(replica->log);
     if (session->lacks_space && !replica->partner) {
         part->purpose = FETCH_LOG_START;
-        sent->fetch_offset = MAX(part->end - 1, sent->log_start_offset);
+        sent->fetch_offset = MAX(part->end - 1, store_remote_local_start(replica->log));
         return;
     }
     part->purpose = FETCH_REPLICATE;

@@ -10,6 +10,7 @@
 
 #define REFUSED_MS 16    /* initial backoff; doubles with each error */
 #define COPY_MS    50    /* within this time, a few diverging records are usually copied */
+#define BUCKET_MS  50    /* between two looks whether the bucket has responded */
 #define TIERED_MS  30000 /* retry interval for records that are in tiered storage */
 
 static void replica_wait(struct cluster_replica *replica, struct cluster_fetch_session *session,
@@ -282,6 +283,31 @@ static void start_found(struct cluster_fetch_session *session, struct cluster_re
     restart(session, replica, start);
 }
 
+/* The replica drops its records and continues after the last one that its leader has copied. The
+ * other replicas of the session are fetched while it waits for the bucket. */
+static void copy_found(struct cluster_fetch_session *session, struct cluster_replica *replica,
+                       const struct kafka_list_offsets_response_partition *last)
+{
+    struct core *core = session->all->options.home->core;
+    const struct store_remote_range range = {replica->leader_start, last->offset + 1,
+                                             last->leader_epoch};
+    struct diag name;
+    bool is_ahead = range.end > MAX(store_log_end(replica->log), range.start);
+    enum err err = is_ahead ? store_remote_prepare(replica->log, &range) : ERR_BUSY;
+    replica->is_out_of_range = err == ERR_AGAIN;
+    if (err) {
+        replica_wait(replica, session, err);
+        if (err == ERR_AGAIN)
+            replica->retry_ns = core_now_ns(core) + BUCKET_MS * NS_PER_MS;
+        return;
+    }
+    name_fill(session, replica, &name);
+    log_info(core_logger(core), "cluster",
+             "restarting the replica of %s after the records that are in the bucket", name.text);
+    step_begin(session, replica);
+    cluster_replicas_resume(replica, step_done);
+}
+
 /* The log start of a partition takes a ListOffsets request. That of a side log is in the
  * response. */
 static void range_missed(struct cluster_fetch_session *session, struct cluster_replica *replica,
@@ -311,8 +337,8 @@ static const char *permanent_reason(int16_t code)
 {
     switch (code) {
     case KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE:
-        return "the records that this node lacks are in tiered storage, which Leat cannot read; "
-               "reassign the replica to a broker that can";
+        return "the records that this node lacks are in tiered storage, which it cannot read; "
+               "give it the leader's bucket, or reassign the replica";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
     case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
         return "this node is not authorized; allow it ClusterAction on the cluster";
@@ -426,7 +452,13 @@ static void partition_take(struct cluster_fetch_session *session, struct fetch_p
         probe_take(session, replica, partition);
         return;
     }
-    replica->is_out_of_range = false;
+    replica->is_behind_disk = partition->error_code == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE &&
+                              replica->config.remote && partition->log_start_offset >= 0;
+    replica->is_out_of_range = replica->is_behind_disk;
+    if (replica->is_behind_disk) {
+        replica->leader_start = partition->log_start_offset;
+        return;
+    }
     if (partition->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
         memset(&part->inside, 0, sizeof(part->inside));
         range_missed(session, replica, partition->log_start_offset);
@@ -531,8 +563,11 @@ void cluster_fetcher_listed(void *arg, const void *message, const char *why)
     bool is_fine = response && response->topics_count == 1 &&
                    response->topics[0].partitions_count == 1 &&
                    response->topics[0].partitions[0].error_code == KAFKA_NONE;
-    if (is_fine && cluster_fetcher_owns(session, replica) && !replica->isr &&
-        replica->repair.step == CLUSTER_REPAIR_NONE)
+    bool is_wanted = is_fine && cluster_fetcher_owns(session, replica) && !replica->isr &&
+                     replica->repair.step == CLUSTER_REPAIR_NONE;
+    if (is_wanted && replica->is_behind_disk && replica->in_flight == 0)
+        copy_found(session, replica, &response->topics[0].partitions[0]);
+    else if (is_wanted && !replica->is_behind_disk)
         start_found(session, replica, response->topics[0].partitions[0].offset);
     else if (!response)
         log_info(core_logger(session->all->options.home->core), "cluster",

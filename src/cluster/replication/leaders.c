@@ -522,7 +522,7 @@ static bool leader_begin(struct cluster_leaders *leaders, struct cluster_replica
     replica->isr->stall_ns = leaders->options.stall_ms * NS_PER_MS;
     replica->isr->end = end;
     replica->isr->high_watermark =
-        MIN(MAX(replica->mark.high_watermark, store_log_start(replica->log)), end);
+        MIN(MAX(replica->mark.high_watermark, store_remote_local_start(replica->log)), end);
     return true;
 }
 

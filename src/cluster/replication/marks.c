@@ -144,7 +144,7 @@ struct cluster_span cluster_marks_damage(const struct cluster_replica *replica)
     struct cluster_span span = replica->mark.damage;
     if (!replica->log || span.next <= span.first)
         return (struct cluster_span){0, 0};
-    span.first = MAX(span.first, store_log_start(replica->log));
+    span.first = MAX(span.first, store_remote_local_start(replica->log));
     span.next = MIN(span.next, store_log_end(replica->log));
     return span.next > span.first ? span : (struct cluster_span){0, 0};
 }
@@ -180,7 +180,7 @@ void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_sp
 
 void cluster_marks_distrust(struct cluster_replica *replica)
 {
-    int64_t start = store_log_start(replica->log), end = store_log_end(replica->log);
+    int64_t start = store_remote_local_start(replica->log), end = store_log_end(replica->log);
     if (start < end)
         cluster_marks_damage_add(replica, (struct cluster_span){start, end});
 }

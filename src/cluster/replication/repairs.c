@@ -182,7 +182,7 @@ static void truncate_recorded(void *arg, enum err err)
     CHECK(replica->mark.is_truncated &&
           replica->repair.step == CLUSTER_REPAIR_BUSY); /* invariant 14 */
     int64_t start = store_log_start(replica->log);
-    int64_t from = MAX(replica->repair.from, start);
+    int64_t from = MAX(replica->repair.from, store_remote_local_start(replica->log));
     if (err)
         truncate_done(replica, err);
     else

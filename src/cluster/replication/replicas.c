@@ -355,6 +355,13 @@ void cluster_replicas_truncate(struct cluster_replica *replica, int64_t offset, 
         truncation_start(replica);
 }
 
+void cluster_replicas_resume(struct cluster_replica *replica, store_done_fn done)
+{
+    CHECK(replica->in_flight > 0 && !replica->isr && !replica->is_read); /* invariant 9 */
+    replica->truncation = (struct cluster_truncation){.is_restart = true, .done = done};
+    store_remote_resume(replica->log, truncated, replica);
+}
+
 bool cluster_replicas_is_readable(const struct cluster_replica *replica, int32_t node_id)
 {
     struct cluster_span damage = cluster_marks_damage(replica);
@@ -513,7 +520,7 @@ static void config_take(struct cluster_replica *replica, const struct cluster_im
     }
     replica->config.retain = false;
     if (replica->partner)
-        replica->config.compact = replica->config.async = false;
+        replica->config.compact = replica->config.async = replica->config.remote = false;
     if (cluster_replicas_is_side(replica)) {
         replica->config = config_unknown;
         replica->config.segment_size_bytes = SIDE_SEGMENT_SIZE;

@@ -8,6 +8,7 @@
 #include "cluster/replication/marks.h"
 #include "cluster/replication/repairs.h"
 #include "lib/base/map.h"
+#include "store/log/store_remote.h"
 #include "store/replica.h"
 
 struct cluster_replicas; /* one for each core; see homes.h */
@@ -71,6 +72,8 @@ struct cluster_replica {
     struct cluster_fetch_session *fetch_session; /* the session that waits for that I/O, or NULL */
     int32_t ahead_epoch;   /* leader epoch in which it may fetch ahead, or -1 */
     bool is_out_of_range;  /* the fetch offset is outside the leader's log */
+    bool is_behind_disk;   /* with is_out_of_range: only the bucket has the next records */
+    int64_t leader_start;  /* with is_behind_disk: the start of the leader's whole log */
     int16_t refusal;       /* Kafka error code in the leader's last response */
     uint64_t retry_ns;     /* no Fetch is sent before this time */
     unsigned refusals;     /* consecutive errors from the leader */
@@ -160,6 +163,9 @@ void cluster_replicas_drop(struct cluster_replica *replica);
  * caller counts the operation in in_flight. */
 void cluster_replicas_truncate(struct cluster_replica *replica, int64_t offset, bool is_restart,
                                store_done_fn done);
+
+/* The same for store_remote_resume(). The replica is no stream's, so it has no reader. */
+void cluster_replicas_resume(struct cluster_replica *replica, store_done_fn done);
 
 /* --- Streams --- */
 

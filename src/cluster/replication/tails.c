@@ -193,8 +193,9 @@ static bool is_without_space(const struct cluster_home *home, const struct clust
 bool cluster_tails_secure(struct cluster_home *home, struct cluster_replica *replica,
                           int64_t offset, const struct diag *name)
 {
-    struct cluster_span span = {offset, store_log_durable(replica->log)};
     bool is_committed = offset < replica->mark.high_watermark;
+    offset = MAX(offset, store_remote_local_start(replica->log)); /* the rest stays in the bucket */
+    struct cluster_span span = {offset, store_log_durable(replica->log)};
     char id[UUID_TEXT_SIZE + 1];
     if ((replica->tail_copied.first <= span.first && replica->tail_copied.next == span.next) ||
         span.next <= span.first ||

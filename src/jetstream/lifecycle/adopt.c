@@ -254,6 +254,10 @@ void jetstream_adopt_check(const struct jetstream_adopt_options *options)
                "that requires the rights to read, alter and delete the topic");
         return;
     }
+    if (options->topic->config->remote_storage_enable) {
+        refuse(options, "it uses tiered storage", "", "a stream needs all its messages on disk");
+        return;
+    }
     struct scan *scan = calloc(1, sizeof(*scan));
     if (!scan) {
         struct jetstream_api_error api_error;

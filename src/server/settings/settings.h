@@ -185,6 +185,7 @@ struct server_settings {
     } encryption;
     struct {
         bool is_on;
+        bool recovers; /* --recover bucket */
         struct conf_place place;
         struct s3_options s3; /* without os and transport */
         const char *key_file; /* NULL: objects are stored in clear */

@@ -24,9 +24,9 @@ static const struct topic_key {
 #define TOPIC_CONFIG(kind, field, name, synonym, value, min, max, doc) {name, KIND_##kind},
 #include "broker/topic_config.def"
 #undef TOPIC_CONFIG
-#define TOPIC_FIXED(kind, name, value) {name, KIND_##kind},
-#include "broker/topic_fixed.def"
-#undef TOPIC_FIXED
+#define TOPIC_SWITCH(field, name, doc) {name, KIND_BOOL},
+#include "broker/topic_switches.def"
+#undef TOPIC_SWITCH
 #define IGNORED_TOPIC(kind, name, value, min, max, why) {name, KIND_##kind},
 #include "broker/ignored_config.def"
     {BROKER_BINDING_NAME, KIND_LIST},

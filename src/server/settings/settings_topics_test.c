@@ -95,7 +95,7 @@ static void what_is_wrong_has_its_place(void **state)
         {"kafka { topics { a {\n retention.ms: 7dd } } }",
          "f:2:16:", "a duration like \"7d\", not '7dd'"},
         {"kafka { topics { a {\n retention.ms: {} } } }", "f:2:16:", "a single value, not a map"},
-        {"kafka { topics { a {\n remote.storage.enable: true } } }", "f:2:25:", "not implemented"},
+        {"kafka { topics { a {\n remote.storage.enable: true } } }", "f:1:", "block bucket"},
         {"kafka { topics { a {\n cleanup.policy: never } } }", "f:2:18:", "is not one of"},
         {"kafka { topics { a {\n nats.subjects: [[x]] } } }", "f:2:18:", "list of strings"},
         {"kafka { topics { a {\n nats.subjects: \"a..b\" } } }", "f:2:17:", "'a..b'"},

@@ -194,6 +194,8 @@ void server_properties_controller(const struct server_settings *settings,
                        "auto.leader.rebalance.enable=false\n");
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         text_add_format(out, "%s=%d\n", numbers[i].name, numbers[i].value);
+    if (settings->bucket.is_on) /* or the controller refuses remote.storage.enable */
+        text_add_text(out, "remote.log.storage.system.enable=true\n");
     add_listeners(cluster, node, out);
     add_security(settings, subjects, out);
     if (settings->token_secret.size > 0)

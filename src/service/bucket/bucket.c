@@ -1,7 +1,9 @@
-// Opens and closes the bucket.
+// Opens and closes the bucket, and reports its state.
 // SPDX-License-Identifier: Apache-2.0
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "lib/base/exposition.h"
 #include "service/bucket/state.h"
 
 enum err bucket_open(const struct bucket_options *options, struct bucket **out, struct diag *diag)
@@ -9,15 +11,23 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
     struct bucket *bucket = calloc(1, sizeof(*bucket));
     enum err err = ERR_NO_MEMORY;
     if (bucket) {
-        struct s3_options *s3 = &bucket->options.s3;
         bucket->options = *options;
         bucket->core = reactor_core(options->reactor, 0);
-        s3->os = core_os(bucket->core);
+        bucket->options.s3.os = core_os(bucket->core);
         bucket_probe_init(bucket);
-        err = s3_transport_load(s3->os, &s3->transport, diag);
+        err = bucket_topics_open(bucket);
     }
+    if (!err && options->restores)
+        err = bucket_restore_open(bucket);
+    if (!err)
+        err = s3_transport_load(bucket->options.s3.os, &bucket->options.s3.transport, diag);
     if (!err)
         err = tier_pool_open(&bucket->options.s3, &bucket->pool);
+    if (!err)
+        err = tier_open(&(struct tier_options){options->store, bucket->pool, options->secret},
+                        &bucket->tier);
+    if (!err)
+        tier_pause(bucket->tier, options->restores);
     if (err && !diag->text[0])
         diag_set(diag, "cannot start the client of the bucket: %s", err_text(err));
     if (err)
@@ -27,12 +37,20 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
     return err;
 }
 
+void bucket_start(struct bucket *bucket)
+{
+    tier_owner_set(bucket->tier, broker_cluster_id(broker_of(bucket->core)));
+    bucket_topics_start(bucket);
+}
+
 void bucket_stop(struct bucket *bucket)
 {
     if (!bucket)
         return;
     tier_pool_stop(bucket->pool);
+    tier_stop(bucket->tier);
     bucket_probe_stop(bucket);
+    bucket_topics_stop(bucket);
 }
 
 void bucket_close(struct bucket *bucket)
@@ -40,6 +58,9 @@ void bucket_close(struct bucket *bucket)
     if (!bucket)
         return;
     tier_pool_close(bucket->pool);
+    tier_close(bucket->tier);
+    bucket_topics_close(bucket);
+    bucket_restore_close(bucket);
     s3_transport_unload(bucket->options.s3.transport);
     free(bucket);
 }
@@ -52,4 +73,53 @@ const struct s3_options *bucket_client_options(const struct bucket *bucket)
 struct admin_pages *bucket_pages(struct bucket *bucket)
 {
     return &bucket->probe.pages;
+}
+
+void bucket_report_warning(const struct bucket *bucket, struct text *out)
+{
+    struct tier_status status;
+    if (!bucket)
+        return;
+    tier_status(bucket->tier, &status);
+    const char *separator = out->size > 0 ? "; " : "";
+    if (status.failing_count == 0) {
+        if (bucket->topics.problem.text[0])
+            text_add_format(out, "%sthe bucket fails: %s", separator, bucket->topics.problem.text);
+        return;
+    }
+    const struct broker_topic *topic =
+        broker_topic_find_id(bucket->core, BROKER_SCOPE_BOTH, &status.failing.topic);
+    struct slice name = topic ? topic->name : SLICE_LITERAL("a deleted topic");
+    text_add_format(
+        out, "%sthe bucket fails for %" PRIu64 " partition%s, such as %.*s partition %u: %s",
+        separator, status.failing_count, status.failing_count == 1 ? "" : "s", (int)name.size,
+        (const char *)name.data, status.failing.partition, status.problem.text);
+}
+
+void bucket_report_metrics(const struct bucket *bucket, struct text *out)
+{
+    struct tier_status status;
+    if (!bucket)
+        return;
+    const struct s3_counts counts = tier_pool_counts(bucket->pool);
+    tier_status(bucket->tier, &status);
+    exposition_gauge(out, "leat_bucket_partitions",
+                     "Tiered partitions with a replica on this node.", status.log_count);
+    exposition_gauge(out, "leat_bucket_problems",
+                     "Tiered partitions whose copies, deletions or reads fail, and one more if the "
+                     "descriptions of topics cannot be written or deleted.",
+                     status.failing_count + (bucket->topics.problem.text[0] != 0));
+    exposition_family(out, "leat_bucket_requests_total", "counter",
+                      "Requests to the bucket for tiered storage, with their repetitions.");
+    const char *const methods[] = {"put", "get", "delete", "list"};
+    const uint64_t values[] = {counts.puts, counts.gets, counts.deletes, counts.lists};
+    for (size_t i = 0; i < COUNT_OF(methods); i++)
+        text_add_format(out, "leat_bucket_requests_total{method=\"%s\"} %" PRIu64 "\n", methods[i],
+                        values[i]);
+    exposition_counter(out, "leat_bucket_failed_requests_total",
+                       "Requests to the bucket that have failed.", counts.failures);
+    exposition_counter(out, "leat_bucket_sent_bytes_total", "Bytes written to the bucket.",
+                       counts.sent_bytes);
+    exposition_counter(out, "leat_bucket_received_bytes_total", "Bytes read from the bucket.",
+                       counts.received_bytes);
 }

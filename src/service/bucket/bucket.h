@@ -6,15 +6,24 @@
 #include "service/admin/admin.h"
 
 struct bucket;
+struct store;
 
 struct bucket_options {
     struct reactor *reactor;
+    struct store *store;
+    struct slice secret;  /* encrypts the objects of tiered topics; may be null */
+    bool restores;        /* nothing is tiered until bucket_restore() has succeeded */
     struct s3_options s3; /* checked; bucket_open() sets os and transport */
 };
 
-/* Loads libcurl and starts the threads. It makes no request. */
+/* Loads libcurl and starts the threads. It makes no request. Call before the store has a log. */
 NODISCARD enum err bucket_open(const struct bucket_options *options, struct bucket **out,
                                struct diag *diag);
+/* Call after broker_open(), before the reactor runs. */
+void bucket_start(struct bucket *bucket);
+/* Restores the topics in the bucket, and logs the result. problem is NULL after a success. done is
+ * not called if the server stops first. */
+void bucket_restore(struct bucket *bucket, void (*done)(void *arg, const char *problem), void *arg);
 /* Call after the reactor has stopped, before any other room is closed. NULL is allowed. */
 void bucket_stop(struct bucket *bucket);
 /* Call after reactor_close(). NULL is allowed. */
@@ -23,3 +32,6 @@ void bucket_close(struct bucket *bucket);
 /* Returns complete options for s3_client_open(). Such a client must close before the bucket. */
 const struct s3_options *bucket_client_options(const struct bucket *bucket);
 struct admin_pages *bucket_pages(struct bucket *bucket);
+/* Each appends nothing if the bucket is NULL. The warning is empty while all is well. */
+void bucket_report_warning(const struct bucket *bucket, struct text *out);
+void bucket_report_metrics(const struct bucket *bucket, struct text *out);

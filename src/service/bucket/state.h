@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/broker.h"
 #include "lib/s3/probe.h"
 #include "service/bucket/bucket.h"
-#include "store/tier/tier_pool.h"
+#include "store/tier/tier.h"
 
 /* One test of the bucket runs at a time. */
 struct bucket_probe {
@@ -15,12 +16,50 @@ struct bucket_probe {
     struct admin_pages pages;
 };
 
+#define BUCKET_TOPICS_DIR "topics/"
+
+/* One job for a topic runs at a time. */
+struct bucket_topics {
+    struct map by_id; /* of the topics that have, or may have, objects */
+    struct list due;  /* of those, the ones with work */
+    struct core_timer timer;
+    struct broker_topic_listener local, cluster;
+    struct tier_job job;
+    struct bucket_topic *current; /* NULL if no job runs */
+    struct uuid id;               /* this and the next three belong to the job */
+    bool purges;
+    uint32_t crc;
+    struct text description; /* empty: it is deleted */
+    unsigned failures;
+    struct diag problem; /* empty after a success */
+    bool lacks_memory;   /* while the catalogue was read */
+};
+
 struct bucket {
     struct bucket_options options;
     struct core *core;
     struct tier_pool *pool;
+    struct tier *tier;
     struct bucket_probe probe;
+    struct bucket_topics topics;
+    struct bucket_restore *restore; /* NULL without the option restores */
 };
+
+/* --- topics.c --- */
+NODISCARD enum err bucket_topics_open(struct bucket *bucket);
+void bucket_topics_start(struct bucket *bucket);
+void bucket_topics_stop(struct bucket *bucket);
+void bucket_topics_close(struct bucket *bucket);
+bool bucket_topics_is_deleted(const struct bucket *bucket, const struct uuid *id);
+/* The key of a topic's description. The suffix is "json", or "sealed" if it is encrypted. */
+struct bucket_key {
+    char text[sizeof(BUCKET_TOPICS_DIR) + UUID_TEXT_SIZE + sizeof(".sealed")];
+};
+struct bucket_key bucket_topics_key(const struct uuid *id, bool is_sealed);
+
+/* --- restore.c --- */
+NODISCARD enum err bucket_restore_open(struct bucket *bucket);
+void bucket_restore_close(struct bucket *bucket);
 
 /* --- probe.c --- */
 void bucket_probe_init(struct bucket *bucket);

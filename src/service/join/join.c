@@ -25,6 +25,8 @@ const char *join_obstacle(const struct join *join, const struct broker_topic *to
     return topic->stream_config ? jetstream_join_obstacle(join->options.jetstream, topic)
            : broker_topic_name_is_hidden(topic->name)
                ? "it belongs to an account other than $G, or is visible only to NATS"
+           : topic->config->remote_storage_enable
+               ? "it uses tiered storage, and its objects are named by its local id"
            : topic->binding ? "it is bound to subjects (nats.subjects)"
                             : NULL;
 }

@@ -12,6 +12,7 @@
 #include "mqtt/session/session.h"
 #include "mqtt/shard/shard.h"
 #include "nats/report/report.h"
+#include "service/bucket/bucket.h"
 #include "service/continuous/report.h"
 #include "service/monitor/health.h"
 #include "service/postgres/postgres.h"
@@ -227,6 +228,7 @@ static void add_leat(const struct metrics *metrics, struct text *out)
         continuous_report_metrics(pages->options.continuous, out);
     postgres_report_metrics(pages->options.postgres, out);
     add_mqtt(pages->options.mqtt, out);
+    bucket_report_metrics(pages->options.bucket, out);
     repair_report_metrics(pages->options.repair, out);
     text_add(out, text_slice(&metrics->sorted));
 }

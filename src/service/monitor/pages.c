@@ -14,6 +14,7 @@
 #include "lib/base/subject.h"
 #include "nats/leaf/leaf.h"
 #include "nats/report/report.h"
+#include "service/bucket/bucket.h"
 #include "service/monitor/metrics.h"
 
 #define CONNZ_LIMIT_DEFAULT 1024
@@ -380,8 +381,8 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
                     (int)topic.size, (const char *)topic.data, partition, first, next - 1);
 }
 
-/* Lost records and full memory are warnings: the server still serves, and a restart cures neither.
- */
+/* Lost records, full memory and a failing bucket are warnings: the server still serves, and a
+ * restart cures none of them. */
 static void add_warning(const struct monitor_pages *pages, struct json_writer *w)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);
@@ -404,6 +405,7 @@ static void add_warning(const struct monitor_pages *pages, struct json_writer *w
     size_t wanted_size = budget_wanted_size(budget);
     if (wanted_size > 0)
         text_add_format(&damages.words, ": set 'memory' to %zu MiB", wanted_size >> 20);
+    bucket_report_warning(pages->options.bucket, &damages.words);
     json_string_nonempty(w, "warning", text_slice(&damages.words));
     w->out->failed |= damages.words.failed;
     text_deinit(&damages.words);

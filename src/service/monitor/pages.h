@@ -30,6 +30,7 @@ struct monitor_pages_options {
     struct schemas *schemas;       /* NULL: there is no schema registry */
     struct continuous *continuous; /* may be NULL */
     struct mqtt_service *mqtt;     /* may be NULL */
+    struct bucket *bucket;         /* may be NULL */
     struct postgres *postgres;     /* may be NULL */
     const struct monitor_registry_metrics *registry_metrics;
     const bool *draining; /* clients are being sent away; core 0's */

@@ -6,6 +6,7 @@
 #include "jetstream/report.h"
 #include "mqtt/session/session.h"
 #include "nats/leaf/leaf.h"
+#include "service/bucket/bucket.h"
 #include "service/monitor/pages.h"
 #include "service/postgres/postgres.h"
 #include "service/repair/repair.h"
@@ -26,6 +27,16 @@ struct admin_call {
 
 void store_commit_times(const struct store *store, struct histogram *out)
 {
+}
+
+void bucket_report_warning(const struct bucket *bucket, struct text *out)
+{
+    CHECK(!bucket);
+}
+
+void bucket_report_metrics(const struct bucket *bucket, struct text *out)
+{
+    CHECK(!bucket);
 }
 
 void repair_report_metrics(const struct repair *repair, struct text *out)

@@ -263,6 +263,9 @@ static void part_done(struct broker_call *read_call)
     } else if (err == ERR_OUT_OF_RANGE) {
         err = ERR_OK; /* it was set beyond the end, which will come there */
         cursor->limit = read->offset;
+    } else if (err == ERR_LOADING) {
+        err = ERR_OK; /* the records are on their way from the bucket, and the client asks again */
+        call->is_over = true;
     } else if (!err && read->store.size > 0) {
         is_again = part_found(part);
     } else if ((!err || err == ERR_CORRUPT) && read->store.offset_next > read->offset) {

@@ -1,0 +1,348 @@
+// Describes the tiered topics in the bucket, and deletes the objects of deleted topics.
+// SPDX-License-Identifier: Apache-2.0
+//
+// The description "topics/TOPICID.json" is {"version": 1, "name", "partitions", "settings": {}}.
+// With a key it is encrypted, and ends in ".sealed". The catalogue has the key "tier/" and the
+// topic id (16 bytes) for each such local topic, and for each deleted cluster topic that may still
+// have objects. Its value is a version byte, 1. An entry without a topic is a deletion.
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/cluster.h"
+#include "broker/tier.h"
+#include "lib/base/backoff.h"
+#include "lib/base/crc32c.h"
+#include "lib/base/slice_prefix.h"
+#include "lib/base/units.h"
+#include "lib/json/json.h"
+#include "service/bucket/state.h"
+
+#define FACT_PREFIX      "tier/"
+#define FACT_PREFIX_SIZE (sizeof(FACT_PREFIX) - 1)
+#define RETRY_NS         (NS_PER_S / 2)
+#define RETRY_NS_MAX     (30 * NS_PER_S)
+
+/* A copy that was in flight can arrive after a purge, which is therefore repeated. */
+static const uint64_t purge_pauses_ns[] = {2 * NS_PER_S, 10 * NS_PER_S, 300 * NS_PER_S};
+
+struct bucket_topic {
+    struct list node; /* in due */
+    struct bucket *bucket;
+    struct uuid id;
+    bool is_deleted;
+    bool is_recorded; /* in the catalogue */
+    bool is_storing;
+    bool is_described;
+    uint32_t crc; /* of the description in the bucket */
+    unsigned purge_count;
+    uint64_t due_ns;
+};
+
+struct bucket_key bucket_topics_key(const struct uuid *id, bool is_sealed)
+{
+    struct bucket_key key;
+    char text[UUID_TEXT_SIZE + 1];
+    uuid_to_text(id, text);
+    (void)snprintf(key.text, sizeof(key.text), BUCKET_TOPICS_DIR "%s.%s", text,
+                   is_sealed ? "sealed" : "json");
+    return key;
+}
+
+static struct slice map_key(const struct uuid *id)
+{
+    return slice_make(id->bytes, sizeof(id->bytes));
+}
+
+static void schedule(struct bucket_topic *topic, uint64_t delay_ns)
+{
+    struct bucket *bucket = topic->bucket;
+    topic->due_ns = core_now_ns(bucket->core) + delay_ns;
+    list_remove(&topic->node);
+    if (delay_ns == 0)
+        list_push_front(&bucket->topics.due, &topic->node);
+    else
+        list_push_back(&bucket->topics.due, &topic->node);
+    if (bucket->topics.failures == 0 || !core_timer_is_set(&bucket->topics.timer))
+        core_timer_set(bucket->core, &bucket->topics.timer, core_now_ns(bucket->core));
+}
+
+/* Returns NULL if out of memory. */
+static struct bucket_topic *topic_get(struct bucket *bucket, const struct uuid *id)
+{
+    struct bucket_topic *topic = map_get(&bucket->topics.by_id, map_key(id));
+    if (topic || !(topic = malloc(sizeof(*topic))))
+        return topic;
+    *topic = (struct bucket_topic){.bucket = bucket, .id = *id};
+    list_init(&topic->node);
+    if (map_put(&bucket->topics.by_id, map_key(&topic->id), topic, NULL))
+        return topic;
+    free(topic);
+    return NULL;
+}
+
+bool bucket_topics_is_deleted(const struct bucket *bucket, const struct uuid *id)
+{
+    const struct bucket_topic *topic = map_get(&bucket->topics.by_id, map_key(id));
+    return topic && topic->is_deleted;
+}
+
+/* --- the catalogue ---------------------------------------------------------------------------- */
+
+static void fact_put(struct bucket_topic *topic, struct slice value, store_done_fn done)
+{
+    uint8_t key[FACT_PREFIX_SIZE + sizeof(topic->id.bytes)];
+    memcpy(key, FACT_PREFIX, FACT_PREFIX_SIZE);
+    memcpy(key + FACT_PREFIX_SIZE, topic->id.bytes, sizeof(topic->id.bytes));
+    store_fact_put(topic->bucket->options.store, slice_make(key, sizeof(key)), value, done, topic);
+}
+
+static void fact_stored(void *arg, enum err err)
+{
+    struct bucket_topic *topic = arg;
+    topic->is_storing = false;
+    topic->is_recorded = !err;
+    if (!tier_pool_is_stopped(topic->bucket->pool))
+        schedule(topic, err ? RETRY_NS_MAX : 0);
+}
+
+static void record(struct bucket_topic *topic)
+{
+    if (topic->is_recorded || topic->is_storing)
+        return;
+    topic->is_storing = true;
+    fact_put(topic, SLICE_LITERAL("\1"), fact_stored);
+}
+
+/* After an error, the next start purges once more. */
+static void fact_removed(void *arg, enum err err)
+{
+}
+
+static void topic_forget(struct bucket_topic *topic)
+{
+    fact_put(topic, SLICE_NULL, fact_removed);
+    list_remove(&topic->node);
+    (void)map_remove(&topic->bucket->topics.by_id, map_key(&topic->id));
+    free(topic);
+}
+
+static void fact_found(void *arg, struct slice key, struct slice value)
+{
+    struct bucket *bucket = arg;
+    struct uuid id;
+    if (key.size != FACT_PREFIX_SIZE + sizeof(id.bytes) ||
+        !slice_has_prefix_text(key, FACT_PREFIX) || !slice_equal_text(value, "\1"))
+        return;
+    memcpy(id.bytes, key.data + FACT_PREFIX_SIZE, sizeof(id.bytes));
+    struct bucket_topic *topic = topic_get(bucket, &id);
+    bucket->topics.lacks_memory |= !topic;
+    if (topic)
+        topic->is_recorded = topic->is_deleted = true; /* until the broker has shown the topic */
+}
+
+/* --- jobs ------------------------------------------------------------------------------------- */
+
+static enum err job_run(struct tier_job *job, struct s3_client *client)
+{
+    struct bucket *bucket = CONTAINER_OF(job, struct bucket, topics.job);
+    struct bucket_topics *topics = &bucket->topics;
+    const struct tier_key *key = tier_key(bucket->tier);
+    const struct bucket_key name = bucket_topics_key(&topics->id, key->id != 0);
+    struct text *text = &topics->description;
+    struct os *os = bucket->options.s3.os;
+    uint8_t salt[16];
+    enum err err = tier_topic_check(bucket->tier, client, &topics->id, &job->diag);
+    os->ops->random(os, salt, sizeof(salt));
+    if (!err && text->size > 0 && key->id && !tier_seal_text(key, name.text, salt, text))
+        err = ERR_NO_MEMORY;
+    if (!err)
+        err = text->size > 0 ? s3_put(client, name.text,
+                                      &(struct s3_body){.size = text->size, .data = text->data})
+                             : s3_delete(client, name.text);
+    if (!err && key->id) /* from the time before the key */
+        err = s3_delete(client, bucket_topics_key(&topics->id, false).text);
+    if (!err && topics->purges)
+        err = tier_topic_purge(bucket->tier, client, &topics->id, &job->diag);
+    return err;
+}
+
+static void job_done(struct tier_job *job)
+{
+    struct bucket *bucket = CONTAINER_OF(job, struct bucket, topics.job);
+    struct bucket_topics *topics = &bucket->topics;
+    struct bucket_topic *topic = topics->current;
+    /* The objects of a topic that another server has restored are that server's. */
+    bool has_failed = job->err && job->err != ERR_AGAIN && job->err != ERR_FENCED;
+    topics->current = NULL;
+    if (tier_pool_is_stopped(bucket->pool))
+        return;
+    if (has_failed && topics->failures == 0)
+        log_warn(core_logger(bucket->core), "bucket", "cannot %s a topic in the bucket: %s",
+                 topics->purges ? "delete" : "describe", job->diag.text);
+    diag_set(&topics->problem, "%s", has_failed ? job->diag.text : "");
+    uint64_t pause_ns = has_failed ? backoff_delay(RETRY_NS, RETRY_NS_MAX, topics->failures) : 0;
+    topics->failures = has_failed ? topics->failures + 1 : 0;
+    core_timer_set(bucket->core, &topics->timer, core_now_ns(bucket->core) + pause_ns);
+    topic->is_described = !has_failed && !topics->purges;
+    topic->crc = topics->crc;
+    if (has_failed || job->err == ERR_AGAIN)
+        schedule(topic, 1);
+    else if (topics->purges && topic->purge_count < COUNT_OF(purge_pauses_ns))
+        schedule(topic, purge_pauses_ns[topic->purge_count++]);
+    else if (topics->purges && topic->is_deleted && !topic->is_storing)
+        topic_forget(topic);
+}
+
+/* The limits are always included: a restoring server with other defaults must not delete records.
+ */
+static void setting_add(void *arg, const struct config_entry *entry)
+{
+    if (entry->source == CONFIG_SOURCE_TOPIC || strcmp(entry->name, "cleanup.policy") == 0 ||
+        strcmp(entry->name, "retention.ms") == 0 || strcmp(entry->name, "retention.bytes") == 0)
+        json_text(arg, entry->name, entry->value);
+}
+
+static void describe(struct core *core, const struct broker_topic *topic, struct text *out)
+{
+    struct json_writer *w = JSON_WRITER(out, JSON_PLAIN);
+    json_object(w, NULL);
+    json_int(w, "version", 1);
+    json_string(w, "name", topic->name);
+    json_uint(w, "partitions", topic->partition_count);
+    json_object(w, "settings");
+    broker_topic_config_each(core, topic, setting_add, w);
+    json_end(w);
+    json_end(w);
+}
+
+static void job_start(struct bucket *bucket, struct bucket_topic *topic)
+{
+    struct bucket_topics *topics = &bucket->topics;
+    const struct broker_topic *live =
+        broker_topic_find_id(bucket->core, BROKER_SCOPE_BOTH, &topic->id);
+    text_deinit(&topics->description);
+    text_init(&topics->description);
+    if (topic->is_deleted || (live && !broker_topic_is_in_cluster(bucket->core, live)))
+        record(topic);
+    if (topic->is_deleted ? !topic->is_recorded || live : !live) /* invariant 1 */
+        return;
+    if (live && live->config->remote_storage_enable && !live->stream_config)
+        describe(bucket->core, live, &topics->description);
+    topics->crc = crc32c(0, topics->description.data, topics->description.size);
+    if (topics->description.failed) {
+        schedule(topic, RETRY_NS);
+    } else if (topic->is_deleted || !topic->is_described || topic->crc != topics->crc) {
+        topics->current = topic;
+        topics->id = topic->id;
+        topics->purges = topic->is_deleted;
+        topics->job = (struct tier_job){.run = job_run, .done = job_done};
+        tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_LIST, &topics->job);
+    }
+}
+
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct bucket *bucket = CONTAINER_OF(timer, struct bucket, topics.timer);
+    uint64_t next_ns = UINT64_MAX;
+    if (bucket->topics.current || bucket->options.restores)
+        return;
+    list_for_each (node, &bucket->topics.due) {
+        struct bucket_topic *topic = LIST_ENTRY(node, struct bucket_topic, node);
+        next_ns = MIN(next_ns, topic->due_ns);
+        if (topic->due_ns <= core_now_ns(core)) {
+            list_remove(node);
+            job_start(bucket, topic);
+            break;
+        }
+    }
+    if (next_ns < UINT64_MAX && !bucket->topics.current)
+        core_timer_set(core, timer, next_ns);
+}
+
+/* --- the broker's topics ---------------------------------------------------------------------- */
+
+static void topic_changed(struct bucket *bucket, const struct broker_topic *version, bool is_local,
+                          bool is_deleted)
+{
+    const struct broker_topic_config *config = version->config;
+    if (!broker_settings_now(bucket->core)->has_tier ||
+        (!config->remote_storage_enable && !config->remote_log_delete_on_disable &&
+         !map_get(&bucket->topics.by_id, map_key(&version->id))))
+        return;
+    struct bucket_topic *topic = topic_get(bucket, &version->id);
+    if (!topic) {
+        log_error(core_logger(bucket->core), "bucket", "cannot track the topic %.*s: %s",
+                  (int)version->name.size, (const char *)version->name.data,
+                  err_text(ERR_NO_MEMORY));
+        return;
+    }
+    if (!is_local && !is_deleted && topic->is_deleted) { /* its metadata has been restored */
+        fact_put(topic, SLICE_NULL, fact_removed);
+        topic->is_recorded = false;
+    }
+    topic->is_deleted = is_deleted;
+    if (is_local || is_deleted)
+        record(topic);
+    schedule(topic, 0);
+}
+
+static void local_changed(struct broker_topic_listener *listener, const struct broker_topic *before,
+                          const struct broker_topic *after)
+{
+    topic_changed(CONTAINER_OF(listener, struct bucket, topics.local), after ? after : before, true,
+                  !after);
+}
+
+/* A node that leaves its cluster loses all topics from view, although none is deleted. */
+static void cluster_changed(struct broker_topic_listener *listener,
+                            const struct broker_topic *before, const struct broker_topic *after)
+{
+    struct bucket *bucket = CONTAINER_OF(listener, struct bucket, topics.cluster);
+    if (after || broker_tier_is_absent(bucket->core, &before->id))
+        topic_changed(bucket, after ? after : before, false, !after);
+}
+
+enum err bucket_topics_open(struct bucket *bucket)
+{
+    struct bucket_topics *topics = &bucket->topics;
+    map_init(&topics->by_id, core_random(bucket->core));
+    list_init(&topics->due);
+    list_init(&topics->local.node);
+    list_init(&topics->cluster.node);
+    core_timer_init(&topics->timer, timer_run);
+    store_fact_each(bucket->options.store, fact_found, bucket);
+    return topics->lacks_memory ? ERR_NO_MEMORY : ERR_OK;
+}
+
+void bucket_topics_start(struct bucket *bucket)
+{
+    struct core *core = bucket->core;
+    struct bucket_topic *topic;
+    bucket->topics.local.changed = local_changed;
+    bucket->topics.cluster.changed = cluster_changed;
+    broker_topic_listen(core, &bucket->topics.local);
+    broker_cluster_listen(core, &bucket->topics.cluster);
+    for (size_t position = 0; (topic = map_next(&bucket->topics.by_id, &position));) {
+        topic->is_deleted = !broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &topic->id);
+        schedule(topic, 0);
+    }
+    for (const struct broker_topic *each = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
+         each; each = broker_topic_after(core, BROKER_SCOPE_LOCAL, each->name))
+        topic_changed(bucket, each, true, false);
+}
+
+void bucket_topics_stop(struct bucket *bucket)
+{
+    list_remove(&bucket->topics.local.node);
+    list_remove(&bucket->topics.cluster.node);
+    core_timer_cancel(bucket->core, &bucket->topics.timer);
+}
+
+void bucket_topics_close(struct bucket *bucket)
+{
+    struct bucket_topic *topic;
+    for (size_t position = 0; (topic = map_next(&bucket->topics.by_id, &position));)
+        free(topic);
+    map_deinit(&bucket->topics.by_id);
+    text_deinit(&bucket->topics.description);
+}
