@@ -31,7 +31,7 @@ class Credentials(http.server.BaseHTTPRequestHandler):
             ("GET", roles): has_token and "role",
             ("GET", roles + "role"): has_token and json.dumps(secret),
             ("GET", "/task"): self.headers["Authorization"] == "pod" and json.dumps(secret),
-            ("POST", "/"): "WebIdentityToken=jwt" in body and f"<Credentials>{fields}</Credentials>",
+            ("POST", "/"): "IdentityToken=jwt" in body and f"<Credentials>{fields}</Credentials>",
         }.get((self.command, self.path)) or ""
         self.send_response(200 if text else 403)
         self.send_header("Content-Length", len(text))
@@ -105,7 +105,8 @@ class Client(unittest.TestCase):
         for settings, variables in (
                 ("", {"ACCESS_KEY_ID": bucket.ACCESS_KEY, "SECRET_ACCESS_KEY": bucket.SECRET_KEY}),
                 (f'credentials_file: "{file}", profile: mine', {"ACCESS_KEY_ID": "ignored"}),
-                (f'sts_endpoint: "{url}"', {"WEB_IDENTITY_TOKEN_FILE": str(token), "ROLE_ARN": "r"}),
+                (f'sts_endpoint: "{url}"',
+                 {"WEB_IDENTITY_TOKEN_FILE": str(token), "ROLE_ARN": "r"}),
                 (f'credentials: instance, metadata_url: "{url}"', {}),
                 ("credentials: container", {"CONTAINER_CREDENTIALS_FULL_URI": f"{url}/task",
                                             "CONTAINER_AUTHORIZATION_TOKEN": "pod"})):

@@ -6,6 +6,7 @@ include(${CMAKE_SOURCE_DIR}/test/lib/talk.cmake)
 
 leat_talk(NAME talk_cluster SCRIPT member.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_metadata SCRIPT metadata.py LABEL talk TIMEOUT 180)
+leat_talk(NAME talk_cluster_tiering SCRIPT tiering.py LABEL talk TIMEOUT 240)
 leat_talk(NAME talk_cluster_founding SCRIPT founding.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_shared_name SCRIPT shared_name.py LABEL talk TIMEOUT 180)
 leat_talk(NAME talk_cluster_caught_up SCRIPT caught_up.py LABEL talk TIMEOUT 180)

@@ -10,6 +10,7 @@ import urllib.request
 import tables
 from tables import code
 
+from lib import bucket
 from lib import exposition
 from lib import jetstream
 from lib import leatd
@@ -85,10 +86,11 @@ def check_complete(page):
 
 def page():
     port, mqtt_port = leatd.free_port(), leatd.free_port()
-    server = leatd.Server(nats=True, cores=1, config=(
+    store = bucket.Bucket()
+    server = leatd.Server(nats=True, cores=1, config=store.config() + (
         f"http: 127.0.0.1:{port}\npostgres: 127.0.0.1:{leatd.free_port()}\n"
         f"mqtt {{ listen: 127.0.0.1:{mqtt_port} }}\n"))
-    with contextlib.closing(server):
+    with store, contextlib.closing(server):
         server.start()
         use(server, port)
         device.Device(mqtt_port, "d").leave()

@@ -81,8 +81,8 @@ def broker_section(broker):
 def topic_section(broker):
     lines = [[*typed(name, kind, *rest), code(broker[synonym][1])]
              for _, kind, _, name, synonym, *rest in rows("broker/topic_config.def")]
-    lines += [[code(name), TYPES[kind], code(value), "Other values are refused.", ""]
-              for _, kind, name, value in rows("broker/topic_fixed.def")]
+    lines += [[code(name), TYPES["BOOL"], code("false"), doc, ""]
+              for _, _, name, doc in rows("broker/topic_switches.def")]
     lines += [["`nats.subjects`", "list", "", "NATS subjects that are bound to the topic.", ""],
               ["`nats.stream`", "string", "", "The configuration of a JetStream stream.", ""]]
     return table("Topics", "Set these with `leat topic config`, or under `topics` in `leat.conf`. "

@@ -78,6 +78,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_GET = do_HEAD = do_PUT = do_DELETE = serve
 
 
+def id_text(topic_id):
+    """Returns a topic's id as it appears in keys."""
+    return base64.urlsafe_b64encode(topic_id).decode()[:22]
+
+
 def error(status, code):
     return status, {}, f"<Error><Code>{code}</Code></Error>".encode()
 

@@ -27,6 +27,9 @@ JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required user_{0
 KEYS = {"cert_file": "@PKI@/server.crt", "key_file": "@PKI@/server.key", "ca_file": "@PKI@/ca.crt"}
 OTHER_KEYS = {**KEYS, "cert_file": "@PKI@/one.crt", "key_file": "@PKI@/one.key"}
 SWITCH = (True, False)
+# No request is made without a tiered topic.
+BUCKET_KEYS = {"url": "s3://b", "endpoint": "http://127.0.0.1:@FIRST@", "access_key_id": "a",
+               "secret_access_key": "s"}
 A, G = {"user": "a", "pass": "a"}, {"user": "g", "pass": "g"}
 
 
@@ -107,6 +110,7 @@ SERVER = within("plain", {
     "postgres": alone(*addresses()),
     "console": ({"read_only": True}, {"trusted_networks": "10.0.0.0/8"}),
     "encryption": alone({"key": "1" * 32}, {"key": "2" * 32}),
+    "bucket": alone(*({**BUCKET_KEYS, "url": f"s3://{name}"} for name in ("one", "two"))),
     "masking": ({"hash_key_file": "@PKI@/one.key"}, {"hash_key_file": "@PKI@/two.key"}),
     "monitoring": alone({"login": True}, {"login": False}),
     "kafka": elsewhere("server/reloads.py::test_the_broker"),
@@ -120,6 +124,13 @@ ENCRYPTION = within("plain", {
     "key_command": unstarted(["cat", "one"], ["cat", "two"], alias="encryption"),
     "previous_key_file": elsewhere("seams/encrypted.py::test_online_rotation"),
 })
+
+BUCKET = {name: unstarted(*pair, needs={"bucket": BUCKET_KEYS}) for name, pair in {
+    "url": ("s3://one", "s3://two"), "endpoint": addresses("http://127.0.0.1:{}"),
+    "region": ("one", "two"), "path_style": SWITCH, "ca_file": paths("ca"), "timeout_ms": (1, 2),
+    "access_key_id": ("one", "two"), "credentials_file": paths("keys"), "profile": ("one", "two"),
+    "identity_token_file": paths("token"), "key_file": ("@PKI@/one.key", "@PKI@/two.key"),
+}.items()} | {"credentials": elsewhere("bucket/client.py::test_each_source_of_credentials")}
 
 KAFKA_ACCESS = within("plain", {
     "listeners": alone(*addresses(), alias="kafka.listen"),
@@ -359,6 +370,7 @@ JETSTREAM = within("plain", {
 TABLES = {
     "Server": ((), SERVER),
     "The block encryption": (("encryption",), ENCRYPTION),
+    "The block bucket": (("bucket",), BUCKET),
     "Kafka listeners and access": (("kafka",), KAFKA_ACCESS),
     "Kafka TLS": (("kafka",), KAFKA_TLS),
     "Kafka SASL": (("kafka",), KAFKA_SASL),

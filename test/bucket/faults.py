@@ -1,0 +1,277 @@
+"""Tiered storage on one server with outages, kills, a lost disk, an old backup and encryption."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import pathlib
+import random
+import shutil
+import tempfile
+import unittest
+
+from lib import bucket
+from lib import case
+from lib import command
+from lib import disk
+from lib import leatd
+from lib import raw
+from lib import tiered
+
+KILLS = int(os.environ.get("LEAT_KILLS", "4"))
+SEED = int(os.environ.get("LEAT_SEED", "1"))
+SAMPLE = pathlib.Path(__file__).parents[1] / "upgrade/tiered-killed.tar.xz"
+STORAGE_ERROR = 56
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.bucket = self.enterContext(bucket.Bucket())
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.more = "timeout_ms: 1000"
+
+    def node(self, *args, **options):
+        server = leatd.Server(args, cores=2, **options)
+        server.http_port = leatd.free_port()
+        server.config = f"http: 127.0.0.1:{server.http_port}\n{self.bucket.config(more=self.more)}"
+        self.addCleanup(self.close, server)
+        return server
+
+    def close(self, server):
+        if case.has_failed(self):
+            print(server.tail(), *self.bucket.objects, sep="\n")
+        server.close()
+
+    def begin(self, server, name="orders", partitions=1):
+        with raw.Client(server.start().port) as client:
+            self.assertEqual(client.create_topic(name, partitions, tiered.SETTINGS)[0], 0)
+        return tiered.Log(name, server.port)
+
+    def objects(self):
+        return sorted(key for key in list(self.bucket.objects) if key.endswith(".v1"))
+
+    def wait_warning(self, server, text):
+        case.eventually(lambda: text in tiered.warning(server.http_port), tiered.WAIT_S, 0.05,
+                        lambda: tiered.warning(server.http_port))
+
+
+class FaultsTest(Case):
+    def test_an_outage_delays_only_copies_and_old_reads(self):
+        server = self.node()
+        log = self.begin(server)
+        log.fill(2)
+        local = log.wait_tiered()
+        self.bucket.fault = lambda *_: 503
+        server.restart()
+        log.fill(2)
+        self.wait_warning(server, "orders partition 0")
+        self.assertRegex(tiered.page(server.http_port, "/metrics"), r"leat_bucket_problems [12]")
+        with log.client() as client:
+            part = log.fetch(0, client)
+        self.assertEqual((part["error_code"], part["records"] or b"", part["log_start_offset"]),
+                         (0, b"", 0))
+        self.assertEqual(log.offset(tiered.EARLIEST_LOCAL), local)
+        self.assertEqual(len(log.read(local, len(log.sent))), len(log.sent) - local)
+        self.bucket.fault = lambda *_: None
+        log.wait_tiered()
+        log.check()
+        case.eventually_equal(lambda: tiered.warning(server.http_port), "", tiered.WAIT_S)
+
+        self.bucket.fault = lambda *_: "stall"
+        log.fill(1)
+        self.assertEqual(server.stop(), 0)
+        server.config = ""
+        server.start()
+        with log.client() as client:
+            self.assertEqual(log.fetch(0, client)["error_code"], STORAGE_ERROR)
+        self.assertEqual(log.offset(tiered.EARLIEST), 0)
+
+    def test_kills_and_failing_requests_lose_nothing_and_leave_nothing(self):
+        dice = random.Random(SEED)
+        server = self.node()
+        log = self.begin(server)
+        self.bucket.page_size = 3
+        self.bucket.fault = lambda *_: dice.choice(bucket.FAULTS) if dice.random() < 0.1 else None
+        for _ in range(KILLS):
+            count = len(self.bucket.requests) + dice.randint(1, 6)
+            log.fill(2)
+            case.eventually(lambda count=count: len(self.bucket.requests) >= count, tiered.WAIT_S,
+                            0.001)
+            server.restart(kill=True)
+        log.wait_tiered()
+        log.check()
+        self.bucket.fault = lambda *_: 500
+        with log.client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        server.kill()
+        self.bucket.fault = lambda *_: None
+        server.start()
+        case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
+
+    def test_an_encrypted_server_uploads_nothing_in_clear(self):
+        key = self.folder / "bucket.key"
+        key.write_text("0123456789" * 4)
+        self.more += f'\nkey_file: "{key}"'
+        server = self.node()
+        server.encryption = leatd.ENCRYPTION
+        log = self.begin(server)
+        log.fill(4)
+        end = log.wait_tiered()
+        log.check()
+        case.eventually(lambda: any("topics/" in key for key in list(self.bucket.objects)),
+                        tiered.WAIT_S)
+        self.assertEqual(server.stop(), 0)
+        for name, data in self.bucket.objects.items():
+            for secret in (tiered.MARKER, b"orders", tiered.filler(1)[100:140]):
+                self.assertNotIn(secret, name.encode() + data)
+
+        first = self.objects()[0]
+        intact = self.bucket.objects[first]
+        self.bucket.objects[first] = intact[:70_000] + b"changed" + intact[70_007:]
+        restored = self.node("--recover", "bucket").start()
+        log.port, log.sent = restored.port, {n: log.sent[n] for n in range(end)}
+        with log.client() as client:
+            self.assertFalse(log.fetch(0, client)["records"])
+        self.wait_warning(restored, "is damaged")
+        self.bucket.objects[first] = intact
+        log.check()
+        key.write_text("another key" * 4)
+        with self.assertRaisesRegex(leatd.ServerError, "needs another key"):
+            self.node("--recover", "bucket").start()
+
+    def test_a_server_without_a_bucket_refuses_the_setting(self):
+        server = self.node()
+        server.config = ""
+        with raw.Client(server.start().port) as client:
+            self.assertIn("needs a server with the block bucket",
+                          client.create_topic("orders", 1, tiered.SETTINGS)[1])
+
+
+class RestoreTest(Case):
+    def test_an_empty_machine_serves_the_topics_and_names_the_gaps(self):
+        old = self.node()
+        log = self.begin(old, partitions=3)
+        log.fill(5)
+        end = log.wait_tiered()
+        with log.client() as client:
+            _, producer, _ = client.init_producer_id()
+            self.assertEqual(client.delete_records(log.name, 0, 2), (2, 0))
+        case.eventually(lambda: any("start-" in key for key in list(self.bucket.objects)),
+                        tiered.WAIT_S)
+        missing = self.objects()[1]
+        last, first = (int(each) for each in missing.split("/")[-1].split("-")[:2])
+        data = self.bucket.objects.pop(missing)
+
+        new = self.node("--recover", "bucket").start()
+        for text in (f"orders partition 0: it starts at offset 2; any records from offset {end} on",
+                     f"offsets {first} to {last - 1};", "with 1 missing range"):
+            self.assertIn(text, new.tail())
+        self.bucket.objects[missing] = data
+        copy = tiered.Log(log.name, new.port)
+        copy.sent = {offset: log.sent[offset] for offset in range(end)}
+        new.args = []
+        new.restart(kill=True)
+        with copy.client() as client:
+            self.assertEqual(len(client.metadata([log.name])[log.name][1]), 3)
+            self.assertEqual(client.describe_topic(log.name)["local.retention.bytes"], "1")
+            self.assertGreater(client.init_producer_id()[1], producer + 1000)
+        self.assertEqual(copy.append(tiered.filler(4)), end)
+        self.assertEqual(copy.read(end, end + 1)[end].epoch, 1)
+        copy.fill(2)
+        copy.wait_tiered()
+
+        # The earlier server still runs, but may neither write nor delete.
+        before = self.objects()
+        log.fill(2)
+        self.wait_warning(old, "the bucket fails")
+        with log.client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        count = len(self.bucket.requests)
+        case.eventually(lambda: len(self.bucket.requests) > count + 1, tiered.WAIT_S)
+        self.assertEqual(self.objects(), before)
+        copy.check(2)
+
+    def test_an_old_backup_detects_the_newer_bucket_and_continues_after_it(self):
+        old = self.node()
+        log = self.begin(old)
+        log.fill(2)
+        log.wait_tiered()
+        done = command.run(old.address, "backup", f"{self.folder}/data", "--data", str(old.data))
+        self.assertEqual(done.code, 0, done.err)
+        shutil.copytree(self.folder / "data", self.folder / "other/data")
+        log.fill(3)
+        end = log.wait_tiered()
+        old.kill()
+        before = self.objects()
+
+        # Without the option it takes other records at the same offsets, and must keep them.
+        other = self.node(folder=self.folder / "other").start()
+        fork = tiered.Log(log.name, other.port)
+        fork.sent = {offset: log.sent[offset] for offset in range(12)}
+        for _ in range(20):
+            fork.append(tiered.filler(4))
+        self.wait_warning(other, "--recover bucket")
+        fork.check()
+        self.assertEqual(self.objects(), before)
+        other.args = ["--recover", "bucket"]
+        with self.assertRaisesRegex(leatd.ServerError, "cannot be confirmed"):
+            other.restart()
+
+        new = self.node("--recover", "bucket", folder=self.folder).start()
+        log.port, log.sent = new.port, {offset: log.sent[offset] for offset in range(end)}
+        log.fill(2)
+        log.wait_tiered()
+        new.restart()
+        self.assertIn("is not behind the bucket", new.tail())
+        log.check()
+
+    def test_an_unreachable_or_empty_bucket_is_no_restore(self):
+        with self.assertRaisesRegex(leatd.ServerError, "describes no topic"):
+            self.node("--recover", "bucket").start()
+        self.bucket.fault = lambda *_: 403
+        with self.assertRaisesRegex(leatd.ServerError, "status 403"):
+            self.node("--recover", "bucket").start()
+
+    def test_the_stored_sample_is_readable(self):
+        # The sample has the data directory of a killed server, and its bucket. The topic `clear`
+        # was written before the key had been set.
+        shutil.unpack_archive(SAMPLE, self.folder)
+        root = self.folder / "bucket"
+        self.bucket.objects = {str(file.relative_to(root)): file.read_bytes()
+                               for file in root.rglob("*") if file.is_file()}
+        self.more += f'\nkey_file: "{self.folder}/bucket.key"'
+        for server in (self.node(folder=self.folder), self.node("--recover", "bucket")):
+            server.start()
+            for name in ("clear", "sealed"):
+                log = tiered.Log(name, server.port)
+                self.assertEqual(log.offset(tiered.EARLIEST_LOCAL), 6)
+                self.assertEqual([next(each.records())[2] for each in log.read(0, 6).values()],
+                                 [b"%d" % number for number in range(6)])
+            server.kill()
+
+
+class FullDiskTest(Case):
+    def test_writes_continue_until_the_disk_is_full_and_after_the_outage(self):
+        disk.mount(self.folder, 160 << 20)
+        self.addCleanup(disk.unmount, self.folder)
+        server = self.node(folder=self.folder)
+        server.cores = 1
+        self.bucket.fault = lambda *_: 503
+        log = self.begin(server)
+        with log.client() as client:
+            for name, value in (("local.retention.bytes", "-1"), ("segment.bytes", "8000000")):
+                self.assertEqual(client.alter_topic(log.name, name, value)[0], 0)
+
+            def is_refused():
+                code, offset, *_ = client.produce(log.name, 0, tiered.filler(0))
+                log.sent |= {} if code else {offset: tiered.filler(0)}
+                return code
+            self.assertEqual(case.eventually(is_refused, tiered.WAIT_S), STORAGE_ERROR)
+        self.assertEqual(log.offset(tiered.EARLIEST_LOCAL), 0)
+        self.bucket.fault = lambda *_: None
+        log.append(tiered.filler(1))
+        self.assertGreater(log.offset(tiered.EARLIEST_LOCAL), 0)
+        log.check()
+
+
+if __name__ == "__main__":
+    if not disk.is_inside():
+        raise SystemExit(disk.enter())
+    unittest.main()

@@ -1,0 +1,131 @@
+"""Tiered storage on three nodes that run their own controllers, for which a mock stands."""
+# SPDX-License-Identifier: Apache-2.0
+import base64
+import json
+import threading
+import unittest
+
+import founding
+
+from lib import batch
+from lib import bucket
+from lib import controller
+from lib import leatd
+from lib import tiered
+
+
+class TieringTest(founding.FakeJavaCase):
+
+    def setUp(self):
+        super().setUp()
+        self.bucket = self.enterContext(bucket.Bucket())
+        self.quorum = founding.Quorum()
+        self.addCleanup(self.quorum.close)
+        self.quorum.voters = [founding.ID_BASE + 1 + i for i in range(3)]
+        self.quorum.behind = self.quorum.voters[1:]
+        self.members = dict(enumerate(
+            self.nodes(kafka='listen: "KAFKA_ADDRESS"', more=self.bucket.config()), 1))
+        for number, node in self.members.items():
+            node.config = node.config.replace(
+                founding.QUICK, f"broker.heartbeat.interval.ms: 100\nnode.id: {number}\n"
+                "broker.session.timeout.ms: 600000\n")
+            node.data.mkdir()
+            (node.data / "cluster.setup").write_text(json.dumps({
+                "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,
+                "voters": [{"id": each, "host": "127.0.0.1", "port": self.quorum.port,
+                            "directory": base64.urlsafe_b64encode(each.to_bytes(16)).decode()[:22]}
+                           for each in self.quorum.voters]}))
+            node.start()
+        self.until(lambda: all(
+            [each["fenced"] for each in node.report().get("brokers", ())] == [False] * 3
+            for node in self.members.values()))
+        self.log = tiered.Log("orders", self.members[1].port)
+        with self.log.client() as client:
+            (answer,) = client.ask("CreateTopics", timeout_ms=60000, topics=[{
+                "name": "orders", "num_partitions": -1, "replication_factor": -1,
+                "assignments": [{"partition_index": 0, "broker_ids": [1, 2]}],
+                "configs": [{"name": name, "value": value} for name, value in
+                            (tiered.SETTINGS | {"min.insync.replicas": "1"}).items()]}])["topics"]
+        self.assertEqual(answer["error_code"], 0, answer)
+
+    def partition(self):
+        return self.quorum.partition("orders")
+
+    def segments(self, number):
+        return sorted(int(file.stem) for file in self.members[number].data.glob("logs/*/*.log")
+                      if file.exists() and file.stat().st_size > 250_000)
+
+    def kill(self, number):
+        self.members[number].kill()
+        self.quorum.fence(number)
+
+    def lead(self, number):
+        self.until(lambda: number in self.partition().isr, self.partition)
+        self.quorum.elect(number, "orders")
+        self.log.port = self.members[number].port
+        self.until(lambda: self.log.offset(tiered.LATEST) is not None)
+
+    def test_a_leader_fails_during_a_copy(self):
+        self.log.fill(2)
+        local = self.log.wait_tiered()
+        self.until(lambda: self.segments(2)[:1] == [local], lambda: self.segments(2))
+        copying = threading.Event()
+        self.bucket.fault = lambda method, key: (
+            (copying.set() or "stall") if method == "PUT" and key.endswith(".v1") else None)
+        self.log.fill(2)
+        self.until(copying.is_set)
+        self.assertEqual(self.segments(2)[0], local)
+        self.kill(1)
+        self.bucket.fault = lambda *_: None
+        self.lead(2)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.log.check()
+
+        self.quorum.release(1)
+        self.members[1].start()
+        self.lead(1)
+        self.log.check()
+        with self.log.client() as client:
+            self.assertEqual(client.delete_records("orders", 0, 9), (9, 0))
+        self.lead(2)
+        self.log.check(9)
+        with self.log.client() as client:
+            self.assertEqual(client.delete_topic("orders"), 0)
+        self.until(lambda: not self.bucket.objects, lambda: list(self.bucket.objects))
+
+    def test_a_new_replica_copies_only_the_local_part_and_then_leads(self):
+        first = batch.build([(None, b"once", ())], tiered.BEGAN_MS, producer_id=7, producer_epoch=0,
+                            sequence=0)
+        self.log.append(first)
+        self.log.fill(4)
+        local = self.log.wait_tiered()
+        with self.log.client() as client:
+            client.ask("AlterPartitionReassignments", timeout_ms=60000, topics=[
+                {"name": "orders", "partitions": [{"partition_index": 0, "replicas": [1, 2, 3]}]}],
+                allow_replication_factor_change=True)
+        self.lead(3)
+        self.assertEqual(self.log.offset(tiered.EARLIEST_LOCAL), local)
+        self.assertIn("after the records that are in the bucket", self.members[3].tail())
+        self.assertEqual(self.log.append(first), 0)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.log.check()
+        for node in self.members.values():
+            self.assertEqual(tiered.warning(node.http_port), "")
+
+        # The cluster is lost, and one machine takes over its records.
+        end = self.log.offset(tiered.EARLIEST_LOCAL)
+        for node in self.members.values():
+            node.kill()
+        single = leatd.Server(["--recover", "bucket"], self.bucket.config())
+        self.addCleanup(single.close)
+        self.log.port = single.start().port
+        self.log.sent = {offset: self.log.sent[offset] for offset in range(end)}
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.log.check()
+
+
+if __name__ == "__main__":
+    unittest.main()
