@@ -222,6 +222,29 @@ class RestoreTest(Case):
         self.assertIn("is not behind the bucket", new.tail())
         log.check()
 
+    def test_accounts_keep_their_own_topics(self):
+        def start(*args):
+            server, port = self.node(*args, listens=False), leatd.free_port()
+            server.config += f"""
+                accounts {{ A {{ users: [{{ user: a, password: a }}] }}
+                            B {{ users: [{{ user: b, password: b }}] }} }}
+                kafka {{ listeners: "SASL_PLAINTEXT://127.0.0.1:{port}"
+                         sasl.enabled.mechanisms: PLAIN }}"""
+            return server.start(), [tiered.Log("orders", port, user) for user in "ab"]
+
+        old, logs = start()
+        for number, log in enumerate(logs):
+            with log.client() as client:
+                self.assertEqual(client.create_topic(
+                    log.name, 1, tiered.SETTINGS | {"local.retention.ms": "1"})[0], 0)
+            log.append(tiered.filler(number))
+        case.eventually_equal(lambda: [log.offset(tiered.EARLIEST_LOCAL) for log in logs], [1, 1],
+                              tiered.WAIT_S)
+        old.kill()
+        for log, copy in zip(logs, start("--recover", "bucket")[1]):
+            copy.sent = log.sent
+            copy.check()
+
     def test_an_unreachable_or_empty_bucket_is_no_restore(self):
         with self.assertRaisesRegex(leatd.ServerError, "describes no topic"):
             self.node("--recover", "bucket").start()

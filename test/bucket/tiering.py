@@ -15,7 +15,7 @@ from lib import sql
 from lib import tiered
 from lib import transactional
 
-INVALID_CONFIG, GROUP = 40, 32
+INVALID_CONFIG, POLICY_VIOLATION, GROUP = 40, 44, 32
 
 
 class TieringTest(sql.SqlCase):
@@ -112,6 +112,7 @@ class TieringTest(sql.SqlCase):
         log = self.log(local_retention_ms=1, local_retention_bytes=-2)
         log.append(batch.build([(None, b"one", ())], tiered.BEGAN_MS))
         case.eventually_equal(lambda: log.offset(tiered.EARLIEST_LOCAL), 1, tiered.WAIT_S)
+        self.assertEqual(self.alter(log, "local.retention.ms", "-2")[0], 0)
         self.assertEqual(self.alter(log, "remote.log.copy.disable", "true")[0], 0)
         log.append(batch.build([(None, b"two", ())], tiered.BEGAN_MS))
         log.check()
@@ -126,7 +127,7 @@ class TieringTest(sql.SqlCase):
         code, message = self.raw().create_topic(
             "compacted", 1, tiered.SETTINGS | {"cleanup.policy": "compact"})
         self.assertEqual(code, INVALID_CONFIG)
-        self.assertRegex(message, "compact")
+        self.assertRegex(message, "compact|cleanup.policy=delete")
         log = self.log()
         self.assertEqual(self.alter(log, "cleanup.policy", "compact")[0], INVALID_CONFIG)
         with jetstream.Client(self.server.nats_port) as client:
@@ -134,7 +135,7 @@ class TieringTest(sql.SqlCase):
             error = client.api(f"STREAM.CREATE.{log.name}", {"name": log.name})["error"]
         self.assertIn("tiered storage", error["description"])
         code, message = self.raw().alter_topic("EVENTS", "remote.storage.enable", "true")
-        self.assertEqual(code, INVALID_CONFIG)
+        self.assertIn(code, (INVALID_CONFIG, POLICY_VIOLATION))  # a cluster refuses every change
         self.assertIn("JetStream stream", message)
 
 

@@ -35,13 +35,16 @@ def warning(http_port):
 
 class Log:
     """Partition 0 of a topic. `sent` has the acknowledged batches, of one record each, by offset.
-    The caller sets `port` to the leader's."""
+    The caller sets `port` to the leader's. A user's password is its name."""
 
-    def __init__(self, name, port):
-        self.name, self.port, self.sent = name, port, {}
+    def __init__(self, name, port, user=None):
+        self.name, self.port, self.user, self.sent = name, port, user, {}
 
     def client(self):
-        return api.Client(self.port, timeout_s=WAIT_S)
+        client = api.Client(self.port, timeout_s=WAIT_S)
+        if self.user:
+            client.login(self.user, self.user)
+        return client
 
     def append(self, data):
         with self.client() as client:

@@ -27,7 +27,7 @@ JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required user_{0
 KEYS = {"cert_file": "@PKI@/server.crt", "key_file": "@PKI@/server.key", "ca_file": "@PKI@/ca.crt"}
 OTHER_KEYS = {**KEYS, "cert_file": "@PKI@/one.crt", "key_file": "@PKI@/one.key"}
 SWITCH = (True, False)
-# No request is made without a tiered topic.
+# The server sends no request without a tiered topic.
 BUCKET_KEYS = {"url": "s3://b", "endpoint": "http://127.0.0.1:@FIRST@", "access_key_id": "a",
                "secret_access_key": "s"}
 A, G = {"user": "a", "pass": "a"}, {"user": "g", "pass": "g"}

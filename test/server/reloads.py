@@ -251,7 +251,7 @@ class ReloadTest(unittest.TestCase):
                 self.remove(with_all([path]), [(path, row, config)])
 
     def test_the_server(self):
-        self.check("Server", "The block encryption", "The block jetstream")
+        self.check("Server", "The block encryption", "The block jetstream", "The block bucket")
 
     def test_kafka(self):
         self.check("Kafka listeners and access", "Kafka TLS", "Kafka SASL")
@@ -298,7 +298,8 @@ class ReloadTest(unittest.TestCase):
 
     def test_topics(self):
         """A setting stays when the file no longer names it, because a client may have set it."""
-        settings = [each for each in TABLES["Topics"] if each.default and not each.is_fixed()]
+        settings = [each for each in TABLES["Topics"] if each.default and not each.is_fixed() and
+                    each.name != "remote.storage.enable"]  # needs a bucket, and excludes compaction
         with Run(self, base("plain")) as run:
             client = run.kafka()
             for index, is_written in ((0, True), (1, True), (1, False)):

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "store/journal/log_key.h"
+#include "store/log/store_log.h"
 #include "store/tier/tier_pool.h"
 #include "store/tier/tier_seal.h"
 

@@ -116,7 +116,7 @@ static const struct tier_piece *pieces_of(const struct entry *window)
     return (const void *)window->bytes.data;
 }
 
-static void entry_done(struct tier_work *work)
+static void entry_end(struct tier_work *work)
 {
     struct entry *entry = CONTAINER_OF(work, struct entry, work);
     struct tier_log *state = work->owner;
@@ -152,7 +152,7 @@ static bool is_unused(const struct entry *entry, uint64_t now_ns)
 
 static struct entry *entry_new(struct tier_log *state, enum kind kind, int64_t first, int64_t next)
 {
-    static const struct tier_work_ops ops = {TIER_LANE_READ, entry_run, entry_done, entry_release};
+    static const struct tier_work_ops ops = {TIER_LANE_READ, entry_run, entry_end, entry_release};
     unsigned count = 0;
     list_for_each_safe (node, following, &state->entries) {
         struct entry *old = LIST_ENTRY(node, struct entry, node);
