@@ -176,6 +176,7 @@ class RestoreTest(Case):
         self.assertEqual(copy.read(end, end + 1)[end].epoch, 1)
         copy.fill(2)
         copy.wait_tiered()
+        case.eventually_equal(lambda: copy.offset(tiered.EARLIEST_LOCAL), end + 12, tiered.WAIT_S)
 
         # The earlier server still runs, but may neither write nor delete.
         before = self.objects()
