@@ -1,0 +1,100 @@
+// An append-only Iceberg table in a bucket.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/base/arena.h"
+#include "lib/base/budget.h"
+#include "lib/base/uuid.h"
+#include "lib/os/os.h"
+#include "lib/parquet/parquet.h"
+#include "lib/s3/s3.h"
+
+#define ICEBERG_NAMESPACE     "default"
+#define ICEBERG_DIRECTORY     "tables/" ICEBERG_NAMESPACE "/"
+#define ICEBERG_NAME_SIZE_MAX 255
+
+struct iceberg_snapshot {
+    struct slice json;
+    int64_t id;
+    int64_t sequence;
+    int64_t time_ms;
+};
+
+/* One version of a table. Its slices point into its JSON or into an arena. */
+struct iceberg_metadata {
+    struct slice uuid;
+    struct slice location;
+    int64_t sequence; /* of the current snapshot, which is also the number of files */
+    int64_t updated_ms;
+    int64_t column_id_last;
+    int64_t schema_id;
+    struct slice schemas; /* JSON, without the brackets of the array */
+    struct slice schema;  /* the last of them, which is the current one */
+    const struct json_node *fields;
+    struct uuid writer;
+    int64_t serial;
+    struct iceberg_snapshot
+        *snapshots; /* the current one is the last; there is room for one more */
+    size_t snapshot_count;
+    /* from the summary of the current snapshot */
+    struct uuid file_writer;
+    int64_t file_id;
+    int64_t row_count;
+    int64_t size;
+    int64_t manifest_row_count; /* in its newest manifest */
+};
+
+/* The caller sets the first five members and zeroes the others. */
+struct iceberg_table {
+    struct s3_client *client;
+    struct os *os;
+    struct budget *budget;
+    const char *url;  /* as in struct s3_options */
+    const char *name; /* a part of a key; it has no slash */
+    struct diag diag; /* describes the last error */
+    int64_t version;  /* 0: the table does not exist */
+    struct text json;
+    struct iceberg_metadata metadata;
+    struct arena arena;
+    size_t charged_size;
+};
+void iceberg_deinit(struct iceberg_table *table);
+
+/* The functions below return the errors of s3.h, which may pass, and these:
+ *   ERR_CORRUPT: an object is missing or damaged, or another program has written it.
+ *   ERR_FENCED: another writer has the table, or the writer has forgotten some of its files.
+ *   ERR_UNSUPPORTED: a column has another type in the table. */
+
+/* Reads the highest version. It is no error if the table has no object at all. */
+NODISCARD enum err iceberg_load(struct iceberg_table *table);
+/* Appends the URL of the loaded version. */
+void iceberg_add_location(const struct iceberg_table *table, struct text *out);
+/* Gives the columns the ids that they have in the loaded version, or new ones. */
+NODISCARD enum err iceberg_assign(struct iceberg_table *table, struct parquet_column *columns,
+                                  size_t count);
+
+/* A data file in the bucket. */
+struct iceberg_file {
+    int64_t sequence; /* of the snapshot that adds it */
+    int64_t id;
+    int64_t row_count;
+    int64_t size;
+    struct text metrics; /* of its columns, encoded as in a manifest */
+};
+/* Uploads the file, which only iceberg_settle() makes part of the table. The caller has set
+ * file->sequence, and the other members are replaced. The table need not be loaded. */
+NODISCARD enum err iceberg_upload(struct iceberg_table *table, const struct parquet_file *content,
+                                  struct iceberg_file *file);
+
+struct iceberg_writer {
+    struct uuid id;
+    int64_t serial; /* greater for each later writer, and whenever the columns change */
+    struct parquet_column *columns;
+    size_t column_count;
+    size_t snapshot_count_max;
+    /* The last file that the writer has durably chosen for its sequence number, or NULL. */
+    const struct iceberg_file *last;
+};
+/* Creates the table if necessary, appends the last file unless it has been, makes the columns the
+ * table's schema and sets their ids, and deletes expired objects. It may be repeated. */
+NODISCARD enum err iceberg_settle(struct iceberg_table *table, const struct iceberg_writer *writer);
