@@ -7,7 +7,9 @@
 #include "nats/client/internal.h"
 #include "server/settings/address.h"
 #include "server/settings/sasl.h"
+#include "service/bucket/bucket.h"
 #include "service/query/tables.h"
+#include "store/crypt/crypt.h"
 
 #define SESSION_MS (INT64_C(12) * 3600 * 1000)
 
@@ -225,6 +227,8 @@ static enum err open_query(struct server_http *http, const struct monitor_pages_
         .view_prefix = settings->nats->view_prefix,
         .is_member = settings->cluster.is_on,
         .cluster = settings->cluster.holds_partitions ? pages->cluster : NULL,
+        .bucket = pages->bucket ? bucket_client_options(pages->bucket) : NULL,
+        .is_encrypted = store_crypt_is_on(core_os(reactor_core(pages->reactor, 0))),
         .creator_find = server_login_find_creator,
         .creator_arg = &http->login,
     };
@@ -254,6 +258,11 @@ static enum err add_sql(struct server_http *http, const struct monitor_pages_opt
     admin_sql_init(&http->sql, http->query, http->continuous, settings->console_is_read_only);
     if (http->admin)
         admin_add(http->admin, &http->sql.pages);
+    if (http->admin && pages->bucket) {
+        lake_init(&http->lake, pages->reactor, bucket_pool(pages->bucket),
+                  bucket_client_options(pages->bucket));
+        admin_add(http->admin, &http->lake.pages);
+    }
     return err;
 }
 
@@ -396,6 +405,7 @@ bool server_http_close(struct server_http *http)
         return false;
     server_schemas_http_close(&http->registry);
     monitor_mqtt_deinit(&http->mqtt);
+    lake_stop(&http->lake);
     if (http->admin)
         admin_close(http->admin);
     continuous_close(http->continuous);

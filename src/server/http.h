@@ -10,6 +10,7 @@
 #include "service/admin/sql.h"
 #include "service/console/console.h"
 #include "service/join/join.h"
+#include "service/lake/lake.h"
 #include "service/mask/mask.h"
 #include "service/monitor/mqtt.h"
 #include "service/monitor/pages.h"
@@ -27,6 +28,7 @@ struct server_http {
     struct monitor_tables tables;
     struct admin_sql sql;
     struct rest rest;
+    struct lake lake;
     struct monitor_mqtt mqtt;
     struct postgres *postgres; /* NULL without that listener */
     struct listener *postgres_listener;

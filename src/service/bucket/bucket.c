@@ -70,6 +70,11 @@ const struct s3_options *bucket_client_options(const struct bucket *bucket)
     return &bucket->options.s3;
 }
 
+struct tier_pool *bucket_pool(const struct bucket *bucket)
+{
+    return bucket->pool;
+}
+
 struct admin_pages *bucket_pages(struct bucket *bucket)
 {
     return &bucket->probe.pages;

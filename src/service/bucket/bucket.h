@@ -31,6 +31,7 @@ void bucket_close(struct bucket *bucket);
 
 /* Returns complete options for s3_client_open(). Such a client must close before the bucket. */
 const struct s3_options *bucket_client_options(const struct bucket *bucket);
+struct tier_pool *bucket_pool(const struct bucket *bucket);
 struct admin_pages *bucket_pages(struct bucket *bucket);
 /* Each appends nothing if the bucket is NULL. The warning is empty while all is well. */
 void bucket_report_warning(const struct bucket *bucket, struct text *out);

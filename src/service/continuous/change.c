@@ -8,6 +8,7 @@
 
 #include "broker/registry/node.h"
 #include "broker/tenant.h"
+#include "lib/s3/s3.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/shared.h"
 #include "service/continuous/task.h"
@@ -482,6 +483,8 @@ void continuous_change_refuse_all(struct continuous *continuous)
     struct list *node;
     if (continuous->change)
         atomic_store(&continuous->change->job.meter.is_cancelled, true);
+    if (continuous->change && continuous->change->bucket)
+        s3_client_cancel(continuous->change->bucket);
     while ((node = list_pop_front(&continuous->answers)))
         answer_unconfirmed(continuous->core,
                            &LIST_ENTRY(node, struct continuous_change, node)->timer);

@@ -8,6 +8,7 @@
 struct continuous; /* all functions run on core 0 */
 struct cluster;
 struct query_declaration;
+struct s3_options;
 
 enum continuous_limit {
     CONTINUOUS_DEFINITIONS_MAX = 1000, /* sources, views and sinks of one account */
@@ -35,9 +36,11 @@ struct continuous_options {
     struct query *query;
     struct bus *bus; /* has the limits of the accounts */
     const char *data_dir;
-    struct slice view_prefix; /* null means "kafka" */
-    bool is_member;           /* of a cluster */
-    struct cluster *cluster;  /* NULL unless the member can lead partitions */
+    struct slice view_prefix;        /* null means "kafka" */
+    bool is_member;                  /* of a cluster */
+    struct cluster *cluster;         /* NULL unless the member can lead partitions */
+    const struct s3_options *bucket; /* for Iceberg tables; NULL without a bucket */
+    bool is_encrypted;
     /* Returns a reference to the creator's current principal, or NULL if the user is gone. */
     const struct security_principal *(*creator_find)(void *arg,
                                                      const struct continuous_creator *creator);

@@ -5,6 +5,7 @@
 #include "broker/mask.h"
 #include "service/continuous/change.h"
 #include "service/continuous/format.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/port.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/task.h"
@@ -229,7 +230,8 @@ static enum err target_find(struct continuous_change *change, struct continuous_
     struct core *core = change->continuous->core;
     char bucket[sizeof("KV_") + BROKER_TOPIC_NAME_SIZE_MAX];
     enum err err = continuous_change_name(change, change->statement.target, out);
-    if (err || broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored))
+    if (err || continuous_lake_is(&change->draft) ||
+        broker_topic_find(core, BROKER_SCOPE_BOTH, out->stored))
         return err;
     struct continuous_topic stream;
     (void)snprintf(bucket, sizeof(bucket), "KV_%s", out->name);
@@ -273,7 +275,8 @@ static bool feeds(const struct continuous_definition *writer,
                   const struct continuous_definition *reader)
 {
     for (size_t i = 0; i < reader->input_count; i++)
-        if (slice_equal(reader->inputs[i].stored, writer->target.stored) ||
+        if ((!continuous_lake_is(writer) &&
+             slice_equal(reader->inputs[i].stored, writer->target.stored)) ||
             slice_equal(reader->inputs[i].stored, writer->dead.stored))
             return true;
     return false;
@@ -365,6 +368,7 @@ static enum err check_rights(struct continuous_change *change)
 
 static enum err check(struct continuous_change *change)
 {
+    bool is_lake = continuous_lake_is(&change->draft);
     change->draft.plan = operator_plan_saved(change->plan);
     enum err err = change->query ? continuous_replace_check(change) : topics_choose(change);
     if (!err)
@@ -372,10 +376,10 @@ static enum err check(struct continuous_change *change)
     if (!err)
         err = check_rights(change);
     if (!err)
-        err = check_target(change);
-    if (!err && change->statement.object == SYNTAX_SINK)
+        err = is_lake ? continuous_lake_check(change) : check_target(change);
+    if (!err && change->statement.object == SYNTAX_SINK && !is_lake)
         err = check_changes(change);
-    if (!err && change->statement.object == SYNTAX_SINK)
+    if (!err && change->statement.object == SYNTAX_SINK && !is_lake)
         err = continuous_change_check_shared(change, &change->draft.target);
     for (size_t i = 0; i < change->draft.input_count && !err; i++)
         err = continuous_change_check_shared(change, &change->draft.inputs[i]);
@@ -410,7 +414,10 @@ static void plan_done(struct continuous_job *job, enum err err)
         const char *note = operator_plan_summary(change->plan)->note;
         if (!change->result.message.text[0])
             diag_set(&change->result.message, "%s", note ? note : "");
-        continuous_format_begin(change);
+        if (continuous_lake_is(&change->draft))
+            continuous_lake_create(change);
+        else
+            continuous_format_begin(change);
         return;
     }
     continuous_change_end(change);

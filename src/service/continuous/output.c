@@ -8,6 +8,7 @@
 #include "jetstream/stream/record.h"
 #include "lib/base/hash.h"
 #include "lib/base/subject.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/task.h"
 
 #define BATCH_SIZE      ((size_t)512 << 10) /* a batch of this size takes no further record */
@@ -335,23 +336,26 @@ static enum err row_add(struct building *building, const struct operator_output 
 static void building_init(struct building *building, struct continuous_task *task)
 {
     const struct broker_topic *topic = task->target.topic;
-    const struct broker_binding *binding = topic->binding;
     *building = (struct building){.task = task,
-                                  .wall_ms = task->job.meter.os->ops->wall_ms(task->job.meter.os),
-                                  .place = {.prefix = task->query->continuous->options.view_prefix,
-                                            .topic = topic->name,
-                                            .bound = binding ? binding->filters : NULL,
-                                            .bound_count = binding ? binding->count : 0},
-                                  .needs_keys = !topic->stream_config &&
-                                                strstr(topic->config->cleanup_policy, "compact")};
+                                  .wall_ms = task->job.meter.os->ops->wall_ms(task->job.meter.os)};
+    arena_init(&building->arena, 0);
+    text_init(&building->scratch);
+    if (task->lake)
+        return;
+    const struct broker_binding *binding = topic->binding;
+    building->place =
+        (struct broker_subject_place){.prefix = task->query->continuous->options.view_prefix,
+                                      .topic = topic->name,
+                                      .bound = binding ? binding->filters : NULL,
+                                      .bound_count = binding ? binding->count : 0};
+    building->needs_keys =
+        !topic->stream_config && strstr(topic->config->cleanup_policy, "compact");
     building->message_size_max = continuous_topics_message_size_max(topic);
     if (topic->stream_config)
         building->bucket = broker_subject_bucket(slice_text(task->query->definition->target.name),
                                                  building->bucket_memory);
     if (binding && binding->count == 1 && subject_is_literal(binding->filters[0]))
         building->subject = binding->filters[0];
-    arena_init(&building->arena, 0);
-    text_init(&building->scratch);
 }
 
 /* --- the state topic -------------------------------------------------------------------------- */
@@ -460,9 +464,30 @@ static size_t size_of(struct list *batches)
     return size;
 }
 
+size_t continuous_output_size(struct continuous_task *task)
+{
+    return size_of(&task->batches) + size_of(&task->outbox);
+}
+
+static enum err state_build(struct building *building)
+{
+    const uint8_t key = CONTINUOUS_LAKE_KEY;
+    const struct operator_result *result = &building->task->result;
+    struct slice file = continuous_lake_record(building->task);
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < result->change_count && !err; i++)
+        err = state_add(building, result->changes[i].key, result->changes[i].value);
+    if (!err)
+        err = progress_add(building);
+    if (!err && file.data)
+        err = state_add(building, slice_make(&key, 1), file);
+    return err ? err : outbox_add(building);
+}
+
 enum err continuous_output_build(struct continuous_task *task)
 {
     const struct operator_result *result = &task->result;
+    bool is_held = continuous_lake_is_holding(task);
     struct building building;
     enum err err = ERR_OK;
     building_init(&building, task);
@@ -474,21 +499,19 @@ enum err continuous_output_build(struct continuous_task *task)
                   : row_add(&building, &result->outputs[i]);
     for (size_t i = 0; i < result->dead_letter_count && !err; i++)
         err = dead_letter_add(&building, &result->dead_letters[i].record);
-    for (size_t i = 0; i < result->change_count && !err; i++)
-        err = state_add(&building, result->changes[i].key, result->changes[i].value);
-    if (!err)
-        err = progress_add(&building);
-    if (!err)
-        err = outbox_add(&building);
+    if (!err && !is_held)
+        err = state_build(&building);
     arena_deinit(&building.arena);
     text_deinit(&building.scratch);
     arena_deinit(&building.schema_arena);
     text_deinit(&building.encoded);
+    if (is_held)
+        return err;
     destination_end(&task->target);
     destination_end(&task->dead);
     destination_end(&task->state);
     destination_end(&task->by_key);
-    size_t size = size_of(&task->batches) + size_of(&task->outbox);
+    size_t size = continuous_output_size(task);
     if (err || !budget_charge_passing(task->job.meter.memory->budget, size))
         return err ? err : ERR_NO_MEMORY;
     task->output_size = size;

@@ -183,7 +183,9 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     query_rows_add_text(rows, statement->text);
     sources_add(rows, definition);
     query_rows_add_text(rows, slice_text(definition->target.name));
-    query_rows_add_text(rows, slice_text(target_kind(core, &definition->target)));
+    query_rows_add_text(rows, slice_text(statement->options.connector
+                                             ? "iceberg"
+                                             : target_kind(core, &definition->target)));
     query_rows_add_text(rows, slice_text(states[summary.state]));
     query_rows_add_text(rows, slice_text(reason_for(query, &summary, query_rows_caller(rows))));
     number_add(rows, node >= 0, node);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <malloc.h>
 
+#include "service/continuous/lake.h"
 #include "service/continuous/task.h"
 #include "service/query/skim.h"
 
@@ -120,6 +121,7 @@ static void begin(struct continuous_task *task)
         task->progress.topic_ids[i] = task->inputs[i].stored->id;
     continuous_output_clear(task);
     continuous_revision_clear(&task->revision);
+    (void)!continuous_lake_restore(task, SLICE_NULL);
 }
 
 static enum err file_reset(struct continuous_task *task)
@@ -179,7 +181,9 @@ static enum err file_open(struct continuous_task *task)
         return continuous_task_fail(task, CONTINUOUS_HALT_RETRY,
                                     "The state file cannot be opened: %s", diag.text);
     begin(task);
-    return wall_ms(task) - task->mark.time_ms > table_age_max_ms(task) ? file_reset(task) : ERR_OK;
+    bool is_useless = task->mark.offset == CONTINUOUS_LAKE_UNCOMMITTED ||
+                      wall_ms(task) - task->mark.time_ms > table_age_max_ms(task);
+    return is_useless ? file_reset(task) : ERR_OK;
 }
 
 /* --- applying --------------------------------------------------------------------------------- */
@@ -200,6 +204,8 @@ static enum err record_apply(struct continuous_task *task, const struct record *
     uint8_t kind = record->key.size > 0 ? record->key.data[0] : 0;
     if (kind == CONTINUOUS_TASK_KEY_OUTBOX)
         return damage_fail(task, continuous_output_restore(task, record->key, record->value));
+    if (kind == CONTINUOUS_LAKE_KEY && task->lake)
+        return damage_fail(task, continuous_lake_restore(task, record->value));
     if (kind == CONTINUOUS_TASK_KEY_PROGRESS)
         return damage_fail(task, continuous_revision_restore(task, record->value, offset));
     struct slice key = continuous_revision_own_key(task, record);

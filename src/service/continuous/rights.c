@@ -7,6 +7,7 @@
 #include "broker/mask.h"
 #include "broker/subject.h"
 #include "broker/tenant.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/task.h"
 
 struct continuous_creator continuous_rights_creator(const struct broker_caller *caller)
@@ -102,6 +103,14 @@ enum err continuous_rights_check(const struct continuous *continuous,
     for (size_t i = 0; i < definition->input_count; i++)
         if (!may_read(continuous, caller, definition->inputs[i].stored))
             return deny(caller, "read", &definition->inputs[i], diag);
+    /* Direct access to the bucket bypasses ACLs and masks. */
+    if (continuous_lake_is(definition) &&
+        (caller->principal->permissions ||
+         !broker_tenant_allows_server(continuous->core, caller, SECURITY_ACL_ALTER))) {
+        diag_set(diag, "%.*s may not write Iceberg tables, which needs Alter on the cluster.",
+                 (int)caller->principal->name.size, (const char *)caller->principal->name.data);
+        return ERR_ACCESS;
+    }
     if (!may_write(continuous, caller, &definition->target))
         return deny(caller, "write to", &definition->target, diag);
     if (definition->statement.options.on_error == SYNTAX_DEAD_LETTER &&

@@ -50,15 +50,16 @@ struct continuous {
     struct list delayed;              /* the same, after a failed attempt */
     struct list answers; /* of continuous_change, done but waiting for the tasks of other nodes */
     struct list waiters;
-    struct core_task next;   /* begins the next change */
-    struct core_timer retry; /* for delayed, and for a failed load */
-    int64_t serial;          /* the greatest of all definitions that this node has seen */
-    size_t task_count;       /* of all queries */
-    size_t active_count;     /* tasks that have not stopped */
-    size_t reserved_size;    /* of SQLite's memory, for the tasks that have not stopped */
-    enum err load_err;       /* ERR_LOADING until the definitions have been read */
-    bool is_reading;         /* they are being read */
-    bool is_loading;         /* the first load, with the plans, has not ended */
+    struct core_task next;    /* begins the next change */
+    struct core_timer retry;  /* for delayed, and for a failed load */
+    int64_t serial;           /* the greatest of all definitions that this node has seen */
+    size_t task_count;        /* of all queries */
+    size_t active_count;      /* tasks that have not stopped */
+    size_t reserved_size;     /* of SQLite's memory, for the tasks that have not stopped */
+    _Atomic size_t lake_size; /* of the steps that all tasks hold; see lake.c */
+    enum err load_err;        /* ERR_LOADING until the definitions have been read */
+    bool is_reading;          /* they are being read */
+    bool is_loading;          /* the first load, with the plans, has not ended */
     bool is_stopping;
     bool is_holding; /* broker_hold() was called */
 };

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "lib/base/units.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/task.h"
 
 enum err continuous_step_fail(struct continuous_task *task, enum err err)
@@ -139,8 +140,9 @@ enum err continuous_step_run(struct continuous_task *task)
     task->has_moved = (!is_live && task->has_moved) || ends_skipping || ends_backfill ||
                       result->change_count > 0 || result->output_count > 0 ||
                       result->dead_letter_count > 0;
-    /* A step that only copies a table changes nothing but the file. */
-    if (!err)
+    if (continuous_lake_is_holding(task) || (task->lake && !err && result->output_count > 0))
+        err = continuous_lake_step(task, err, !err && continuous_step_is_whole(task, &reads));
+    else if (!err) /* a step that only copies a table changes nothing but the file */
         err = task->has_moved ? continuous_output_build(task) : commit(task);
     continuous_input_release(task, &reads);
     return err;

@@ -16,7 +16,8 @@
 // changes that were aborted, and nothing could undo them.
 //
 // A stream takes no transactions. Its batches are committed to the state topic as an outbox, and
-// then appended one at a time (DELIVER), so that the stream recognizes a repeat by its sequence.
+// then appended one at a time (DELIVER), so that the stream recognizes a repeat by its sequence. A
+// file for an Iceberg table is likewise committed first and added afterwards; see lake.c.
 //
 // A user's SQL may run for long, so it runs on a thread (STEP). Rights, topics and transactions
 // belong to core 0 (LOOK, COMMIT). The task alternates between the two with at most one job or call
@@ -36,6 +37,7 @@
 #include "broker/mask.h"
 #include "lib/base/backoff.h"
 #include "lib/base/units.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/rights.h"
 #include "service/continuous/shared.h"
 
@@ -208,6 +210,7 @@ static void stop(struct continuous_task *task, bool must_restart)
     task->must_stop = true;
     task->must_restart = must_restart;
     atomic_store(&task->job.meter.is_cancelled, true);
+    continuous_lake_cancel(task);
     /* The timer runs advance(), so that nothing happens within a topic listener. */
     core_timer_set(task->core, &task->timer, 0);
 }
@@ -217,6 +220,7 @@ static bool close_next(struct continuous_task *task)
 {
     task->stage = CONTINUOUS_STAGE_CLOSE;
     core_timer_cancel(task->core, &task->timer);
+    continuous_lake_discard(task);
     continuous_output_clear(task);
     held_update(task);
     if (task->port.is_in_transaction)
@@ -396,7 +400,10 @@ static bool stage_begin(struct continuous_task *task)
         submit(task, continuous_restore_run);
         return false;
     case CONTINUOUS_STAGE_DELIVER:
-        call(task, continuous_port_deliver);
+        if (task->lake)
+            submit(task, continuous_lake_settle);
+        else
+            call(task, continuous_port_deliver);
         return false;
     case CONTINUOUS_STAGE_LOOK:
         look(task);
@@ -450,6 +457,8 @@ static enum continuous_stage step_end(struct continuous_task *task)
         return CONTINUOUS_STAGE_DELIVER;
     continuous_output_clear(task);
     held_update(task);
+    if (continuous_lake_is_unsettled(task))
+        return CONTINUOUS_STAGE_DELIVER;
     if (task->is_stepping)
         continuous_task_note_step(task);
     task->is_stepping = false;
@@ -485,6 +494,10 @@ static enum continuous_stage stage_after(struct continuous_task *task)
         /* Readers must know that output is out of order before they can see it. */
         task->is_behind |= task->stage == CONTINUOUS_STAGE_STEP && continuous_frontier_follow(task);
         task->status.is_behind |= task->is_behind;
+        if (continuous_lake_is_holding(task)) {
+            task->is_polling = false;
+            return CONTINUOUS_STAGE_LOOK;
+        }
         if (task->stage == CONTINUOUS_STAGE_STEP && !list_empty(&task->batches))
             return CONTINUOUS_STAGE_COMMIT;
         /* An empty step trims too, in case a crash came between a commit and its trim. */

@@ -185,6 +185,7 @@ struct continuous_task {
     struct continuous_destination dead;
     struct continuous_destination state;
     struct continuous_destination by_key;
+    struct continuous_lake *lake; /* replaces the target of a sink into an Iceberg table */
     size_t cache_size;
     size_t step_size;
     struct operator_task *evaluator;
@@ -343,8 +344,11 @@ NODISCARD enum err continuous_reread_check(struct continuous_input *input);
 void continuous_reread_note(struct continuous_task *task);
 
 /* --- output.c --- */
-/* Turns task.result into batches and adds it to the progress. On a thread. */
+/* Turns task.result into batches and adds it to the progress. For a step that is held, it only adds
+ * to the batches of dead letters. On a thread. */
 NODISCARD enum err continuous_output_build(struct continuous_task *task);
+/* Returns the memory of the task's batches. */
+size_t continuous_output_size(struct continuous_task *task);
 /* Applies a record of the outbox that was found in the state topic. On a thread. */
 NODISCARD enum err continuous_output_restore(struct continuous_task *task, struct slice key,
                                              struct slice value);

@@ -4,6 +4,7 @@
 
 #include "broker/stream_config.h"
 #include "lib/json/json.h"
+#include "service/continuous/lake.h"
 #include "service/continuous/task.h"
 
 /* --- opening and closing ---------------------------------------------------------------------- */
@@ -93,12 +94,14 @@ static bool inputs_open(struct continuous_task *task)
 enum err continuous_topics_open(struct continuous_task *task)
 {
     const struct continuous_definition *definition = task->query->definition;
-    return inputs_open(task) && destination_open(task->core, &definition->target, &task->target) &&
-                   destination_open(task->core, &definition->dead, &task->dead) &&
-                   destination_open(task->core, &definition->state, &task->state) &&
-                   destination_open(task->core, &definition->by_key, &task->by_key)
-               ? ERR_OK
-               : ERR_NO_MEMORY;
+    if (!inputs_open(task) || !destination_open(task->core, &definition->dead, &task->dead) ||
+        !destination_open(task->core, &definition->state, &task->state) ||
+        !destination_open(task->core, &definition->by_key, &task->by_key))
+        return ERR_NO_MEMORY;
+    if (continuous_lake_is(definition))
+        return continuous_lake_open(task);
+    return destination_open(task->core, &definition->target, &task->target) ? ERR_OK
+                                                                            : ERR_NO_MEMORY;
 }
 
 void continuous_topics_close(struct continuous_task *task)
@@ -114,6 +117,7 @@ void continuous_topics_close(struct continuous_task *task)
     task->partitions = NULL;
     task->input_count = task->partition_count = 0;
     continuous_revision_clear(&task->revision);
+    continuous_lake_close(task);
     destination_close(&task->target);
     destination_close(&task->dead);
     destination_close(&task->state);
@@ -165,11 +169,11 @@ enum err continuous_topics_check(struct continuous_task *task)
     if (!task->target.topic && definition->statement.object == SYNTAX_VIEW)
         return continuous_task_fail(
             task, halt, "The topic of the view was deleted. Drop the view and create it again.");
-    if (!task->target.topic)
+    if (!task->target.topic && !task->lake)
         return continuous_task_fail(
             task, halt, "The target %s was deleted. The query continues when it is created again.",
             definition->target.name);
-    const char *refusal = continuous_topics_refusal(task->target.topic);
+    const char *refusal = task->lake ? NULL : continuous_topics_refusal(task->target.topic);
     if (refusal)
         return continuous_task_fail(task, halt, "The stream %s %s, so a query cannot write to it.",
                                     definition->target.name, refusal);

@@ -263,11 +263,15 @@ struct operator_step {
     bool may_skip;                            /* a user has resumed the query after a loss */
 };
 
+struct query_value;
 struct operator_output {
     struct build_record record;
     /* The input's partition, to be taken modulo the target's count; -1: choose by the key. */
     int32_t partition;
     struct slice subject; /* the column _subject, or null */
+    /* For a sink into a table, instead of the members above: a value for each of
+     * operator_plan_fields() that is NULL or fits its type. Timestamps are in microseconds. */
+    const struct query_value *cells;
 };
 
 #define OPERATOR_HEADER_REASON    "Leat-Reason"

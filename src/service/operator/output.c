@@ -344,7 +344,9 @@ void operator_output_pass(struct operator_task *task, struct slice rows)
     size_t size = task->outputs.size;
     while (rows.size > 0 && !task->err) {
         operator_file_take(task, &rows, task->values[OPERATOR_SCANNED], task->plan->scan_count);
-        if (!operator_output_add(task, task->values[OPERATOR_SCANNED], &defaults)) {
+        if (task->plan->statement.options.connector
+                ? !operator_cells_add(task, task->values[OPERATOR_SCANNED], &task->row)
+                : !operator_output_add(task, task->values[OPERATOR_SCANNED], &defaults)) {
             task->outputs.size = size;
             return;
         }

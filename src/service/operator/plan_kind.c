@@ -365,7 +365,8 @@ static void plan_windows(struct operator_planner *planner, const struct syntax_t
 static bool may_copy(const struct operator_planner *planner)
 {
     const struct query_fields *fields = &planner->plan->sources[planner->stream->tag].fields;
-    bool may = !fields->envelope && !planner->plan->statement.options.encoding;
+    const struct syntax_options *options = &planner->plan->statement.options;
+    bool may = !fields->envelope && !options->encoding && !options->connector;
     for (size_t i = 0; i < fields->count; i++)
         may &= fields->list[i].is_inferred || query_row_is_plain(&fields->list[i]);
     return may;

@@ -465,6 +465,9 @@ bool operator_output_add(struct operator_task *task, const struct query_value *r
                          const struct operator_defaults *defaults);
 /* Writes the results of the current row, all or none. */
 void operator_output_pass(struct operator_task *task, struct slice rows);
+/* In cells.c. Like operator_output_add(), for a sink into a table. */
+bool operator_cells_add(struct operator_task *task, const struct query_value *results,
+                        const struct operator_row *row);
 void operator_output_append(struct operator_task *task, const struct operator_output *output);
 void operator_output_reject(struct operator_task *task, const struct operator_row *row,
                             const char *reason, const char *message);

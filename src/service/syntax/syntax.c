@@ -4,7 +4,13 @@
 
 #include "service/syntax/type.h"
 
-#define COMMIT_MS_MAX 30000
+#define COMMIT_MS_DEFAULT       100
+#define COMMIT_MS_MAX           30000
+#define TABLE_COMMIT_MS_DEFAULT 60000
+#define TABLE_COMMIT_MS_MAX     3600000
+#define SNAPSHOTS_DEFAULT       100
+#define COMMIT_RANGE                                                                               \
+    "The option commit is a duration from '1ms' to '30s', or to '1h' for an Iceberg table."
 
 bool syntax_is_definition(struct slice text)
 {
@@ -357,9 +363,7 @@ static const char *option_set(struct syntax_options *options, const struct synta
                    : "The option parallelism is a number from 1 to 256.";
     }
     if (is_value(name, "commit"))
-        return read_duration(value, &options->commit_ms) && options->commit_ms <= COMMIT_MS_MAX
-                   ? NULL
-                   : "The option commit is a duration from '1ms' to '30s'.";
+        return read_duration(value, &options->commit_ms) ? NULL : COMMIT_RANGE;
     if (is_value(name, "on_idle")) {
         options->has_on_idle = true;
         options->advances_when_idle = is_value(value, "advance");
@@ -372,7 +376,8 @@ static const char *option_set(struct syntax_options *options, const struct synta
     if (!is_value(name, "idle") && !is_value(name, "ttl"))
         return "The options are start, idle, on_idle, on_error, parallelism, ttl, commit, "
                "typed_output, "
-               "time_zone, format, subject, version, envelope and rebuild.";
+               "time_zone, format, subject, version, envelope, rebuild, connector, snapshots and "
+               "unencrypted.";
     return read_duration(value, is_value(name, "ttl") ? &options->ttl_ms : &options->idle_ms) ||
                    is_value(value, "off")
                ? NULL
@@ -409,6 +414,27 @@ static const char *envelope_set(struct syntax_statement *statement,
                : "The option envelope is 'upsert' or 'debezium'.";
 }
 
+static const char *table_option_set(struct syntax_statement *statement,
+                                    const struct syntax_token *name,
+                                    const struct syntax_token *value)
+{
+    struct syntax_options *options = &statement->options;
+    int64_t count = 0;
+    if (statement->object == SYNTAX_VIEW)
+        return "A view writes its own topic. Use CREATE SINK for an Iceberg table.";
+    if (is_value(name, "unencrypted"))
+        return flag_set(&options->is_unencrypted, value);
+    if (is_value(name, "connector")) {
+        options->connector = SYNTAX_CONNECTOR_ICEBERG;
+        return is_value(value, "iceberg") ? NULL : "The only connector is 'iceberg'.";
+    }
+    bool is_number = text_parse_i64(syntax_token_inner(value), &count);
+    options->snapshot_count = (uint32_t)count;
+    return is_number && count >= 2 && count <= SYNTAX_SNAPSHOTS_MAX
+               ? NULL
+               : "The option snapshots is a number from 2 to 1000.";
+}
+
 /* Like option_set(), for all options. The value is the current token. */
 static const char *any_option_set(struct parser *parser, const struct syntax_token *name)
 {
@@ -424,6 +450,8 @@ static const char *any_option_set(struct parser *parser, const struct syntax_tok
         return envelope_set(statement, value);
     if (statement->object == SYNTAX_SOURCE)
         return "The options of a source are time_zone and envelope.";
+    if (syntax_token_is(&word, "connector snapshots unencrypted"))
+        return table_option_set(statement, name, value);
     if (is_value(name, "typed_output"))
         return flag_set(&options->typed_output, value);
     if (is_value(name, "rebuild"))
@@ -447,9 +475,29 @@ static const char *any_option_set(struct parser *parser, const struct syntax_tok
                : "The option format is 'json', 'avro' or 'protobuf'.";
 }
 
+/* Applies the limits and the defaults that depend on the connector. commit_at is 0 if that option
+ * is not given. */
+static void check_connector(struct parser *parser, uint32_t first, uint32_t commit_at)
+{
+    struct syntax_options *options = &parser->statement->options;
+    if (options->commit_ms > (options->connector ? TABLE_COMMIT_MS_MAX : COMMIT_MS_MAX))
+        refuse(parser, commit_at, COMMIT_RANGE);
+    if (!options->connector && (options->snapshot_count || options->is_unencrypted))
+        refuse(parser, first, "The options snapshots and unencrypted need connector = 'iceberg'.");
+    if (!options->connector)
+        return;
+    if (options->encoding || options->envelope || options->rebuild || options->parallelism > 1)
+        refuse(parser, first,
+               "A sink into an Iceberg table cannot have the options format, envelope, rebuild and "
+               "parallelism.");
+    options->typed_output = true;
+    options->commit_ms = commit_at ? options->commit_ms : TABLE_COMMIT_MS_DEFAULT;
+    options->snapshot_count = options->snapshot_count ? options->snapshot_count : SNAPSHOTS_DEFAULT;
+}
+
 static void take_options(struct parser *parser)
 {
-    uint32_t first = parser->at + 1;
+    uint32_t first = parser->at + 1, commit_at = 0;
     require(parser, "(");
     do {
         uint32_t at = parser->at;
@@ -461,6 +509,7 @@ static void take_options(struct parser *parser)
         for (uint32_t i = first; i < at; i += 4)
             if (syntax_token_alike(syntax_token_inner(&list[i]), syntax_token_inner(&list[at])))
                 refuse(parser, at, "This option is given twice.");
+        commit_at = is_value(&list[at], "commit") ? at : commit_at;
         const char *message = any_option_set(parser, &list[at]);
         if (message)
             refuse(parser, at, message);
@@ -477,6 +526,7 @@ static void take_options(struct parser *parser)
             "The option subject needs format = 'avro' or 'protobuf', and version needs subject.");
     if (options->rebuild && !parser->statement->or_replace)
         refuse(parser, first, "The option rebuild needs CREATE OR REPLACE.");
+    check_connector(parser, first, commit_at);
 }
 
 /* --- statements ------------------------------------------------------------------------------- */
@@ -562,7 +612,7 @@ enum err syntax_parse(struct arena *arena, struct slice text, struct syntax_stat
 {
     struct syntax_statement statement = {
         .text = arena_copy(arena, slice_or_empty(text)),
-        .options = {.idle_ms = 10000, .commit_ms = 100, .parallelism = 1}};
+        .options = {.idle_ms = 10000, .commit_ms = COMMIT_MS_DEFAULT, .parallelism = 1}};
     struct parser parser = {.tokens = {.text = statement.text, .arena = arena, .error = error},
                             .statement = &statement};
     if (!statement.text.data)

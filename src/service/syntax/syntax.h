@@ -9,6 +9,7 @@ enum syntax_limit {
     SYNTAX_SIZE_MAX = 1 << 20, /* bytes of one statement */
     SYNTAX_COLUMNS_MAX = 1900, /* of a source */
     SYNTAX_PARALLELISM_MAX = 256,
+    SYNTAX_SNAPSHOTS_MAX = 1000, /* that an Iceberg table keeps */
 };
 #define SYNTAX_DURATION_MS_MAX (INT64_C(1) << 50)
 
@@ -63,6 +64,7 @@ enum syntax_format {
 /* With an envelope, a record replaces or deletes the row of its key. */
 enum syntax_envelope { SYNTAX_ENVELOPE_NONE, SYNTAX_ENVELOPE_UPSERT, SYNTAX_ENVELOPE_DEBEZIUM };
 enum syntax_encoding { SYNTAX_ENCODING_JSON, SYNTAX_ENCODING_AVRO, SYNTAX_ENCODING_PROTOBUF };
+enum syntax_connector { SYNTAX_CONNECTOR_NONE, SYNTAX_CONNECTOR_ICEBERG };
 
 /* The options of WITH, with the defaults filled in. */
 struct syntax_options {
@@ -81,8 +83,11 @@ struct syntax_options {
     enum syntax_encoding encoding; /* the option format */
     struct slice subject;          /* of the schema to write with; null: derive a schema */
     int32_t version;               /* of the subject; 0: the latest */
-    bool typed_output;             /* also set by an encoding other than JSON */
+    bool typed_output;             /* also set by an encoding other than JSON, and by a connector */
     bool rebuild;
+    enum syntax_connector connector;
+    uint32_t snapshot_count; /* the option snapshots; 0 without a connector */
+    bool is_unencrypted;
 };
 
 struct syntax_column {

@@ -1,0 +1,320 @@
+// Collects the rows of a sink in Parquet files, and adds each file to its table exactly once.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A table takes no part in Kafka's transactions, so a file is committed in two phases. It is first
+// uploaded under a name that nothing refers to. The transaction with the positions and the dead
+// letters then records that name, which decides that the file belongs to the table. Afterwards, and
+// again at each start, iceberg_settle() appends the recorded file unless the table has it. A
+// deposed task cannot commit the transaction, and so can append only what its successor would.
+//
+// One step is too small for a file. While more input is waiting, steps are therefore held: their
+// rows and dead letters stay in memory, and the state file gets a mark that a restore rejects. The
+// query keeps no state, so only the positions of the last of them have to be stored.
+//
+// The record CONTINUOUS_LAKE_KEY is a list of values (operator/values.c): the version, and the
+// members of struct iceberg_file in their order.
+#include "service/continuous/lake.h"
+
+#include <stdlib.h>
+
+#include "lib/base/units.h"
+#include "service/continuous/task.h"
+#include "service/operator/values.h"
+
+#define VERSION         1
+#define FILE_SIZE_MAX   ((size_t)128 << 20)
+#define GROUP_SIZE_MAX  ((size_t)16 << 20)
+#define FILE_SHARE      16 /* the held steps of one task take at most 1/n of the memory budget */
+#define HELD_SHARE      8  /* the same for all tasks together */
+#define COMPRESSOR_SIZE ((size_t)3 << 20) /* zstd's tables, and a page before and after it */
+
+struct continuous_lake {
+    struct arena arena;
+    struct s3_client *client; /* core 0 may cancel it while a job changes the rest */
+    struct iceberg_table table;
+    struct iceberg_writer writer;
+    struct parquet_value *row;
+    struct iceberg_file last; /* its sequence is 0 before the first file */
+    struct text record;       /* the same, encoded */
+    int64_t sequence;         /* of the table when it was settled */
+    bool is_settled;
+    /* The held steps */
+    struct parquet_writer *parquet; /* NULL if there are none */
+    bool is_holding;
+    uint64_t begun_ns;
+    size_t charged_size;
+    struct continuous_progress progress; /* after the last of them */
+    struct text positions;               /* the operator's only record, after the last of them */
+    struct operator_change change;
+};
+
+/* Sets the memory that is charged for the held steps. */
+static void charge_set(struct continuous_task *task, size_t size)
+{
+    struct continuous_lake *lake = task->lake;
+    budget_charge_always(lake->table.budget, size);
+    budget_release(lake->table.budget, lake->charged_size);
+    atomic_fetch_add(&task->query->continuous->lake_size, size - lake->charged_size); /* may wrap */
+    lake->charged_size = size;
+}
+
+/* --- on core 0 -------------------------------------------------------------------------------- */
+
+enum err continuous_lake_open(struct continuous_task *task)
+{
+    const struct continuous *continuous = task->query->continuous;
+    const struct continuous_definition *definition = task->query->definition;
+    const char *refusal = continuous_lake_refusal(continuous, &definition->statement);
+    if (refusal)
+        return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, "%s", refusal);
+    struct continuous_lake *lake = task->lake = calloc(1, sizeof(*lake));
+    if (!lake)
+        return ERR_NO_MEMORY;
+    size_t count = operator_plan_fields(task->query->plan)->count;
+    lake->client = s3_client_open(continuous->options.bucket);
+    lake->table = (struct iceberg_table){.client = lake->client,
+                                         .os = core_os(task->core),
+                                         .budget = reactor_budget(continuous->options.reactor),
+                                         .url = continuous->options.bucket->url,
+                                         .name = definition->target.name};
+    lake->writer =
+        (struct iceberg_writer){.id = definition->state.id,
+                                .serial = definition->serial,
+                                .columns = continuous_lake_columns(task->query->plan, &lake->arena),
+                                .column_count = count,
+                                .snapshot_count_max = definition->statement.options.snapshot_count};
+    lake->row = arena_alloc_array(&lake->arena, count, sizeof(*lake->row));
+    return lake->client && lake->writer.columns && lake->row ? ERR_OK : ERR_NO_MEMORY;
+}
+
+void continuous_lake_cancel(struct continuous_task *task)
+{
+    if (task->lake && task->lake->client)
+        s3_client_cancel(task->lake->client);
+}
+
+void continuous_lake_discard(struct continuous_task *task)
+{
+    struct continuous_lake *lake = task->lake;
+    if (!lake)
+        return;
+    parquet_free(lake->parquet);
+    charge_set(task, 0);
+    lake->parquet = NULL;
+    lake->is_holding = false;
+}
+
+void continuous_lake_close(struct continuous_task *task)
+{
+    struct continuous_lake *lake = task->lake;
+    if (!lake)
+        return;
+    continuous_lake_discard(task);
+    s3_client_close(lake->client);
+    text_deinit(&lake->last.metrics);
+    text_deinit(&lake->record);
+    text_deinit(&lake->positions);
+    arena_deinit(&lake->arena);
+    free(lake);
+    task->lake = NULL;
+}
+
+bool continuous_lake_is_holding(const struct continuous_task *task)
+{
+    return task->lake && task->lake->is_holding;
+}
+
+bool continuous_lake_is_unsettled(const struct continuous_task *task)
+{
+    return task->lake && !task->lake->is_settled;
+}
+
+/* --- the last file ---------------------------------------------------------------------------- */
+
+static enum err record_encode(struct continuous_lake *lake)
+{
+    const struct iceberg_file *file = &lake->last;
+    const struct query_value values[] = {
+        query_value_integer(VERSION),    query_value_integer(file->sequence),
+        query_value_integer(file->id),   query_value_integer(file->row_count),
+        query_value_integer(file->size), query_value_blob(text_slice(&file->metrics))};
+    text_clear(&lake->record);
+    operator_values_put(&lake->record, values, COUNT_OF(values));
+    return lake->record.failed || file->metrics.failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
+enum err continuous_lake_restore(struct continuous_task *task, struct slice value)
+{
+    if (!task->lake)
+        return ERR_OK;
+    struct iceberg_file *file = &task->lake->last;
+    file->sequence = 0;
+    if (!value.data)
+        return ERR_OK;
+    int64_t version = operator_values_take_integer(&value);
+    file->sequence = operator_values_take_integer(&value);
+    file->id = operator_values_take_integer(&value);
+    file->row_count = operator_values_take_integer(&value);
+    file->size = operator_values_take_integer(&value);
+    text_clear(&file->metrics);
+    text_add(&file->metrics, operator_values_take_bytes(&value));
+    if (version != VERSION || !value.data || value.size > 0 || file->sequence <= 0)
+        return ERR_CORRUPT;
+    return record_encode(task->lake);
+}
+
+struct slice continuous_lake_record(const struct continuous_task *task)
+{
+    return task->lake && task->lake->last.sequence > 0 ? text_slice(&task->lake->record)
+                                                       : SLICE_NULL;
+}
+
+/* ERR_FENCED is retried, because it also reaches a deposed task or one with an old definition. */
+static enum err table_fail(struct continuous_task *task, enum err err)
+{
+    bool lasts = err == ERR_CORRUPT || err == ERR_UNSUPPORTED;
+    return continuous_task_fail(task, lasts ? CONTINUOUS_HALT_ERROR : CONTINUOUS_HALT_RETRY,
+                                "The table %s cannot be written: %s.", task->lake->table.name,
+                                task->lake->table.diag.text);
+}
+
+enum err continuous_lake_settle(struct continuous_task *task)
+{
+    struct continuous_lake *lake = task->lake;
+    lake->writer.last = lake->last.sequence > 0 ? &lake->last : NULL;
+    enum err err = iceberg_settle(&lake->table, &lake->writer);
+    lake->sequence = lake->table.metadata.sequence;
+    lake->is_settled = !err;
+    iceberg_deinit(&lake->table);
+    return err ? table_fail(task, err) : ERR_OK;
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+static size_t file_size_max(const struct continuous_lake *lake)
+{
+    return MIN(lake->table.budget->size_max / FILE_SHARE, FILE_SIZE_MAX);
+}
+
+static void value_set(const struct query_value *cell, enum parquet_type type,
+                      struct parquet_value *out)
+{
+    out->is_null = cell->type == SQLITE_NULL;
+    if (out->is_null)
+        return;
+    if (type == PARQUET_DECIMAL)
+        CHECK(function_decimal_unpack(cell->bytes, &out->unscaled));
+    else if (type == PARQUET_STRING || type == PARQUET_BINARY)
+        out->bytes = cell->bytes;
+    else if (type == PARQUET_DOUBLE)
+        out->real = cell->real;
+    else
+        out->integer = cell->integer;
+}
+
+/* Moves the rows and the positions out of the step's result. */
+static enum err result_take(struct continuous_task *task)
+{
+    struct continuous_lake *lake = task->lake;
+    struct operator_result *result = &task->result;
+    const struct parquet_column *columns = lake->writer.columns;
+    if (!lake->parquet) {
+        lake->parquet = parquet_new(columns, lake->writer.column_count,
+                                    MIN(file_size_max(lake) / 2, GROUP_SIZE_MAX));
+        lake->begun_ns = task->job.meter.os->ops->mono_ns(task->job.meter.os);
+    }
+    if (!lake->parquet)
+        return ERR_NO_MEMORY;
+    for (size_t i = 0; i < result->output_count; i++) {
+        for (size_t j = 0; j < lake->writer.column_count; j++)
+            value_set(&result->outputs[i].cells[j], columns[j].type, &lake->row[j]);
+        parquet_add(lake->parquet, lake->row);
+    }
+    task->progress.counts.records_out += (int64_t)result->output_count;
+    result->output_count = 0;
+    CHECK(result->change_count <= 1);
+    if (result->change_count == 1) {
+        CHECK(slice_equal_text(result->changes[0].key, "p"));
+        text_clear(&lake->positions);
+        text_add(&lake->positions, result->changes[0].value);
+    }
+    return lake->positions.failed ? ERR_NO_MEMORY : ERR_OK;
+}
+
+/* Charges the held steps, and returns true if another one may be added. The last of them was
+ * admitted by the budget when it was read. */
+static bool has_room(struct continuous_task *task)
+{
+    struct continuous_lake *lake = task->lake;
+    const struct budget *budget = lake->table.budget;
+    struct os *os = task->job.meter.os;
+    uint64_t commit_ns = (uint64_t)task->query->definition->statement.options.commit_ms * NS_PER_MS;
+    size_t size = parquet_size(lake->parquet) + continuous_output_size(task);
+    charge_set(task, size + COMPRESSOR_SIZE);
+    return size < file_size_max(lake) && os->ops->mono_ns(os) - lake->begun_ns < commit_ns &&
+           atomic_load(&task->query->continuous->lake_size) < budget->size_max / HELD_SHARE &&
+           !budget_is_full(budget);
+}
+
+static enum err hold(struct continuous_task *task)
+{
+    const struct operator_mark mark = {CONTINUOUS_LAKE_UNCOMMITTED, task->mark.time_ms};
+    enum err err = continuous_output_build(task);
+    if (!err)
+        err = continuous_step_fail(task, operator_commit(task->evaluator, mark));
+    if (err)
+        return err;
+    continuous_step_note(task);
+    task->lake->progress = task->progress;
+    return ERR_OK;
+}
+
+/* Uploads the file, and builds the transaction that commits it. */
+static enum err flush(struct continuous_task *task)
+{
+    struct continuous_lake *lake = task->lake;
+    struct parquet_file content;
+    enum err err = parquet_finish(lake->parquet, &content);
+    if (err)
+        return err;
+    charge_set(task, content.bytes.size + continuous_output_size(task) + COMPRESSOR_SIZE);
+    lake->last.sequence = lake->sequence + 1;
+    lake->is_settled = false;
+    err = iceberg_upload(&lake->table, &content, &lake->last);
+    continuous_lake_discard(task);
+    if (err)
+        return table_fail(task, err);
+    lake->change = (struct operator_change){SLICE_LITERAL("p"), text_slice(&lake->positions)};
+    task->result.changes = &lake->change;
+    task->result.change_count = 1;
+    task->has_moved = true;
+    err = record_encode(lake);
+    return err ? err : continuous_output_build(task);
+}
+
+/* If a record halts the query, the earlier ones are committed. The next step then fails alone. */
+static enum err flush_before_halt(struct continuous_task *task)
+{
+    enum err err = continuous_step_fail(task, operator_rollback(task->evaluator));
+    if (err)
+        return err;
+    task->failure = CONTINUOUS_HALT_NONE;
+    task->progress = task->lake->progress;
+    task->result = (struct operator_result){.input_watermark_ms = OPERATOR_NO_TIME,
+                                            .watermark_ms = OPERATOR_NO_TIME,
+                                            .behind_partition = -1};
+    return flush(task);
+}
+
+enum err continuous_lake_step(struct continuous_task *task, enum err err, bool is_whole)
+{
+    struct continuous_lake *lake = task->lake;
+    if (err)
+        return lake->is_holding && task->failure >= CONTINUOUS_HALT_ERROR ? flush_before_halt(task)
+                                                                          : err;
+    err = result_take(task);
+    if (err)
+        return err;
+    lake->is_holding = !is_whole && task->has_moved && has_room(task);
+    return lake->is_holding ? hold(task) : flush(task);
+}

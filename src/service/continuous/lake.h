@@ -1,0 +1,56 @@
+// Sinks whose target is an Iceberg table.
+// SPDX-License-Identifier: Apache-2.0
+#pragma once
+
+#include "lib/iceberg/iceberg.h"
+#include "service/continuous/definition.h"
+
+/* The key in the state topic of the last data file. Each commit has it after its progress. */
+#define CONTINUOUS_LAKE_KEY 't'
+/* The mark of a state file that has steps which are not committed. */
+#define CONTINUOUS_LAKE_UNCOMMITTED INT64_MAX
+
+struct continuous;
+struct continuous_change;
+struct continuous_task;
+
+static inline bool continuous_lake_is(const struct continuous_definition *definition)
+{
+    return definition->statement.options.connector == SYNTAX_CONNECTOR_ICEBERG;
+}
+
+/* --- lake_create.c --- */
+/* Returns why this node cannot write the table of such a statement, or NULL. */
+const char *continuous_lake_refusal(const struct continuous *continuous,
+                                    const struct syntax_statement *statement);
+/* Returns a column for each of the plan's fields, without its id, or NULL if out of memory. */
+struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
+                                               struct arena *arena);
+/* Checks the plan and the name of the table. Fails the change otherwise. */
+NODISCARD enum err continuous_lake_check(struct continuous_change *change);
+/* Tests the bucket and the table on a thread, and then stores the draft or ends the change. */
+void continuous_lake_create(struct continuous_change *change);
+
+/* --- lake.c: on core 0. All but the first do nothing for a task without a table. --- */
+/* Sets task->lake, or fails the task. */
+NODISCARD enum err continuous_lake_open(struct continuous_task *task);
+/* Makes the requests of the running job, and all later ones, fail. */
+void continuous_lake_cancel(struct continuous_task *task);
+/* Forgets the rows that are not committed. */
+void continuous_lake_discard(struct continuous_task *task);
+void continuous_lake_close(struct continuous_task *task);
+/* Returns true if steps wait to be committed together with later ones. */
+bool continuous_lake_is_holding(const struct continuous_task *task);
+/* Returns true if continuous_lake_settle() must run before the next step. */
+bool continuous_lake_is_unsettled(const struct continuous_task *task);
+
+/* --- lake.c: on a thread --- */
+/* Applies the record of the last file. A null value forgets it. Errors: ERR_CORRUPT,
+ * ERR_NO_MEMORY. */
+NODISCARD enum err continuous_lake_restore(struct continuous_task *task, struct slice value);
+/* Returns that record, or null before the first file. */
+struct slice continuous_lake_record(const struct continuous_task *task);
+/* Ends a step whose evaluation had the result err: holds it, or leaves batches to commit. */
+NODISCARD enum err continuous_lake_step(struct continuous_task *task, enum err err, bool is_whole);
+/* Makes the last file part of the table. */
+NODISCARD enum err continuous_lake_settle(struct continuous_task *task);

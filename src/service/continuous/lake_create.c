@@ -1,0 +1,167 @@
+// Checks a sink into an Iceberg table, the bucket and the table before the sink is stored.
+// SPDX-License-Identifier: Apache-2.0
+#include "lib/s3/probe.h"
+#include "service/continuous/change.h"
+#include "service/continuous/lake.h"
+
+/* Other statements wait meanwhile, so the check gives up sooner than a task does. */
+#define CHECK_TIMEOUT_MS    5000
+#define CHECK_ATTEMPT_COUNT 2
+
+const char *continuous_lake_refusal(const struct continuous *continuous,
+                                    const struct syntax_statement *statement)
+{
+    if (!continuous->options.bucket)
+        return "An Iceberg table needs the setting bucket, on every node.";
+    if (continuous->options.is_encrypted && !statement->options.is_unencrypted)
+        return "This server encrypts its data, but an Iceberg table is stored in clear. Add the "
+               "option unencrypted = true to accept that.";
+    return NULL;
+}
+
+struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
+                                               struct arena *arena)
+{
+    static const enum parquet_type types[] = {
+        [SYNTAX_INTEGER] = PARQUET_LONG, [SYNTAX_REAL] = PARQUET_DOUBLE,
+        [SYNTAX_TEXT] = PARQUET_STRING,  [SYNTAX_BOOLEAN] = PARQUET_BOOLEAN,
+        [SYNTAX_JSON] = PARQUET_STRING,  [SYNTAX_TIMESTAMP] = PARQUET_TIMESTAMP,
+        [SYNTAX_DATE] = PARQUET_DATE,    [SYNTAX_DECIMAL] = PARQUET_DECIMAL,
+        [SYNTAX_BLOB] = PARQUET_BINARY,  [SYNTAX_SPAN] = PARQUET_LONG};
+    const struct query_fields *fields = operator_plan_fields(plan);
+    struct parquet_column *columns = arena_alloc_array(arena, fields->count, sizeof(*columns));
+    for (size_t i = 0; columns && i < fields->count; i++) {
+        struct syntax_data_type type = fields->list[i].type;
+        columns[i] = (struct parquet_column){.name = slice_text(fields->list[i].name),
+                                             .type = types[type.kind],
+                                             .precision = type.precision,
+                                             .scale = type.scale};
+    }
+    return columns;
+}
+
+static enum err plan_check(struct continuous_change *change)
+{
+    const struct query_fields *fields = operator_plan_fields(change->plan);
+    if (strcmp(operator_plan_summary(change->plan)->kind, "pass") != 0)
+        return continuous_change_fail(
+            change, ERR_INVALID,
+            "The query of an Iceberg sink must not keep state. Put it into a materialized view "
+            "whose rows are final, and select from that view.");
+    if (fields->count == 0)
+        return continuous_change_fail(change, ERR_INVALID, "A table needs at least one column.");
+    for (const struct query_field *field = fields->list; field < fields->list + fields->count;
+         field++) {
+        if (field->type.kind == SYNTAX_ANY ||
+            (field->type.kind == SYNTAX_DECIMAL && field->type.precision == 0))
+            return continuous_change_fail(
+                change, ERR_INVALID,
+                "The column %s has no type, which a table needs. Use CAST, or declare it in "
+                "CREATE SOURCE.",
+                field->name);
+        if (!field->name[0] || !text_is_utf8(slice_text(field->name)))
+            return continuous_change_fail(change, ERR_INVALID,
+                                          "The name of a column is empty or is not UTF-8.");
+    }
+    return ERR_OK;
+}
+
+enum err continuous_lake_check(struct continuous_change *change)
+{
+    const char *refusal = continuous_lake_refusal(change->continuous, &change->statement);
+    if (refusal)
+        return continuous_change_fail(change, ERR_INVALID, "%s", refusal);
+    list_for_each (node, &change->continuous->queries) {
+        const struct continuous_query *other = LIST_ENTRY(node, struct continuous_query, node);
+        if (other == change->query || !continuous_lake_is(other->definition) ||
+            !slice_equal(other->definition->target.stored, change->draft.target.stored))
+            continue;
+        change->result.offset = change->statement.target_offset;
+        return continuous_change_fail(
+            change, ERR_INVALID, "The sink %s writes the table %s, and a table has only one sink.",
+            (const char *)other->definition->statement.name.data, change->draft.target.name);
+    }
+    return plan_check(change);
+}
+
+/* --- the bucket and the table ----------------------------------------------------------------- */
+
+static enum err table_check(struct continuous_change *change, struct iceberg_table *table)
+{
+    struct parquet_column *columns = continuous_lake_columns(change->plan, &change->arena);
+    diag_set(&table->diag, "the server is low on memory");
+    enum err err = columns ? iceberg_load(table) : ERR_NO_MEMORY;
+    if (!err)
+        err = iceberg_assign(table, columns, operator_plan_fields(change->plan)->count);
+    if (err) {
+        diag_set(&change->diag, "The table %s cannot be written: %s.", table->name,
+                 table->diag.text);
+        return err == ERR_CORRUPT || err == ERR_UNSUPPORTED ? ERR_INVALID : ERR_BUSY;
+    }
+    if (!change->query && table->metadata.sequence > 0 && !change->statement.options.has_start) {
+        diag_set(&change->diag,
+                 "The table %s has rows, which a new sink could add again. To append to it, set "
+                 "the option start.",
+                 table->name);
+        return ERR_INVALID;
+    }
+    change->draft.serial = MAX(change->draft.serial, table->metadata.serial + 1);
+    return ERR_OK;
+}
+
+static enum err check_run(struct continuous_job *job)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    struct iceberg_table table = {.client = change->bucket,
+                                  .os = job->meter.os,
+                                  .budget = job->meter.memory->budget,
+                                  .url = change->continuous->options.bucket->url,
+                                  .name = change->draft.target.name};
+    struct s3_probe probe;
+    if (s3_probe(change->bucket, &probe)) {
+        diag_set(&change->diag, "The bucket cannot be used: %s.", s3_client_error(change->bucket));
+        return ERR_BUSY;
+    }
+    if (!probe.has_conditional_write) {
+        diag_set(&change->diag, "The bucket ignores If-None-Match, without which one commit to a "
+                                "table could overwrite another.");
+        return ERR_INVALID;
+    }
+    enum err err = table_check(change, &table);
+    iceberg_deinit(&table);
+    return err;
+}
+
+static void check_done(struct continuous_job *job, enum err err)
+{
+    struct continuous_change *change = CONTAINER_OF(job, struct continuous_change, job);
+    s3_client_close(change->bucket);
+    change->bucket = NULL;
+    if (err) {
+        (void)continuous_change_fail(change, err, "%s", change->diag.text);
+        continuous_change_end(change);
+    } else {
+        continuous_settle_store(change);
+    }
+}
+
+void continuous_lake_create(struct continuous_change *change)
+{
+    struct continuous *continuous = change->continuous;
+    struct s3_options options = *continuous->options.bucket;
+    options.timeout_ms = options.timeout_ms ? options.timeout_ms : CHECK_TIMEOUT_MS;
+    options.attempt_count = CHECK_ATTEMPT_COUNT;
+    /* A task that still has the previous definition must not change the columns back. */
+    change->draft.serial = MAX(core_wall_ms(continuous->core), continuous->serial + 1);
+    change->job.run = check_run;
+    change->job.done = check_done;
+    change->bucket = s3_client_open(&options);
+    diag_set(&change->diag, "The server is low on memory. Try again later.");
+    if (!change->bucket) {
+        check_done(&change->job, ERR_NO_MEMORY);
+        return;
+    }
+    if (continuous->is_stopping)
+        s3_client_cancel(change->bucket);
+    continuous_threads_submit(&continuous->threads, &change->job, true);
+}
