@@ -1,0 +1,110 @@
+"""A sink adds each row to its Iceberg table once while its nodes fail."""
+# SPDX-License-Identifier: Apache-2.0
+import contextlib
+import http.client
+import itertools
+import json
+import signal
+import threading
+import unittest
+
+import confluent_kafka
+import trio
+
+from lib import bucket
+from lib import case
+from lib import iceberg
+from lib import sql
+
+CREATE = ("CREATE OR REPLACE SINK lake INTO t WITH (connector = 'iceberg', commit = '10ms') "
+          "AS SELECT CAST(n AS INTEGER) AS n{} FROM orders")
+
+
+class TablesTest(unittest.TestCase):
+    def setUp(self):
+        self.bucket = self.enterContext(bucket.Bucket())
+        self.cluster = trio.start(self, cores=1, config=self.bucket.config(),
+                                  settings="transaction.state.log.num.partitions=1")
+        self.cluster.create_topic("orders", [[1, 2, 3], [2, 3, 1]])
+        self.count = 0
+        self.define()
+        self.send()
+        self.wait()
+
+    def sql(self, query):
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.cluster.running()[0].http_port, timeout=trio.WAIT_S)) as web:
+            web.request("POST", "/api/v1/sql", json.dumps({"sql": query}))
+            return sql.Answer(web.getresponse())
+
+    def define(self, more=""):
+        trio.until(lambda: self.sql(CREATE.format(more)).status == 200,
+                   lambda: self.sql(CREATE.format(more)).text)
+
+    def status(self):
+        return (self.sql("SELECT * FROM sys.queries").rows or [{}])[0]
+
+    def send(self):
+        producer = confluent_kafka.Producer({
+            **case.connect(",".join(node.address for node in self.cluster.running())),
+            "enable.idempotence": True})
+        producer.produce("orders", json.dumps({"n": self.count}), partition=self.count % 2)
+        self.assertEqual(producer.flush(trio.WAIT_S), 0)
+        self.count += 1
+
+    def wait(self):
+        wanted = {"state": "running", "records_out": self.count}
+        case.eventually(lambda: wanted.items() <= self.status().items(), trio.WAIT_S, 0.05,
+                        self.status)
+        self.assertEqual(sorted(row[0] for row in iceberg.Table(self.bucket, "t").rows()),
+                         [*range(self.count)])
+
+    def interrupt(self, words, fate):
+        """Stops the task's node at its next PUT of such a key, and returns the node."""
+        node, first = self.cluster[self.status()["node"]], itertools.count()
+        sent, reached = threading.Event(), threading.Event()
+
+        def fault(method, key):
+            if method != "PUT" or words not in key or next(first):
+                return None
+            sent.wait(trio.WAIT_S)
+            node.process.send_signal(signal.SIGSTOP)
+            reached.set()
+            return fate
+        self.bucket.fault = fault
+        self.send()
+        sent.set()
+        self.assertTrue(reached.wait(trio.WAIT_S))
+        return node
+
+    def test_the_node_of_the_task_is_killed_during_a_commit(self):
+        for words, fate in ((".parquet", "lose"), (".json", "close"), (".json", "lose")):
+            node = self.interrupt(words, fate)
+            self.cluster.kill(node)
+            self.send()
+            self.wait()
+            self.cluster.restart(node)
+            self.cluster.wait_in_sync()
+        table = iceberg.Table(self.bucket, "t")
+        self.assertEqual(table.garbage(), set())
+        for node in self.cluster:
+            self.assertEqual(node.get("/iceberg/v1/namespaces/default/tables/t")["metadata"],
+                             table.metadata)
+
+    def test_a_deposed_task_continues_after_its_successor_has_changed_the_table(self):
+        for words, more in (("snap-", ", _offset"), (".parquet", ", _offset, _timestamp")):
+            node = self.interrupt(words, None)
+            self.cluster.freeze(node)
+            self.define(more)
+            self.send()
+            self.wait()
+            self.cluster.thaw(node)
+            self.cluster.wait_in_sync()
+            self.send()
+            self.wait()
+            self.assertEqual([field["name"] for field in iceberg.Table(self.bucket, "t").fields],
+                             f"n{more}".split(", "))
+
+
+if __name__ == "__main__":
+    unittest.main()

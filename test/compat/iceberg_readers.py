@@ -1,0 +1,139 @@
+"""Runs the tests of Iceberg tables with pyiceberg and DuckDB as the readers."""
+# SPDX-License-Identifier: Apache-2.0
+import importlib.resources
+import os
+import pathlib
+import shlex
+import sys
+import tempfile
+import unittest
+
+import duckdb
+import pyiceberg.catalog.rest
+import pyiceberg.exceptions
+import pyiceberg.table
+
+from bucket import tables
+from lib import bucket
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "docs"))
+import pages
+
+assert os.environ.get("AWS_EC2_METADATA_DISABLED") == "true"
+
+
+def install_extensions(db):
+    for name in ("httpfs", "avro", "iceberg"):
+        (path,) = importlib.resources.files(f"duckdb_extension_{name}").rglob("*.duckdb_extension")
+        db.sql(f"INSTALL '{path}'; LOAD {name}")
+
+
+class Readers:
+    """Reads each table through the catalogue and directly from the bucket."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.extensions = cls.enterClassContext(tempfile.TemporaryDirectory())
+
+    def properties(self):
+        """Without a region, pyarrow would ask Amazon for it."""
+        return {"s3.endpoint": self.bucket.endpoint, "s3.region": "us-east-1",
+                "s3.access-key-id": bucket.ACCESS_KEY, "s3.secret-access-key": bucket.SECRET_KEY}
+
+    def rest(self):
+        auth = {"type": "basic", "basic": {
+            "username": self.user, "password": self.user}} if self.user else {"type": "noop"}
+        return pyiceberg.catalog.rest.RestCatalog(
+            "leat", uri=f"http://127.0.0.1:{self.http_port}/iceberg", auth=auth,
+            **self.properties())
+
+    def duckdb(self):
+        db = self.enterContext(duckdb.connect(config={
+            "autoinstall_known_extensions": False, "extension_directory": self.extensions,
+            "secret_directory": self.extensions, "threads": 2}))
+        install_extensions(db)
+        db.sql(f"CREATE SECRET (TYPE s3, KEY_ID '{bucket.ACCESS_KEY}', "
+               f"SECRET '{bucket.SECRET_KEY}', "
+               f"ENDPOINT '127.0.0.1:{self.bucket.server_port}', REGION 'us-east-1', "
+               "URL_STYLE 'path', USE_SSL false)")
+        if not self.user:
+            db.sql(f"ATTACH '' AS leat (TYPE iceberg, ENDPOINT 'http://127.0.0.1:{self.http_port}"
+                   "/iceberg', AUTHORIZATION_TYPE 'none', ACCESS_DELEGATION_MODE 'none')")
+        return db
+
+    def readings(self):
+        table, db = self.table(), self.duckdb()
+        static = pyiceberg.table.StaticTable.from_metadata(table.location + table.key,
+                                                           self.properties())
+        found = {"pyiceberg": static.scan().to_arrow(),
+                 "pyiceberg, catalogue": self.rest().load_table("default.t").scan().to_arrow(),
+                 "DuckDB": db.sql(f"FROM iceberg_scan('{table.location[:-1]}')").to_arrow_table()}
+        if not self.user:
+            found["DuckDB, catalogue"] = db.sql('FROM leat."default".t').to_arrow_table()
+        return super().readings() | {name: [tuple(row.values()) for row in rows.to_pylist()]
+                                     for name, rows in found.items()}
+
+
+class RowsTest(Readers, tables.RowsTest):
+    def test_filters_and_old_snapshots_beyond_a_full_manifest(self):
+        self.make_topic()
+        self.create(options=", commit = '1ms'")
+        for _ in range(503):
+            self.commit(1)
+        self.assert_table()
+        self.assertEqual((len(self.table().snapshots), self.table().garbage()), (100, set()))
+        table = self.rest().load_table("default.t")
+        scan = table.scan("n >= 499 AND n < 502")
+        self.assertEqual((len(list(scan.plan_files())), scan.to_arrow().num_rows), (3, 3))
+        old = table.snapshots()[0].snapshot_id
+        self.assertEqual(table.scan(snapshot_id=old).to_arrow().num_rows, 404)
+        self.assertEqual(self.duckdb().sql(
+            f'SELECT count(*) FROM leat."default".t AT (VERSION => {old}) WHERE n >= 400'
+        ).fetchall(), [(4,)])
+
+    def test_the_catalogue_lists_tables_and_is_read_only(self):
+        self.make_topic()
+        self.create()
+        self.until(state="running")
+        self.assert_rows([])
+        rest = self.rest()
+        self.assertEqual((rest.list_namespaces(), rest.list_tables("default")),
+                         ([("default",)], [("default", "t")]))
+        self.assertEqual([rest.table_exists(f"default.{name}") for name in "tu"], [True, False])
+        self.assertEqual(self.duckdb().sql("SELECT name FROM (SHOW ALL TABLES)").fetchall(),
+                         [("t",)])
+        with self.assertRaises((NotImplementedError, pyiceberg.exceptions.ForbiddenError)):
+            rest.drop_table("default.t")
+
+
+class MemoryTest(Readers, tables.MemoryTest):
+    pass
+
+
+class FaultsTest(Readers, tables.FaultsTest):
+    pass
+
+
+class RightsTest(Readers, tables.RightsTest):
+    pass
+
+
+class Manual(pages.Case):
+    def test_iceberg(self):
+        environment = pages.install_programs(self.folder) | {
+            "HOME": str(self.folder), "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
+            "AWS_EC2_METADATA_DISABLED": "true"}
+        (self.folder / "bin/minio").symlink_to(pathlib.Path(os.environ["LEAT_STORES"], "bin/minio"))
+        python = self.folder / "bin/python3"
+        python.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+        with duckdb.connect(config={"autoinstall_known_extensions": False, "extension_directory":
+                                    str(self.folder / ".duckdb/extensions")}) as db:
+            install_extensions(db)
+        session = pages.runner.Session(self.folder, environment)
+        self.addCleanup(session.close)
+        for line in session.follow(pages.ROOT / "docs/iceberg.md", is_complete=True):
+            print("not run:", line)
+
+
+if __name__ == "__main__":
+    unittest.main()
