@@ -188,6 +188,8 @@ class Pair:
         ways = [meet(self.client(here, user), self.client(there, user))
                 for user in "ab" for here, there in ((spoke, hub), (hub, spoke))]
         received = meet(self.client(hub, name), client)
+        for way in ways:  # the hub passes the interest of one link on to the other
+            way()
         client.publish("round")
         self.assertEqual([client.next()[0] for _ in range(2)], ["round"] * 2)
         for way in ways * 4:  # enough for several rounds
