@@ -600,10 +600,10 @@ void server_reload(struct server *server, struct server_settings *take_settings)
 enum err server_open(const struct server_options *options, struct server **out, struct diag *diag)
 {
     static enum err (*const steps[])(struct server *, struct diag *) = {
-        open_reactor,       open_signals, open_store, server_bucket_open,     open_backup,      open_broker,
-        server_secure_open, open_kafka,   open_setup,     open_cluster,     open_nats,
-        server_leaves_open, open_routes,  open_jetstream, server_mqtt_open, open_http,
-        open_repair,        open_pages,   start_setup,    open_doors,
+        open_reactor, open_signals,       open_store,  server_bucket_open, open_backup,
+        open_broker,  server_secure_open, open_kafka,  open_setup,         open_cluster,
+        open_nats,    server_leaves_open, open_routes, open_jetstream,     server_mqtt_open,
+        open_http,    open_repair,        open_pages,  start_setup,        open_doors,
     };
     struct server *server = calloc(1, sizeof(*server));
     if (!server) {
