@@ -191,7 +191,9 @@ class Pair:
         for way in ways:  # the hub passes the interest of one link on to the other
             way()
         client.publish("round")
-        self.assertEqual([client.next()[0] for _ in range(2)], ["round"] * 2)
+        # A hub of nats-server 2.9 passes no imported message from one link to another.
+        copies = 1 if not hub.is_leat and hub.get("/varz")["version"].startswith("2.9.") else 2
+        self.assertEqual([client.next()[0] for _ in range(copies)], ["round"] * copies)
         for way in ways * 4:  # enough for several rounds
             way()
         self.assertEqual(received(), [])
