@@ -5,6 +5,7 @@ import pathlib
 import shlex
 import tempfile
 import unittest
+from unittest import mock
 
 import runner
 
@@ -51,8 +52,8 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory("-leat-docs")))
 
-    def follow(self, page):
-        session = runner.Session(self.folder, install_programs(self.folder))
+    def follow(self, page, **variables):
+        session = runner.Session(self.folder, install_programs(self.folder) | variables)
         self.addCleanup(session.close)
         for line in session.follow(ROOT / "docs" / page, is_complete=bool(NATS_TOOLS)):
             print("not run:", line)
@@ -72,6 +73,24 @@ class PagesTest(Case):
 
     def test_stream_processing(self):
         self.follow("stream-processing.md")
+
+    def test_sql(self):
+        self.follow("sql.md")
+
+    def test_postgres(self):
+        self.follow("postgres.md")
+
+    def test_schemas(self):
+        self.follow("schemas.md")
+
+    def test_audit_log(self):
+        self.follow("audit-log.md")
+
+    def test_quotas(self):
+        self.follow("quotas.md")
+
+    def test_two_views(self):
+        self.follow("two-views.md")
 
     def test_http(self):
         self.follow("http.md")
@@ -97,6 +116,17 @@ class MigrationTest(Case):
 
     def test_from_nats(self):
         self.follow("migrate-nats.md")
+
+
+class ToolsTest(Case):
+    """Only ./dev docs-test runs these, because they need the nats tool or Kafka's controller."""
+
+    def test_jetstream(self):
+        self.follow("jetstream.md")
+
+    @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
+    def test_secure_cluster(self):
+        self.follow("secure-cluster.md", LEAT_KAFKA_JARS=KAFKA_JARS)
 
 
 class RunnerTest(Case):
@@ -125,4 +155,5 @@ class RunnerTest(Case):
 
 
 if __name__ == "__main__":
-    unittest.main(defaultTest=["PagesTest", "MigrationTest" if NATS_TOOLS else "RunnerTest"])
+    OTHERS = ["MigrationTest", "ToolsTest"] if NATS_TOOLS else ["RunnerTest"]
+    unittest.main(defaultTest=["PagesTest", *OTHERS])

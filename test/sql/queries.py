@@ -10,7 +10,7 @@ from lib import batch
 from lib import jetstream
 from lib import sql
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs" / "sql.md"
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs" / "reference" / "sql.md"
 
 
 class QueriesTest(sql.SqlCase):
