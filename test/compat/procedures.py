@@ -19,6 +19,7 @@ from lib import case
 from lib import command
 
 CLUSTER, NATS, REPAIR = "cluster.md", "nats-cluster.md", "repair.md"
+RECOVERY = "reference/cluster-recovery.md"
 METADATA = "Back up and restore the metadata"
 WHOLE = "Back up and restore a whole cluster"
 ID_BASE = 1_000_000
@@ -161,7 +162,7 @@ class ProcedureCase(founded.FoundedCase):
 
     def remove(self, node, leave=None):
         lines = [line.replace("ID", str(node.id))
-                 for line in manual.inline(CLUSTER, "Founding", "Remove a node")]
+                 for line in manual.inline(CLUSTER, "Remove a node")]
         self.nodes.remove(node)
         (leave or self.nodes[0].run)(lines[0])
         self.until(lambda: node.report()["replicas_here"] == 0, node.report)
@@ -274,8 +275,7 @@ class NodesTest(ProcedureCase):
         self.wait_voters(5)
         self.nodes[0].run("leat config set broker default leat.repair.dead.ms=900000")
         self.stop_each_safe_node()
-        (line,) = manual.inline(CLUSTER, "Stop or replace a node",
-                                "Replace a dead node, or add one")
+        (line,) = manual.inline(CLUSTER, "Stop or replace a node", "Replace a dead node")
         self.nodes[0].run(line.replace("ID", str(dead.id)))
 
         # It returns with its old list of voters, and must not become a sixth.
@@ -312,14 +312,14 @@ class BackupsTest(ProcedureCase):
             self.until(lambda: "a majority of the voters is down" in survivor.attempt(
                 "leat doctor --http 127.0.0.1:8222").out)
 
-        backup, restore = manual.blocks(CLUSTER, METADATA)
+        backup, restore = manual.blocks(RECOVERY, METADATA)
         survivor.run(*(line for line in backup if line.startswith("tar")))
         self.copy_metadata(survivor, lost)
         for node in lost:
             shutil.rmtree(node.data)
             node.data.mkdir()
             node.run(*restore)
-        self.elect(manual.inline(CLUSTER, METADATA)[-1])
+        self.elect(manual.inline(RECOVERY, METADATA)[-1])
         self.finish()
 
     def test_a_whole_cluster_is_restored(self):
@@ -335,22 +335,22 @@ class BackupsTest(ProcedureCase):
         published = self.publisher.count
         records = {(each.partition, each.offset, each.value)
                    for each in self.load.sends if each.offset is not None and each.offset >= 0}
-        backup, restore, (elect,) = manual.blocks(CLUSTER, WHOLE)
+        backup, restore, (elect,) = manual.blocks(RECOVERY, WHOLE)
         for node in self.nodes:
             node.run(*backup)
         self.until(lambda: all(self.verdicts(first)))
-        first.run(*manual.blocks(CLUSTER, METADATA)[0])
+        first.run(*manual.blocks(RECOVERY, METADATA)[0])
         self.acknowledges()
         self.load_stop()
 
-        stop, start = manual.inline(CLUSTER, WHOLE)
+        stop, start = manual.inline(RECOVERY, WHOLE)
         voters = {each["id"] - ID_BASE for each in first.stored()["voters"]}
         self.copy_metadata(first, self.nodes)
         for node in self.nodes:
             node.run(stop)
         for node in self.nodes:
             node.run(*restore)
-            node.run(*manual.blocks(CLUSTER, METADATA)[1] if node.id in voters else [start])
+            node.run(*manual.blocks(RECOVERY, METADATA)[1] if node.id in voters else [start])
         self.elect(elect)
         self.wait_whole()
         found = {(scan.partition, *record) for scan in load.scan(
@@ -370,7 +370,7 @@ class StreamsTest(ProcedureCase):
 
     def test_leaders_backups_and_peer_remove(self):
         def peer_remove(_):
-            line, _ = manual.inline(CLUSTER, "Founding", "Remove a node with the `nats` tool")
+            line, _ = manual.inline(f"reference/{CLUSTER}", "Remove a node with the nats tool")
             node.run(line.replace("NAME", f"{self.all[4].name} --force"), **system)
         system = {"NATS_USER": "sys", "NATS_PASSWORD": "s"}
         self.found("anonymous: true", SYSTEM)
@@ -381,7 +381,7 @@ class StreamsTest(ProcedureCase):
         for line, variables in (stream, {}), (consumer, {}), (meta, system):
             self.wait_whole()
             node.run(f"{line} --force", **variables)
-        backup, restore, *_ = manual.inline(NATS, "Backup and restore")
+        backup, restore, *_ = manual.inline(f"reference/{NATS}", "Backup and restore")
         node.run(f"{backup} ORDERS saved", "nats stream rm ORDERS --force", f"{restore} saved")
         self.assertIn("one", node.run("nats consumer next ORDERS WORKER"))
         self.remove(self.all[4], peer_remove)

@@ -52,11 +52,13 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory("-leat-docs")))
 
-    def follow(self, page, **variables):
+    def follow(self, *pages, **variables):
+        """Follows the pages in one shell, so that each can use the servers of the one before."""
         session = runner.Session(self.folder, install_programs(self.folder) | variables)
         self.addCleanup(session.close)
-        for line in session.follow(ROOT / "docs" / page, is_complete=bool(NATS_TOOLS)):
-            print("not run:", line)
+        for page in pages:
+            for line in session.follow(ROOT / "docs" / page, is_complete=bool(NATS_TOOLS)):
+                print("not run:", line)
 
 
 class PagesTest(Case):
@@ -96,7 +98,7 @@ class PagesTest(Case):
         self.follow("http.md")
 
     def test_mqtt(self):
-        self.follow("mqtt.md")
+        self.follow("mqtt.md", "mqtt-sessions.md")
 
     def test_edge(self):
         self.follow("edge.md")
@@ -116,6 +118,14 @@ class MigrationTest(Case):
 
     def test_from_nats(self):
         self.follow("migrate-nats.md")
+
+    @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # two JVMs must start
+    def test_joining_and_replacing_java_brokers(self):
+        self.follow("join-kafka.md", "migrate-kafka-cluster.md")
+
+    @mock.patch.object(runner, "OUTPUT_TIMEOUT_S", runner.TIMEOUT_S)  # three JVMs must start
+    def test_from_a_jetstream_cluster_and_losing_a_node(self):
+        self.follow("migrate-nats-cluster.md", "cluster-monitoring.md", LEAT_KAFKA_JARS=KAFKA_JARS)
 
 
 class ToolsTest(Case):
