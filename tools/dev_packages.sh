@@ -125,6 +125,7 @@ need_for_talk() {
     need_command jq jq
     need_command mosquitto_pub mosquitto-clients
     need_module yaml python3-yaml
+    need_module jsonschema python3-jsonschema
     need_header librdkafka/rdkafka.h librdkafka-dev
     need_header nats/nats.h libnats-dev
     need_module kafka python3-kafka
