@@ -16,7 +16,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 NATS_TOOLS = os.environ.get("LEAT_NATS_TOOLS")
 KAFKA_JARS = os.environ.get("KAFKA_JARS")
 KAFKA_SCRIPTS = {"kafka-server-start.sh": "kafka.Kafka",
-                 "kafka-storage.sh": "kafka.tools.StorageTool"}
+                 "kafka-storage.sh": "kafka.tools.StorageTool",
+                 "connect-distributed.sh": "org.apache.kafka.connect.cli.ConnectDistributed"}
 # The suite does not run `npm install`; it provides the modules of its own lock files.
 NODE_MODULES = ("kafka/js/node_modules/kafkajs", "nats/js/node_modules/@nats-io")
 
@@ -97,6 +98,9 @@ class PagesTest(Case):
     def test_http(self):
         self.follow("http.md")
 
+    def test_http_api(self):
+        self.follow("http-api.md")
+
     def test_mqtt(self):
         self.follow("mqtt.md", "mqtt-sessions.md")
 
@@ -139,6 +143,23 @@ class ToolsTest(Case):
         self.follow("secure-cluster.md", LEAT_KAFKA_JARS=KAFKA_JARS)
 
 
+class ConnectorsTest(Case):
+    """Only ./dev docs-test runs this, because it needs Kafka Connect and MinIO."""
+
+    def test_connectors(self):
+        environment = install_programs(self.folder)
+        (self.folder / "libs").symlink_to(KAFKA_JARS)
+        # MinIO would write to the home directory, in which Maven has its cache.
+        minio = f'{os.environ["LEAT_STORES"]}/bin/minio'
+        (self.folder / "bin/minio").write_text(
+            f'#!/bin/sh\nHOME={self.folder} exec {shlex.quote(minio)} "$@"\n')
+        (self.folder / "bin/minio").chmod(0o755)
+        session = runner.Session(self.folder, environment | {
+            "KAFKA_HOME": str(self.folder), "AWS_EC2_METADATA_DISABLED": "true"})
+        self.addCleanup(session.close)
+        session.follow(ROOT / "docs/connectors.md", is_complete=True)
+
+
 class RunnerTest(Case):
     def follow_text(self, text):
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
@@ -165,5 +186,5 @@ class RunnerTest(Case):
 
 
 if __name__ == "__main__":
-    OTHERS = ["MigrationTest", "ToolsTest"] if NATS_TOOLS else ["RunnerTest"]
+    OTHERS = ["MigrationTest", "ToolsTest", "ConnectorsTest"] if NATS_TOOLS else ["RunnerTest"]
     unittest.main(defaultTest=["PagesTest", *OTHERS])
