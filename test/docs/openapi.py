@@ -34,6 +34,8 @@ http: "127.0.0.1:{port}"
 mqtt {{ listen: "127.0.0.1:{mqtt_port}" }}
 monitoring {{ login: true }}
 authorization {{ users: [{{user: admin, password: secret}}] }}
+accounts {{ SYS {{}} }}
+system_account: SYS
 kafka {{
   anonymous: true
   authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer

@@ -149,13 +149,9 @@ class ConnectorsTest(Case):
     def test_connectors(self):
         environment = install_programs(self.folder)
         (self.folder / "libs").symlink_to(KAFKA_JARS)
-        # MinIO would write to the home directory, in which Maven has its cache.
-        minio = f'{os.environ["LEAT_STORES"]}/bin/minio'
-        (self.folder / "bin/minio").write_text(
-            f'#!/bin/sh\nHOME={self.folder} exec {shlex.quote(minio)} "$@"\n')
-        (self.folder / "bin/minio").chmod(0o755)
-        session = runner.Session(self.folder, environment | {
-            "KAFKA_HOME": str(self.folder), "AWS_EC2_METADATA_DISABLED": "true"})
+        (self.folder / "bin/minio").symlink_to(f'{os.environ["LEAT_STORES"]}/bin/minio')
+        session = runner.Session(
+            self.folder, environment | {"KAFKA_HOME": str(self.folder), "HOME": str(self.folder)})
         self.addCleanup(session.close)
         session.follow(ROOT / "docs/connectors.md", is_complete=True)
 
