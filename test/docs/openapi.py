@@ -29,6 +29,8 @@ WRONG_LOGIN = {"Authorization": "Basic " + base64.b64encode(b"admin:wrong").deco
 TIMEOUT_S = 30 * leatd.SLOWER
 # The server has no local topics in a cluster, and no other node outside one.
 NOT_FOUND = {"announceJoin", "moveTopic", "moveStream"} if leatd.IS_FOUNDED else {"listLeaves"}
+# A node that has just started may hold a balancing back.
+STATUSES = {name: [404] for name in NOT_FOUND} | {"startBalancing": [200, 409]}
 CONFIG = """
 http: "127.0.0.1:{port}"
 mqtt {{ listen: "127.0.0.1:{mqtt_port}" }}
@@ -187,7 +189,7 @@ class ServerTest(unittest.TestCase):
                 response = self.call(operation, values)
                 if name in ("followSubject", "sampleSubject"):
                     self.ask("publish")
-                self.check(operation, response, 404 if name in NOT_FOUND else 200)
+                self.check(operation, response, *STATUSES.get(name, [200]))
                 leatd.settle()
 
     def present(self):
