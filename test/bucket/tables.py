@@ -12,8 +12,10 @@ import os
 import pathlib
 import random
 import shutil
+import signal
 import tarfile
 import threading
+import time
 import unittest
 
 import confluent_kafka
@@ -27,7 +29,7 @@ from lib import seed
 from lib import sql
 
 WAIT_S = 60 * case.SLOWER
-KILLS = int(os.environ.get("LEAT_TABLE_KILLS", "0"))  # besides one at each request of a commit
+KILLS = int(os.environ.get("LEAT_TABLE_KILLS", "0"))  # in each test of kills, at least
 SAMPLE = pathlib.Path(__file__).parents[1] / "upgrade/iceberg-sink-killed.tar.xz"
 SELECT = "SELECT _partition AS part, _offset, CAST(n AS INTEGER) AS n FROM orders"
 TYPES = ("id INTEGER, score REAL, note TEXT, paid BOOLEAN, more JSON, at TIMESTAMP(6), day DATE, "
@@ -335,7 +337,7 @@ class FaultsTest(TableCase):
         sent = threading.Event()  # The producer needs its acknowledgement first.
         points = [(i, "lose") for i in range(self.request_count)] + [
             (chance.randrange(self.request_count), chance.choice(("lose", "close")))
-            for _ in range(KILLS)]
+            for _ in range(KILLS - self.request_count)]
         for index, fate in points:
             reached = self.at_request(index, lambda fate=fate: sent.wait(WAIT_S) and (
                 self.server.process.kill() or fate))
@@ -343,9 +345,21 @@ class FaultsTest(TableCase):
             self.send(1 + index % 2 * 2)
             sent.set()
             self.assertTrue(reached.wait(WAIT_S))
+            self.assertEqual(self.server.process.wait(WAIT_S), -signal.SIGKILL)
             self.server.restart(kill=True)
             self.commit(1)
         self.assert_exact()
+
+    def test_kills_at_random_moments_repeat_no_row_and_no_dead_letter(self):
+        """These kills also hit the transaction, during which no request is made."""
+        chance, count = random.Random(seed.SEED), max(KILLS, 3)
+        for _ in range(count):
+            self.send([b"bad", *({"n": next(self.numbers)} for _ in range(200))])
+            time.sleep(chance.uniform(0, 0.03))
+            self.server.restart(kill=True)
+        self.assert_table(f"{SELECT} WHERE _value <> 'bad'")
+        self.assertEqual(self.rows('SELECT count(*) AS c FROM "lake.dead"'), [{"c": count}])
+        self.assertEqual(self.table().garbage(), set())
 
     def test_a_lost_response_to_each_request(self):
         for index in range(self.request_count):

@@ -1,9 +1,14 @@
-"""Runs the tests of Iceberg tables with pyiceberg and DuckDB as the readers."""
+"""Runs the tests of Iceberg tables with pyiceberg, DuckDB and Iceberg's Java library as readers.
+
+Java reads only if ICEBERG_JARS names the folder of its jars."""
 # SPDX-License-Identifier: Apache-2.0
+import functools
 import importlib.resources
+import json
 import os
 import pathlib
 import shlex
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -16,9 +21,12 @@ import pyiceberg.table
 from bucket import tables
 from lib import bucket
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "docs"))
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path += [str(HERE.parent / "docs"), str(HERE.parent / "cluster")]
 import pages
+import table_sinks
 
+JARS = os.environ.get("ICEBERG_JARS")
 assert os.environ.get("AWS_EC2_METADATA_DISABLED") == "true"
 
 
@@ -26,6 +34,17 @@ def install_extensions(db):
     for name in ("httpfs", "avro", "iceberg"):
         (path,) = importlib.resources.files(f"duckdb_extension_{name}").rglob("*.duckdb_extension")
         db.sql(f"INSTALL '{path}'; LOAD {name}")
+
+
+@functools.cache
+def java():
+    """Returns the one JVM of all tests."""
+    process = subprocess.Popen(
+        ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*",
+         HERE / "IcebergRows.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    unittest.addModuleCleanup(process.wait)
+    unittest.addModuleCleanup(process.kill)
+    return process
 
 
 class Readers:
@@ -61,6 +80,21 @@ class Readers:
                    "/iceberg', AUTHORIZATION_TYPE 'none', ACCESS_DELEGATION_MODE 'none')")
         return db
 
+    def java_rows(self, condition=True):
+        login = {"rest.auth.type": "basic", "rest.auth.basic.username": self.user,
+                 "rest.auth.basic.password": self.user} if self.user else {}
+        java().stdin.write(json.dumps({"filter": condition, "properties": {
+            "uri": f"http://127.0.0.1:{self.http_port}/iceberg", **login, **self.properties(),
+            "io-impl": "org.apache.iceberg.aws.s3.S3FileIO", "client.region": "us-east-1",
+            "s3.path-style-access": "true"}}).encode() + b"\n")
+        java().stdin.flush()
+        line = java().stdout.readline()
+        if not line:
+            java.cache_clear()
+            self.fail("Java's reader has failed")
+        kinds = [field["type"] for field in self.table().fields]
+        return [tuple(map(tables.typed, row, kinds)) for row in json.loads(line)]
+
     def readings(self):
         table, db = self.table(), self.duckdb()
         static = pyiceberg.table.StaticTable.from_metadata(table.location + table.key,
@@ -70,8 +104,9 @@ class Readers:
                  "DuckDB": db.sql(f"FROM iceberg_scan('{table.location[:-1]}')").to_arrow_table()}
         if not self.user:
             found["DuckDB, catalogue"] = db.sql('FROM leat."default".t').to_arrow_table()
-        return super().readings() | {name: [tuple(row.values()) for row in rows.to_pylist()]
-                                     for name, rows in found.items()}
+        found = {name: [tuple(row.values()) for row in rows.to_pylist()]
+                 for name, rows in found.items()}
+        return super().readings() | found | ({"Java": self.java_rows()} if JARS else {})
 
 
 class RowsTest(Readers, tables.RowsTest):
@@ -85,6 +120,9 @@ class RowsTest(Readers, tables.RowsTest):
         table = self.rest().load_table("default.t")
         scan = table.scan("n >= 499 AND n < 502")
         self.assertEqual((len(list(scan.plan_files())), scan.to_arrow().num_rows), (3, 3))
+        if JARS:
+            rows = self.java_rows({"type": "gt-eq", "term": "n", "value": 499})
+            self.assertEqual(sorted(row[2] for row in rows), [499, 500, 501, 502])
         old = table.snapshots()[0].snapshot_id
         self.assertEqual(table.scan(snapshot_id=old).to_arrow().num_rows, 404)
         self.assertEqual(self.duckdb().sql(
@@ -115,6 +153,10 @@ class FaultsTest(Readers, tables.FaultsTest):
 
 
 class RightsTest(Readers, tables.RightsTest):
+    pass
+
+
+class ClusterTest(Readers, table_sinks.TablesTest):
     pass
 
 

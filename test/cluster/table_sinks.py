@@ -4,6 +4,8 @@ import contextlib
 import http.client
 import itertools
 import json
+import os
+import random
 import signal
 import threading
 import unittest
@@ -14,13 +16,17 @@ import trio
 from lib import bucket
 from lib import case
 from lib import iceberg
+from lib import seed
 from lib import sql
 
+KILLS = int(os.environ.get("LEAT_TABLE_KILLS", "0"))  # at least
 CREATE = ("CREATE OR REPLACE SINK lake INTO t WITH (connector = 'iceberg', commit = '10ms') "
           "AS SELECT CAST(n AS INTEGER) AS n{} FROM orders")
 
 
 class TablesTest(unittest.TestCase):
+    user = None
+
     def setUp(self):
         self.bucket = self.enterContext(bucket.Bucket())
         self.cluster = trio.start(self, cores=1, config=self.bucket.config(),
@@ -31,9 +37,20 @@ class TablesTest(unittest.TestCase):
         self.send()
         self.wait()
 
+    @property
+    def http_port(self):
+        return self.cluster.running()[0].http_port
+
+    def table(self):
+        return iceberg.Table(self.bucket, "t")
+
+    def readings(self):
+        """Returns the rows of the table, by the name of the reader."""
+        return {"lib/iceberg.py": self.table().rows()}
+
     def sql(self, query):
         with contextlib.closing(http.client.HTTPConnection(
-                "127.0.0.1", self.cluster.running()[0].http_port, timeout=trio.WAIT_S)) as web:
+                "127.0.0.1", self.http_port, timeout=trio.WAIT_S)) as web:
             web.request("POST", "/api/v1/sql", json.dumps({"sql": query}))
             return sql.Answer(web.getresponse())
 
@@ -56,8 +73,7 @@ class TablesTest(unittest.TestCase):
         wanted = {"state": "running", "records_out": self.count}
         case.eventually(lambda: wanted.items() <= self.status().items(), trio.WAIT_S, 0.05,
                         self.status)
-        self.assertEqual(sorted(row[0] for row in iceberg.Table(self.bucket, "t").rows()),
-                         [*range(self.count)])
+        self.assertEqual(sorted(row[0] for row in self.table().rows()), [*range(self.count)])
 
     def interrupt(self, words, fate):
         """Stops the task's node at its next PUT of such a key, and returns the node."""
@@ -78,14 +94,21 @@ class TablesTest(unittest.TestCase):
         return node
 
     def test_the_node_of_the_task_is_killed_during_a_commit(self):
-        for words, fate in ((".parquet", "lose"), (".json", "close"), (".json", "lose")):
+        chance = random.Random(seed.SEED)
+        points = [(".parquet", "lose"), (".json", "close"), (".json", "lose")]
+        points += [(chance.choice((".parquet", "manifest-", "snap-", ".json", "version-hint")),
+                    chance.choice(("lose", "close"))) for _ in range(KILLS - len(points))]
+        for words, fate in points:
             node = self.interrupt(words, fate)
             self.cluster.kill(node)
             self.send()
             self.wait()
             self.cluster.restart(node)
             self.cluster.wait_in_sync()
-        table = iceberg.Table(self.bucket, "t")
+        wanted = [(row["n"],) for row in self.sql("SELECT n FROM orders ORDER BY n").rows]
+        for reader, rows in self.readings().items():
+            self.assertEqual(sorted(rows), wanted, reader)
+        table = self.table()
         self.assertEqual(table.garbage(), set())
         for node in self.cluster:
             self.assertEqual(node.get("/iceberg/v1/namespaces/default/tables/t")["metadata"],
@@ -102,7 +125,7 @@ class TablesTest(unittest.TestCase):
             self.cluster.wait_in_sync()
             self.send()
             self.wait()
-            self.assertEqual([field["name"] for field in iceberg.Table(self.bucket, "t").fields],
+            self.assertEqual([field["name"] for field in self.table().fields],
                              f"n{more}".split(", "))
 
 
