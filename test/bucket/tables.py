@@ -351,7 +351,7 @@ class FaultsTest(TableCase):
         self.assert_exact()
 
     def test_kills_at_random_moments_repeat_no_row_and_no_dead_letter(self):
-        """These kills also hit the transaction, during which no request is made."""
+        """These kills also hit the transaction, during which the bucket gets no request."""
         chance, count = random.Random(seed.SEED), max(KILLS, 3)
         for _ in range(count):
             self.send([b"bad", *({"n": next(self.numbers)} for _ in range(200))])

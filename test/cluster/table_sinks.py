@@ -70,14 +70,18 @@ class TablesTest(unittest.TestCase):
         self.count += 1
 
     def wait(self):
-        wanted = {"state": "running", "records_out": self.count}
-        case.eventually(lambda: wanted.items() <= self.status().items(), trio.WAIT_S, 0.05,
-                        self.status)
+        """Returns the task's node. A node that has just started may not know the sink yet."""
+        def current():
+            status = self.status()
+            return {"state": "running", "records_out": self.count}.items() <= status.items() and (
+                status["node"])
+        node = self.cluster[case.eventually(current, trio.WAIT_S, 0.05, self.status)]
         self.assertEqual(sorted(row[0] for row in self.table().rows()), [*range(self.count)])
+        return node
 
     def interrupt(self, words, fate):
         """Stops the task's node at its next PUT of such a key, and returns the node."""
-        node, first = self.cluster[self.status()["node"]], itertools.count()
+        node, first = self.wait(), itertools.count()
         sent, reached = threading.Event(), threading.Event()
 
         def fault(method, key):
@@ -105,6 +109,7 @@ class TablesTest(unittest.TestCase):
             self.wait()
             self.cluster.restart(node)
             self.cluster.wait_in_sync()
+        self.wait()
         wanted = [(row["n"],) for row in self.sql("SELECT n FROM orders ORDER BY n").rows]
         for reader, rows in self.readings().items():
             self.assertEqual(sorted(rows), wanted, reader)

@@ -1,6 +1,4 @@
-"""Runs the tests of Iceberg tables with pyiceberg, DuckDB and Iceberg's Java library as readers.
-
-Java reads only if ICEBERG_JARS names the folder of its jars."""
+"""Runs the tests of Iceberg tables with pyiceberg, DuckDB and Iceberg's Java library as readers."""
 # SPDX-License-Identifier: Apache-2.0
 import functools
 import importlib.resources
@@ -26,7 +24,7 @@ sys.path += [str(HERE.parent / "docs"), str(HERE.parent / "cluster")]
 import pages
 import table_sinks
 
-JARS = os.environ.get("ICEBERG_JARS")
+JARS = os.environ.get("ICEBERG_JARS")  # Java reads only if this is set.
 assert os.environ.get("AWS_EC2_METADATA_DISABLED") == "true"
 
 
