@@ -1,0 +1,44 @@
+# A part of ./dev: tests tiered storage and Iceberg tables with real stores and readers.
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=sh disable=SC2154  # ./dev sets the variables
+
+install_stores() {
+    stores="$root/build/stores"
+    if [ ! -x "$stores/bin/minio" ] || [ ! -x "$stores/bin/weed" ]; then
+        have micromamba || die "this test needs micromamba (https://mamba.readthedocs.io)"
+        micromamba create --yes --quiet --prefix "$stores" --override-channels \
+            --channel conda-forge minio-server seaweedfs
+    fi
+}
+
+run_iceberg_test() {
+    if [ "${1:-}" = sample ]; then
+        set -- -k each_type -k are_added -k Manual
+    else
+        { have javac && have mvn; } ||
+            die "iceberg-test needs javac and mvn (default-jdk-headless, maven)"
+        ICEBERG_JARS=$("$root/tools/iceberg_jars" "$root/build/compat")
+        export ICEBERG_JARS
+    fi
+    install_stores
+    provide build talk
+    build dev leatd leat
+    tools="$root/build/iceberg"
+    [ -x "$tools/bin/python" ] || "$python" -m venv --system-site-packages "$tools"
+    "$tools/bin/pip" install --quiet --disable-pip-version-check pyiceberg==0.12.0 pyarrow==27.0.0 \
+        duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 \
+        duckdb-extension-httpfs==1.5.5
+    export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
+    export AWS_EC2_METADATA_DISABLED=true LEAT_STORES="$stores"
+    export LEAT_TABLE_KILLS="${LEAT_TABLE_KILLS:-100}"
+    "$tools/bin/python" -B -W ignore::ResourceWarning \
+        "$root/test/compat/iceberg_readers.py" -v "$@"
+}
+
+run_bucket_test() {
+    install_stores
+    provide build talk
+    build dev leatd leat
+    export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
+    LEAT_STORES="$stores" "$python" -B "$root/test/compat/stores.py" -v "$@"
+}
