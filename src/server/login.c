@@ -542,6 +542,15 @@ bool server_login_nats_admits(void *arg, const struct admin_call *call)
     return is_admitted && login->has_nats && (login->nats_asks_names || admin_verified_tls(call));
 }
 
+bool server_login_lacks_nats_login(void *arg, const struct admin_call *call)
+{
+    const struct server_login *login = arg;
+    struct nats_config *config = nats_config_now(login->nats);
+    bool needs_login = nats_config_needs_login(config);
+    nats_config_unref(config);
+    return needs_login && admin_principal(call) == &security_principal_anonymous;
+}
+
 const struct security_principal *server_login_find_creator(void *arg,
                                                            const struct continuous_creator *creator)
 {

@@ -55,6 +55,8 @@ extern const struct postgres_login_ops server_login_postgres_ops;
 /* Return whether the call's user could also connect to the Kafka or the NATS port; arg as above. */
 bool server_login_kafka_admits(void *arg, const struct admin_call *call);
 bool server_login_nats_admits(void *arg, const struct admin_call *call);
+/* Returns whether the call has no login although NATS clients need one; arg as above. */
+bool server_login_lacks_nats_login(void *arg, const struct admin_call *call);
 
 /* Implements continuous_options.creator_find; arg as above. The result may be another user of the
  * same name, so the caller compares the account. */

@@ -367,6 +367,15 @@ class Console(unittest.TestCase):
         self.assertEqual(ask("ann", "topics/delete?topic=my.topic"), 404)
         self.assertEqual(ask("bob", "publish?topic=my.topic", b"x"), 200)
 
+    def test_anonymous_kafka_clients_do_not_act_as_nats_clients(self):
+        _, url = serve(self, "authorization { user: ann, password: a }", "anonymous: true")
+        ann = {"Authorization": "Basic " + base64.b64encode(b"ann:a").decode()}
+        self.assertEqual(status(f"{url}api/v1/topics/create?topic=t", b""), 200)
+        for path in ("publish/nats?subject=s", "buckets/create?bucket=b&holds=objects",
+                     "objects?bucket=b&part=p"):
+            self.assertEqual(status(f"{url}api/v1/{path}", b"x"), 403, path)
+            self.assertEqual(status(f"{url}api/v1/{path}", b"x", **ann), 200, path)
+
     def test_audit(self):
         """The audit log records each change and each denial, with user, address and operation."""
         server, url = serve(self, kafka=GUARD + "\nleat.audit.log: true")

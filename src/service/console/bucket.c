@@ -125,6 +125,7 @@ static bool is_allowed(const struct console *console, struct op *op)
     console_caller(op->call, &caller);
     struct slice topic = broker_tenant_topic(principal, text_slice(&op->topic), &arena);
     bool may = topic.data && !principal->is_system &&
+               !console->options.lacks_nats_login(console->options.login_arg, op->call) &&
                console_account(console, op->call, &op->account) &&
                security_permissions_publish(principal->permissions, text_slice(&op->subject)) &&
                (broker_authorizer_allows(core, &caller, SECURITY_ACL_TOPIC, op->operation, topic) ||

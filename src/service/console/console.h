@@ -32,6 +32,8 @@ struct console_options {
     void *disconnect_arg;
     struct console_protocol kafka;
     struct console_protocol nats;
+    /* Returns whether the call is anonymous although NATS clients must log in. */
+    bool (*lacks_nats_login)(void *login_arg, const struct admin_call *call);
     void *login_arg;
     bool is_member;    /* cluster member: node-local topics cannot be created */
     bool has_cluster;  /* cluster topics are also shown and created */

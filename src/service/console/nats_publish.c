@@ -123,6 +123,7 @@ static bool may_reach_streams(const struct publish *publish)
 static const char *validate(const struct publish *publish, int *status)
 {
     const struct security_principal *principal = admin_principal(publish->call);
+    const struct console_options *options = &publish->console->options;
     struct slice subject = publish->subject;
     *status = 400;
     if (!subject_is_literal(subject))
@@ -130,6 +131,8 @@ static const char *validate(const struct publish *publish, int *status)
     if (subject.data[0] == '$')
         return "Subjects that begin with $ are reserved for the server.";
     *status = 403;
+    if (options->lacks_nats_login(options->login_arg, publish->call))
+        return "Log in to publish NATS messages.";
     if (principal->is_system)
         return "Users of the system account can publish only with a NATS client.";
     if (!may_reach_streams(publish))
