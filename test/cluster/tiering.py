@@ -1,6 +1,7 @@
 """Tiered storage on three nodes that run their own controllers, for which a mock stands."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import contextlib
 import json
 import threading
 import unittest
@@ -28,7 +29,8 @@ class TieringTest(founding.FakeJavaCase):
         for number, node in self.members.items():
             node.config = node.config.replace(
                 founding.QUICK, f"broker.heartbeat.interval.ms: 100\nnode.id: {number}\n"
-                "broker.session.timeout.ms: 600000\n")
+                "broker.session.timeout.ms: 600000\n"
+                "leat.repair: \"off\"\n")  # it would move the lead back to node 1 after 10 s
             node.data.mkdir()
             (node.data / "cluster.setup").write_text(json.dumps({
                 "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,
@@ -52,8 +54,11 @@ class TieringTest(founding.FakeJavaCase):
         return self.quorum.partition("orders")
 
     def segments(self, number):
-        return sorted(int(file.stem) for file in self.members[number].data.glob("logs/*/*.log")
-                      if file.exists() and file.stat().st_size > 250_000)
+        found = []
+        for file in self.members[number].data.glob("logs/*/*.log"):
+            with contextlib.suppress(FileNotFoundError):
+                found += [int(file.stem)] if file.stat().st_size > 250_000 else []
+        return sorted(found)
 
     def kill(self, number):
         self.members[number].kill()
@@ -106,7 +111,7 @@ class TieringTest(founding.FakeJavaCase):
                 allow_replication_factor_change=True)
         self.lead(3)
         self.assertEqual(self.log.offset(tiered.EARLIEST_LOCAL), local)
-        self.assertIn("after the records that are in the bucket", self.members[3].tail())
+        self.assertIn("after the records that are in the bucket", "".join(self.members[3].lines))
         self.assertEqual(self.log.append(first), 0)
         self.log.fill(2)
         self.log.wait_tiered()
