@@ -29,6 +29,7 @@ struct bucket_topic {
     struct list node; /* in due */
     struct bucket *bucket;
     struct uuid id;
+    bool is_local;
     bool is_deleted;
     bool is_recorded; /* in the catalogue */
     bool is_storing;
@@ -222,7 +223,7 @@ static void job_start(struct bucket *bucket, struct bucket_topic *topic)
         broker_topic_find_id(bucket->core, BROKER_SCOPE_BOTH, &topic->id);
     text_deinit(&topics->description);
     text_init(&topics->description);
-    if (topic->is_deleted || (live && !broker_topic_is_in_cluster(bucket->core, live)))
+    if (topic->is_deleted || topic->is_local) /* an earlier attempt may have failed */
         record(topic);
     if (topic->is_deleted ? !topic->is_recorded || live : !live) /* invariant 1 */
         return;
@@ -280,6 +281,7 @@ static void topic_changed(struct bucket *bucket, const struct broker_topic *vers
         fact_put(topic, SLICE_NULL, fact_removed);
         topic->is_recorded = false;
     }
+    topic->is_local = is_local;
     topic->is_deleted = is_deleted;
     if (is_local || is_deleted)
         record(topic);

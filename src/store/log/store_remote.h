@@ -10,8 +10,6 @@
 int64_t store_remote_local_start(const struct store_log *log);
 /* Returns an offset below which the bucket is known to have all of the log's records. */
 int64_t store_remote_copied(const struct store_log *log);
-/* Whether the log's settings ask for copies, or records are only in the bucket. */
-bool store_remote_is_used(const struct store_log *log);
 /* Only the leader among the replicas writes to the bucket. A log that is no replica always does. */
 void store_remote_lead_set(struct store_log *log, bool is_leader);
 
