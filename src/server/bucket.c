@@ -3,6 +3,7 @@
 #include "server/bucket.h"
 
 #include "server/state.h"
+#include "store/format.h"
 
 enum err server_bucket_open(struct server *server, struct diag *diag)
 {
@@ -12,7 +13,8 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
                                            .secret = settings->bucket.key,
                                            .restores = settings->bucket.recovers,
                                            .s3 = settings->bucket.s3};
-    return settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
+    enum err err = settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
+    return err ? err : store_format_tier(server->store, settings->bucket.is_on, diag);
 }
 
 static void restored(void *arg, const char *problem)

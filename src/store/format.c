@@ -6,6 +6,9 @@
 // `format` (lib/base/data_format.h). The sentinel shows that one of them has run: it is a catalogue
 // entry with an empty value and the checkpoint key of a log that cannot exist. An earlier release
 // treats it as the remnant of a deleted log and deletes it when it starts.
+//
+// An earlier release would take the local start of a tiered log for its whole start. As a leader it
+// would pass that on, and the records in the bucket would be deleted. Formats 5 and 6 keep it out.
 #include "store/format.h"
 
 #include <errno.h>
@@ -15,6 +18,7 @@
 #include "store/catalogue/catalogue.h"
 #include "store/crypt/crypt.h"
 #include "store/data_dir.h"
+#include "store/disk/sync_dir.h"
 #include "store/disk/write_all.h"
 #include "store/log/log.h"
 
@@ -36,7 +40,7 @@ bool store_format_has_sentinel(const struct store *store)
 }
 
 static enum err version_check(struct os *os, const char *dir, struct slice file,
-                              uint64_t *out_version, struct diag *diag)
+                              struct data_format *out, struct diag *diag)
 {
     struct data_format format;
     enum err err = data_format_check(file, dir, &format, diag);
@@ -45,39 +49,49 @@ static enum err version_check(struct os *os, const char *dir, struct slice file,
         return ERR_ACCESS;
     }
     if (err == ERR_OK)
-        *out_version = format.version;
+        *out = format;
     return err;
 }
 
-enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version, struct diag *diag)
+static enum err version_read(struct os *os, const char *dir, struct data_format *out,
+                             struct diag *diag)
 {
     char path[LOG_PATH_SIZE];
     uint8_t bytes[DATA_FORMAT_READ_MAX];
     (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, dir);
     int fd = os->ops->open(os, path, OS_OPEN_READ);
     if (fd == -ENOENT || fd == -ENOTDIR) {
-        *out_version = 0;
+        *out = (struct data_format){0};
         return ERR_OK;
     }
     ssize_t size = fd < 0 ? fd : os->ops->pread(os, fd, bytes, sizeof(bytes), 0);
     if (fd >= 0)
         os->ops->close(os, fd);
     if (size >= 0)
-        return version_check(os, dir, slice_make(bytes, (size_t)size), out_version, diag);
+        return version_check(os, dir, slice_make(bytes, (size_t)size), out, diag);
     enum err err = err_from_errno((int)-size);
     diag_set(diag, "cannot use the data directory %s: %s (reading its file " DATA_FORMAT_FILE ")",
              dir, err_text(err));
     return err;
 }
 
+enum err store_format_read(struct os *os, const char *dir, uint64_t *out_version, struct diag *diag)
+{
+    struct data_format format = {0};
+    enum err err = version_read(os, dir, &format, diag);
+    if (err == ERR_OK)
+        *out_version = format.version;
+    return err;
+}
+
 /* A crash leaves the previous file or the new one. The rename is not synced, because nothing in
  * format 3 depends on it; a format that earlier releases cannot read must sync the directory. */
-static enum err version_write(struct os *os, const char *dir)
+static enum err version_write(struct os *os, const char *dir, const char *key_id, bool is_tiered)
 {
     char path[LOG_PATH_SIZE], temporary[LOG_PATH_SIZE], line[DATA_FORMAT_READ_MAX];
     (void)snprintf(path, sizeof(path), "%s/" DATA_FORMAT_FILE, dir);
     (void)snprintf(temporary, sizeof(temporary), "%s/" DATA_FORMAT_FILE ".tmp", dir);
-    struct iovec part = {line, data_format_print(NULL, line).size};
+    struct iovec part = {line, data_format_print(key_id, is_tiered, line).size};
     int fd = os->ops->open(os, temporary, OS_OPEN_WRITE | OS_OPEN_CREATE | OS_OPEN_TRUNCATE);
     if (fd < 0)
         return err_from_errno(-fd);
@@ -109,7 +123,7 @@ void store_format_upgrade(struct store *store)
 {
     enum err err = ERR_OK;
     if (store->folder->format < DATA_FORMAT_VERSION)
-        err = version_write(store->os, store->dir);
+        err = version_write(store->os, store->dir, NULL, false);
     /* Warn only if catalogue.end should exist. Earlier formats and backups do not have it; a backup
      * is recognized by its lack of a journal manifest. */
     if (store->folder->format > 0 && store->folder->has_manifest && !store->folder->is_rebuilt &&
@@ -126,4 +140,47 @@ void store_format_upgrade(struct store *store)
         log_warn(store->logger, "store",
                  "cannot record data format %d, the next start tries again: %s dir=%s",
                  DATA_FORMAT_VERSION, err_text(err), store->dir);
+}
+
+static bool has_used_bucket(const struct store_log *log)
+{
+    return log->tier.depth > 0 || log->tier.claimed > 0;
+}
+
+static void checkpoint_found(void *arg, struct slice key, struct slice value)
+{
+    bool *is_tiered = arg;
+    struct store_log log = {0};
+    if (checkpoint_key_read(key, &log.key) && log_checkpoint_read(&log, value) == ERR_OK)
+        *is_tiered |= has_used_bucket(&log);
+}
+
+/* A deleted log still counts in the start that removes its checkpoint. */
+static bool has_tiered_log(struct store *store)
+{
+    const struct store_log *log;
+    bool is_tiered = false;
+    for (size_t position = 0; (log = map_next(&store->found, &position));)
+        is_tiered |= has_used_bucket(log);
+    catalogue_each(store->catalogue, checkpoint_found, &is_tiered);
+    return is_tiered;
+}
+
+enum err store_format_tier(struct store *store, bool has_bucket, struct diag *diag)
+{
+    struct data_format format = {0};
+    enum err err = version_read(store->os, store->dir, &format, NULL);
+    bool is_tiered = has_bucket || (format.is_tiered && has_tiered_log(store));
+    if (err == ERR_OK && format.is_tiered != is_tiered)
+        err = version_write(store->os, store->dir, format.is_encrypted ? format.key_id : NULL,
+                            is_tiered);
+    /* An earlier start may have ended between the rename and the sync. */
+    int error = err == ERR_OK && has_bucket ? sync_dir(store->os, store->dir) : 0;
+    if (error < 0)
+        err = err_from_errno(-error);
+    if (err == ERR_OK || !has_bucket) /* without a bucket, the next start can try again */
+        return ERR_OK;
+    diag_set(diag, "cannot record in %s/" DATA_FORMAT_FILE " that the server has a bucket: %s",
+             store->dir, err_text(err));
+    return err;
 }

@@ -6,14 +6,16 @@ import subprocess
 import unittest
 import unittest.mock
 
+from lib import bucket
 from lib import command
 from lib import leatd
+from lib import tiered
 from mqtt import contexts
 from mqtt import device
 from seams import encrypted
 
 
-class DowngradeTest(encrypted.EncryptedCase):
+class RefusalCase(encrypted.EncryptedCase):
     def assert_refused(self, server):
         before = encrypted.digests(server)
         done = subprocess.run(
@@ -21,7 +23,10 @@ class DowngradeTest(encrypted.EncryptedCase):
              *leatd.QUIET], capture_output=True, text=True, timeout=60, check=False)
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertEqual(encrypted.digests(server), before)
+        return done.stderr
 
+
+class DowngradeTest(RefusalCase):
     def test_an_encrypted_directory(self):
         for is_killed in (True, False):
             server = self.encrypted().start()
@@ -52,6 +57,35 @@ class DowngradeTest(encrypted.EncryptedCase):
         obstacle.rmdir()
         self.assert_refused(server)
         self.each(server.start(), "check")
+
+
+class TieringTest(RefusalCase):
+    def test_a_directory_is_refused_until_its_tiered_topics_are_deleted(self):
+        store = self.enterContext(bucket.Bucket())
+        server = leatd.Server(config=store.config())
+        self.addCleanup(server.close)
+        log, plain = (tiered.Log(name, server.port) for name in ("orders", "plain"))
+        server.start()
+        with log.client() as client:
+            for name, settings in ((log.name, tiered.SETTINGS), (plain.name, {})):
+                self.assertEqual(client.create_topic(name, 1, settings)[0], 0)
+        plain.fill(1)
+        for end in leatd.Server.kill, leatd.Server.stop:
+            log.fill(2)
+            log.wait_tiered()
+            end(server)
+            self.assertIn("has data format 5", self.assert_refused(server))
+            server.start()
+            log.check()
+        with log.client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        server.config = ""
+        server.restart()
+        server.restart()
+        self.assertEqual(server.stop(), 0)
+        with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+            server.start()
+        plain.check()
 
 
 class MqttTest(contexts.StateCase):

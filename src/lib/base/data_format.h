@@ -4,6 +4,7 @@
 // The file `format` in the data directory holds the version as a decimal number and a line feed.
 // Later versions may add lines. A directory without the file has format 1 or 2. Format 4 is format
 // 3 encrypted: its second line is "encrypted", a space, and 16 digits that identify the data key.
+// Formats 5 and 6 are formats 3 and 4 with logs that may have their old records in a bucket.
 #pragma once
 
 #include "lib/base/err.h"
@@ -14,11 +15,14 @@
 #define DATA_KEY_FILE                 "data.key"       /* exists if the directory is encrypted */
 #define DATA_FORMAT_VERSION           3                /* of a plain directory */
 #define DATA_FORMAT_VERSION_ENCRYPTED 4
+#define DATA_FORMAT_TIERED_STEP       2 /* is added to either */
+#define DATA_FORMAT_VERSION_MAX       (DATA_FORMAT_VERSION_ENCRYPTED + DATA_FORMAT_TIERED_STEP)
 #define DATA_FORMAT_READ_MAX          64 /* bytes of the file that the check needs */
 
 struct data_format {
     uint64_t version;
     bool is_encrypted;
+    bool is_tiered;
     char key_id[17];
 };
 
@@ -28,4 +32,5 @@ struct data_format {
 NODISCARD enum err data_format_check(struct slice file, const char *dir, struct data_format *out,
                                      struct diag *diag);
 /* Returns the contents of the format file, in buffer. key_id is NULL for a plain directory. */
-struct slice data_format_print(const char *key_id, char buffer[DATA_FORMAT_READ_MAX]);
+struct slice data_format_print(const char *key_id, bool is_tiered,
+                               char buffer[DATA_FORMAT_READ_MAX]);

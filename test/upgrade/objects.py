@@ -1,0 +1,132 @@
+"""The samples of a bucket with their data directories, and the formats 5 and 6.
+
+`objects.py --write` has written the samples."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import shutil
+import sys
+import unittest
+
+from lib import batch
+from lib import bucket
+from lib import case
+from lib import leatd
+from lib import tiered
+from upgrade import encrypted
+from upgrade import make
+
+KINDS = {"plain": "5", "encrypted": "6"}
+BEGAN_MS = 1_798_000_000_000
+SETTINGS = {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "-1"}
+START, COPIED, END = 1, 4, 5
+
+
+def record(number):
+    return batch.build([(None, b"%d" % number, ())], BEGAN_MS + number)
+
+
+class Server(leatd.Server):
+    packed = ("data", "bucket")
+
+    def __init__(self, kind, store):
+        super().__init__(cores=1)
+        key = self.folder / "bucket.key"
+        key.write_text("0123456789" * 4)
+        self.encryption = leatd.ENCRYPTION if kind == "encrypted" else None
+        self.config = store.config(more=f'key_file: "{key}"' if self.encryption else "")
+
+    def format(self):
+        return (self.data / "format").read_text().split()[0]
+
+
+def copy(log, numbers):
+    for number in numbers:
+        log.append(record(number))
+    case.eventually_equal(lambda: log.offset(tiered.EARLIEST_LOCAL), max(numbers) + 1,
+                          tiered.WAIT_S)
+
+
+def write(kind, store, server):
+    """Leaves objects of two epochs, a start, an owner, and one record that is only on the disk."""
+    log = tiered.Log("orders", server.start().port)
+    with log.client() as client:
+        assert client.create_topic(log.name, 1, SETTINGS)[0] == 0
+        copy(log, (0, 1))
+        assert client.delete_records(log.name, 0, START) == (START, 0)
+    case.eventually(lambda: "start-" in " ".join(list(store.objects)), tiered.WAIT_S)
+    server.kill()
+    shutil.rmtree(server.data)
+    server.args = ["--recover", "bucket"]
+    server.start()
+    copy(log, range(2, COPIED))
+    store.fault = lambda *_: 503
+    log.append(record(COPIED))
+    server.kill()
+    for name, data in store.objects.items():
+        (server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)
+        (server.folder / "bucket" / name).write_bytes(data)
+    for path in server.data.glob("journal/*"):  # a hole reads as the zeros that it replaces
+        size = path.stat().st_size
+        os.truncate(path, min(size, encrypted.JOURNAL_USED_MAX))
+        os.truncate(path, size)
+    make.pack(server, make.HERE / f"objects-{kind}-killed.tar.xz")
+
+
+class ObjectsTest(unittest.TestCase):
+    def unpack(self, kind):
+        store = self.enterContext(bucket.Bucket())
+        server = Server(kind, store)
+        self.addCleanup(server.close)
+        make.unpack(server, f"objects-{kind}-killed")
+        root = server.folder / "bucket"
+        store.objects = {str(file.relative_to(root)): file.read_bytes()
+                         for file in root.rglob("*") if file.is_file()}
+        return server, tiered.Log("orders", server.port)
+
+    def check(self, log, end):
+        log.sent = {number: record(number) for number in range(end)}
+        self.assertEqual(log.offset(tiered.LATEST), end)
+        log.check(START)
+        case.eventually_equal(lambda: log.offset(BEGAN_MS + 2), 2, tiered.WAIT_S)
+
+    def test_the_data_directory_continues(self):
+        for kind, version in KINDS.items():
+            server, log = self.unpack(kind)
+            self.assertEqual(server.start().format(), version)
+            self.check(log, END)
+            copy(log, [END])
+            log.check(START)
+
+    def test_the_bucket_alone_is_restored(self):
+        for kind, version in KINDS.items():
+            server, log = self.unpack(kind)
+            shutil.rmtree(server.data)
+            server.args = ["--recover", "bucket"]
+            self.assertEqual(server.start().format(), version)
+            self.check(log, COPIED)
+
+    def test_the_format_returns_with_the_last_tiered_log(self):
+        server, log = self.unpack("plain")
+        server.config = ""
+        self.assertEqual(server.start().format(), "5")
+        server.encryption = leatd.ENCRYPTION
+        server.restart()
+        self.assertEqual(server.format(), "6")
+        with log.client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        server.restart()  # removes the log's checkpoint
+        server.restart()
+        self.assertEqual(server.format(), "4")
+        server.restart()  # the format still names the right key
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] != ["--write"]:
+        unittest.main()
+    for each in KINDS:
+        with bucket.Bucket() as mock:
+            writer = Server(each, mock)
+            try:
+                write(each, mock, writer)
+            finally:
+                writer.close()
