@@ -336,6 +336,13 @@ async function masks() {
   forgive(401)
 }
 
+async function bucket() {
+  await go('')
+  await see('Object storage fails')
+  await see(/^The bucket fails.*status 403/)
+  assert.doesNotMatch(await page.innerText('main'), /damaged/)
+}
+
 async function cluster() {
   const partition = process.env.LEAT_PARTITION
   await go('#/cluster')
@@ -395,4 +402,4 @@ async function outage() {
 }
 
 await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, rates,
-  users], [cluster, outage, masks, devices])
+  users], [cluster, outage, masks, bucket, devices])

@@ -18,11 +18,13 @@ from confluent_kafka.admin import NewTopic
 
 from lib import api
 from lib import browser
+from lib import bucket
 from lib import case
 from lib import controller
 from lib import jetstream
 from lib import leatd
 from lib import rights
+from lib import tiered
 from mqtt import device
 
 FOLDER = pathlib.Path(__file__).resolve().parent
@@ -120,6 +122,16 @@ class Manage(unittest.TestCase):
                 f"http://127.0.0.1:{http}/api/v1/masks/{path}",
                 json.dumps(body | {"name": "support"}).encode(), login), timeout=60).close()
         self.run_tasks(http, LEAT_TASKS="masks")
+
+    def test_a_failing_bucket(self):
+        store, http = self.enterContext(bucket.Bucket()), leatd.free_port()
+        store.fault = lambda *_: 403
+        server = leatd.Server(config=f"http: 127.0.0.1:{http}\n{store.config()}")
+        self.addCleanup(server.close)
+        with api.Client(server.start().port) as client:
+            self.assertEqual(client.create_topic("orders", 1, tiered.SETTINGS)[0], 0)
+        case.eventually(lambda: tiered.warning(http), tiered.WAIT_S)
+        self.run_tasks(http, LEAT_TASKS="bucket")
 
     def test_devices(self):
         http, port = leatd.free_port(), leatd.free_port()

@@ -40,12 +40,21 @@ function warningsOf(now: Pulse, list: Group[]): Warning[] {
   // On a standalone server, health.error reports the offline partitions.
   const troubles = about.value.member ? now.troubles : []
   const found: Warning[] = troubles.map((trouble) => ({ ...trouble, act: cluster }))
-  if (health.warning)
+  // The server appends the bucket's problem to its other warnings.
+  const [damage, bucket] = (health.warning ?? '').split(/(?:^|; )the bucket fails/)
+  if (damage)
     found.push({
       title: 'Records are damaged',
-      words: `${health.warning}. Nothing was deleted.`,
+      words: `${damage}. Nothing was deleted.`,
       isBad: true,
       act: <Command text="leat doctor" />,
+    })
+  if (bucket)
+    found.push({
+      title: 'Object storage fails',
+      words: `The bucket fails${bucket}.`,
+      isBad: true,
+      act: <Command text={`leat doctor --http ${location.host}`} />,
     })
   if (isFull)
     found.push({
