@@ -11,6 +11,8 @@ import unittest.mock
 from lib import bucket
 from lib import command
 from lib import leatd
+from lib import pki
+from lib import tiered
 
 
 class Credentials(http.server.BaseHTTPRequestHandler):
@@ -91,6 +93,25 @@ class Client(unittest.TestCase):
         self.bucket.fault, self.bucket.has_conditions = lambda *_: None, False
         self.assertEqual([result for result, _ in self.doctor()], ["warning"])
         self.assertEqual(self.server.stop(), 0)
+
+    def test_https_needs_the_right_authority_and_name(self):
+        ours, other = (pki.Authority(self.server.folder, name) for name in ("ours", "other"))
+        good = self.enterContext(bucket.Bucket(ours.sign("good")))
+        misnamed = self.enterContext(bucket.Bucket(ours.sign("misnamed", names="DNS:a.invalid")))
+        for store, authority in ((good, None), (good, other), (misnamed, ours)):
+            self.start(store.config(
+                more=f'ca_file: "{authority.certificate}"' if authority else ""))
+            (result, what), = self.doctor()
+            self.assertEqual((result, store.requests), ("problem", []))
+            self.assertIn("certificate", what)
+        self.start(good.config(more=f'ca_file: "{ours.certificate}"'))
+        self.assertEqual([result for result, _ in self.doctor()], ["ok"])
+        log = tiered.Log("orders", self.server.port)
+        with log.client() as client:
+            self.assertEqual(client.create_topic(log.name, 1, tiered.SETTINGS)[0], 0)
+        log.fill(2)
+        log.wait_tiered()
+        log.check()
 
     def test_each_source_of_credentials(self):
         service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Credentials)

@@ -15,10 +15,12 @@ from lib import leatd
 from lib import raw
 from lib import tiered
 
-KILLS = int(os.environ.get("LEAT_KILLS", "4"))
+IS_LARGE = bool(os.environ.get("LEAT_LARGE"))
+KILLS = int(os.environ.get("LEAT_KILLS", "8" if IS_LARGE else "2"))
 SEED = int(os.environ.get("LEAT_SEED", "1"))
 SAMPLE = pathlib.Path(__file__).parents[1] / "upgrade/tiered-killed.tar.xz"
 STORAGE_ERROR = 56
+long = unittest.skipUnless(IS_LARGE, "./dev bucket-test runs it")
 
 
 class Case(unittest.TestCase):
@@ -105,6 +107,7 @@ class FaultsTest(Case):
         server.start()
         case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
 
+    @long
     def test_an_encrypted_server_uploads_nothing_in_clear(self):
         key = self.folder / "bucket.key"
         key.write_text("0123456789" * 4)
@@ -145,6 +148,7 @@ class FaultsTest(Case):
 
 
 class RestoreTest(Case):
+    @long
     def test_an_empty_machine_serves_the_topics_and_names_the_gaps(self):
         old = self.node()
         log = self.begin(old, partitions=3)
@@ -189,6 +193,7 @@ class RestoreTest(Case):
         self.assertEqual(self.objects(), before)
         copy.check(2)
 
+    @long
     def test_an_old_backup_detects_the_newer_bucket_and_continues_after_it(self):
         old = self.node()
         log = self.begin(old)
@@ -223,6 +228,7 @@ class RestoreTest(Case):
         self.assertIn("is not behind the bucket", new.tail())
         log.check()
 
+    @long
     def test_accounts_keep_their_own_topics(self):
         def start(*args):
             server, port = self.node(*args, listens=False), leatd.free_port()
@@ -272,6 +278,7 @@ class RestoreTest(Case):
 
 
 class FullDiskTest(Case):
+    @long
     def test_writes_continue_until_the_disk_is_full_and_after_the_outage(self):
         disk.mount(self.folder, 160 << 20)
         self.addCleanup(disk.unmount, self.folder)

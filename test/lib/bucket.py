@@ -5,6 +5,7 @@ import hashlib
 import hmac
 import http.server
 import re
+import ssl
 import sys
 import threading
 import time
@@ -93,9 +94,14 @@ class Bucket(http.server.ThreadingHTTPServer):
 
     request_queue_size = 128
 
-    def __init__(self):
+    def __init__(self, certificate=None):
+        """With a PEM file of a key and its certificate, the store uses TLS."""
         super().__init__(("127.0.0.1", 0), Handler)
-        self.endpoint = f"http://127.0.0.1:{self.server_port}"
+        self.endpoint = f"http{'s' if certificate else ''}://127.0.0.1:{self.server_port}"
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate)
+            self.socket = context.wrap_socket(self.socket, True, do_handshake_on_connect=False)
         self.objects, self.modified, self.requests = {}, {}, []
         self.fault = lambda method, key: None
         self.delay_s, self.page_size, self.has_conditions = 0, 1000, True
@@ -108,7 +114,7 @@ class Bucket(http.server.ThreadingHTTPServer):
         self.server_close()
 
     def handle_error(self, request, client_address):
-        if not isinstance(sys.exception(), ConnectionError):
+        if not isinstance(sys.exception(), (ConnectionError, ssl.SSLError)):
             super().handle_error(request, client_address)
 
     def config(self, prefix="p", more=""):

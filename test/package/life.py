@@ -27,7 +27,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # dev runs this file in a mount namespace: the files are in memory and vanish with the last process.
 FOLDER = ROOT / "build/life"
 DEADLINE_S = 60
-IMAGE_SIZE_MAX = 15_000_000
+# A start loads libcurl, but makes no request without a tiered topic.
+BUCKET = 'bucket { url: "s3://b", endpoint: "http://127.0.0.1:9000", access_key_id: a\n' \
+         "secret_access_key: s }\n"
+IMAGE_SIZE_MAX = 18_000_000  # libcurl and its libraries take 4.4 MB
 USER = 65532
 
 
@@ -218,6 +221,11 @@ class PackageTest(LifeTest):
         self.assertEqual(
             self.host.run("grep", "-rl", "ed-marker", "/var/lib/leat", check=False).stdout, "")
 
+    def test_a_bucket_finds_libcurl(self):
+        self.install("new/leat")
+        self.assertEqual(self.configure(f"data: /var/lib/leat\n{BUCKET}").returncode, 0)
+        self.host.run("sh", "-c", "grep -q libcurl /proc/$(cat /run/leat.pid)/maps")
+
     def test_upgraded_while_a_producer_writes(self):
         self.install("old/leat")
         process_file = self.host.path("run/leat.pid")
@@ -344,6 +352,10 @@ class ImageTest(LifeTest):
         self.wait_for("ready in .* NATS on 0.0.0.0:4222", lines)
         self.assertIn("advertises localhost:9092, which is reachable",
                       self.host.run("leat", "doctor").stdout)
+
+    def test_a_bucket_finds_libcurl(self):
+        self.host.path("tmp/leat.conf").write_text(BUCKET)
+        self.wait_for("ready in", self.start("leatd", "--config", "/tmp/leat.conf")[1])
 
     def test_compose_file(self):
         compose = yaml.safe_load((files.clone / "compose.yaml").read_text(encoding="utf-8"))

@@ -21,6 +21,7 @@ import reload_probes
 import reload_rows
 
 from lib import api
+from lib import bucket
 from lib import case
 from lib import leatd
 from lib import nats
@@ -299,7 +300,7 @@ class ReloadTest(unittest.TestCase):
     def test_topics(self):
         """A setting stays when the file no longer names it, because a client may have set it."""
         settings = [each for each in TABLES["Topics"] if each.default and not each.is_fixed() and
-                    each.name != "remote.storage.enable"]  # needs a bucket, and excludes compaction
+                    each.name != "remote.storage.enable"]  # see test_tiering_of_a_topic
         with Run(self, base("plain")) as run:
             client = run.kafka()
             for index, is_written in ((0, True), (1, True), (1, False)):
@@ -311,6 +312,18 @@ class ReloadTest(unittest.TestCase):
                 case.eventually(lambda shown=shown: isinstance(
                     found := client.describe_topic("t"), dict) and shown.items() <= found.items(),
                     run.timeout_s, what=lambda: client.describe_topic("t"))
+
+    def test_tiering_of_a_topic(self):
+        """The setting needs a bucket, and excludes the compaction that test_topics() sets."""
+        store = self.enterContext(bucket.Bucket())
+        config = merged(base("plain"), {"bucket": {
+            "url": f"s3://{bucket.NAME}", "endpoint": store.endpoint, "path_style": True,
+            "access_key_id": bucket.ACCESS_KEY, "secret_access_key": bucket.SECRET_KEY}})
+        with Run(self, config) as run:
+            for is_on in (True, False):
+                self.assert_accepted(run.reload(merged(config, at(("kafka", "topics", "t"), {
+                    "remote.storage.enable": is_on, "remote.log.delete.on.disable": True}))))
+                case.eventually_equal(lambda: bool(store.objects), is_on, run.timeout_s)
 
     def test_ignored_and_refused_settings(self):
         known = {each.name for each in TABLES["Kafka cluster"]}
