@@ -107,7 +107,6 @@ class FaultsTest(Case):
         server.start()
         case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
 
-    @long
     def test_an_encrypted_server_uploads_nothing_in_clear(self):
         key = self.folder / "bucket.key"
         key.write_text("0123456789" * 4)
@@ -138,6 +137,18 @@ class FaultsTest(Case):
         key.write_text("another key" * 4)
         with self.assertRaisesRegex(leatd.ServerError, "needs another key"):
             self.node("--recover", "bucket").start()
+
+    def test_a_copy_that_is_not_listed_is_repeated_with_pauses(self):
+        server = self.node()
+        self.bucket.list = lambda *_: bucket.Bucket.list(self.bucket, {"prefix": "nothing"})
+        log = self.begin(server)
+        log.fill(2)
+        self.wait_warning(server, "the copy of offset 0 is missing from a listing")
+        self.assertEqual(log.offset(tiered.EARLIEST_LOCAL), 0)
+        self.assertLess(len(self.objects()), 10)
+        del self.bucket.list
+        log.wait_tiered()
+        log.check()
 
     def test_a_server_without_a_bucket_refuses_the_setting(self):
         server = self.node()

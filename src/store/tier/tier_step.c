@@ -54,6 +54,11 @@ void tier_step_stored(void *arg, enum err err)
     tier_log_unref(state);
 }
 
+static bool is_writer(const struct store_log *log)
+{
+    return !tier_state_is_replica(log) || log->retention.is_leader;
+}
+
 /* --- the survey ------------------------------------------------------------------------------- */
 
 struct survey {
@@ -93,7 +98,7 @@ static void survey_done(struct tier_work *work)
 {
     struct tier_log *state = work->owner;
     struct store_log *log = state->log;
-    int64_t start = log->start;
+    int64_t start = log->start, known = state->copied;
     state->is_surveyed = !work->job.err;
     if (!work->job.err) {
         state->copied = CONTAINER_OF(work, struct survey, work)->copied;
@@ -103,7 +108,16 @@ static void survey_done(struct tier_work *work)
     if (start <= log->start) {
         state->survey_ns =
             tier_state_now_ns(state) + backoff_delay(RETRY_NS, RETRY_NS_MAX, state->misses++);
-        tier_step_finish(work);
+        if (work->job.err || state->copied >= known || !is_writer(log)) {
+            tier_step_finish(work);
+            return;
+        }
+        /* The next step copies the records again. Its success must not shorten this pause. */
+        diag_set(&work->job.diag, "the copy of offset %" PRId64 " is missing from a listing",
+                 state->copied);
+        tier_step_end(state, work->job.diag.text);
+        state->retry_ns = state->survey_ns;
+        tier_work_free(work);
         return;
     }
     state->misses = 0;
@@ -193,7 +207,7 @@ void tier_step(struct tier_log *state)
 {
     struct store_log *log = state->log;
     const struct store_log_config *config = log->config;
-    bool leads = !tier_state_is_replica(log) || log->retention.is_leader;
+    bool leads = is_writer(log);
     if (atomic_load(&state->home->tier->is_paused))
         return;
     if (state->is_held)
