@@ -1,7 +1,7 @@
-"""The samples of a bucket with their data directories, and the formats 5 and 6.
-
-`objects.py --write` has written the samples."""
+"""The samples of a bucket with their data directories, and the formats 5 and 6."""
 # SPDX-License-Identifier: Apache-2.0
+#
+# `objects.py --write` has written the samples.
 import os
 import shutil
 import sys
