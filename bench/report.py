@@ -23,7 +23,7 @@ P99 = "p99_ms"
 HEADLINE = ("perf-", "natsbench-", "steady-")
 # The prefixes of the rows in each block of tables.
 GROUPS = {"cluster": results.CLUSTER_ROWS, "streaming": results.STREAMING_ROWS,
-          "edge": ("edge-",), "figures": ("",)}
+          "edge": ("edge-",), "bucket": ("bucket-",), "figures": ("",)}
 PEERS = ("kafka", "nats-server", "mosquitto")  # with their defaults
 # The row and part of each ratio in the project's README.
 SUMMARY = (("perf-1-node", "produce, 1 partition"), ("perf-1-node", "consume"),
@@ -81,7 +81,7 @@ def rows_of(runs: Sequence[Run]) -> list[Pair]:
 
 
 def label(pair: Pair) -> str:
-    has_text = pair.name.startswith((*HEADLINE, "replicated-", "core-", "edge-"))
+    has_text = pair.name.startswith((*HEADLINE, "replicated-", "core-", "edge-", "bucket-"))
     name = pair.row["text"] if has_text else f"`{pair.name}`"
     if pair.name.startswith("natsbench-"):
         name = f"nats bench {name}"
@@ -295,7 +295,8 @@ def generate(root: pathlib.Path, new: Sequence[Run], old: Sequence[Run]) -> dict
     """Returns the content that each file must have. A load that no new run has keeps its old
     figures."""
     merged = merge([*old, *new])
-    groups = {name: group_of(merged, name) for name in ("figures", "cluster", "streaming", "edge")}
+    groups = {name: group_of(merged, name)
+              for name in ("figures", "cluster", "streaming", "edge", "bucket")}
     pairs = rows_of(groups["figures"])
     compared = [*pairs, *rows_of(groups["cluster"]), *rows_of(groups["edge"])]
     blocks = {name: [*conditions(runs), *tables(rows_of(runs))]

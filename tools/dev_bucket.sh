@@ -41,4 +41,5 @@ run_bucket_test() {
     build dev leatd leat
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     LEAT_STORES="$stores" "$python" -B "$root/test/compat/stores.py" -v "$@"
+    [ $# -gt 0 ] || LEAT_LARGE=1 "$python" -B "$root/test/bucket/faults.py" -v
 }
