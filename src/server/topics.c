@@ -31,6 +31,24 @@ static void topics_are_over(struct server_topics *topics, const char *words)
         topics_begin(topics, core);
 }
 
+/* The same file creates ordinary topics on a single server, so the difference is easy to miss. */
+static void local_topics_warn(const struct server_settings *settings, struct logger *logger)
+{
+    if (!settings->cluster.is_on || !settings->cluster.holds_partitions)
+        return;
+    const struct broker_plan_topic *first = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < settings->plan.count; i++)
+        if (!settings->plan.topics[i].is_initial && count++ == 0)
+            first = &settings->plan.topics[i];
+    if (first)
+        log_warn(logger, "server",
+                 "the topics of the configuration file exist only on this node and are not "
+                 "replicated; create a topic of the cluster with leat topic create "
+                 "count=%zu first=%.*s",
+                 count, (int)first->name.size, (const char *)first->name.data);
+}
+
 static void topics_applied(struct broker_plan_apply *apply)
 {
     struct server_topics *topics = CONTAINER_OF(apply, struct server_topics, apply);
@@ -38,6 +56,7 @@ static void topics_applied(struct broker_plan_apply *apply)
     if (apply->created_count + apply->changed_count > 0)
         log_info(logger, "server", "topics of the configuration applied created=%zu changed=%zu",
                  apply->created_count, apply->changed_count);
+    local_topics_warn(topics->settings, logger);
     if (apply->err) {
         if (!apply->diag.text[0])
             diag_set(&apply->diag, "%s", err_text(apply->err));
