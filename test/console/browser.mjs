@@ -6,6 +6,8 @@ import { createRequire } from 'node:module'
 import { chromium } from 'playwright-core'
 
 export const [url, slower, shots] = process.argv.slice(2)
+/** In the cluster of test/modes, this node leads nothing, and only one node accepts replicas. */
+export const isFounded = process.env.LEAT_TEST_CLUSTER === 'founded'
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const browser = await chromium.launch({
   executablePath: '/usr/bin/chromium',
@@ -25,6 +27,10 @@ page.on('request', (request) => {
 export const faults = []
 page.on('pageerror', (error) => faults.push(error.message))
 page.on('console', (message) => message.type() === 'error' && faults.push(message.text()))
+
+/** The browser logs each refused request; those with these statuses are expected. */
+export const forgive = (...statuses) => faults.splice(0, Infinity,
+  ...faults.filter((fault) => !statuses.some((status) => fault.includes(`status of ${status}`))))
 
 export const button = (name) => page.getByRole('button', { name })
 export const go = (place) => page.goto(url + place)

@@ -24,6 +24,7 @@ from lib import leatd
 from lib import nats
 
 FOLDER = pathlib.Path(__file__).resolve().parent
+TASKS_S = 400 * leatd.SLOWER
 # The idle test clients do not respond to PING, hence the long ping_interval.
 CONFIG = 'kafka {{ {kafka} }}\nhttp: "127.0.0.1:{port}"\nping_interval: "1h"\n{more}'
 # Content that a careless page or spreadsheet would execute.
@@ -187,7 +188,7 @@ class Console(unittest.TestCase):
         add_viewer(server)
         fill_buckets(server.nats_port)
         shots = os.environ.get("LEAT_SHOTS", "")  # directory for the manual's screenshots
-        if not shots:
+        if not shots and not leatd.IS_FOUNDED:  # A cluster needs minutes to create them.
             fill_zones(server, 2000)
         self.addCleanup(client.close)
         stop = threading.Event()
@@ -196,7 +197,7 @@ class Console(unittest.TestCase):
         self.addCleanup(clicks.join)
         self.addCleanup(stop.set)
         done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER), shots],
-                              capture_output=True, text=True, timeout=400, check=False)
+                              capture_output=True, text=True, timeout=TASKS_S, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
 
     def test_stored_bytes(self):
@@ -206,7 +207,7 @@ class Console(unittest.TestCase):
         fill_times(server, url)
         done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER)],
                               env=os.environ | {"LEAT_TASKS": "storedBytes,largeIntegers,dates"},
-                              capture_output=True, text=True, timeout=400, check=False)
+                              capture_output=True, text=True, timeout=TASKS_S, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
         consumer = confluent_kafka.Consumer({"bootstrap.servers": server.address, "group.id": "g"})
         self.addCleanup(consumer.close)

@@ -1,13 +1,15 @@
 // Runs administrative tasks in Chromium: manage.mjs URL SLOWER [SCREENSHOT DIRECTORY].
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { button, faults, go, look, page, run, see, url } from './browser.mjs'
+import { button, forgive, go, isFounded, look, page, run, see, url } from './browser.mjs'
 
 const dialog = page.getByRole('dialog').last()
 const link = (name) => page.getByRole('link', { name, exact: true })
 const row = (name) => page.getByRole('row', { name })
 const fact = (name) => page.locator(`dt:text-is("${name}") + dd`)
 const press = (name) => dialog.getByRole('button', { name, exact: true }).click()
+
+const placed = isFounded ? { Replicas: '1' } : {}
 
 /** Fills in the dialog's inputs and selects, by their labels. */
 async function fill(fields) {
@@ -25,10 +27,6 @@ async function act(opener, fields, verb) {
   await press(verb)
   await dialog.waitFor({ state: 'detached' })
 }
-
-/** The browser logs each refused request; these are expected. */
-const forgive = (status) =>
-  faults.splice(0, Infinity, ...faults.filter((fault) => !fault.includes(`status of ${status}`)))
 
 /** Sends a request beside the page, with Basic authentication. */
 async function post(path, body) {
@@ -93,8 +91,9 @@ async function search() {
 async function topics() {
   await go('#/topics/orders/settings')
   await row(/^segment\.bytes 1 GiB/).waitFor()
-  assert.ok(await row(/^local\.retention\.bytes/).isHidden())
+  assert.ok(await row(/^preallocate/).isHidden())
   await page.getByText('settings that have no effect in Leat').click()
+  await row(/^preallocate false/).waitFor()
   await row(/^local\.retention\.bytes same as retention\.bytes/).waitFor()
   await row(/^flush\.ms unlimited/).waitFor()
   await button('Edit retention.ms…').click()
@@ -131,8 +130,8 @@ async function topics() {
 
 async function streams() {
   await go('#/streams')
-  await act('New stream…', { Name: 'KEPT', Subjects: 'kept.>', 'Maximum age': '365 days' },
-    'Create')
+  await act('New stream…',
+    { Name: 'KEPT', Subjects: 'kept.>', 'Maximum age': '365 days', ...placed }, 'Create')
   await button('Edit…').click()
   await fill({ Subjects: 'kept.> more.*', 'Maximum size': '1 GiB' })
   await see('The oldest messages above 1 GiB will be deleted.')
@@ -140,7 +139,7 @@ async function streams() {
   await press('Save')
   await see('Changed stream KEPT')
   await go('#/streams')
-  await act('New stream…', { Name: 'MAIL', Subjects: 'mail.>' }, 'Create')
+  await act('New stream…', { Name: 'MAIL', Subjects: 'mail.>', ...placed }, 'Create')
   for (const to of ['ann', 'bob', 'ann', 'cy'])
     await post(`api/v1/publish/nats?subject=mail.${to}&wait=1`, `{"to":"${to}","lines":3}`)
   await go('#/streams')
@@ -266,11 +265,17 @@ async function queries() {
   await button('Resume revenue').click()
   await row(/^revenue running/).waitFor()
   await look('queries')
+}
+
+async function drops() {
   await statement('-- no longer needed\nDROP MATERIALIZED VIEW revenue;')
   await see('the topic revenue with all its records')
   await fill({ Type: 'revenue' })
   await press('Drop revenue')
   await see(/^Dropped .*revenue/)
+  await go('#/queries/hourly')
+  await act('Drop…', { Type: 'hourly' }, 'Drop hourly')
+  await see(/^Dropped .*hourly/)
 }
 
 /** A group commits 50 records every 5 seconds, and the page samples it twice as often. */
@@ -402,4 +407,4 @@ async function outage() {
 }
 
 await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, rates,
-  users], [cluster, outage, masks, bucket, devices])
+  drops, users], [cluster, outage, masks, bucket, devices])

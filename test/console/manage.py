@@ -33,6 +33,7 @@ sys.path.append(str(FOLDER.parent / "cluster"))
 import trio
 from member import Member
 
+TASKS_S = 400 * leatd.SLOWER
 CONFIG = """
 listen: "127.0.0.1:{nats}"\nhttp: "127.0.0.1:{http}"\nping_interval: "1h"
 authorization {{ users: [ {{ user: admin, password: "pä:ss" }} ] }}
@@ -52,7 +53,8 @@ class Manage(unittest.TestCase):
         done = subprocess.run(
             ["node", FOLDER / "manage.mjs", f"http://127.0.0.1:{port}/", str(leatd.SLOWER),
              os.environ.get("LEAT_SHOTS", "")],
-            env=os.environ | environment, capture_output=True, text=True, timeout=400, check=False)
+            env=os.environ | environment, capture_output=True, text=True, timeout=TASKS_S,
+            check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
 
     def fill(self, port):

@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { button, context, faults, go, look, page, run, see, shots, url } from './browser.mjs'
+import {
+  button, context, faults, go, isFounded, look, page, run, see, shots, url,
+} from './browser.mjs'
 
 async function overview() {
   const first = page.waitForResponse('**/api/v1/sql')
@@ -56,6 +58,7 @@ async function follow() {
   await other.getByText('by hand').first().waitFor()
   await other.close()
   await page.getByLabel('Subject').fill('letters.one')
+  await page.getByLabel('Wait for a reply').check()
   await button('Publish…').click()
   await page.getByRole('dialog').getByRole('button', { name: 'Publish' }).click()
   await see('"stream":"letters"')
@@ -100,7 +103,14 @@ async function sql() {
   await see('4 rows')
   await page.getByRole('img', { name: 'n by status, 4 bars' }).waitFor()
   await look('sql')
-  faults.length = 0
+  const coming = page.waitForEvent('download')
+  await button('CSV').click()
+  assert.match(readFileSync(await (await coming).path(), 'utf8'), /^status,n\r\n/)
+  await editor.fill('select * from orders emit changes')
+  await button('Run').click()
+  await button('Cancel').click()
+  await button('Run').waitFor()
+  assert.deepEqual(faults, [])
   await page.getByLabel('Query').fill('select statu from orders')
   await button('Run').click()
   await see('Did you mean status?')
@@ -150,6 +160,7 @@ async function objects() {
   await go('#/buckets')
   await button('New bucket…').click()
   await dialog.getByLabel('Name').fill('reports')
+  if (isFounded) await dialog.getByLabel('Replicas').fill('1')
   await button('Objects (files)').click()
   await dialog.getByRole('button', { name: 'Create' }).click()
   await see('The store is empty')
@@ -191,12 +202,17 @@ async function buckets() {
   await page.getByRole('link', { name: 'apple' }).click()
   await page.getByRole('region', { name: 'History of apple' }).getByText('put').nth(1).waitFor()
   await look('bucket')
+  await button('Put…').click()
+  await dialog.getByLabel('Value').fill('five')
+  await dialog.getByRole('button', { name: 'Put' }).click()
+  await page.getByRole('row', { name: /^\d+ put five/ }).waitFor()
   await button('Delete…').click()
   await dialog.getByRole('button', { name: 'Delete' }).click()
   await page.getByRole('cell', { name: 'deleted' }).waitFor()
   await go('#/buckets')
   await button('New bucket…').click()
   await dialog.getByLabel('Name').fill('offers')
+  if (isFounded) await dialog.getByLabel('Replicas').fill('1')
   await dialog.getByLabel('History per key').fill('5')
   await dialog.getByRole('button', { name: 'Create' }).click()
   await see('The bucket is empty')
@@ -381,6 +397,7 @@ async function dates() {
   assert.match(page.url(), /20813/)
 }
 
-const usual = [overview, messages, follow, keyboard, files, sql, topics, ...(shots ? [] : [many]),
+const usual = [overview, messages, follow, keyboard, files, sql, topics,
+  ...(shots || isFounded ? [] : [many]),
   buckets, objects, history, groups, connections, users, others, narrow]
 await run(usual, [storedBytes, largeIntegers, dates]) // the last ones need other records

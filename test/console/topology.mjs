@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { button, faults, go, look, page, run, see } from './browser.mjs'
+import { button, forgive, go, look, page, run, see } from './browser.mjs'
 
 const node = (name) => page.getByRole('listitem', { name: `Node ${name}` })
 const has = (name, text) => node(name).getByText(text, { exact: true }).waitFor()
@@ -32,12 +32,25 @@ async function healthy() {
   await has('n3', 'shop-lima')
   assert.equal(await page.locator('tbody a').first().innerText(), 'orders/0')
   await look('cluster-healthy')
-  await button('Move visits/0…').click()
-  await dialog.getByRole('checkbox', { name: 'n1' }).check()
-  await dialog.getByRole('checkbox', { name: 'n3' }).uncheck()
-  await see('The copies on n3 will be deleted')
-  await look('cluster-move')
-  await button('Cancel').click()
+  await page.route('**/clusterz', (route) => route.fulfill({ status: 503 }))
+  await see('Last known state')
+  assert.ok(await page.getByText('The cluster is healthy').isHidden())
+  await page.unroute('**/clusterz')
+  await see('The cluster is healthy')
+  forgive(503)
+}
+
+/** The move cannot finish, because its target is the dead node. */
+async function move() {
+  await button('Move sensors/0…').click()
+  await dialog.getByRole('checkbox', { name: 'n3' }).check()
+  await dialog.getByRole('checkbox', { name: 'n1' }).uncheck()
+  await see('The copies on n1 will be deleted')
+  await dialog.getByRole('button', { name: 'Move' }).click()
+  await page.getByRole('row', { name: /^sensors\/0 n3 n1 0 of 1 new replica/ }).waitFor()
+  await button('Cancel the move of sensors/0…').click()
+  await dialog.getByRole('button', { name: 'Cancel the move' }).click()
+  await page.getByRole('heading', { name: 'Moves' }).waitFor({ state: 'detached' })
 }
 
 async function broken() {
@@ -49,12 +62,13 @@ async function broken() {
   await node('n3').getByText('disconnected').waitFor()
   assert.doesNotMatch(await node('n3').innerText(), /\/s/)
   await look('cluster-broken')
+  await move()
   await go('')
-  await see('1 partition has no leader')
+  await page.getByRole('heading', { name: 'Four issues need attention.' }).waitFor()
+  await see('Outage: n3 is down; data of visits is unavailable')
   assert.doesNotMatch(await page.innerText('h1'), /Everything else is fine/)
   await look('overview-broken')
-  // The page may have asked n3 for its leaves just as it died.
-  faults.splice(0, Infinity, ...faults.filter((fault) => !/status of (404|503)/.test(fault)))
+  forgive(404, 503) // The page may have asked n3 for its leaves just as it died.
 }
 
 async function spoke() {

@@ -65,7 +65,8 @@ class Topology(founding.FakeJavaCase):
             client.ask("CreateTopics", topics=[
                 {"name": name, "num_partitions": -1, "replication_factor": -1, "assignments": [
                     {"partition_index": at, "broker_ids": ids} for at, ids in enumerate(places)]}
-                for name, places in (("orders", [[1, 2, 3], [3, 1, 2]]), ("visits", [[3]]))])
+                for name, places in (("orders", [[1, 2, 3], [3, 1, 2]]), ("sensors", [[1]]),
+                                     ("visits", [[3]]))])
         self.until(lambda: self.names() == {1: "n1", 2: "n2", 3: "n3"}, self.names)
 
     def leat(self, *words, code=command.OK):

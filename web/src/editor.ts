@@ -50,7 +50,7 @@ const theme = EditorView.theme({
   '.cm-completionDetail': { color: 'var(--text-2)', fontStyle: 'normal' },
 })
 
-/** Offers the tables, and the columns of those that the statement names. */
+/** Offers all tables, and the columns of the tables in the statement. */
 async function completeNames({ tables, columnsOf }: EditorOptions, context: CompletionContext) {
   const word = context.matchBefore(/\bsys\.\w*|\w*/)!
   const isQualified = context.matchBefore(/\.$/) !== null
@@ -70,7 +70,9 @@ async function completeNames({ tables, columnsOf }: EditorOptions, context: Comp
 /** When typing replaces highlighted text, Chromium keeps its colour in a style attribute, which the
     Content-Security-Policy forbids. The editor therefore makes that change itself. */
 function beforeinput(event: InputEvent, view: EditorView) {
-  const [range] = event.getTargetRanges()
+  // The event has no target ranges in a plain-text element. Only Chromium has this method.
+  const selected = (view.root as Partial<Document>).getSelection?.()
+  const range = selected?.rangeCount ? selected.getRangeAt(0) : null
   if (event.inputType !== 'insertText' || !event.data || !range || range.collapsed) return false
   const from = view.posAtDOM(range.startContainer, range.startOffset)
   const to = view.posAtDOM(range.endContainer, range.endOffset)

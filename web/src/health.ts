@@ -42,7 +42,7 @@ export function troublesOf(metrics: Metric[]): Trouble[] {
       `${count(one('cluster_nodes') - fenced)} of ${count(one('cluster_nodes'))} are active.`,
       false,
     ],
-    [behind, `${are(behind, 'controller')} down or behind`, 'Stop no other voter.', false],
+    [behind, `${are(behind, 'controller')} down or behind`, 'Do not stop another one.', false],
     [thin, `${are(thin, 'partition')} under-replicated`, 'Some replicas are not in sync.', false],
   ]
   return all.filter(([n]) => n > 0).map(([, title, words, isBad]) => ({ title, words, isBad }))

@@ -84,6 +84,18 @@ function ClusterEntry() {
   return <Entry path="cluster" icon="cluster" name="Cluster" n={n} tone={tone} />
 }
 
+/** A narrow screen hides the side bar, so the top bar reports the cluster's problems. */
+function ClusterAlarm() {
+  const list = useLive(troubles) ?? []
+  if (list.length === 0) return null
+  const isBad = list.some((trouble) => trouble.isBad)
+  return (
+    <a class={`badge only-narrow ${isBad ? 'bad alarm' : 'warn'}`} href="#/cluster">
+      {isBad ? 'Outage' : plural(list.length, 'issue')}
+    </a>
+  )
+}
+
 function thisNode() {
   const { node_id: id, cluster_name: cluster } = about.value
   return `Node ${nodeName(id)}${cluster && ` of ${cluster}`}`
@@ -103,6 +115,7 @@ function Side() {
         <Icon name="search" />
         Go to… <kbd>/</kbd>
       </button>
+      {member && <ClusterAlarm />}
       <Bare icon="search" label="Go to…" class="only-narrow" onClick={open} />
       <button
         type="button"

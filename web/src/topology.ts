@@ -75,7 +75,7 @@ async function linksOf(node: number): Promise<Link[]> {
   return JSON.parse(await get(`api/v1/cluster/leaves?node=${node}`)).data.leafs
 }
 
-/** A hub has no list of the leaves that should connect, so those that were seen are remembered. */
+/** A hub has no list of the leaves that should connect, so every leaf is remembered. */
 const seen = new Map<string, Leaf>()
 
 /** silent lists the nodes that did not report their leaves. */

@@ -34,6 +34,7 @@ export function size(bytes: number): string {
     bytes /= 1024
     unit++
   }
+  if (unit === 0 && Math.round(bytes) === 1) return '1 byte'
   return `${unit === 0 || bytes >= 99.95 ? count(bytes) : bytes.toPrecision(3)} ${units[unit]}`
 }
 

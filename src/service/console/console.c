@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <stdlib.h>
 
+#include "broker/ignored_config.h"
 #include "broker/tenant.h"
 #include "lib/bus/bus.h"
 #include "service/console/state.h"
@@ -82,6 +83,22 @@ bool console_account(const struct console *console, const struct admin_call *cal
     return false;
 }
 
+/* In a cluster, DescribeConfigs returns the controller's texts, which describe Apache Kafka. */
+static void add_topic_settings(struct json_writer *w)
+{
+    json_object(w, "topic_settings");
+#define TOPIC_CONFIG(kind, field, name, synonym, value, low, high, doc) json_text(w, name, doc);
+#include "broker/topic_config.def"
+#undef TOPIC_CONFIG
+#define TOPIC_SWITCH(field, name, doc) json_text(w, name, doc);
+#include "broker/topic_switches.def"
+#undef TOPIC_SWITCH
+    const struct config_rules ignored = broker_ignored_config_rules(true);
+    for (unsigned i = 0; i < ignored.count; i++)
+        json_text(w, ignored.rules[i].name, ignored.rules[i].doc);
+    json_end(w);
+}
+
 void console_about(void *arg, struct slice query, struct admin_call *call)
 {
     const struct console *console = arg;
@@ -109,6 +126,9 @@ void console_about(void *arg, struct slice query, struct admin_call *call)
     json_int(w, "node_id", broker_node_id(broker_of(core)));
     console_nodes_add_names(console, may_describe, w);
     json_bool(w, "read_only", console->options.is_read_only);
+    struct slice unused;
+    if (admin_http_query(query, "settings", &unused))
+        add_topic_settings(w);
     console_respond(call, w);
 }
 

@@ -1,10 +1,11 @@
 // The cluster: its nodes, the replicas of each partition, and the moves in progress.
 // SPDX-License-Identifier: Apache-2.0
+import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { about, nodeName } from '../about'
 import { rows } from '../api'
 import { Action, Choice, Confirm, Form } from '../confirm'
-import { troubles } from '../health'
+import { type Trouble, troubles } from '../health'
 import { Icon } from '../icons'
 import { listMoves, movePartition } from '../kafka'
 import { Live, useLive } from '../live'
@@ -198,10 +199,9 @@ const listed = (names: string[], noun: string) =>
     : names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
 
 /** The state of the cluster in one line, and below it the problems. */
-function Verdict({ nodes, partitions }: { nodes: Node[]; partitions: Partition[] | null }) {
-  const found = useLive(troubles)
-  // The side bar's polls are too slow to agree with the map.
-  useEffect(() => void troubles.now(), [nodes])
+export function Verdict({ found, act }: { found: Trouble[] | null; act?: ComponentChildren }) {
+  const nodes = useLive(topology)?.nodes ?? []
+  const partitions = useLive(replicaSets)
   const failures = (['down', 'fenced', 'unreachable'] as const).map((state) => {
     const names = nodes
       .filter((node) => node.state === state)
@@ -216,7 +216,9 @@ function Verdict({ nodes, partitions }: { nodes: Node[]; partitions: Partition[]
   const headline =
     [...failures, lost || worst?.toLowerCase()].filter(Boolean).join('; ') || found?.[0]?.title
   const tone = lost || worst ? 'bad' : headline ? 'warn' : 'good'
-  if (!headline && !(found && partitions)) return null
+  // Without the metrics, or with old ones, the lack of problems means nothing.
+  const isKnown = about.value.may_describe && !topology.fault.value && !troubles.fault.value
+  if (!headline && !(found && partitions && isKnown)) return null
   return (
     <section class={`verdict is-${tone}`} aria-label="Health" aria-live="polite">
       {tone !== 'good' && <Icon name={tone} />}
@@ -235,6 +237,7 @@ function Verdict({ nodes, partitions }: { nodes: Node[]; partitions: Partition[]
             <b>{title}.</b> {words}
           </p>
         ))}
+        {act}
       </div>
     </section>
   )
@@ -242,12 +245,15 @@ function Verdict({ nodes, partitions }: { nodes: Node[]; partitions: Partition[]
 
 function Member({ nodes }: { nodes: Node[] }) {
   const partitions = useLive(replicaSets)
+  const found = useLive(troubles)
+  // The side bar's polls are too slow to agree with the map.
+  useEffect(() => void troubles.now(), [nodes])
   const ids = new Set(nodes.map(({ id }) => id))
   for (const { replicas } of partitions ?? []) for (const id of replicas) ids.add(id)
   return (
     <>
       <Failed fault={replicaSets.fault.value} retry={() => replicaSets.now()} />
-      <Verdict nodes={nodes} partitions={partitions} />
+      <Verdict found={found} />
       <ClusterMap partitions={partitions} />
       <Moves partitions={partitions ?? []} />
       <Repair />

@@ -111,8 +111,8 @@ export function ClusterMap({ partitions }: { partitions: Partition[] | null }) {
     )
   }
   return (
-    <section class="sect" aria-label="Nodes">
-      <h2 class="sr">Nodes</h2>
+    <section class={topology.fault.value ? 'sect is-old' : 'sect'} aria-label="Nodes">
+      {topology.fault.value ? <h2>Last known state</h2> : <h2 class="sr">Nodes</h2>}
       {member && external !== undefined && (
         <p class={`voter all ${external < 0 ? 'is-bad' : 'is-good'}`}>
           <span class="dot">

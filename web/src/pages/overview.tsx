@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { about, onThisNode } from '../about'
 import { Chart, Spark } from '../chart'
+import type { Trouble } from '../health'
 import {
   type Group,
   groups,
@@ -19,12 +20,13 @@ import { type Pulse, pulse, trails } from '../pulse'
 import { link } from '../route'
 import { SpanPick, spanWords, useSpan } from '../span'
 import { count, duration, few, known, plural, rate, short, size } from '../words'
+import { Verdict } from './cluster'
 import { GroupRows } from './groups'
 import { Start } from './topics'
 
-type Warning = { title: string; words: string; isBad: boolean; act: ComponentChildren }
+type Warning = Trouble & { act: ComponentChildren }
 
-/** Returns the warnings, most severe first, each with a suggested action. */
+/** Returns the warnings other than the cluster's, most severe first, each with a remedy. */
 function warningsOf(now: Pulse, list: Group[]): Warning[] {
   const { health, isFull, fullInMs, diskFree, diskSize } = now
   const largest = (
@@ -32,14 +34,7 @@ function warningsOf(now: Pulse, list: Group[]): Warning[] {
       Show the largest topics
     </a>
   )
-  const cluster = (
-    <a class="btn" href="#/cluster">
-      Show the cluster
-    </a>
-  )
-  // On a standalone server, health.error reports the offline partitions.
-  const troubles = about.value.member ? now.troubles : []
-  const found: Warning[] = troubles.map((trouble) => ({ ...trouble, act: cluster }))
+  const found: Warning[] = []
   // The server appends the bucket's problem to its other warnings.
   const [damage, bucket] = (health.warning ?? '').split(/(?:^|; )the bucket fails/)
   if (damage)
@@ -120,7 +115,7 @@ function Sentence({
   groupCount,
   clients,
 }: {
-  warnings: Warning[]
+  warnings: Trouble[]
   topicCount: number
   groupCount: number
   clients: number
@@ -142,7 +137,8 @@ function Sentence({
         )}
       </h1>
       <p>
-        {plural(topicCount, 'topic')}, {plural(groupCount, 'group')} and{' '}
+        {plural(topicCount, 'topic')}, {plural(groupCount, 'group')} and
+        {about.value.member ? `,${onThisNode()}, ` : ' '}
         {plural(clients, 'connection')}. Every acknowledged record is on disk.
       </p>
     </div>
@@ -177,7 +173,7 @@ function Figures({ now, clients }: { now: Pulse; clients: number }) {
       value: sent,
       unit: `${sentUnit}/s`,
       trail: trails.sent,
-      words: (value) => size(value).replace(' bytes', ' B'),
+      words: (value) => size(value).replace(/ bytes?/, ' B'),
     },
     {
       key: 'commit',
@@ -284,12 +280,14 @@ export function Overview() {
   const seesServer = about.value.may_describe
   const fault = pulse.fault.value ?? topics.fault.value
   const warnings = now ? warningsOf(now, groupList ?? []) : []
+  // On a standalone server, health.error reports the offline partitions.
+  const troubles = now && about.value.member ? now.troubles : []
   return (
     <main class="page">
       <div class="head">
-        {now && topicList && groupList && seesServer && about.value.version ? (
+        {now && topicList && groupList && seesServer && about.value.version && !pulse.fault.value ? (
           <Sentence
-            warnings={warnings}
+            warnings={[...troubles, ...warnings]}
             topicCount={topicList.length}
             groupCount={groupList.length}
             clients={clients}
@@ -310,6 +308,16 @@ export function Overview() {
           groups.now()
         }}
       />
+      {troubles.length > 0 && (
+        <Verdict
+          found={troubles}
+          act={
+            <a class="btn" href="#/cluster">
+              Show the cluster
+            </a>
+          }
+        />
+      )}
       {warnings.length > 0 && (
         <section class="alerts" aria-label="Warnings">
           {warnings.map(({ title, words, isBad, act }) => (

@@ -47,8 +47,8 @@ export const repairStatus = new Live(
 const MODES: Record<string, string> = {
   off: 'Repair is off.',
   advise: 'Repair only advises: it does not start the planned moves.',
-  repair: 'The cluster repairs itself.',
-  balance: 'The cluster repairs and balances itself.',
+  repair: 'Automatic repair is on.',
+  balance: 'Automatic repair and balancing are on.',
 }
 const REASONS: Record<string, string> = {
   dead: 'The node is dead',
@@ -94,7 +94,7 @@ function summary({ mode, requested, hold, planned_count, blocked_count }: Status
     MODES[mode],
     requested && 'A requested balancing is in progress.',
     balances && hold && `Balancing waits: ${hold}.`,
-    `Planned moves: ${count(planned_count)}.`,
+    planned_count > 0 ? `Planned moves: ${count(planned_count)}.` : 'No move is planned.',
     blocked_count > 0 && `Blocked moves: ${count(blocked_count)}.`,
   ]
     .filter(Boolean)

@@ -1,7 +1,7 @@
 // The settings of a topic, with readable units, and the dialog that changes one.
 // SPDX-License-Identifier: Apache-2.0
 import { useState } from 'preact/hooks'
-import { rows } from '../api'
+import { get, rows } from '../api'
 import { Action, Choice, Form, Text } from '../confirm'
 import { alterSetting, describeSettings } from '../kafka'
 import { useOwnLive } from '../live'
@@ -118,14 +118,23 @@ function Edit({ topic, setting, onDone, onClose }: EditProps) {
   )
 }
 
+/** These have no effect on a local topic, but a cluster's controllers and brokers may use them. */
+const OF_CLUSTERS = /^unclean\.|\.throttled\./
+
+/** Kafka's controllers describe a setting at length, in HTML. */
+const firstSentence = (html: string) => html.replace(/<[^>]*>/g, '').split(/(?<=\.) (?=[A-Z])/)[0]
+
 /** The topic's own settings come first. Some users may read sys.settings only. */
 async function settingsOf(topic: string): Promise<Setting[]> {
-  const [list, described] = await Promise.all([
+  const [list, described, texts] = await Promise.all([
     rows<Setting>(
       "select name, value, is_default from sys.settings where topic = :topic and name <> 'nats.stream'",
       { topic },
     ),
     describeSettings(topic).catch(() => []),
+    get('api/v1/console?settings=1').then(
+      (text) => JSON.parse(text).topic_settings as Record<string, string | undefined>,
+    ),
   ])
   if (list.length > 0 && !list.some(({ name }) => name === 'nats.subjects'))
     list.push({ name: 'nats.subjects', value: '', is_default: 1 })
@@ -133,8 +142,10 @@ async function settingsOf(topic: string): Promise<Setting[]> {
     .map((setting) => {
       const more = described.find(({ name }) => name === setting.name)
       const fallback = more?.synonyms.find(({ source }) => source !== SET_BY_TOPIC)?.value
+      const own = OF_CLUSTERS.test(setting.name) ? undefined : texts[setting.name]
+      const text = own ?? (more?.documentation && firstSentence(more.documentation))
       // The page shows durations with their units.
-      const documentation = more?.documentation?.replace(/,? in milliseconds|; -1: unlimited/g, '')
+      const documentation = text?.replace(/,? in milliseconds|; -1: unlimited|; -2: [a-z.]+[a-z]/g, '')
       return { ...setting, documentation, fallback }
     })
     .sort((a, b) => a.is_default - b.is_default || a.name.localeCompare(b.name))

@@ -10,8 +10,20 @@ import { Mark } from '../icons'
 import { topics, useLive } from '../live'
 import { copy, Pick, save } from '../parts'
 import { ask, link, place } from '../route'
-import { count, csv, isNumber, jsonLines, moment, number, plural, size, textOf } from '../words'
 import { Window } from '../window'
+import {
+  compareNames,
+  count,
+  csv,
+  isNumber,
+  jsonLines,
+  moment,
+  number,
+  plural,
+  size,
+  textOf,
+} from '../words'
+import { isBucket } from './buckets'
 
 const SHOWN_MAX = 10000
 /** The first tables of the list show their columns without a click. */
@@ -144,7 +156,9 @@ function Tables({ insert }: { insert: (text: string) => void }) {
   const [columns, setColumns] = useState<{ [table: string]: Column[] }>({})
   const open = async (table: string) => {
     const found = await columnsOf(table)
-    setColumns((old) => ({ ...old, [table]: found }))
+    // The columns that every topic has come last.
+    const isCommon = ({ name }: Column) => Number(name.startsWith('_'))
+    setColumns((old) => ({ ...old, [table]: found.toSorted((a, b) => isCommon(a) - isCommon(b)) }))
   }
   const item = (name: string, table: string, isOpen = false) => (
     <li key={table}>
@@ -170,7 +184,9 @@ function Tables({ insert }: { insert: (text: string) => void }) {
     </li>
   )
   const fits = (name: string) => name.toLowerCase().includes(wanted.toLowerCase())
-  const named = list.filter(({ name, internal }) => !internal && fits(name))
+  const named = list
+    .filter(({ name, internal }) => !internal && fits(name))
+    .sort((a, b) => Number(isBucket(a)) - Number(isBucket(b)) || compareNames(a.name, b.name))
   return (
     <aside class="schema" aria-label="Tables">
       <input
