@@ -204,6 +204,8 @@ paths:
       operationId: describeServer
       tags: [server]
       summary: Describe the node and the user
+      parameters:
+        - {name: settings, in: query, schema: *integer, description: Adds `topic_settings`.}
       responses:
         '200':
           description: The node's facts.
@@ -233,6 +235,10 @@ paths:
                       type: object
                       properties: {id: *integer, name: *string, connected: *boolean}
                   read_only: *boolean
+                  topic_settings:
+                    type: object
+                    description: The description of each setting of a topic, by its name.
+                    additionalProperties: *string
         default: *failure
   /api/v1/login:
     post:
