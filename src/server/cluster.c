@@ -65,6 +65,13 @@ static struct slice node_name(struct core *core, int32_t id, struct arena *arena
     return entry && !broker_registry_node_parse(entry, arena, &node) ? node.name : SLICE_NULL;
 }
 
+static void registry_attach(struct cluster *cluster, struct reactor *reactor)
+{
+    cluster_leaving_set(cluster, is_node_leaving);
+    cluster_names_set(cluster, node_name);
+    broker_registry_local_guard(reactor_core(reactor, 0));
+}
+
 enum err server_cluster_open(const struct server_options *options,
                              const struct server_cluster_parts *parts, struct cluster **out,
                              struct diag *diag)
@@ -131,9 +138,7 @@ enum err server_cluster_open(const struct server_options *options,
     if (!wanted->holds_partitions)
         return ERR_OK;
     broker_cluster_join(parts->broker, *out, &cluster_ops);
-    cluster_leaving_set(*out, is_node_leaving);
-    cluster_names_set(*out, node_name);
-    broker_registry_local_guard(reactor_core(cluster.reactor, 0));
+    registry_attach(*out, cluster.reactor);
     return ERR_OK;
 }
 
