@@ -18,8 +18,8 @@ install_deploy_tools() {
     if ! have helm || ! have docker-compose; then
         have micromamba ||
             die "deploy-test needs helm and docker-compose, or micromamba to fetch them"
-        micromamba create --quiet --yes --prefix "$tools/conda" --channel conda-forge \
-            kubernetes-helm=4.2.0 docker-compose=5.5.1
+        micromamba create --quiet --yes --prefix "$tools/conda" --override-channels \
+            --channel conda-forge kubernetes-helm=4.2.0 docker-compose=5.5.1
     fi
     if ! have kubernetes-validate; then
         "$python" -m venv "$tools/python"

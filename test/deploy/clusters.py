@@ -14,12 +14,14 @@ import yaml
 from hosts import ROOT
 from hosts import run
 
+from lib import bucket
 from lib import leatd
 
 # Three JVMs that start at once on a small machine can delay a heartbeat for seconds.
 SESSION = "broker.session.timeout.ms: 9000"
 JAVA = {name: value for name, value in os.environ.items()
         if name in ("LEAT_KAFKA_JARS", "JAVA_HOME")}
+CREDENTIALS = {"AWS_ACCESS_KEY_ID": bucket.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": bucket.SECRET_KEY}
 
 
 def values(*starts):
@@ -35,6 +37,20 @@ class Case(features.Case):
     def folder(self):
         return pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
+    def secrets(self):
+        """Runs the manual's commands, and returns the secrets that its kubectl would create."""
+        folder, secrets = self.folder(), {}
+        script = "".join(declared.block("kubernetes.md", f"leat {kind} create")
+                         for kind in ("cert", "key")).replace("kafka.example.org", "localhost")
+        output = run("sh", "-ec", 'leat() { "$LEAT" "$@" >&2; }; kubectl() { echo "$@"; }\n'
+                     + script, cwd=folder, env=os.environ | CREDENTIALS)
+        for line in output.splitlines():
+            secrets[re.search(r"secret generic (\S+)", line)[1]] = {
+                key: (folder / value).read_text() if kind == "file" else value
+                for kind, key, value in re.findall(r"--from-(file|literal)=(\S+?)=(\S+)", line)}
+        self.authority = str(folder / "ca.crt")
+        return secrets
+
 
 class FilesTest(Case):
 
@@ -43,6 +59,12 @@ class FilesTest(Case):
         script = "".join(f"{line[4:]}\n" for line in re.findall(
             r"(?m)^RUN (?:.*\\\n)*.*$", (ROOT / "Dockerfile").read_text()))
         run("shellcheck", "--shell=sh", "-", input=script)
+
+    def test_dockerfile_installs_what_dev_installs(self):
+        script = ('. tools/dev_packages.sh; need_command() { echo "$2"; }; '
+                  'need_header() { echo "$2"; }; need_for_leat; need_for_console')
+        stage = (ROOT / "Dockerfile").read_text().split("\nFROM ")[1]
+        self.assertEqual(set(run("sh", "-c", script, cwd=ROOT).split()) - set(stage.split()), set())
 
     def test_compose_files(self):
         for name in ("compose.yaml", "etc/compose.yaml", "etc/compose-cluster.yaml"):
@@ -55,7 +77,8 @@ class FilesTest(Case):
     def test_chart(self):
         folder = self.folder()
         for each in (values(), values("# Logins", "# TLS", "# Load balancers", "# Settings"),
-                     values("# Node ports") | {"replicas": 5},
+                     values("# Node ports", "# Bucket") | {"replicas": 5,
+                                                           "serviceAccountName": "leat"},
                      values() | {"auth": {"enabled": False}, "disruptionBudget": False}):
             (folder / "values.yaml").write_text(yaml.safe_dump(each))
             run("helm", "lint", "--strict", declared.CHART, "--values", folder / "values.yaml")
@@ -64,12 +87,23 @@ class FilesTest(Case):
             self.assertEqual(output.count("INFO"),
                              len(declared.Release(declared.render(each), {}).resources), output)
 
+    def test_leatd_accepts_the_configurations_of_the_chart(self):
+        secrets = self.secrets()
+        for each in (values(), values() | {"auth": {"enabled": False}},
+                     values("# Logins", "# TLS", "# Load balancers", "# Bucket", "# Settings")):
+            pod = declared.Release(declared.render(each), secrets).containers()[-1]
+            pod.command.append("--check")
+            (host,) = hosts.start(self, [pod], JAVA)
+            self.assertEqual(host.process.wait(), 0, host.log())
+            self.assertNotRegex(host.log(), "without effect|unknown")
+
     def test_chart_refuses_mistakes(self):
         for words, change in (
                 ("image.repository must name", {"image": {"repository": ""}}),
                 ("replicas", {"replicas": 2}),
                 ("replicaCount", {"replicaCount": 3}),
                 ("not in auth.users", {"auth": {"users": ["shop"]}}),
+                ("need bucket.url", {"bucket": {"secretName": "leat-bucket"}}),
                 ("one host for each", {"external": {"enabled": True, "hosts": ["a"]}}),
                 ("needs auth.enabled", values("# Node ports") | {"auth": {"enabled": False}})):
             with self.subTest(words), self.assertRaisesRegex(AssertionError, words):
@@ -131,23 +165,12 @@ class ClusterTest(Case):
         self.start(containers)
         self.check_through_loopback(lambda index: f"localhost:{9092 + index}")
 
-    def certificates(self):
-        """Runs the manual's commands, and returns the secrets that its kubectl would create."""
-        folder, secrets = self.folder(), {}
-        script = declared.block("kubernetes.md", "leat cert create").replace("\\\n", "")
-        output = run("sh", "-ec", 'leat() { "$LEAT" "$@" >&2; }; kubectl() { echo "$@"; }\n'
-                     + script.replace("kafka.example.org", "localhost"), cwd=folder)
-        for line in output.splitlines():
-            secrets[re.search(r"secret generic (\S+)", line)[1]] = {
-                key: (folder / name).read_text()
-                for key, name in re.findall(r"--from-file=(\S+?)=(\S+)", line)}
-        self.authority = str(folder / "ca.crt")
-        return secrets
-
     def start_chart(self):
-        chosen = values("# Logins", "# TLS", "# Node ports", "# Settings")
+        chosen = values("# Logins", "# TLS", "# Node ports", "# Bucket", "# Settings")
         chosen["external"]["hosts"] = ["localhost"]
-        release = declared.Release(declared.render(chosen), self.certificates())
+        chosen["bucket"] |= {"url": f"s3://{bucket.NAME}/leat", "endpoint": self.start_bucket(),
+                             "pathStyle": True}
+        release = declared.Release(declared.render(chosen), self.secrets())
         self.login = ("admin", release.data["Secret", "leat"]["admin"])
         self.start(release.containers())
         return release, [features.Node(*(f"{host.container.names[0]}:{release.port(name)}"
@@ -155,12 +178,14 @@ class ClusterTest(Case):
                          for host in self.hosts]
 
     def test_chart(self):
-        """Uses logins, TLS and node ports, and restarts the pods as an upgrade does."""
+        """Uses logins, TLS, node ports and a bucket, and restarts the pods as an upgrade does."""
         release, nodes = self.start_chart()
         self.check_features(nodes)
         outside = features.Node("localhost:31093", "localhost:31223", "", "")
         self.assertEqual(self.request(outside, "kafka.orders", "outside")["offset"], 2)
         self.assertIn("localhost", self.leat(outside, "cluster", "status"))
+        self.check_bucket(outside)
+        self.assertNotIn(b"tiered-marker", b"".join(self.bucket.objects.values()))
         admin = self.login
         self.login = ("shop", release.data["Secret", "leat"]["shop"])
         with self.assertRaisesRegex(AssertionError, "not authorized|authorization failed"):

@@ -19,6 +19,8 @@ import hosts
 from hosts import ROOT
 from hosts import run
 
+from lib import bucket
+
 BASE = "debian:12-slim"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # A build uses this machine's resolver and its CA certificates, which a mirror may need.
@@ -145,8 +147,15 @@ class DockerfileTest(features.Case):
         return run(*self.hosts[0].enter, *self.hosts[0].container.prefix, *command)
 
     def test_compose_file(self):
-        self.start("single", declared.compose((ROOT / "compose.yaml").read_text()))
+        (container,) = declared.compose((ROOT / "compose.yaml").read_text())
+        container.files["/etc/leat/compose.conf"] += (
+            f'bucket {{ url: "s3://{bucket.NAME}", endpoint: "{self.start_bucket()}", '
+            f"path_style: true, access_key_id: {bucket.ACCESS_KEY}, "
+            f"secret_access_key: {bucket.SECRET_KEY} }}\n")
+        self.start("single", [container])
         self.check_features([features.local(0)])
+        self.check_bucket(features.local(0))
+        self.assertIn("CERTIFICATE", self.inside("cat", "/etc/ssl/certs/ca-certificates.crt"))
         self.assertIn("ok", self.inside("wget", "-qO-", "http://127.0.0.1:8222/healthz"))
         self.inside("leat", "produce", "greetings", "hello")
         self.assertEqual(self.inside("leat", "consume", "greetings", "-e", "-q"), "hello\n")

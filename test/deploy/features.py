@@ -8,8 +8,10 @@ import ssl
 import subprocess
 import unittest
 
+import hosts
 from hosts import run
 
+from lib import bucket
 from lib import case
 
 TIMEOUT_S = 240 * case.SLOWER
@@ -88,6 +90,19 @@ class Case(unittest.TestCase):
             response = json.loads(lines.readline())
         self.assertNotIn("error", response)
         return response
+
+    def start_bucket(self):
+        """Returns the endpoint by which containers reach a mock store."""
+        self.bucket = self.enterContext(bucket.Bucket())
+        port = hosts.publish(self, (hosts.GATEWAY, 0), self.bucket.server_address)
+        return f"http://{hosts.GATEWAY}:{port}"
+
+    def check_bucket(self, node):
+        self.leat(node, "topic", "create", "tiered", "-c", "remote.storage.enable=true",
+                  "-c", "local.retention.ms=1000")
+        self.leat(node, "produce", "tiered", "tiered-marker")
+        self.until(lambda: any(key.endswith(".v1") for key in list(self.bucket.objects)))
+        self.assertEqual(self.leat(node, "consume", "tiered", "-e", "-q"), "tiered-marker\n")
 
     def wait_healthy(self, nodes):
         for node in nodes:

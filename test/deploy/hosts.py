@@ -20,6 +20,7 @@ from lib import leatd
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NETWORK = "172.18.0."
+GATEWAY = f"{NETWORK}1"
 DIRECTORIES = re.compile(r"/var/lib/leat|/etc/leat")
 
 
@@ -43,7 +44,7 @@ def main():
             pass
         sys.exit(os.waitstatus_to_exitcode(ended[1]))
     run("sh", "-ec", "ip link set lo up; ip link add bridge0 type bridge; "
-                     f"ip address add {NETWORK}1/24 dev bridge0; ip link set bridge0 up")
+                     f"ip address add {GATEWAY}/24 dev bridge0; ip link set bridge0 up")
     with tempfile.NamedTemporaryFile() as names:
         run("mount", "--bind", names.name, "/etc/hosts")
         unittest.main()
@@ -77,11 +78,19 @@ def forward(client, address):
         back.join()
 
 
-def publish(listener, address):
+def accept(listener, address):
     with listener, contextlib.suppress(OSError):
         while True:
             client, _ = listener.accept()
             threading.Thread(target=forward, args=(client, address), daemon=True).start()
+
+
+def publish(test, published, address):
+    """Forwards connections until the end of the test, and returns the published port."""
+    listener = socket.create_server(published)
+    test.addCleanup(listener.shutdown, socket.SHUT_RDWR)
+    threading.Thread(target=accept, args=(listener, address), daemon=True).start()
+    return listener.getsockname()[1]
 
 
 class Host:
@@ -111,10 +120,7 @@ class Host:
             self.path(name).parent.mkdir(parents=True, exist_ok=True)
             self.path(name).write_text(self.local(text))
         for published, port in container.ports.items():
-            listener = socket.create_server(published)
-            test.addCleanup(listener.shutdown, socket.SHUT_RDWR)
-            threading.Thread(target=publish, args=(listener, (self.address, port)),
-                             daemon=True).start()
+            publish(test, published, (self.address, port))
 
     def local(self, text):
         return DIRECTORIES.sub(lambda found: f"{self.folder}{found[0]}", text)

@@ -52,6 +52,20 @@ external:
   annotations: {}
   loadBalancerSourceRanges: []
 
+# An S3 bucket for tiered topics and Iceberg tables; see docs/object-storage.md.
+bucket:
+  # s3://NAME/PREFIX. Without it, the cluster has no bucket.
+  url: ""
+  region: ""
+  # For a store other than Amazon's.
+  endpoint: ""
+  pathStyle: false
+  # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the pods need
+  # the web identity of serviceAccountName, or another source of credentials in `config`.
+  secretName: ""
+  # More lines for the block `bucket`.
+  config: ""
+
 # Admits only the cluster's own pods to the ports between the nodes.
 networkPolicy: true
 
@@ -64,6 +78,11 @@ kafkaConfig: ""
 
 # More variables, which these lines can use as $NAME.
 env: []
+
+# More secrets, whose keys these lines can use as the files /etc/leat/secrets/SECRET/KEY.
+secrets: []
+
+serviceAccountName: ""
 
 # DoNotSchedule keeps the pods on different machines. Use ScheduleAnyway to try the chart on one.
 spread: DoNotSchedule

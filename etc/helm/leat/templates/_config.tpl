@@ -82,5 +82,22 @@ kafka {
   {{- end }}
   {{- with $values.kafkaConfig }}{{ trim . | nindent 2 }}{{ end }}
 }
+{{- with $values.bucket }}
+{{- if .url }}
+bucket {
+  url: {{ quote .url }}
+  path_style: {{ .pathStyle }}
+  {{- with .region }}
+  region: {{ quote . }}
+  {{- end }}
+  {{- with .endpoint }}
+  endpoint: {{ quote . }}
+  {{- end }}
+  {{- with .config }}{{ trim . | nindent 2 }}{{ end }}
+}
+{{- else if or .region .endpoint .secretName .config }}
+{{- fail "the values in bucket need bucket.url" }}
+{{- end }}
+{{- end }}
 {{- with $values.config }}{{ trim . | nindent 0 }}{{ end }}
 {{- end }}

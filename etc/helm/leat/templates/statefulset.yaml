@@ -23,6 +23,9 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       enableServiceLinks: false
       # The pod's first process then collects the processes that a controller leaves.
       shareProcessNamespace: true
@@ -60,6 +63,12 @@ spec:
             - name: SECRET_{{ $number }}
               valueFrom: {secretKeyRef: {name: {{ include "leat.secret" $ | quote }}, key: {{ quote $user }}}}
             - {name: PASSWORD_{{ $number }}, value: "'$(SECRET_{{ $number }})'"}
+            {{- end }}
+            {{- with $secret := .Values.bucket.secretName }}
+            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ . }}
+              valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}}}
+            {{- end }}
             {{- end }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
@@ -104,6 +113,9 @@ spec:
             {{- if .Values.tls.nodesSecretName }}
             - {name: nodes, mountPath: /etc/leat/nodes, readOnly: true}
             {{- end }}
+            {{- range $number, $secret := .Values.secrets }}
+            - {name: secret-{{ $number }}, mountPath: "/etc/leat/secrets/{{ $secret }}", readOnly: true}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         - {name: config, configMap: {name: {{ $name }}}}
@@ -112,6 +124,9 @@ spec:
         {{- end }}
         {{- with .Values.tls.nodesSecretName }}
         - {name: nodes, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
+        {{- range $number, $secret := .Values.secrets }}
+        - {name: secret-{{ $number }}, secret: {secretName: {{ quote $secret }}, defaultMode: 288}}
         {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
