@@ -12,6 +12,7 @@ import features
 import hosts
 import yaml
 from hosts import ROOT
+from hosts import run
 
 from lib import leatd
 
@@ -19,9 +20,25 @@ FILES = (ROOT / "compose.yaml", ROOT / "etc/compose-cluster.yaml")
 KRAFT = declared.block("containers.md", "x-kafka:")
 LOGIN = "cluster { authorization { user: route, password: secret } }\n"
 NO_CONTROLLER = {"LEAT_CONTROLLER": "external"}
+# What Testcontainers' module for Apache Kafka sets.
+MODULE = {
+    "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": "1",
+    "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093,CONTROLLER://0.0.0.0:9094",
+    "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:32768,BROKER://leat:9093",
+    "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP":
+        "BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER", "KAFKA_PROCESS_ROLES": "broker,controller",
+    "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+    "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094"}
 
 
 class ComposeTest(features.Case):
+
+    def inside(self, script):
+        """Runs commands in the first container."""
+        return run(*self.hosts[0].enter, "sh", "-ec", f'leat() {{ "$LEAT" "$@"; }}\n{script}',
+                   env={name: os.environ[name] for name in ("PATH", "LEAT")},
+                   stdin=subprocess.DEVNULL)
 
     def test_ports_are_published_on_loopback_only(self):
         for text in (*(path.read_text() for path in FILES), KRAFT):
@@ -37,6 +54,21 @@ class ComposeTest(features.Case):
         other = features.Node("leat:29092", "leat:4222", "", "leat:8081")
         self.assertEqual(self.leat(other, "consume", "orders", "-e", "-q"), "kafka\nnats\n")
         self.assertIn("orders-value", self.http(other, "leat:8081/subjects"))
+        prefix = "docker compose exec leat "
+        self.assertIn("hello\n", self.inside(
+            declared.block("containers.md", prefix).replace(prefix, "")))
+
+    def test_the_kafka_module_of_testcontainers(self):
+        self.hosts = hosts.start(self, [hosts.Container(
+            ["leat"], ["sh", str(ROOT / "etc/image/run.sh")], MODULE,
+            ports={("127.0.0.1", 32768): 9092, ("127.0.0.1", 32769): 4222})], {})
+        for line in ("Transitioning from RECOVERY to RUNNING", "Kafka Server started"):
+            self.until(lambda line=line: line in self.hosts[0].log())
+        page = (ROOT / "docs/testcontainers.md").read_text()
+        self.inside(re.search(r"execInContainer\((.*?)\)", page)[1].replace(",", ""))
+        node = features.Node("localhost:32768", "localhost:32769", "", "")
+        self.request(node, "kafka.orders", "nats")
+        self.assertEqual(self.leat(node, "consume", "orders", "-e", "-q"), "nats\n")
 
     def test_the_registry_of_testcontainers(self):
         text = declared.block("testcontainers.md", "# leat.conf")
