@@ -93,7 +93,8 @@ class ComposeTest(features.Case):
             self.assertIn("bootstrap.servers=n1:6223,n2:6223,n3:6223\n", settings)
         for index in range(3):
             node = features.local(index)
-            self.assertIn("state", json.loads(self.http(node, f"{node.http}/clusterz")))
+            self.assertIn("state", json.loads(
+                self.until(lambda node=node: self.http(node, f"{node.http}/clusterz"))))
 
     def test_kraft_nodes_agree_on_a_cluster(self):
         for number, settings in enumerate(self.found(declared.compose(KRAFT)), 1):
@@ -109,7 +110,7 @@ class ComposeTest(features.Case):
             each.environment[name] = each.environment[name].replace("LER:", "LER:SASL_")
         for settings in self.found(containers):
             self.assertIn("protocol.map=CONTROLLER:SASL_PLAINTEXT\n", settings)
-        self.assertIn("schema registry on 0.0.0.0:8081", self.hosts[0].log())
+        self.until(lambda: "schema registry on 0.0.0.0:8081" in self.hosts[0].log())
 
 
 class KraftSettingsTest(features.Case):
