@@ -4,6 +4,7 @@ services:
   leat:
     image: leat
     build: .
+    pull_policy: never
     command: [leatd, --config, /etc/leat/compose.conf, --kafka-env]
     environment:
       # Kafka clients on the host use localhost:9092, and those in other containers leat:29092.
