@@ -20,7 +20,7 @@ FILES = (ROOT / "compose.yaml", ROOT / "etc/compose-cluster.yaml")
 KRAFT = declared.block("containers.md", "x-kafka:")
 LOGIN = "cluster { authorization { user: route, password: secret } }\n"
 NO_CONTROLLER = {"LEAT_CONTROLLER": "external"}
-# What Testcontainers' module for Apache Kafka sets.
+# The variables of Testcontainers' module for Apache Kafka.
 MODULE = {
     "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": "1",
     "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093,CONTROLLER://0.0.0.0:9094",
