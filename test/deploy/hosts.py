@@ -46,6 +46,7 @@ def main():
     run("sh", "-ec", "ip link set lo up; ip link add bridge0 type bridge; "
                      f"ip address add {GATEWAY}/24 dev bridge0; ip link set bridge0 up")
     with tempfile.NamedTemporaryFile() as names:
+        os.chmod(names.name, 0o644)  # an image's user is not root
         run("mount", "--bind", names.name, "/etc/hosts")
         unittest.main()
 
