@@ -83,7 +83,7 @@ bool console_account(const struct console *console, const struct admin_call *cal
     return false;
 }
 
-/* In a cluster, DescribeConfigs returns the controller's texts, which describe Apache Kafka. */
+/* In a cluster, DescribeConfigs returns the controller's documentation, which is about Kafka. */
 static void add_topic_settings(struct json_writer *w)
 {
     json_object(w, "topic_settings");
