@@ -280,6 +280,15 @@ static void indexes_load(struct store_log *log)
     log_find_local(log, &look->lookup, true);
 }
 
+/* A journal that cannot grow refuses appends before the disk counts as full. */
+static bool lacks_space(const struct store *store)
+{
+    bool lacks = log_disk_is_full(store);
+    for (unsigned i = 0; i < store->core_count; i++)
+        lacks |= journal_is_full(store->cores[i].journal);
+    return lacks;
+}
+
 int64_t log_retain_local_wanted(struct store_log *log, int64_t limit)
 {
     const struct store_log_config *config = log->config;
@@ -287,7 +296,7 @@ int64_t log_retain_local_wanted(struct store_log *log, int64_t limit)
                             MIN(limit, log->retention.high)};
     bool is_blind;
     CHECK(log->state == LOG_OPEN);
-    if (log_disk_is_full(log->store))
+    if (lacks_space(log->store))
         limits = (struct limits){-1, 0, limits.end};
     int64_t start = start_allowed(log, &limits, &is_blind);
     if (is_blind && !log->retention.is_running)

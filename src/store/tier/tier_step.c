@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "lib/base/backoff.h"
+#include "store/store.h"
 #include "store/tier/state.h"
 
 #define RETRY_NS       (NS_PER_S / 2)
@@ -177,7 +178,7 @@ static bool may_evict(const struct store_log *log)
         return false;
     return (ms >= 0 && log_retain_oldest_ms(log) < core_wall_ms(log->home->core) - ms) ||
            (log->segments.sealed_bytes > 0 &&
-            (log_disk_is_full(log->store) ||
+            (store_lacks_space(log->store) ||
              (bytes >= 0 && store_log_size(log) > (uint64_t)bytes)));
 }
 
