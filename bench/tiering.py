@@ -193,6 +193,7 @@ class Start:
             server.stop()
             store.requests.clear()
             server, took = start(bench, store, topic=TOPIC)
+            edge.wait(bench, lambda: len(store.keys) > count, "the write is not copied")
             out = {**took, **bench.idle(server), "requests": len(store.requests)}
             if (offset(bench, EARLIEST), offset(bench, LATEST)) != (0, count + 1):
                 raise bench.failed("the log lacks the records of some objects")
