@@ -280,6 +280,9 @@ async function drops() {
 
 /** A group commits 50 records every 5 seconds, and the page samples it twice as often. */
 async function rates() {
+  await go('#/log')
+  await page.reload() // The page would still show its measurement of the real group.
+  await page.getByRole('heading', { name: /^Log/ }).waitFor()
   const start = Date.now()
   let polls = 0
   const answer = async (route) => {
@@ -292,7 +295,6 @@ async function rates() {
   await page.route('**/api/v1/sql', answer)
   await go('#/queries')
   const group = page.getByRole('link', { name: /^billing ?group, [\d.]+\/s/ })
-  await page.getByRole('link', { name: /^billing ?group, measuring/ }).waitFor()
   assert.match(await group.textContent({ timeout: 60000 }), /group, 10\/s$/)
   await page.unroute('**/api/v1/sql', answer)
   await page.clock.setSystemTime(Date.now())
