@@ -377,6 +377,11 @@ enum err store_remote_prepare(struct store_log *log, const struct store_remote_r
     return ERR_UNSUPPORTED;
 }
 
+enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch)
+{
+    return ERR_UNSUPPORTED;
+}
+
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg)
 {
     done(arg, ERR_UNSUPPORTED);

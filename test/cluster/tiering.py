@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import shutil
 import threading
 import unittest
 
@@ -11,6 +12,7 @@ import founding
 from lib import batch
 from lib import bucket
 from lib import controller
+from lib import kraft
 from lib import leatd
 from lib import tiered
 
@@ -129,6 +131,68 @@ class TieringTest(founding.FakeJavaCase):
         self.log.sent = {offset: self.log.sent[offset] for offset in range(end)}
         self.log.fill(2)
         self.log.wait_tiered()
+        self.log.check()
+
+    def lose_replicas(self):
+        for number in (2, 1):
+            self.kill(number)
+            data = self.members[number].data
+            setup = (data / "cluster.setup").read_text()
+            shutil.rmtree(data)
+            data.mkdir()
+            (data / "cluster.setup").write_text(setup)
+
+    def copied(self):
+        """Returns the end of the last object."""
+        return max(int(key.rpartition("/")[2].partition("-")[0])
+                   for key in list(self.bucket.objects) if key.endswith(".v1"))
+
+    def check_continues(self, number, end, start=0):
+        """The node is elected, and must serve the records below `end` and append after them."""
+        self.log.sent = {offset: self.log.sent[offset] for offset in range(end)}
+        self.log.port = self.members[number].port
+        self.assertEqual(self.log.append(tiered.filler(0)), end)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.log.check(start)
+
+    def test_an_empty_leader_continues_after_the_bucket(self):
+        self.log.fill(2)
+        self.lead(2)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        with self.log.client() as client:
+            self.assertEqual(client.delete_records("orders", 0, 3), (3, 0))
+        self.until(lambda: any("/start-" in key for key in list(self.bucket.objects)))
+        self.lead(1)
+        self.lose_replicas()
+        end = self.copied()
+        self.bucket.fault = lambda *_: 404
+        self.members[1].start()
+        self.until(lambda: "orders partition 0" in tiered.warning(self.members[1].http_port))
+        self.assertEqual(self.partition().leader, 1)
+        with tiered.Log("orders", self.members[1].port).client() as client:
+            self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
+        self.bucket.fault = lambda *_: None
+        self.check_continues(1, end, 3)
+        self.members[2].start()
+        self.lead(2)
+        self.log.check(3)
+
+    def test_a_stale_leader_continues_after_the_bucket(self):
+        self.log.fill(1)
+        self.kill(2)
+        self.log.fill(3)
+        self.log.wait_tiered()
+        self.kill(1)
+        end = self.copied()
+        with self.quorum.changed:
+            self.quorum.configure(kraft.TOPIC, "orders", {"unclean.leader.election.enable": "true"})
+            self.quorum.commit()
+        self.members[2].start()
+        self.check_continues(2, end)
+        self.members[1].start()
+        self.lead(1)
         self.log.check()
 
 

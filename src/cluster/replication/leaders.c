@@ -7,6 +7,7 @@
 #include "cluster/replication/log_dirs.h"
 #include "cluster/replication/offer.h"
 #include "cluster/replication/replication.h"
+#include "cluster/replication/tiered.h"
 #include "lib/base/backoff.h"
 #include "lib/base/text.h"
 #include "lib/base/units.h"
@@ -27,6 +28,7 @@ struct cluster_leaders {
     struct core_timer send_timer;
     struct core_timer stall_timer;
     struct core_timer reach_timer;
+    struct core_timer bucket_timer;
     uint64_t reach_ns;   /* when that timer last ran */
     struct list waiting; /* replicas whose followers may stall, by waiting_node */
     struct cluster_client_request pending;
@@ -623,6 +625,24 @@ static bool is_held(const struct cluster_home *home, const struct uuid *topic)
     return false;
 }
 
+static void bucket_run(struct core *core, struct core_timer *timer)
+{
+    struct cluster_leaders *leaders = CONTAINER_OF(timer, struct cluster_leaders, bucket_timer);
+    struct cluster_replica *replica;
+    size_t position = 0;
+    while ((replica = cluster_replicas_next(leaders->options.home->replicas, &position)))
+        if (replica->awaits_bucket && replica->leader == leaders->options.node_id)
+            cluster_replicas_changed(replica);
+}
+
+static bool awaits_bucket(struct cluster_leaders *leaders, struct cluster_replica *replica)
+{
+    replica->awaits_bucket = !replica->isr && cluster_tiered_holds(leaders->options.home, replica);
+    if (replica->awaits_bucket && !core_timer_is_set(&leaders->bucket_timer))
+        wake_in(leaders, &leaders->bucket_timer, CLUSTER_TIERED_POLL_MS);
+    return replica->awaits_bucket;
+}
+
 void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluster_image *image,
                             const struct cluster_dirty *dirty)
 {
@@ -641,7 +661,8 @@ void cluster_leaders_update(struct cluster_leaders *leaders, const struct cluste
             leader_stop(leaders, replica);
         else if (cluster_offer_needs_epoch(replica))
             leader_resign(leaders, replica);
-        else if (is_free(replica) && (!replica->partner || is_free(replica->partner)))
+        else if (is_free(replica) && (!replica->partner || is_free(replica->partner)) &&
+                 !awaits_bucket(leaders, replica))
             is_fine &= leader_update(leaders, replica, image);
     }
     if (!is_fine)
@@ -661,6 +682,7 @@ struct cluster_leaders *cluster_leaders_new(const struct cluster_leaders_options
     core_timer_init(&leaders->send_timer, send_run);
     core_timer_init(&leaders->stall_timer, stall_run);
     core_timer_init(&leaders->reach_timer, reach_run);
+    core_timer_init(&leaders->bucket_timer, bucket_run);
     wake_in(leaders, &leaders->reach_timer, REACH_CHECK_MS);
     list_init(&leaders->waiting);
     wake_in(leaders, &leaders->timer, options->lag_ms / 2);
@@ -684,6 +706,7 @@ void cluster_leaders_free(struct cluster_leaders *leaders)
     core_timer_cancel(leaders->options.home->core, &leaders->send_timer);
     core_timer_cancel(leaders->options.home->core, &leaders->stall_timer);
     core_timer_cancel(leaders->options.home->core, &leaders->reach_timer);
+    core_timer_cancel(leaders->options.home->core, &leaders->bucket_timer);
     while (list_pop_front(&leaders->waiting))
         ;
     arena_deinit(&leaders->arena);

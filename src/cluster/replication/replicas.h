@@ -93,6 +93,7 @@ struct cluster_replica {
     unsigned handovers;       /* for lack of followers, since it was last with them in the ISR */
     bool is_in_request;       /* included in the current AlterPartition request */
     bool is_awaited;          /* leadership starts when pending I/O completes */
+    bool awaits_bucket;       /* see cluster_tiered_holds() */
     struct cluster_offer offer;
 };
 

@@ -36,6 +36,7 @@ struct log_tier_ops {
     enum err (*read)(struct store_log *log, struct store_read *read);
     void (*find)(struct store_log *log, struct store_lookup *lookup, bool want_max);
     enum err (*prepare)(struct store_log *log, const struct store_remote_range *range);
+    enum err (*prepare_lead)(struct store_log *log, int32_t leader_epoch);
     void (*resume)(struct store_log *log, store_done_fn done, void *arg);
     void (*restore)(struct store_log *log, struct store_remote_restore *restore);
 };

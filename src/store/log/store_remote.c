@@ -26,6 +26,12 @@ enum err store_remote_prepare(struct store_log *log, const struct store_remote_r
     return log->tier.state ? log->store->tier_ops->prepare(log, range) : ERR_UNSUPPORTED;
 }
 
+enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch)
+{
+    return log->tier.state ? log->store->tier_ops->prepare_lead(log, leader_epoch)
+                           : ERR_UNSUPPORTED;
+}
+
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg)
 {
     CHECK(log->tier.state);

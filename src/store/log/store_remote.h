@@ -24,7 +24,11 @@ struct store_remote_range {
  * other error means that the attempt has failed, and ERR_UNSUPPORTED that there is no bucket. */
 NODISCARD enum err store_remote_prepare(struct store_log *log,
                                         const struct store_remote_range *range);
-/* Call directly after store_remote_prepare() has succeeded. As store_log_restart(), but the empty
+/* The same for a replica that is about to lead in this epoch, and may lack records that the bucket
+ * has. Returns ERR_NOT_FOUND if it lacks none. After ERR_AGAIN or ERR_UNSUPPORTED it must not lead
+ * yet; failed attempts are reported and repeated. */
+NODISCARD enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch);
+/* Call directly after one of these two has succeeded. As store_log_restart(), but the empty
  * log continues the range in the bucket. */
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg);
 

@@ -166,6 +166,7 @@ void tier_find_fail(struct store_lookup *lookup, enum err err);
 
 /* --- tier_resume.c --- */
 enum err tier_resume_prepare(struct store_log *log, const struct store_remote_range *range);
+enum err tier_resume_prepare_lead(struct store_log *log, int32_t leader_epoch);
 void tier_resume(struct store_log *log, store_done_fn done, void *arg);
 void tier_resume_forget(struct tier_log *state);
 void tier_resume_restore(struct store_log *log, struct store_remote_restore *restore);

@@ -316,6 +316,7 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
                                             .read = tier_read,
                                             .find = tier_read_lookup,
                                             .prepare = tier_resume_prepare,
+                                            .prepare_lead = tier_resume_prepare_lead,
                                             .resume = tier_resume,
                                             .restore = tier_resume_restore};
     struct store *store = options->store;

@@ -1,18 +1,20 @@
-// Lets an empty log continue after objects: on a new follower, and in a restore.
+// Lets an empty log continue after objects: on a new follower or leader, and in a restore.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "store/tier/state.h"
+#include "store/tier/tier_history.h"
 
-#define PREPARED_NS    (10 * NS_PER_S) /* after which the leader's statement is too old */
-#define GAPS_NAMED_MAX 8
+#define PREPARED_NS (10 * NS_PER_S) /* after which the leader's statement is too old */
+#define REPEAT_NS   NS_PER_S
 
 /* --- followers -------------------------------------------------------------------------------- */
 
 struct tier_prepared {
     struct tier_work work;
-    struct store_remote_range range;
+    struct store_remote_range range; /* of a leader: empty, with its leader epoch */
+    int64_t log_end;                 /* of a leader */
     bool is_loading;
     uint64_t loaded_ns;
     struct tier_object object; /* end is 0 until it is found */
@@ -106,6 +108,76 @@ void tier_resume(struct store_log *log, store_done_fn done, void *arg)
     log_truncate_resume(log, &base, done, arg);
 }
 
+/* --- leaders ---------------------------------------------------------------------------------- */
+
+/* Whether the history has all records that this replica knows to be committed, and later ones. */
+static enum err history_compare(const struct tier_prepared *prepared,
+                                const struct tier_history *history, bool *out_is_ahead)
+{
+    const struct tier_scope *own = &prepared->work.scope;
+    struct tier_scope whole = *own;
+    struct tier_walk walk = {
+        .scope = &whole, .cursor = MAX(own->start, history->first), .to = own->end};
+    int32_t last = epochs_last(&own->epochs);
+    bool has_common = own->end > MAX(own->first, history->first);
+    whole.epochs = history->epochs;
+    enum err err = tier_walk(&walk);
+    *out_is_ahead =
+        history->end > own->start && history->end >= own->end &&
+        (last < history->epoch || (last == history->epoch && prepared->log_end < history->end)) &&
+        walk.cursor >= walk.to &&
+        (!has_common ||
+         epochs_at(&own->epochs, own->end - 1) == epochs_at(&history->epochs, own->end - 1));
+    return err;
+}
+
+/* The producers are not loaded: their last batches are lost, so their sequences would not fit. */
+static enum err lead_run(struct tier_work *work)
+{
+    struct tier_prepared *prepared = CONTAINER_OF(work, struct tier_prepared, work);
+    struct tier_history history = {0};
+    bool is_ahead = false;
+    enum err err = tier_history_find(&work->scope, &history);
+    if (!err && history.epoch > prepared->range.epoch) {
+        diag_set(work->scope.diag, "the bucket has records of a later leader epoch than %d",
+                 prepared->range.epoch);
+        err = ERR_FENCED;
+    }
+    if (!err)
+        err = history_compare(prepared, &history, &is_ahead);
+    prepared->base = (struct log_tier_base){.first = MAX(history.first, work->scope.first),
+                                            .end = is_ahead ? history.end : 0,
+                                            .epochs = history.epochs};
+    epochs_truncate_start(&prepared->base.epochs, prepared->base.first);
+    return err;
+}
+
+enum err tier_resume_prepare_lead(struct store_log *log, int32_t leader_epoch)
+{
+    static const struct tier_work_ops ops = {TIER_LANE_LIST, lead_run, prepare_done,
+                                             prepare_release};
+    struct tier_log *state = log->tier.state;
+    struct tier_prepared *prepared = state->resume;
+    if (prepared && prepared->is_loading)
+        return ERR_AGAIN;
+    if (prepared && prepared->work.ops == &ops && prepared->range.epoch == leader_epoch &&
+        prepared->log_end == log->end) {
+        if (!prepared->work.job.err)
+            return prepared->base.end > 0 ? ERR_OK : ERR_NOT_FOUND;
+        if (tier_state_now_ns(state) - prepared->loaded_ns < REPEAT_NS)
+            return ERR_AGAIN;
+    }
+    tier_resume_forget(state);
+    prepared = state->resume = tier_work_new(state, &ops, sizeof(*prepared));
+    if (prepared) {
+        prepared->range.epoch = leader_epoch;
+        prepared->log_end = log->end;
+        prepared->is_loading = true;
+        tier_work_submit(&prepared->work);
+    }
+    return ERR_AGAIN;
+}
+
 /* --- restoring -------------------------------------------------------------------------------- */
 
 struct restore {
@@ -117,30 +189,10 @@ struct restore {
     bool has_last;
     struct batch_header last;
     bool is_match; /* the bucket has that batch too */
-    struct tier_object newest;
-    struct tier_start start;
-    struct log_tier_base base;
+    struct tier_history history;
     uint64_t gap_count;
     struct diag gaps;
 };
-
-static enum err newest_found(void *arg, const struct tier_piece *whole)
-{
-    struct tier_object *newest = arg;
-    if (newest->end == 0 || whole->object.epoch >= newest->epoch)
-        *newest = whole->object;
-    return ERR_OK;
-}
-
-static enum err start_found(void *arg, struct tier_start start)
-{
-    struct restore *restore = arg;
-    int64_t first, next;
-    tier_walk_epoch(&restore->base.epochs, start.epoch, &first, &next);
-    if (start.epoch >= restore->newest.epoch || (first < next && start.offset <= next))
-        restore->start = start;
-    return ERR_OK;
-}
 
 static enum err last_compare(void *arg, const struct tier_piece *piece)
 {
@@ -168,12 +220,12 @@ static enum err last_compare(void *arg, const struct tier_piece *piece)
 static enum err local_check(struct restore *restore, const struct tier_scope *whole)
 {
     const struct tier_scope *scope = &restore->work.scope;
-    int64_t end = MIN(scope->end, restore->base.end);
+    int64_t end = MIN(scope->end, restore->history.end);
     struct tier_walk last = {
         .scope = whole, .cursor = end - 1, .to = end, .each = last_compare, .arg = restore};
     struct tier_walk all = {
-        .scope = whole, .cursor = MAX(scope->start, restore->start.offset), .to = end};
-    if (scope->start == scope->end && scope->end <= restore->base.end)
+        .scope = whole, .cursor = MAX(scope->start, restore->history.first), .to = end};
+    if (scope->start == scope->end && scope->end <= restore->history.end)
         return ERR_OK;
     enum err err = restore->has_last ? tier_walk(&last) : ERR_OK;
     if (!err)
@@ -187,66 +239,27 @@ static enum err local_check(struct restore *restore, const struct tier_scope *wh
     return ERR_EXISTS;
 }
 
-static enum err gaps_find(struct restore *restore, const struct tier_scope *whole)
-{
-    struct tier_walk walk = {
-        .scope = whole, .cursor = restore->base.first, .to = restore->base.end};
-    enum err err;
-    while (!(err = tier_walk(&walk)) && walk.cursor < walk.to) {
-        const struct diag earlier = restore->gaps;
-        if (walk.has_other_key)
-            return tier_walk_gap(&walk);
-        if (restore->gap_count++ < GAPS_NAMED_MAX)
-            diag_set(&restore->gaps, "%s%s%" PRId64 " to %" PRId64, earlier.text,
-                     earlier.text[0] ? ", " : "", walk.cursor, walk.gap_end - 1);
-        walk.cursor = walk.gap_end;
-    }
-    return err;
-}
-
-/* The newest history is that of the last object of the highest epoch. */
-static enum err history_find(struct restore *restore)
-{
-    const struct tier_scope *scope = &restore->work.scope;
-    struct log_tier_base *base = &restore->base;
-    struct tier_object *newest = &restore->newest;
-    newest->epoch = restore->start.epoch = -1;
-    enum err err = tier_walk_objects(scope, 0, newest_found, newest);
-    if (!err && newest->key_id != 0 && newest->key_id != scope->key->id)
-        err = tier_walk_gap(
-            &(struct tier_walk){.scope = scope, .cursor = newest->base, .has_other_key = true});
-    if (!err && newest->end > 0)
-        err = tier_walk_state(scope, newest, &base->epochs, NULL);
-    epochs_truncate_end(&base->epochs, newest->end);
-    if (!err)
-        err = tier_walk_starts(scope, start_found, restore);
-    base->first = MAX(restore->start.offset, scope->first);
-    base->claimed = base->end = MAX(newest->end, restore->start.offset);
-    return err;
-}
-
 static enum err restore_run(struct tier_work *work)
 {
     struct restore *restore = CONTAINER_OF(work, struct restore, work);
-    struct log_tier_base *base = &restore->base;
+    struct tier_history *history = &restore->history;
     struct tier_owner self = tier_work_self(work), owner;
     struct tier_scope whole = work->scope;
     if (!restore->has_history)
-        return history_find(restore);
-    whole.epochs = base->epochs;
+        return tier_history_find(&work->scope, history);
+    whole.epochs = history->epochs;
     enum err err = local_check(restore, &whole);
     if (!err)
-        err = gaps_find(restore, &whole);
+        err = tier_history_gaps(&work->scope, history, &restore->gap_count, &restore->gaps);
     if (!err)
         err = tier_walk_owner(&work->scope, &owner);
-    if (err || base->end < work->scope.end)
+    if (err || history->end < work->scope.end)
         return err;
     /* Offsets are used again, so consumers and the earlier owner must see a new epoch. */
-    if (base->end > 0)
-        self.epoch =
-            1 + MAX(MAX(self.epoch, owner.epoch), MAX(restore->newest.epoch, restore->start.epoch));
-    err = epochs_add(&base->epochs, self.epoch, base->end);
-    epochs_truncate_start(&base->epochs, base->first);
+    if (history->end > 0)
+        self.epoch = 1 + MAX(MAX(self.epoch, owner.epoch), history->epoch);
+    err = epochs_add(&history->epochs, self.epoch, history->end);
+    epochs_truncate_start(&history->epochs, MAX(history->first, work->scope.first));
     return err ? err : tier_walk_owner_put(&work->scope, &self);
 }
 
@@ -273,7 +286,7 @@ static void last_read(struct store_read *read)
 
 static void last_request(struct restore *restore, struct store_log *log)
 {
-    int64_t end = MIN(restore->work.scope.end, restore->base.end);
+    int64_t end = MIN(restore->work.scope.end, restore->history.end);
     restore->has_history = true;
     restore->probe = (struct store_read){.offset = end - 1,
                                          .offset_limit = end,
@@ -292,7 +305,11 @@ static void restore_done(struct tier_work *work)
     struct restore *restore = CONTAINER_OF(work, struct restore, work);
     struct store_remote_restore *call = restore->call;
     struct store_log *log = work->owner->log;
-    struct log_tier_base base = restore->base;
+    const struct tier_history *history = &restore->history;
+    struct log_tier_base base = {.first = MAX(history->first, work->scope.first),
+                                 .end = history->end,
+                                 .claimed = history->end,
+                                 .epochs = history->epochs};
     enum err err = work->job.err;
     bool is_behind = work->scope.end == 0 || base.end > MAX(restore->claimed, work->scope.first);
     if (!err && (log->end != work->scope.end || log->store->is_draining))
@@ -305,7 +322,7 @@ static void restore_done(struct tier_work *work)
     call->is_changed = !err && is_behind && base.end > 0;
     call->gap_count = restore->gap_count;
     call->gaps = restore->gaps;
-    restore->base = (struct log_tier_base){0};
+    epochs_init(&restore->history.epochs);
     tier_work_free(work);
     if (call->is_changed)
         log_refuses_update(log); /* the pause has kept appends away until now */
@@ -320,7 +337,7 @@ static void restore_done(struct tier_work *work)
 
 static void restore_release(struct tier_work *work)
 {
-    log_tier_base_deinit(&CONTAINER_OF(work, struct restore, work)->base);
+    epochs_deinit(&CONTAINER_OF(work, struct restore, work)->history.epochs);
 }
 
 void tier_resume_restore(struct store_log *log, struct store_remote_restore *call)

@@ -1,0 +1,58 @@
+// Decides which new leaders must look into the bucket first, and restarts their logs.
+// SPDX-License-Identifier: Apache-2.0
+//
+// A leader that was in sync has all records of the bucket, and must not wait for it. That leaves
+// the leader of an unclean election, and an empty one, whose disk may have been replaced.
+#include "cluster/replication/tiered.h"
+
+/* A partition in its first leader epoch has had no other leader. */
+static bool may_lack_records(const struct cluster_home *home, const struct cluster_replica *replica)
+{
+    struct kafka_partition_record partition;
+    struct arena arena;
+    int64_t end = store_log_end(replica->log);
+    bool is_confirmed = end > 0 ? replica->mark.high_watermark >= end : replica->leader_end == 0;
+    if (store_log_start(replica->log) == end && !is_confirmed)
+        return replica->leader_epoch > 0;
+    arena_init(&arena, 0);
+    bool is_unclean =
+        !cluster_image_partition(home->image, &replica->key.topic, (int32_t)replica->key.partition,
+                                 &arena, &partition) ||
+        partition.leader_recovery_state != 0;
+    arena_deinit(&arena);
+    return is_unclean;
+}
+
+static struct slice name_of(const struct cluster_home *home, const struct cluster_replica *replica)
+{
+    struct slice name = SLICE_LITERAL("a deleted topic");
+    (void)!cluster_image_topic_name(home->image, &replica->key.topic, &name);
+    return name;
+}
+
+/* The next call compares the log with the bucket again, whatever the result was. */
+static void resumed(void *arg, enum err err)
+{
+    struct cluster_replica *replica = arg;
+    replica->in_flight--;
+    replica->is_awaited = true;
+    cluster_replicas_rest(replica);
+}
+
+bool cluster_tiered_holds(const struct cluster_home *home, struct cluster_replica *replica)
+{
+    if (!replica->config.remote || !may_lack_records(home, replica))
+        return false;
+    enum err err = store_remote_prepare_lead(replica->log, replica->leader_epoch);
+    if (err)
+        return err != ERR_NOT_FOUND;
+    struct slice name = name_of(home, replica);
+    log_warn(core_logger(home->core), "cluster",
+             "the elected replica of %.*s-%u ends at offset %lld, and continues after the later "
+             "records in the bucket; any records that had not been copied are lost",
+             (int)name.size, (const char *)name.data, replica->key.partition,
+             (long long)store_log_end(replica->log));
+    replica->in_flight++;
+    cluster_replicas_resume(replica, resumed);
+    return true;
+}

@@ -1,0 +1,72 @@
+// Derives a log's range and epochs from the last object of the highest epoch.
+// SPDX-License-Identifier: Apache-2.0
+#include "store/tier/tier_history.h"
+
+#include <inttypes.h>
+
+#define GAPS_NAMED_MAX 8
+
+struct search {
+    struct tier_history *history;
+    struct tier_object newest;
+    struct tier_start start;
+};
+
+static enum err newest_found(void *arg, const struct tier_piece *whole)
+{
+    struct tier_object *newest = arg;
+    if (whole->object.epoch >= newest->epoch)
+        *newest = whole->object;
+    return ERR_OK;
+}
+
+static enum err start_found(void *arg, struct tier_start start)
+{
+    struct search *search = arg;
+    int64_t first, next;
+    tier_walk_epoch(&search->history->epochs, start.epoch, &first, &next);
+    if (start.epoch >= search->newest.epoch || (first < next && start.offset <= next))
+        search->start = start;
+    return ERR_OK;
+}
+
+enum err tier_history_find(const struct tier_scope *scope, struct tier_history *out)
+{
+    struct search search = {.history = out, .newest.epoch = -1, .start.epoch = -1};
+    struct tier_object *newest = &search.newest;
+    enum err err = tier_walk_objects(scope, 0, newest_found, newest);
+    if (!err && newest->key_id != 0 && newest->key_id != scope->key->id)
+        err = tier_walk_gap(
+            &(struct tier_walk){.scope = scope, .cursor = newest->base, .has_other_key = true});
+    if (!err && newest->end > 0)
+        err = tier_walk_state(scope, newest, &out->epochs, NULL);
+    epochs_truncate_end(&out->epochs, newest->end);
+    if (!err)
+        err = tier_walk_starts(scope, start_found, &search);
+    out->first = search.start.offset;
+    out->end = MAX(newest->end, search.start.offset);
+    out->epoch = MAX(newest->epoch, search.start.epoch);
+    return err;
+}
+
+enum err tier_history_gaps(const struct tier_scope *scope, const struct tier_history *history,
+                           uint64_t *out_count, struct diag *out_text)
+{
+    struct tier_scope whole = *scope;
+    struct tier_walk walk = {
+        .scope = &whole, .cursor = MAX(history->first, scope->first), .to = history->end};
+    enum err err;
+    whole.epochs = history->epochs;
+    *out_count = 0;
+    out_text->text[0] = 0;
+    while (!(err = tier_walk(&walk)) && walk.cursor < walk.to) {
+        const struct diag earlier = *out_text;
+        if (walk.has_other_key)
+            return tier_walk_gap(&walk);
+        if ((*out_count)++ < GAPS_NAMED_MAX)
+            diag_set(out_text, "%s%s%" PRId64 " to %" PRId64, earlier.text,
+                     earlier.text[0] ? ", " : "", walk.cursor, walk.gap_end - 1);
+        walk.cursor = walk.gap_end;
+    }
+    return err;
+}
