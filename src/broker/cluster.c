@@ -10,6 +10,7 @@
 #include "broker/owner.h"
 #include "broker/query_names.h"
 #include "broker/stream_config.h"
+#include "broker/tier.h"
 #include "cluster/cluster.h"
 #include "cluster/query_nodes.h"
 #include "lib/base/crc32c.h"
@@ -387,6 +388,7 @@ bool broker_cluster_update(struct core *core, const struct cluster_image *image)
         atomic_store_explicit(&broker->has_other_brokers, has_other_brokers(image),
                               memory_order_relaxed);
         broker_features_update(broker, image);
+        broker_tier_update(core, image);
     }
     broker->cluster_changes.is_beginning = !broker_core(core)->is_cluster_known;
     bool is_fine =

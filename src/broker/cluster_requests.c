@@ -6,6 +6,7 @@
 #include "broker/cluster.h"
 #include "broker/leader_state.h"
 #include "broker/tenant.h"
+#include "broker/tier.h"
 #include "cluster/cluster.h"
 #include "cluster/create.h"
 #include "cluster/markers.h"
@@ -186,6 +187,11 @@ static void topic_arrives(struct core *core, struct core_message *message)
 void broker_cluster_topic_create(struct core *core, struct broker_topic_create *create)
 {
     const struct broker_caller *caller = create->caller;
+    for (size_t i = 0; i < create->setting_count; i++)
+        if (broker_tier_refuses(core, create->settings[i], &create->call.diag)) {
+            broker_call_fail(core, &create->call, ERR_INVALID);
+            return;
+        }
     struct topic_request *request = calloc(1, sizeof(*request));
     if (!request) {
         broker_call_fail(core, &create->call, ERR_NO_MEMORY);

@@ -444,6 +444,8 @@ struct broker {
     broker_table_share_fn table_share; /* NULL without the registry's module */
     _Atomic bool has_shared_tables;
     _Atomic bool has_other_brokers;     /* a registered broker does not know accounts */
+    const char *bucket_feature;         /* NULL without a bucket */
+    _Atomic uint64_t tier_standing;     /* tier.c */
     _Atomic bool has_cluster_acls;      /* the ACLs are the cluster's */
     _Atomic unsigned features_disabled; /* by the cluster; one bit for each broker_feature */
     unsigned protocols_disabled;        /* likewise, by this member's settings */

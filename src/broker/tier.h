@@ -1,4 +1,4 @@
-// The broker's part in restoring and deleting the records in a bucket.
+// The broker's part in tiering: restores, deletions, and the buckets of the other brokers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -19,3 +19,21 @@ bool broker_tier_is_absent(struct core *core, const struct uuid *topic_id);
 /* On core 0: all later local producer ids are at least `first`. That is durable once the next id
  * has been given out. No request for an id may be in progress. */
 void broker_tier_producer_ids_skip(struct core *core, int64_t first);
+
+/* --- the buckets of a cluster --- */
+
+struct cluster_image;
+
+/* Call before the reactor runs. The feature (cluster/metadata/buckets.h) must outlive the broker.
+ */
+void broker_tier_bucket_set(struct broker *broker, const char *feature);
+/* On core 0, after each change of the metadata. */
+void broker_tier_update(struct core *core, const struct cluster_image *image);
+/* Whether a member must not use its bucket now, because a registered broker has another one or
+ * none. The reason is empty if the metadata is not loaded yet. Any core. */
+bool broker_tier_is_halted(struct core *core, struct diag *out_why);
+/* Whether the setting would start to tier a cluster topic, and the cluster cannot. Any core. */
+bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
+                         struct diag *out_why);
+/* On core 0: whether the metadata says that this node restores the bucket's topics. */
+bool broker_tier_is_restoring(struct core *core);

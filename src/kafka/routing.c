@@ -313,7 +313,8 @@ static void route_topics(struct kafka_request *request, int16_t code)
     if (!route)
         return;
     request->refusal = kafka_routing_topics_refusal(request, route->asked);
-    forward_unless_refused(route);
+    if (request->refusal || !kafka_routing_topics_refuse_tier(request, route->asked))
+        forward_unless_refused(route);
 }
 
 static bool is_of_node(const struct kafka_request *request, int8_t type, struct slice name)

@@ -8,6 +8,7 @@
 #include "broker/cluster_settings.h"
 #include "broker/ignored_config.h"
 #include "broker/mask.h"
+#include "broker/tier.h"
 #include "broker/topic_name.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
@@ -109,10 +110,28 @@ static int16_t broker_check(const struct kafka_settings_resource *resource, stru
     return trial.code;
 }
 
+/* A topic that is tiered already keeps its setting, whoever has set it. */
+static bool tier_is_refused(const struct kafka_settings_resource *one, struct diag *diag)
+{
+    const struct broker_topic *topic = kafka_topic_find(one->request, one->name);
+    if (!topic || topic->config->remote_storage_enable)
+        return false;
+    for (size_t i = 0; i < one->alter.change_count; i++) {
+        const struct broker_setting_change *change = &one->alter.changes[i];
+        if (change->op == BROKER_SETTING_SET &&
+            broker_tier_refuses(one->request->core,
+                                (struct broker_setting_pair){change->name, change->value}, diag))
+            return true;
+    }
+    return false;
+}
+
 static int16_t resource_check(struct kafka_settings_resource *one, struct diag *diag)
 {
     if (one->type == KAFKA_RESOURCE_BROKER)
         return broker_check(one, diag);
+    if (one->type == KAFKA_RESOURCE_TOPIC && tier_is_refused(one, diag))
+        return KAFKA_INVALID_CONFIG;
     const struct broker_topic *topic =
         one->type == KAFKA_RESOURCE_TOPIC && broker_topic_name_is_internal(one->name)
             ? kafka_topic_find(one->request, one->name)

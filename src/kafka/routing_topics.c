@@ -4,6 +4,7 @@
 
 #include "broker/mask.h"
 #include "broker/query_names.h"
+#include "broker/tier.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
@@ -96,6 +97,50 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
         is_allowed &=
             allows_resource(settings->request, settings->ones[i].type, settings->ones[i].name);
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+/* --- tiered topics ---------------------------------------------------------------------------- */
+
+/* The controller answers for a topic that exists, and for a client without the right. */
+static bool tier_is_refused(const struct kafka_request *request,
+                            const struct kafka_create_topics_request_topic *topic,
+                            struct diag *diag)
+{
+    for (size_t i = 0; i < topic->configs_count; i++) {
+        const struct broker_setting_pair pair = {topic->configs[i].name, topic->configs[i].value};
+        if (broker_tier_refuses(request->core, pair, diag))
+            return !kafka_topic_find(request, topic->name) &&
+                   kafka_authorizer_may_create(request, topic->name);
+    }
+    return false;
+}
+
+bool kafka_routing_topics_refuse_tier(struct kafka_request *request, const void *asked)
+{
+    const struct kafka_create_topics_request *create = asked;
+    struct kafka_create_topics_response response;
+    struct diag diag;
+    size_t at = 0;
+    if (request->frame.api->key != KAFKA_API_CREATE_TOPICS)
+        return false;
+    while (at < create->topics_count && !tier_is_refused(request, &create->topics[at], &diag))
+        at++;
+    if (at == create->topics_count)
+        return false;
+    kafka_create_topics_response_init(&response);
+    struct slice words = kafka_request_words(request, &diag);
+    response.topics = kafka_request_alloc(request, create->topics_count, sizeof(*response.topics));
+    if (!response.topics)
+        return true;
+    for (; response.topics_count < create->topics_count; response.topics_count++)
+        response.topics[response.topics_count] = (struct kafka_create_topics_response_topic){
+            .name = create->topics[response.topics_count].name,
+            .error_code = KAFKA_INVALID_CONFIG,
+            .error_message = words,
+            .num_partitions = -1,
+            .replication_factor = -1};
+    kafka_request_answer(request, &kafka_create_topics_response_codec, &response);
+    return true;
 }
 
 /* --- requests in this node's name ------------------------------------------------------------- */

@@ -13,3 +13,6 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
  * error code of its response. Returns false if the request was rejected. */
 bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,
                                   int16_t (**out_code)(const void *response));
+/* Answers a CreateTopics that asks for a tiered topic in a cluster that cannot have one, and
+ * returns true. None of the request's topics is created then. */
+bool kafka_routing_topics_refuse_tier(struct kafka_request *request, const void *asked);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/bucket.h"
 
+#include "cluster/bucket.h"
 #include "server/state.h"
 #include "store/format.h"
 
@@ -15,6 +16,15 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
                                            .s3 = settings->bucket.s3};
     enum err err = settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
     return err ? err : store_format_tier(server->store, settings->bucket.is_on, diag);
+}
+
+void server_bucket_announce(struct server *server)
+{
+    const struct server_settings *settings = server->options.settings;
+    if (!server->cluster || !settings->broker.has_tier)
+        return;
+    cluster_bucket_announce(server->cluster, bucket_feature(server->bucket),
+                            settings->bucket.recovers);
 }
 
 static void restored(void *arg, const char *problem)

@@ -316,9 +316,11 @@ static enum err open_cluster(struct server *server, struct diag *diag)
                                                server->setup ? server_setup_endpoints(server->setup)
                                                              : NULL};
     enum err err = server_cluster_open(&server->options, &parts, &server->cluster, diag);
-    if (!err)
-        server_in_sync_open(&server->in_sync, &server->options, server->cluster);
-    return err;
+    if (err)
+        return err;
+    server_in_sync_open(&server->in_sync, &server->options, server->cluster);
+    server_bucket_announce(server);
+    return ERR_OK;
 }
 
 static enum err open_repair(struct server *server, struct diag *diag)

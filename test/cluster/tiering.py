@@ -195,6 +195,50 @@ class TieringTest(founding.FakeJavaCase):
         self.lead(1)
         self.log.check()
 
+    def wait_stopped(self, why):
+        """Waits until node 1 has stopped tiering, and checks that it refuses the setting."""
+        self.until(lambda: why in tiered.warning(self.members[1].http_port))
+        with self.log.client() as client:
+            (answer,) = client.ask("CreateTopics", timeout_ms=60000, topics=[{
+                "name": "more", "num_partitions": 1, "replication_factor": 1,
+                "configs": [{"name": "remote.storage.enable", "value": "true"}]}])["topics"]
+            for code, message in ((answer["error_code"], answer["error_message"]),
+                                  client.alter_topic("plain", "remote.storage.enable", "true")):
+                self.assertEqual(code, INVALID_CONFIG)
+                self.assertIn(why, message)
+            self.assertEqual(client.alter_topic("orders", "remote.storage.enable", "true")[0], 0)
+
+    def test_a_broker_without_the_same_bucket_stops_tiering(self):
+        self.create("plain", {})
+        self.log.fill(1)
+        self.log.wait_tiered()
+        odd, block = self.members[3], self.bucket.config()
+        same, key = odd.config, odd.folder / "bucket.key"
+        key.write_text("k" * 44)
+        for other, why in ((self.bucket.config("other"), "broker 3 has another bucket.url"),
+                           ("", "broker 3 has no block bucket"),
+                           (self.bucket.config(more=f'key_file: "{key}"'), "3 has another bucket")):
+            self.kill(3)
+            odd.config = same.replace(block, other)
+            odd.start()
+            self.wait_stopped(why)
+            self.until(lambda: "tiering has stopped" in odd.tail(), odd.tail)
+        self.quorum.add_foreign_broker(4)
+        self.kill(3)
+        odd.config = same
+        odd.start()
+        self.wait_stopped("broker 4 has no block bucket, or is a Java broker")
+        end = max(self.log.sent) + 1
+        self.log.fill(3)
+        self.log.check()
+        self.assertLessEqual(self.copied(), end)
+        self.assertFalse([key for key in list(self.bucket.objects) if not key.startswith("p/")])
+        with self.quorum.changed:
+            self.quorum.on_unregisterbroker({"broker_id": 4})
+            self.quorum.commit()
+        self.log.wait_tiered()
+        self.log.check()
+
 
 if __name__ == "__main__":
     unittest.main()

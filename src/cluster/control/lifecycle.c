@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/metadata/buckets.h"
 #include "lib/base/text.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_broker_heartbeat.h"
@@ -35,6 +36,8 @@
 struct cluster_lifecycle {
     struct cluster_lifecycle_options options;
     bool has_local_topics;
+    bool restores_bucket;
+    const char *bucket_feature; /* NULL without a bucket */
     struct slice cluster_id;
     struct cluster_channel *channel;
     struct uuid incarnation; /* identifies this process */
@@ -252,12 +255,16 @@ static void registration_send(struct cluster_lifecycle *lifecycle)
 #define CLUSTER_FEATURE(text, low, high) {SLICE_LITERAL(text), low, high},
 #include "cluster/metadata/features.def"
 #undef CLUSTER_FEATURE
-        {SLICE_LITERAL(CLUSTER_LIFECYCLE_QUERIES), 0, 1}, /* these two must be the last */
-        {SLICE_LITERAL(CLUSTER_LIFECYCLE_LOCAL_TOPICS), 0, 1},
     };
+    bool runs_queries = lifecycle->options.runs_queries;
+    const char *const own[] = {
+        runs_queries ? CLUSTER_LIFECYCLE_QUERIES : NULL,
+        runs_queries && lifecycle->has_local_topics ? CLUSTER_LIFECYCLE_LOCAL_TOPICS : NULL,
+        lifecycle->bucket_feature, lifecycle->restores_bucket ? CLUSTER_BUCKETS_RESTORES : NULL};
     struct kafka_broker_registration_request *request = &lifecycle->request.registration;
     kafka_broker_registration_request_init(request);
-    request->features = arena_alloc(&lifecycle->arena, sizeof(features));
+    request->features =
+        arena_alloc_array(&lifecycle->arena, COUNT_OF(features) + COUNT_OF(own), sizeof(*features));
     if (!request->features || !endpoints_fill(lifecycle, request)) {
         send_in(lifecycle, RETRY_REFUSED_MS);
         return;
@@ -266,8 +273,11 @@ static void registration_send(struct cluster_lifecycle *lifecycle)
     request->cluster_id = lifecycle->cluster_id;
     request->incarnation_id = lifecycle->incarnation;
     memcpy(request->features, features, sizeof(features));
-    request->features_count =
-        COUNT_OF(features) - (lifecycle->options.runs_queries ? !lifecycle->has_local_topics : 2);
+    request->features_count = COUNT_OF(features);
+    for (size_t i = 0; i < COUNT_OF(own); i++)
+        if (own[i])
+            request->features[request->features_count++] =
+                (struct kafka_broker_registration_request_feature){slice_text(own[i]), 0, 1};
     request->rack = slice_text(lifecycle->options.rack);
     request->log_dirs = &lifecycle->options.directory_id;
     request->log_dirs_count = 1;
@@ -529,6 +539,13 @@ void cluster_lifecycle_free(struct cluster_lifecycle *lifecycle)
 void cluster_lifecycle_announce_local_topics(struct cluster_lifecycle *lifecycle)
 {
     lifecycle->has_local_topics = true;
+}
+
+void cluster_lifecycle_announce_bucket(struct cluster_lifecycle *lifecycle, const char *feature,
+                                       bool restores)
+{
+    lifecycle->bucket_feature = feature;
+    lifecycle->restores_bucket = restores;
 }
 
 void cluster_lifecycle_start(struct cluster_lifecycle *lifecycle, struct slice cluster_id)

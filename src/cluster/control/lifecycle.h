@@ -67,6 +67,9 @@ struct cluster_lifecycle *cluster_lifecycle_new(const struct cluster_lifecycle_o
 void cluster_lifecycle_free(struct cluster_lifecycle *lifecycle); /* accepts NULL */
 /* Adds CLUSTER_LIFECYCLE_LOCAL_TOPICS to the registrations of a broker that runs queries. */
 void cluster_lifecycle_announce_local_topics(struct cluster_lifecycle *lifecycle);
+/* See cluster_bucket_announce(). */
+void cluster_lifecycle_announce_bucket(struct cluster_lifecycle *lifecycle, const char *feature,
+                                       bool restores);
 /* Registers, as soon as the active controller is known, and stays registered. */
 void cluster_lifecycle_start(struct cluster_lifecycle *lifecycle, struct slice cluster_id);
 /* Sets whether the node must fence itself, regardless of the options. */

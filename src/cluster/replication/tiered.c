@@ -5,7 +5,16 @@
 // the leader of an unclean election, and an empty one, whose disk may have been replaced.
 #include "cluster/replication/tiered.h"
 
-/* A partition in its first leader epoch has had no other leader. */
+#include "cluster/metadata/buckets.h"
+
+static bool has_restore(const struct cluster_home *home)
+{
+    struct cluster_buckets buckets;
+    return !cluster_buckets_find(home->image, home->node_id, NULL, &buckets) || buckets.has_restore;
+}
+
+/* A partition in its first leader epoch has had no other leader, unless a restore has created it.
+ */
 static bool may_lack_records(const struct cluster_home *home, const struct cluster_replica *replica)
 {
     struct kafka_partition_record partition;
@@ -13,7 +22,7 @@ static bool may_lack_records(const struct cluster_home *home, const struct clust
     int64_t end = store_log_end(replica->log);
     bool is_confirmed = end > 0 ? replica->mark.high_watermark >= end : replica->leader_end == 0;
     if (store_log_start(replica->log) == end && !is_confirmed)
-        return replica->leader_epoch > 0;
+        return replica->leader_epoch > 0 || has_restore(home);
     arena_init(&arena, 0);
     bool is_unclean =
         !cluster_image_partition(home->image, &replica->key.topic, (int32_t)replica->key.partition,
@@ -30,6 +39,27 @@ static struct slice name_of(const struct cluster_home *home, const struct cluste
     return name;
 }
 
+/* Whether the other nodes tier the topic, although this one has no bucket. */
+static bool is_tiered_elsewhere(const struct cluster_home *home,
+                                const struct cluster_replica *replica)
+{
+    const struct cluster_entry *each =
+        cluster_image_setting_first(home->image, CLUSTER_RESOURCE_TOPIC, name_of(home, replica));
+    struct cluster_buckets buckets;
+    struct arena arena;
+    bool is_set = false;
+    arena_init(&arena, 0);
+    for (; each && !is_set; each = cluster_image_setting_next(each)) {
+        struct cluster_record record;
+        is_set = !cluster_record_decode(each->value, &arena, &record, NULL) &&
+                 slice_equal_text(record.config.name, "remote.storage.enable") &&
+                 record.config.value.size > 0 && (record.config.value.data[0] | ' ') == 't';
+    }
+    arena_deinit(&arena);
+    return is_set && cluster_buckets_find(home->image, home->node_id, NULL, &buckets) &&
+           buckets.is_used && buckets.without >= 0;
+}
+
 /* The next call compares the log with the bucket again, whatever the result was. */
 static void resumed(void *arg, enum err err)
 {
@@ -41,7 +71,9 @@ static void resumed(void *arg, enum err err)
 
 bool cluster_tiered_holds(const struct cluster_home *home, struct cluster_replica *replica)
 {
-    if (!replica->config.remote || !may_lack_records(home, replica))
+    bool is_tiered =
+        replica->config.remote || (!replica->partner && is_tiered_elsewhere(home, replica));
+    if (!is_tiered || !may_lack_records(home, replica))
         return false;
     enum err err = store_remote_prepare_lead(replica->log, replica->leader_epoch);
     if (err)

@@ -1,8 +1,12 @@
 // Opens and closes the bucket, and reports its state.
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/tier.h"
+#include "cluster/metadata/buckets.h"
+#include "lib/base/crc32c.h"
 #include "lib/base/exposition.h"
 #include "service/bucket/state.h"
 
@@ -24,7 +28,8 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
     if (!err)
         err = tier_pool_open(&bucket->options.s3, &bucket->pool);
     if (!err)
-        err = tier_open(&(struct tier_options){options->store, bucket->pool, options->secret},
+        err = tier_open(&(struct tier_options){options->store, bucket->pool, options->secret,
+                                               broker_tier_is_halted},
                         &bucket->tier);
     if (!err)
         tier_pause(bucket->tier, options->restores);
@@ -37,8 +42,20 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
     return err;
 }
 
+const char *bucket_feature(struct bucket *bucket)
+{
+    const char *url = bucket->options.s3.url;
+    size_t size = strlen(url);
+    while (size > 0 && url[size - 1] == '/')
+        size--;
+    (void)snprintf(bucket->feature, sizeof(bucket->feature), CLUSTER_BUCKETS_FEATURE "%08x.%08x",
+                   crc32c(0, url, size), tier_key(bucket->tier)->id);
+    return bucket->feature;
+}
+
 void bucket_start(struct bucket *bucket)
 {
+    broker_tier_bucket_set(broker_of(bucket->core), bucket_feature(bucket));
     tier_owner_set(bucket->tier, broker_cluster_id(broker_of(bucket->core)));
     bucket_topics_start(bucket);
 }
@@ -80,6 +97,11 @@ struct admin_pages *bucket_pages(struct bucket *bucket)
     return &bucket->probe.pages;
 }
 
+static bool is_halted(const struct bucket *bucket, struct diag *out_why)
+{
+    return broker_tier_is_halted(bucket->core, out_why) && out_why->text[0];
+}
+
 void bucket_report_warning(const struct bucket *bucket, struct text *out)
 {
     struct tier_status status;
@@ -87,6 +109,11 @@ void bucket_report_warning(const struct bucket *bucket, struct text *out)
         return;
     tier_status(bucket->tier, &status);
     const char *separator = out->size > 0 ? "; " : "";
+    struct diag why;
+    if (is_halted(bucket, &why)) {
+        text_add_format(out, "%stiering has stopped: %s", separator, why.text);
+        return;
+    }
     if (status.failing_count == 0) {
         if (bucket->topics.problem.text[0])
             text_add_format(out, "%sthe bucket fails: %s", separator, bucket->topics.problem.text);
@@ -106,14 +133,17 @@ void bucket_report_metrics(const struct bucket *bucket, struct text *out)
     struct tier_status status;
     if (!bucket)
         return;
+    struct diag why;
     const struct s3_counts counts = tier_pool_counts(bucket->pool);
     tier_status(bucket->tier, &status);
     exposition_gauge(out, "leat_bucket_partitions",
                      "Tiered partitions with a replica on this node.", status.log_count);
-    exposition_gauge(out, "leat_bucket_problems",
-                     "Tiered partitions whose copies, deletions or reads fail, and one more if the "
-                     "descriptions of topics cannot be written or deleted.",
-                     status.failing_count + (bucket->topics.problem.text[0] != 0));
+    exposition_gauge(
+        out, "leat_bucket_problems",
+        "Tiered partitions whose copies, deletions or reads fail, and one more if the "
+        "descriptions of topics cannot be written or deleted, or if the buckets of the "
+        "brokers differ.",
+        status.failing_count + (bucket->topics.problem.text[0] || is_halted(bucket, &why)));
     exposition_family(out, "leat_bucket_requests_total", "counter",
                       "Requests to the bucket for tiered storage, with their repetitions.");
     const char *const methods[] = {"put", "get", "delete", "list"};

@@ -21,6 +21,8 @@ NODISCARD enum err bucket_open(const struct bucket_options *options, struct buck
                                struct diag *diag);
 /* Call after broker_open(), before the reactor runs. */
 void bucket_start(struct bucket *bucket);
+/* Returns the broker feature that identifies the bucket and its key. */
+const char *bucket_feature(struct bucket *bucket);
 /* Restores the topics in the bucket, and logs the result. problem is NULL after a success. done is
  * not called if the server stops first. */
 void bucket_restore(struct bucket *bucket, void (*done)(void *arg, const char *problem), void *arg);

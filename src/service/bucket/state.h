@@ -40,6 +40,7 @@ struct bucket {
     struct core *core;
     struct tier_pool *pool;
     struct tier *tier;
+    char feature[32];
     struct bucket_probe probe;
     struct bucket_topics topics;
     struct bucket_restore *restore; /* NULL without the option restores */

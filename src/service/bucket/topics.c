@@ -245,8 +245,13 @@ static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct bucket *bucket = CONTAINER_OF(timer, struct bucket, topics.timer);
     uint64_t next_ns = UINT64_MAX;
+    struct diag why;
     if (bucket->topics.current || bucket->options.restores)
         return;
+    if (!list_empty(&bucket->topics.due) && broker_tier_is_halted(core, &why)) {
+        core_timer_set(core, timer, core_now_ns(core) + RETRY_NS);
+        return;
+    }
     list_for_each (node, &bucket->topics.due) {
         struct bucket_topic *topic = LIST_ENTRY(node, struct bucket_topic, node);
         next_ns = MIN(next_ns, topic->due_ns);

@@ -31,6 +31,7 @@ struct tier {
     struct tier_key key;
     char owner[UUID_TEXT_SIZE + 1];
     _Atomic bool is_paused;
+    bool (*is_halted)(struct core *core, struct diag *out_why);
     size_t cache_size_max;
     _Atomic size_t cache_size; /* of the blocks of all cores */
     unsigned core_count;
@@ -119,6 +120,7 @@ static inline bool tier_state_is_replica(const struct store_log *log)
 }
 
 /* --- tier_step.c --- */
+bool tier_step_is_halted(const struct tier_log *state);
 /* Starts the most urgent work of a log that has none in progress. */
 void tier_step(struct tier_log *state);
 /* A step also ends when the state is dropped. problem is NULL after a success. */

@@ -327,6 +327,7 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
     }
     tier->store = store;
     tier->pool = options->pool;
+    tier->is_halted = options->is_halted;
     tier->core_count = store->core_count;
     for (unsigned i = 0; i < tier->core_count; i++) {
         struct tier_core *home = &tier->cores[i];

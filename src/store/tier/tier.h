@@ -13,6 +13,9 @@ struct tier_options {
     struct store *store;
     struct tier_pool *pool;
     struct slice secret; /* encrypts the objects; null: they are stored in clear */
+    /* Whether replicas must leave the bucket and their segments alone now. Any core. May be NULL.
+     */
+    bool (*is_halted)(struct core *core, struct diag *out_why);
 };
 
 /* Call before the store has its first log. It makes no request. */

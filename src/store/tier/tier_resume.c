@@ -158,7 +158,7 @@ enum err tier_resume_prepare_lead(struct store_log *log, int32_t leader_epoch)
                                              prepare_release};
     struct tier_log *state = log->tier.state;
     struct tier_prepared *prepared = state->resume;
-    if (prepared && prepared->is_loading)
+    if ((prepared && prepared->is_loading) || tier_step_is_halted(state))
         return ERR_AGAIN;
     if (prepared && prepared->work.ops == &ops && prepared->range.epoch == leader_epoch &&
         prepared->log_end == log->end) {

@@ -10,6 +10,14 @@
 #define RETRY_NS_MAX   (30 * NS_PER_S)
 #define WAKE_COUNT_MAX 256 /* on one core in a tick */
 
+bool tier_step_is_halted(const struct tier_log *state)
+{
+    const struct tier *tier = state->home->tier;
+    struct diag why;
+    return tier->is_halted && tier_state_is_replica(state->log) &&
+           tier->is_halted(state->home->core, &why);
+}
+
 void tier_step_begin(struct tier_log *state)
 {
     CHECK(!state->is_busy);
@@ -103,7 +111,7 @@ static void survey_done(struct tier_work *work)
     state->is_surveyed = !work->job.err;
     if (!work->job.err) {
         state->copied = CONTAINER_OF(work, struct survey, work)->copied;
-        if (log->state == LOG_OPEN && log->config->remote)
+        if (log->state == LOG_OPEN && log->config->remote && !tier_step_is_halted(state))
             start = log_retain_local_wanted(log, state->copied);
     }
     if (start <= log->start) {
@@ -215,7 +223,7 @@ void tier_step(struct tier_log *state)
         log_refuses_update(log);
     state->is_held = false;
     if (state->is_busy || log->refuses != ERR_OK || log->store->is_draining ||
-        tier_state_now_ns(state) < state->retry_ns)
+        tier_state_now_ns(state) < state->retry_ns || tier_step_is_halted(state))
         return;
     if (leads && config->remote_is_dropped && log->tier.depth > 0) {
         tier_step_begin(state);
