@@ -13,6 +13,7 @@ enum err server_bucket_open(struct server *server, struct diag *diag)
                                            .store = server->store,
                                            .secret = settings->bucket.key,
                                            .restores = settings->bucket.recovers,
+                                           .maps = settings->cluster.is_on,
                                            .s3 = settings->bucket.s3};
     enum err err = settings->bucket.is_on ? bucket_open(&options, &server->bucket, diag) : ERR_OK;
     return err ? err : store_format_tier(server->store, settings->bucket.is_on, diag);
@@ -25,6 +26,8 @@ void server_bucket_announce(struct server *server)
         return;
     cluster_bucket_announce(server->cluster, bucket_feature(server->bucket),
                             settings->bucket.recovers);
+    if (settings->bucket.recovers)
+        bucket_restore_cluster(server->bucket, cluster_bucket_cluster_id(server->cluster));
 }
 
 static void restored(void *arg, const char *problem)

@@ -543,8 +543,8 @@ static enum err open_doors(struct server *server, struct diag *diag)
     struct core *core = reactor_core(server->reactor, 0);
     server->staples = (struct server_staples){&server->secure, core, server->options.data_dir,
                                               one_is_there, .arg = server};
-    server->waits = (settings->plan.count > 0 || settings->bucket.recovers) +
-                    server_staple_start(&server->staples);
+    bool restores = settings->bucket.recovers && !server->cluster;
+    server->waits = (settings->plan.count > 0 || restores) + server_staple_start(&server->staples);
     if (server->waits == 0)
         return let_in(server, diag);
     enum err err = listeners_each(server, listener_hold);
@@ -556,7 +556,7 @@ static enum err open_doors(struct server *server, struct diag *diag)
     server->topics.settings = settings;
     server->topics.done = one_is_there;
     server->topics.arg = server;
-    if (settings->bucket.recovers)
+    if (restores)
         server_bucket_restore(server);
     else if (settings->plan.count > 0)
         server_topics_start(&server->topics, core);

@@ -16,12 +16,19 @@ from lib import kraft
 from lib import leatd
 from lib import tiered
 
+INVALID_CONFIG = 40
+
 
 class TieringTest(founding.FakeJavaCase):
 
     def setUp(self):
         super().setUp()
         self.bucket = self.enterContext(bucket.Bucket())
+        self.start_cluster()
+        self.log = tiered.Log("orders", self.members[1].port)
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
+
+    def start_cluster(self):
         self.quorum = founding.Quorum()
         self.addCleanup(self.quorum.close)
         self.quorum.voters = [founding.ID_BASE + 1 + i for i in range(3)]
@@ -43,14 +50,16 @@ class TieringTest(founding.FakeJavaCase):
         self.until(lambda: all(
             [each["fenced"] for each in node.report().get("brokers", ())] == [False] * 3
             for node in self.members.values()))
-        self.log = tiered.Log("orders", self.members[1].port)
+
+    def create(self, topic, settings):
         with self.log.client() as client:
             (answer,) = client.ask("CreateTopics", timeout_ms=60000, topics=[{
-                "name": "orders", "num_partitions": -1, "replication_factor": -1,
+                "name": topic, "num_partitions": -1, "replication_factor": -1,
                 "assignments": [{"partition_index": 0, "broker_ids": [1, 2]}],
-                "configs": [{"name": name, "value": value} for name, value in
-                            (tiered.SETTINGS | {"min.insync.replicas": "1"}).items()]}])["topics"]
+                "configs": [{"name": name, "value": value}
+                            for name, value in settings.items()]}])["topics"]
         self.assertEqual(answer["error_code"], 0, answer)
+        self.until(lambda: tiered.Log(topic, self.log.port).offset(tiered.LATEST) is not None)
 
     def partition(self):
         return self.quorum.partition("orders")
@@ -238,6 +247,66 @@ class TieringTest(founding.FakeJavaCase):
             self.quorum.commit()
         self.log.wait_tiered()
         self.log.check()
+
+    def restore(self, is_interrupted=False):
+        """Replaces the cluster with an empty one, whose node 3 restores the bucket's topics onto
+        the nodes 1 and 2. Returns the end of the restored records of `orders`."""
+        for node in self.members.values():
+            node.kill()
+        end = self.copied()
+        self.start_cluster()
+        self.quorum.place = lambda count, _: [[1, 2]] * count
+        self.log.port, restorer = self.members[1].port, self.members[3]
+        restorer.args = ["--recover", "bucket"]
+        if is_interrupted:
+            self.bucket.fault = lambda method, key: (
+                "stall" if method == "PUT" and key.endswith("/0/mapping") else None)
+            self.kill(3)
+            restorer.start()
+            self.until(lambda: "has not ended" in tiered.warning(self.members[1].http_port))
+            with self.log.client() as client:
+                self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
+        self.kill(3)
+        self.bucket.fault = lambda *_: None
+        restorer.start()
+        self.until(lambda: "restored 1 topic from the bucket, with 0 missing" in restorer.tail(),
+                   restorer.tail)
+        self.assertIn(f"restored orders partition 0: it starts at offset 3; any records from "
+                      f"offset {end} on had not been copied", restorer.tail())
+        self.assertIsNotNone(self.quorum.partition("orders", 1))
+        return end
+
+    def test_an_empty_cluster_restores_the_topics(self):
+        def own(value):
+            return batch.build([(None, value, ())], tiered.BEGAN_MS, producer_id=7,
+                               producer_epoch=0, sequence=0)
+        self.log.fill(1)
+        self.lead(2)
+        self.log.append(own(b"of the first cluster"))
+        self.log.fill(2)
+        self.log.wait_tiered()
+        with self.log.client() as client:
+            self.assertEqual(client.delete_records("orders", 0, 3), (3, 0))
+            client.ask("CreatePartitions", timeout_ms=60000, topics=[
+                {"name": "orders", "count": 2, "assignments": [{"broker_ids": [1, 2]}]}])
+        self.until(lambda: any("/start-" in key for key in list(self.bucket.objects)) and any(
+            b'"partitions":2' in data for data in list(self.bucket.objects.values())))
+
+        end = self.restore(is_interrupted=True)
+        self.check_continues(1, end, 3)
+        self.assertEqual({each.epoch for each in self.log.read(3, end).values()}, {0})
+        self.lead(2)
+        self.assertGreater(self.log.append(own(b"of the second, with the same producer id")), end)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.log.check(3)
+
+        self.check_continues(1, self.restore(), 3)
+        with self.log.client() as client:
+            self.assertEqual(client.delete_topic("orders"), 0)
+        # Only the mappings of the second cluster remain, of which the third knows nothing.
+        self.until(lambda: all(key.endswith("/mapping") for key in list(self.bucket.objects)),
+                   lambda: list(self.bucket.objects))
 
 
 if __name__ == "__main__":

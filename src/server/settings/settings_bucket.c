@@ -180,13 +180,15 @@ enum err server_settings_bucket_finish(struct server_settings *settings,
 {
     struct s3_options *s3 = &settings->bucket.s3;
     struct diag why;
-    if (settings->bucket.recovers && (!settings->bucket.is_on || settings->cluster.is_on)) {
-        diag_set(diag, "--recover bucket needs a standalone server with the block bucket");
+    settings->broker.has_tier =
+        settings->bucket.is_on && (!settings->cluster.is_on || settings->cluster.is_self_managed);
+    if (settings->bucket.recovers && !settings->broker.has_tier) {
+        diag_set(diag, "--recover bucket needs the block bucket, on a standalone server or in a "
+                       "cluster that Leat has founded");
         return ERR_INVALID;
     }
     if (!settings->bucket.is_on)
         return ERR_OK;
-    settings->broker.has_tier = !settings->cluster.is_on || settings->cluster.is_self_managed;
     fill(&s3->region, source, "AWS_REGION");
     fill(&s3->region, source, "AWS_DEFAULT_REGION");
     if (s3->credentials == S3_CREDENTIALS_DEFAULT)

@@ -31,8 +31,10 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
         err = tier_open(&(struct tier_options){options->store, bucket->pool, options->secret,
                                                broker_tier_is_halted},
                         &bucket->tier);
-    if (!err)
-        tier_pause(bucket->tier, options->restores);
+    if (!err) {
+        bucket->options.restores &= !options->maps;
+        tier_pause(bucket->tier, bucket->options.restores);
+    }
     if (err && !diag->text[0])
         diag_set(diag, "cannot start the client of the bucket: %s", err_text(err));
     if (err)
@@ -67,6 +69,7 @@ void bucket_stop(struct bucket *bucket)
     tier_pool_stop(bucket->pool);
     tier_stop(bucket->tier);
     bucket_probe_stop(bucket);
+    bucket_restore_stop(bucket);
     bucket_topics_stop(bucket);
 }
 
@@ -112,6 +115,10 @@ void bucket_report_warning(const struct bucket *bucket, struct text *out)
     struct diag why;
     if (is_halted(bucket, &why)) {
         text_add_format(out, "%stiering has stopped: %s", separator, why.text);
+        return;
+    }
+    if (bucket->restore_problem.text[0]) {
+        text_add_format(out, "%s%s", separator, bucket->restore_problem.text);
         return;
     }
     if (status.failing_count == 0) {

@@ -12,7 +12,8 @@ struct bucket_options {
     struct reactor *reactor;
     struct store *store;
     struct slice secret;  /* encrypts the objects of tiered topics; may be null */
-    bool restores;        /* nothing is tiered until bucket_restore() has succeeded */
+    bool restores;        /* without maps, nothing is tiered until bucket_restore() has succeeded */
+    bool maps;            /* the topics are a cluster's, whose controller chooses their ids */
     struct s3_options s3; /* checked; bucket_open() sets os and transport */
 };
 
@@ -26,6 +27,9 @@ const char *bucket_feature(struct bucket *bucket);
 /* Restores the topics in the bucket, and logs the result. problem is NULL after a success. done is
  * not called if the server stops first. */
 void bucket_restore(struct bucket *bucket, void (*done)(void *arg, const char *problem), void *arg);
+/* The same for a node of a cluster, with the options maps and restores. It begins when the
+ * node is registered, and is repeated until it succeeds. The id is read only then. */
+void bucket_restore_cluster(struct bucket *bucket, const char *cluster_id);
 /* Call after the reactor has stopped, before any other room is closed. NULL is allowed. */
 void bucket_stop(struct bucket *bucket);
 /* Call after reactor_close(). NULL is allowed. */

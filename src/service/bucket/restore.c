@@ -1,14 +1,26 @@
 // Creates the topics that the bucket describes, and lets their partitions continue its records.
 // SPDX-License-Identifier: Apache-2.0
+//
+// A standalone server gives each topic its earlier id, and restarts its logs. A node of a cluster
+// has the controller create the topic, and writes a mapping for each partition, which the leader
+// then finds. Before that it writes "restores/EARLIERID" with the cluster's id: empty leaders wait
+// while such a key exists, and a repeated restore recognizes its own topic by it.
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/tier.h"
+#include "lib/base/backoff.h"
+#include "lib/base/slice_prefix.h"
+#include "lib/base/units.h"
 #include "lib/json/json.h"
 #include "service/bucket/state.h"
 
 #define DESCRIPTION_SIZE_MAX ((size_t)1 << 20)
 #define PARALLEL_COUNT       8 /* partitions */
+#define RETRY_NS             (NS_PER_S / 4)
+#define RETRY_NS_MAX         (30 * NS_PER_S)
+#define NAME_TAKEN           "another topic has its name; move the description of the unwanted one away"
 
 struct found {
     struct uuid id;
@@ -19,6 +31,8 @@ struct slot {
     struct broker_tier_restore restore;
     struct bucket_restore *all;
     uint32_t index;
+    struct tier_job job; /* this and the next are for a cluster */
+    struct tier_map map;
 };
 
 struct bucket_restore {
@@ -32,13 +46,17 @@ struct bucket_restore {
     size_t topic_count;
     uint64_t gap_count;
     struct broker_producer_id producer;
+    const char *cluster_id; /* NULL on a standalone server */
+    struct core_timer timer;
+    unsigned failures;
     /* the current topic */
     struct found topic;
+    struct uuid id; /* on this server or cluster; zero if it does not exist */
     struct text description;
     struct arena arena;
     struct broker_topic_create create;
     struct broker_topic_grow grow;
-    uint32_t next_partition;
+    uint32_t left_count; /* the partitions below it have not begun */
     unsigned running_count;
     struct slot slots[PARALLEL_COUNT];
 };
@@ -54,7 +72,18 @@ static void fail(struct bucket_restore *restore, const char *why)
 {
     struct diag message;
     diag_set(&message, "cannot restore from the bucket: %s", why);
-    restore->done(restore->arg, message.text);
+    struct bucket *bucket = restore->bucket;
+    if (!restore->cluster_id) {
+        restore->done(restore->arg, message.text);
+        return;
+    }
+    if (strcmp(message.text, bucket->restore_problem.text) != 0)
+        log_error(core_logger(bucket->core), "bucket", "%s; the restore will be repeated",
+                  message.text);
+    bucket->restore_problem = message;
+    core_timer_set(bucket->core, &restore->timer,
+                   core_now_ns(bucket->core) +
+                       backoff_delay(RETRY_NS, RETRY_NS_MAX, restore->failures++));
 }
 
 static void topic_fail(struct bucket_restore *restore, const char *why)
@@ -96,17 +125,44 @@ static void partition_report(struct bucket_restore *restore, const struct slot *
 
 static void partition_done(struct broker_call *call);
 
+static enum err map_run(struct tier_job *job, struct s3_client *client)
+{
+    struct slot *slot = CONTAINER_OF(job, struct slot, job);
+    return tier_map(slot->all->bucket->tier, client, &slot->map, &job->diag);
+}
+
+static void map_done(struct tier_job *job)
+{
+    struct slot *slot = CONTAINER_OF(job, struct slot, job);
+    const struct tier_map *map = &slot->map;
+    slot->restore = (struct broker_tier_restore){
+        .call = {.err = job->err, .diag = job->diag},
+        .store = {.is_changed = map->is_new, .gap_count = map->gap_count, .gaps = map->gaps},
+        .start = map->first,
+        .end = map->end};
+    partition_done(&slot->restore.call);
+}
+
+/* Partition 0 follows all others, because its mapping shows that the topic is complete. */
 static void partition_next(struct bucket_restore *restore, struct slot *slot)
 {
-    struct core *core = restore->bucket->core;
+    struct bucket *bucket = restore->bucket;
     const struct broker_topic *topic =
-        broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &restore->topic.id);
-    if (!topic || restore->problem.text[0] ||
-        restore->next_partition >= (uint32_t)restore->create.partition_count)
+        broker_topic_find_id(bucket->core, BROKER_SCOPE_BOTH, &restore->id);
+    if (!topic || restore->problem.text[0] || restore->left_count == 0 ||
+        (restore->left_count == 1 && restore->running_count > 0))
         return;
-    *slot = (struct slot){{.call.done = partition_done}, restore, restore->next_partition++};
+    uint32_t index = --restore->left_count;
+    *slot = (struct slot){.restore.call.done = partition_done,
+                          .all = restore,
+                          .index = index,
+                          .job = {.run = map_run, .done = map_done},
+                          .map = {.key = {restore->id, index}, .stored = restore->topic.id}};
     restore->running_count++;
-    broker_tier_restore(core, topic->partitions[slot->index], &slot->restore);
+    if (restore->cluster_id)
+        tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &slot->job);
+    else
+        broker_tier_restore(bucket->core, topic->partitions[index], &slot->restore);
 }
 
 static void partitions_end(struct bucket_restore *restore)
@@ -136,14 +192,21 @@ static void partitions_start(struct bucket_restore *restore, const struct broker
     if (is_stopped(restore))
         return;
     if (call && call->err) {
-        topic_fail(restore, call->err == ERR_EXISTS ? "another topic has its name; move the "
-                                                      "description of the unwanted one away"
+        topic_fail(restore, call->err == ERR_EXISTS ? NAME_TAKEN
                             : call->diag.text[0]    ? call->diag.text
                                                     : err_text(call->err));
         return;
     }
+    const struct broker_topic *topic =
+        broker_topic_find(restore->bucket->core, BROKER_SCOPE_CLUSTER, restore->create.name);
+    if (uuid_is_zero(&restore->id) && !topic) {
+        topic_fail(restore, "the new topic is not in this node's metadata yet");
+        return;
+    }
+    if (uuid_is_zero(&restore->id))
+        restore->id = topic->id;
     restore->topic_count++;
-    restore->next_partition = 0;
+    restore->left_count = (uint32_t)restore->create.partition_count;
     for (size_t i = 0; i < PARALLEL_COUNT; i++)
         partition_next(restore, &restore->slots[i]);
     partitions_end(restore);
@@ -159,6 +222,79 @@ static void created(struct broker_call *call)
 static void grown(struct broker_call *call)
 {
     partitions_start(CONTAINER_OF(call, struct bucket_restore, grow.call), call);
+}
+
+/* Sets the partition count to 1 if the topic is complete: later partitions have no earlier records.
+ */
+static enum err claim_run(struct tier_job *job, struct s3_client *client)
+{
+    struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    char id[UUID_TEXT_SIZE + 1], key[sizeof(TIER_RESTORES_DIR) + UUID_TEXT_SIZE];
+    const struct s3_body body = {.size = strlen(restore->cluster_id), .data = restore->cluster_id};
+    struct tier_topic ids = {restore->id, restore->id};
+    struct text text = {0};
+    uuid_to_text(&restore->topic.id, id);
+    (void)snprintf(key, sizeof(key), TIER_RESTORES_DIR "%s", id);
+    if (uuid_is_zero(&restore->id))
+        return s3_put(client, key, &body);
+    enum err err = s3_get(client, key, DESCRIPTION_SIZE_MAX, &text);
+    bool is_own = !err && slice_equal_text(text_slice(&text), restore->cluster_id);
+    text_deinit(&text);
+    if (!err || err == ERR_NOT_FOUND)
+        err = tier_topic_find(client, &ids, false, &job->diag);
+    if (!err && uuid_equal(&ids.stored, &restore->topic.id))
+        restore->create.partition_count = 1;
+    else if (!err && (!is_own || !uuid_equal(&ids.stored, &ids.id)))
+        err = ERR_EXISTS;
+    return err;
+}
+
+static void claim_done(struct tier_job *job)
+{
+    struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    struct core *core = restore->bucket->core;
+    if (is_stopped(restore))
+        return;
+    const struct broker_topic *topic = broker_topic_find_id(core, BROKER_SCOPE_BOTH, &restore->id);
+    if (job->err && job->err != ERR_EXISTS)
+        topic_fail(restore, job->diag.text);
+    else if (uuid_is_zero(&restore->id))
+        broker_topic_create(core, &restore->create);
+    else if (job->err || !topic || !topic->config->remote_storage_enable ||
+             topic->partition_count < (uint32_t)restore->create.partition_count)
+        topic_fail(restore, NAME_TAKEN);
+    else
+        partitions_start(restore, NULL);
+}
+
+static void claim(struct bucket_restore *restore)
+{
+    struct bucket *bucket = restore->bucket;
+    const struct broker_topic *topic =
+        broker_topic_find(bucket->core, BROKER_SCOPE_CLUSTER, restore->create.name);
+    if (broker_topic_find_id(bucket->core, BROKER_SCOPE_BOTH, &restore->topic.id)) {
+        topic_next(restore); /* it was never lost */
+        return;
+    }
+    restore->id = topic ? topic->id : (struct uuid){0};
+    restore->create.scope = BROKER_SCOPE_CLUSTER;
+    restore->create.internal = true; /* the controller authorizes the node */
+    restore->job = (struct tier_job){.run = claim_run, .done = claim_done};
+    tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
+}
+
+/* A controller refuses a topic with one of Leat's own settings. */
+static bool is_left_out(const struct bucket_restore *restore, const struct json_node *setting)
+{
+    const struct slice name = restore->create.name;
+    if (!restore->cluster_id || (!slice_has_prefix_text(setting->key, "leat.") &&
+                                 !slice_has_prefix_text(setting->key, "nats.")))
+        return false;
+    log_warn(core_logger(restore->bucket->core), "bucket",
+             "the setting %.*s=%.*s of %.*s is not restored in a cluster", (int)setting->key.size,
+             (const char *)setting->key.data, (int)setting->text.size,
+             (const char *)setting->text.data, (int)name.size, (const char *)name.data);
+    return true;
 }
 
 static bool description_parse(struct bucket_restore *restore)
@@ -181,8 +317,9 @@ static bool description_parse(struct bucket_restore *restore)
                                                    .settings = pairs,
                                                    .id = &restore->topic.id};
     for (const struct json_node *each = settings->first; each && pairs; each = each->next)
-        pairs[restore->create.setting_count++] =
-            (struct broker_setting_pair){each->key, each->text};
+        if (!is_left_out(restore, each))
+            pairs[restore->create.setting_count++] =
+                (struct broker_setting_pair){each->key, each->text};
     return pairs != NULL;
 }
 
@@ -209,8 +346,13 @@ static void description_done(struct tier_job *job)
         topic_fail(restore, job->err ? job->diag.text : "it is damaged, or from a later release");
         return;
     }
+    if (restore->cluster_id) {
+        claim(restore);
+        return;
+    }
     const struct broker_topic *topic =
         broker_topic_find_id(core, BROKER_SCOPE_LOCAL, &restore->topic.id);
+    restore->id = restore->topic.id;
     restore->grow = (struct broker_topic_grow){.call.done = grown,
                                                .id = restore->topic.id,
                                                .partition_count = restore->create.partition_count};
@@ -220,6 +362,42 @@ static void description_done(struct tier_job *job)
         broker_topic_grow(core, &restore->grow);
     else
         partitions_start(restore, NULL);
+}
+
+static void summary_report(const struct bucket_restore *restore)
+{
+    log_warn(core_logger(restore->bucket->core), "bucket",
+             "restored %zu topic%s from the bucket, with %" PRIu64 " missing range%s; the bucket "
+             "has no other topics, group offsets, users, ACLs, masks, schemas or queries",
+             restore->topic_count, restore->topic_count == 1 ? "" : "s", restore->gap_count,
+             restore->gap_count == 1 ? "" : "s");
+}
+
+static enum err claim_delete(void *arg, const struct s3_entry *entry)
+{
+    struct text key = {0};
+    text_add_format(&key, "%.*s", (int)entry->key.size, (const char *)entry->key.data);
+    enum err err = key.failed ? ERR_NO_MEMORY : s3_delete(arg, key.data);
+    text_deinit(&key);
+    return err;
+}
+
+static enum err release_run(struct tier_job *job, struct s3_client *client)
+{
+    return s3_list(client, &(struct s3_listing){
+                               .prefix = TIER_RESTORES_DIR, .each = claim_delete, .arg = client});
+}
+
+static void release_done(struct tier_job *job)
+{
+    struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
+    if (is_stopped(restore))
+        return;
+    restore->bucket->restore_problem.text[0] = 0;
+    if (job->err)
+        fail(restore, job->diag.text);
+    else
+        summary_report(restore);
 }
 
 static void producer_ids_stored(struct broker_call *call)
@@ -232,11 +410,7 @@ static void producer_ids_stored(struct broker_call *call)
         fail(restore, err_text(call->err));
         return;
     }
-    log_warn(core_logger(bucket->core), "bucket",
-             "restored %zu topic%s from the bucket, with %" PRIu64 " missing range%s; the bucket "
-             "has no other topics, group offsets, users, ACLs, masks, schemas or queries",
-             restore->topic_count, restore->topic_count == 1 ? "" : "s", restore->gap_count,
-             restore->gap_count == 1 ? "" : "s");
+    summary_report(restore);
     bucket->options.restores = false;
     tier_pause(bucket->tier, false);
     core_timer_set(bucket->core, &bucket->topics.timer, core_now_ns(bucket->core));
@@ -252,6 +426,11 @@ static void topic_next(struct bucket_restore *restore)
         if (bucket_topics_is_deleted(bucket, &restore->topic.id))
             continue;
         restore->job = (struct tier_job){.run = description_read, .done = description_done};
+        tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
+        return;
+    }
+    if (restore->cluster_id) {
+        restore->job = (struct tier_job){.run = release_run, .done = release_done};
         tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
         return;
     }
@@ -296,26 +475,64 @@ static void list_done(struct tier_job *job)
         topic_next(restore);
 }
 
+static void attempt(struct bucket_restore *restore)
+{
+    struct bucket *bucket = restore->bucket;
+    text_clear(&restore->found);
+    restore->next = restore->topic_count = restore->gap_count = 0;
+    restore->problem.text[0] = 0;
+    restore->job = (struct tier_job){.run = list_run, .done = list_done};
+    tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
+}
+
+/* The registration precedes the new topics in the metadata, and makes their leaders look for it. */
+static void timer_run(struct core *core, struct core_timer *timer)
+{
+    struct bucket_restore *restore = CONTAINER_OF(timer, struct bucket_restore, timer);
+    struct diag why;
+    if (broker_tier_is_restoring(core) && !broker_tier_is_halted(core, &why))
+        attempt(restore);
+    else
+        core_timer_set(core, timer, core_now_ns(core) + RETRY_NS);
+}
+
 void bucket_restore(struct bucket *bucket, void (*done)(void *arg, const char *problem), void *arg)
 {
     struct bucket_restore *restore = bucket->restore;
-    CHECK(restore && !restore->done);
-    *restore = (struct bucket_restore){
-        .bucket = bucket, .done = done, .arg = arg, .job = {.run = list_run, .done = list_done}};
-    arena_init(&restore->arena, 0);
-    tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
+    CHECK(restore && !restore->done && !bucket->options.maps);
+    restore->done = done;
+    restore->arg = arg;
+    attempt(restore);
+}
+
+void bucket_restore_cluster(struct bucket *bucket, const char *cluster_id)
+{
+    CHECK(bucket->restore && bucket->options.maps);
+    bucket->restore->cluster_id = cluster_id;
+    core_timer_set(bucket->core, &bucket->restore->timer, core_now_ns(bucket->core));
 }
 
 enum err bucket_restore_open(struct bucket *bucket)
 {
-    bucket->restore = calloc(1, sizeof(*bucket->restore));
-    return bucket->restore ? ERR_OK : ERR_NO_MEMORY;
+    struct bucket_restore *restore = bucket->restore = calloc(1, sizeof(*restore));
+    if (!restore)
+        return ERR_NO_MEMORY;
+    restore->bucket = bucket;
+    arena_init(&restore->arena, 0);
+    core_timer_init(&restore->timer, timer_run);
+    return ERR_OK;
+}
+
+void bucket_restore_stop(struct bucket *bucket)
+{
+    if (bucket->restore)
+        core_timer_cancel(bucket->core, &bucket->restore->timer);
 }
 
 void bucket_restore_close(struct bucket *bucket)
 {
     struct bucket_restore *restore = bucket->restore;
-    if (restore && restore->done) {
+    if (restore) {
         text_deinit(&restore->found);
         text_deinit(&restore->description);
         arena_deinit(&restore->arena);

@@ -26,7 +26,7 @@ struct bucket_topics {
     struct broker_topic_listener local, cluster;
     struct tier_job job;
     struct bucket_topic *current; /* NULL if no job runs */
-    struct uuid id;               /* this and the next three belong to the job */
+    struct tier_topic ids;        /* this and the next three belong to the job */
     bool purges;
     uint32_t crc;
     struct text description; /* empty: it is deleted */
@@ -43,7 +43,8 @@ struct bucket {
     char feature[32];
     struct bucket_probe probe;
     struct bucket_topics topics;
-    struct bucket_restore *restore; /* NULL without the option restores */
+    struct bucket_restore *restore; /* NULL unless the server was started to restore */
+    struct diag restore_problem;    /* of a cluster's last attempt */
 };
 
 /* --- topics.c --- */
@@ -60,6 +61,7 @@ struct bucket_key bucket_topics_key(const struct uuid *id, bool is_sealed);
 
 /* --- restore.c --- */
 NODISCARD enum err bucket_restore_open(struct bucket *bucket);
+void bucket_restore_stop(struct bucket *bucket);
 void bucket_restore_close(struct bucket *bucket);
 
 /* --- probe.c --- */

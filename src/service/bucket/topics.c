@@ -1,7 +1,8 @@
 // Describes the tiered topics in the bucket, and deletes the objects of deleted topics.
 // SPDX-License-Identifier: Apache-2.0
 //
-// The description "topics/TOPICID.json" is {"version": 1, "name", "partitions", "settings": {}}.
+// The description "topics/TOPICID.json" has the id under which the objects are stored. It
+// is {"version": 1, "name", "partitions", "settings": {}}.
 // With a key it is encrypted, and ends in ".sealed". The catalogue has the key "tier/" and the
 // topic id (16 bytes) for each such local topic, and for each deleted cluster topic that may still
 // have objects. Its value is a version byte, 1. An entry without a topic is a deletion.
@@ -29,6 +30,7 @@ struct bucket_topic {
     struct list node; /* in due */
     struct bucket *bucket;
     struct uuid id;
+    struct uuid stored; /* see struct tier_topic; kept, because a purge deletes the mapping */
     bool is_local;
     bool is_deleted;
     bool is_recorded; /* in the catalogue */
@@ -73,7 +75,7 @@ static struct bucket_topic *topic_get(struct bucket *bucket, const struct uuid *
     struct bucket_topic *topic = map_get(&bucket->topics.by_id, map_key(id));
     if (topic || !(topic = malloc(sizeof(*topic))))
         return topic;
-    *topic = (struct bucket_topic){.bucket = bucket, .id = *id};
+    *topic = (struct bucket_topic){.bucket = bucket, .id = *id, .stored = *id};
     list_init(&topic->node);
     if (map_put(&bucket->topics.by_id, map_key(&topic->id), topic, NULL))
         return topic;
@@ -148,11 +150,16 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
     struct bucket *bucket = CONTAINER_OF(job, struct bucket, topics.job);
     struct bucket_topics *topics = &bucket->topics;
     const struct tier_key *key = tier_key(bucket->tier);
-    const struct bucket_key name = bucket_topics_key(&topics->id, key->id != 0);
     struct text *text = &topics->description;
     struct os *os = bucket->options.s3.os;
     uint8_t salt[16];
-    enum err err = tier_topic_check(bucket->tier, client, &topics->id, &job->diag);
+    struct tier_topic *ids = &topics->ids;
+    enum err err = bucket->options.maps && uuid_equal(&ids->id, &ids->stored)
+                       ? tier_topic_find(client, ids, !topics->purges, &job->diag)
+                       : ERR_OK;
+    const struct bucket_key name = bucket_topics_key(&ids->stored, key->id != 0);
+    if (!err)
+        err = tier_topic_check(bucket->tier, client, ids, &job->diag);
     os->ops->random(os, salt, sizeof(salt));
     if (!err && text->size > 0 && key->id && !tier_seal_text(key, name.text, salt, text))
         err = ERR_NO_MEMORY;
@@ -161,9 +168,9 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
                                       &(struct s3_body){.size = text->size, .data = text->data})
                              : s3_delete(client, name.text);
     if (!err && key->id) /* from the time before the key */
-        err = s3_delete(client, bucket_topics_key(&topics->id, false).text);
+        err = s3_delete(client, bucket_topics_key(&ids->stored, false).text);
     if (!err && topics->purges)
-        err = tier_topic_purge(bucket->tier, client, &topics->id, &job->diag);
+        err = tier_topic_purge(bucket->tier, client, ids, &job->diag);
     return err;
 }
 
@@ -177,7 +184,8 @@ static void job_done(struct tier_job *job)
     topics->current = NULL;
     if (tier_pool_is_stopped(bucket->pool))
         return;
-    if (has_failed && topics->failures == 0)
+    topic->stored = topics->ids.stored;
+    if (has_failed && topics->failures == 0 && job->err != ERR_BUSY)
         log_warn(core_logger(bucket->core), "bucket", "cannot %s a topic in the bucket: %s",
                  topics->purges ? "delete" : "describe", job->diag.text);
     diag_set(&topics->problem, "%s", has_failed ? job->diag.text : "");
@@ -234,7 +242,7 @@ static void job_start(struct bucket *bucket, struct bucket_topic *topic)
         schedule(topic, RETRY_NS);
     } else if (topic->is_deleted || !topic->is_described || topic->crc != topics->crc) {
         topics->current = topic;
-        topics->id = topic->id;
+        topics->ids = (struct tier_topic){topic->id, topic->stored};
         topics->purges = topic->is_deleted;
         topics->job = (struct tier_job){.run = job_run, .done = job_done};
         tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_LIST, &topics->job);

@@ -4,7 +4,7 @@
 
 #include "store/log/log.h"
 #include "store/tier/tier.h"
-#include "store/tier/tier_walk.h"
+#include "store/tier/tier_mapping.h"
 
 #define TIER_DELETE_COUNT_MAX 1000 /* in one job */
 
@@ -50,7 +50,8 @@ struct tier_log {
     struct list ready_node;
     struct diag *problems[TIER_DUTY_COUNT]; /* NULL if the last attempt has succeeded */
     uint64_t read_failed_ns;
-    int64_t read_failed; /* the offset of that read */
+    int64_t read_failed;          /* the offset of that read */
+    struct tier_mapping *mapping; /* of a replica, once a job has loaded it; jobs borrow it */
 
     /* tier_step.c */
     bool is_held; /* the log refuses appends, because the room is paused */
@@ -85,6 +86,12 @@ struct tier_work {
     struct tier_scope scope;
     const struct tier_work_ops *ops;
     size_t charged;
+    struct store_log_key key;
+    bool must_map;               /* the scope does not use the mapping yet */
+    bool is_patient;             /* see tier_mapping_load() */
+    bool has_records;            /* on the disk */
+    struct tier_mapping *loaded; /* by this job */
+    struct epochs own;           /* the log's epochs, once the scope has the bucket's */
 };
 
 struct tier_work_ops {

@@ -11,13 +11,6 @@
 #define CACHE_SHARE     8               /* of the memory budget */
 #define READ_PROBLEM_NS (60 * NS_PER_S) /* for which a failed read is reported */
 
-static void dir_fill(struct tier_scope *scope, const struct store_log_key *key)
-{
-    char id[UUID_TEXT_SIZE + 1];
-    uuid_to_text(&key->topic, id);
-    (void)snprintf(scope->dir, sizeof(scope->dir), "logs/%s/%u/", id, key->partition);
-}
-
 static struct budget *budget_of(const struct tier *tier)
 {
     return reactor_budget(core_reactor(tier->cores[0].core));
@@ -25,16 +18,53 @@ static struct budget *budget_of(const struct tier *tier)
 
 /* --- jobs ------------------------------------------------------------------------------------- */
 
+static void mapping_free(struct tier_mapping *mapping)
+{
+    if (mapping)
+        epochs_deinit(&mapping->epochs);
+    free(mapping);
+}
+
+static enum err work_map(struct tier_work *work)
+{
+    struct tier_scope *scope = &work->scope;
+    if (!scope->mapping) {
+        work->loaded = malloc(sizeof(*work->loaded));
+        enum err err = work->loaded
+                           ? tier_mapping_load(scope, &work->key, work->is_patient, work->loaded)
+                           : ERR_NO_MEMORY;
+        if (err)
+            return err;
+        scope->mapping = work->loaded;
+    }
+    if (work->has_records && scope->start < scope->mapping->end) { /* invariant 8 */
+        diag_set(scope->diag, "it has accepted records at the offsets of those that were restored");
+        return ERR_FENCED;
+    }
+    tier_mapping_dir(scope, &scope->mapping->stored, work->key.partition);
+    work->must_map = false;
+    work->own = scope->epochs;
+    epochs_init(&scope->epochs);
+    return tier_mapping_to_bucket(scope->mapping, &work->own, &scope->epochs);
+}
+
 static enum err work_run(struct tier_job *job, struct s3_client *client)
 {
     struct tier_work *work = CONTAINER_OF(job, struct tier_work, job);
     work->scope.client = client;
-    return atomic_load(&work->owner->is_dropped) ? ERR_CANCELLED : work->ops->run(work);
+    if (atomic_load(&work->owner->is_dropped))
+        return ERR_CANCELLED;
+    enum err err = work->must_map ? work_map(work) : ERR_OK;
+    return err ? err : work->ops->run(work);
 }
 
 static void work_done(struct tier_job *job)
 {
     struct tier_work *work = CONTAINER_OF(job, struct tier_work, job);
+    if (work->loaded && work->scope.mapping && !work->owner->mapping) {
+        work->owner->mapping = work->loaded;
+        work->loaded = NULL;
+    }
     if (work->owner->log)
         work->ops->done(work);
     else
@@ -53,13 +83,17 @@ void *tier_work_new(struct tier_log *state, const struct tier_work_ops *ops, siz
         .job = {.run = work_run, .done = work_done},
         .owner = state,
         .tier = state->home->tier,
-        .scope = {.first = log_tier_first(log),
+        .scope = {.mapping = state->mapping,
+                  .first = log_tier_first(log),
                   .start = log->start,
                   .end = MAX(log->start, MIN(log->committed, log->retention.high)),
                   .key = &state->home->tier->key,
                   .diag = &work->job.diag},
-        .ops = ops};
-    dir_fill(&work->scope, &log->key);
+        .ops = ops,
+        .key = log->key,
+        .must_map = tier_state_is_replica(log),
+        .has_records = log->end > log->start};
+    tier_mapping_dir(&work->scope, &log->key.topic, log->key.partition);
     bool is_fine = !log_is_offline(log) &&
                    tier_work_charge(work, size + log->epochs.count * sizeof(*log->epochs.entries));
     for (uint32_t i = 0; i < log->epochs.count && is_fine; i++)
@@ -90,6 +124,8 @@ void tier_work_free(struct tier_work *work)
         work->ops->release(work);
     budget_release(budget_of(work->tier), work->charged);
     epochs_deinit(&work->scope.epochs);
+    epochs_deinit(&work->own);
+    mapping_free(work->loaded);
     tier_log_unref(work->owner);
     free(work);
 }
@@ -98,6 +134,8 @@ struct tier_owner tier_work_self(const struct tier_work *work)
 {
     struct tier_owner self = {.epoch = MAX(epochs_last(&work->scope.epochs), 0)};
     memcpy(self.id, work->tier->owner, sizeof(self.id));
+    if (work->scope.mapping && !uuid_equal(&work->scope.mapping->stored, &work->key.topic))
+        uuid_to_text(&work->key.topic, self.id);
     return self;
 }
 
@@ -109,6 +147,7 @@ void tier_log_unref(struct tier_log *state)
         return;
     for (size_t i = 0; i < TIER_DUTY_COUNT; i++)
         free(state->problems[i]);
+    mapping_free(state->mapping);
     budget_release(budget_of(state->home->tier), sizeof(*state));
     free(state);
 }
@@ -266,12 +305,14 @@ void tier_status(const struct tier *tier, struct tier_status *out)
 /* --- topics ----------------------------------------------------------------------------------- */
 
 enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
-                          const struct uuid *topic, struct diag *diag)
+                          const struct tier_topic *topic, struct diag *diag)
 {
     struct tier_scope scope = {.client = client, .diag = diag};
     struct tier_owner self = {.epoch = INT32_MAX};
     memcpy(self.id, tier->owner, sizeof(self.id));
-    dir_fill(&scope, &(struct store_log_key){*topic, 0});
+    if (!uuid_equal(&topic->id, &topic->stored))
+        uuid_to_text(&topic->id, self.id);
+    tier_mapping_dir(&scope, &topic->stored, 0);
     return tier_walk_owner_check(&scope, &self);
 }
 
@@ -292,16 +333,18 @@ static enum err purge_one(void *arg, const struct s3_entry *entry)
 }
 
 enum err tier_topic_purge(const struct tier *tier, struct s3_client *client,
-                          const struct uuid *topic, struct diag *diag)
+                          const struct tier_topic *topic, struct diag *diag)
 {
     struct purge purge = {.client = client};
     char id[UUID_TEXT_SIZE + 1], prefix[sizeof(id) + sizeof("logs//")];
-    uuid_to_text(topic, id);
-    (void)snprintf(prefix, sizeof(prefix), "logs/%s/", id);
     enum err err = tier_topic_check(tier, client, topic, diag);
-    if (!err)
+    /* The mappings are deleted last, so that an interrupted purge finds the objects again. */
+    for (int i = uuid_equal(&topic->id, &topic->stored); i < 2 && !err; i++) {
+        uuid_to_text(i == 0 ? &topic->stored : &topic->id, id);
+        (void)snprintf(prefix, sizeof(prefix), "logs/%s/", id);
         err = s3_list(client,
                       &(struct s3_listing){.prefix = prefix, .each = purge_one, .arg = &purge});
+    }
     text_deinit(&purge.key);
     return err;
 }

@@ -42,10 +42,36 @@ struct tier_status {
 /* On core 0. */
 void tier_status(const struct tier *tier, struct tier_status *out);
 
+struct tier_topic {
+    struct uuid id;
+    struct uuid stored; /* the id in its keys, which is another if a cluster has restored it */
+};
+
 /* The functions below are for jobs of the pool. They return ERR_FENCED, described in diag, if
  * another server has restored the topic. */
 NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
-                                    const struct uuid *topic, struct diag *diag);
+                                    const struct tier_topic *topic, struct diag *diag);
 /* Deletes the objects of a deleted topic. Returns ERR_AGAIN after a thousand. */
 NODISCARD enum err tier_topic_purge(const struct tier *tier, struct s3_client *client,
-                                    const struct uuid *topic, struct diag *diag);
+                                    const struct tier_topic *topic, struct diag *diag);
+
+/* While a key has this prefix, a cluster may have topics whose mappings are not written yet. */
+#define TIER_RESTORES_DIR "restores/"
+/* Sets topic->stored. With is_patient, it returns ERR_BUSY if a restore may still change that. */
+NODISCARD enum err tier_topic_find(struct s3_client *client, struct tier_topic *topic,
+                                   bool is_patient, struct diag *diag);
+
+/* Lets a new partition of a cluster continue the objects of an earlier topic, and takes them over.
+ * It can be repeated. Partition 0 must be the last. */
+struct tier_map {
+    struct store_log_key key;
+    struct uuid stored;
+    /* out */
+    bool is_new;
+    int64_t first;
+    int64_t end;
+    uint64_t gap_count; /* as in struct store_remote_restore; only with is_new */
+    struct diag gaps;
+};
+NODISCARD enum err tier_map(const struct tier *tier, struct s3_client *client, struct tier_map *map,
+                            struct diag *diag);

@@ -20,7 +20,7 @@ struct copy {
     uint32_t position; /* of the object's first batch in the file */
     struct store_aborted *aborted;
     uint32_t aborted_count;
-    struct text index, state;
+    struct text index, state, producers;
     struct tier_key key;
     uint8_t *frame; /* with a key: the frame that is being sent */
     uint64_t frame_number;
@@ -166,13 +166,15 @@ static enum err upload(struct copy *copy)
     const struct tier_scope *scope = &copy->work.scope;
     struct tier_object *object = &copy->object;
     tier_object_index_end(&copy->index, copy->aborted, copy->aborted_count);
+    tier_object_state_write(&copy->state, &scope->epochs, text_slice(&copy->producers));
+    object->epoch += tier_mapping_shift(scope);
     object->index_size = (uint32_t)copy->index.size;
     object->state_size = (uint32_t)copy->state.size;
     object->key_id = scope->key->id;
     const struct tier_name name = tier_object_name(scope->dir, object);
     copy->frame = object->key_id ? malloc(TIER_SEAL_FRAME_SIZE + TIER_SEAL_TAG_SIZE) : NULL;
     copy->frame_number = UINT64_MAX;
-    if (copy->index.failed ||
+    if (copy->index.failed || copy->state.failed ||
         (object->key_id &&
          (!copy->frame || !tier_seal_derive(scope->key, slice_text(name.text), &copy->key))))
         return ERR_NO_MEMORY;
@@ -211,6 +213,7 @@ static void copy_release(struct tier_work *work)
     free(copy->frame);
     text_deinit(&copy->index);
     text_deinit(&copy->state);
+    text_deinit(&copy->producers);
 }
 
 /* The read reports the damage. A replica is then repaired, and any other log has lost the records:
@@ -238,7 +241,7 @@ static void copy_done(struct tier_work *work)
     struct tier_log *state = work->owner;
     if (copy->object.base < state->log->start && work->job.err) {
         work->job.err = ERR_OK; /* retention or a trim has removed the segment meanwhile */
-    } else if (work->job.err == ERR_CORRUPT && !copy->is_lost) {
+    } else if (work->job.err == ERR_CORRUPT && !copy->is_lost && !work->must_map) {
         copy->probe = (struct store_read){.offset = copy->object.base,
                                           .offset_limit = copy->object.end,
                                           .size_max = 1,
@@ -257,20 +260,16 @@ static void copy_done(struct tier_work *work)
     tier_step_finish(work);
 }
 
-/* Adds the aborted transactions, the epochs and the producers. */
+/* Adds the aborted transactions and the producers. */
 static bool copy_describe(struct copy *copy, const struct store_log *log)
 {
     const struct transactions_span span = {copy->object.base, copy->object.end, log->committed};
-    struct text producers = {0};
     if (transactions_aborted(log->transactions, &span, &copy->aborted, &copy->aborted_count))
         return false;
     size_t aborted_size = copy->aborted_count * sizeof(*copy->aborted);
     copy->work.charged += aborted_size; /* transactions_aborted() has charged them */
-    copy->state.failed = producers_encode(&log->producers, span.to, &producers) != ERR_OK;
-    tier_object_state_write(&copy->state, &copy->work.scope.epochs, text_slice(&producers));
-    text_deinit(&producers);
-    return !copy->state.failed &&
-           tier_work_charge(&copy->work, WINDOW_SIZE + aborted_size + copy->state.size);
+    return producers_encode(&log->producers, span.to, &copy->producers) == ERR_OK &&
+           tier_work_charge(&copy->work, WINDOW_SIZE + aborted_size + 2 * copy->producers.size);
 }
 
 static bool copy_submit(struct tier_log *state, const struct segment *segment, int64_t from,

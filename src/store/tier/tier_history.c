@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "store/tier/tier_mapping.h"
+
 #define GAPS_NAMED_MAX 8
 
 struct search {
@@ -34,16 +36,23 @@ enum err tier_history_find(const struct tier_scope *scope, struct tier_history *
 {
     struct search search = {.history = out, .newest.epoch = -1, .start.epoch = -1};
     struct tier_object *newest = &search.newest;
+    const struct tier_mapping *mapping = tier_mapping_shift(scope) > 0 ? scope->mapping : NULL;
+    if (mapping) /* late copies by the earlier owner do not count */
+        newest->epoch = mapping->shift;
     enum err err = tier_walk_objects(scope, 0, newest_found, newest);
     if (!err && newest->key_id != 0 && newest->key_id != scope->key->id)
         err = tier_walk_gap(
             &(struct tier_walk){.scope = scope, .cursor = newest->base, .has_other_key = true});
     if (!err && newest->end > 0)
         err = tier_walk_state(scope, newest, &out->epochs, NULL);
+    if (!err && newest->end == 0 && mapping) {
+        newest->end = mapping->end;
+        err = tier_mapping_to_bucket(mapping, &(struct epochs){0}, &out->epochs);
+    }
     epochs_truncate_end(&out->epochs, newest->end);
     if (!err)
         err = tier_walk_starts(scope, start_found, &search);
-    out->first = search.start.offset;
+    out->first = MAX(search.start.offset, mapping ? mapping->first : 0);
     out->end = MAX(newest->end, search.start.offset);
     out->epoch = MAX(newest->epoch, search.start.epoch);
     return err;

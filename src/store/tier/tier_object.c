@@ -5,6 +5,7 @@
 //   END-BASE-EPOCH-TIME-DATA-INDEX-STATE-KEY-ID.v1   the offsets [BASE, END)
 //   start-OFFSET-EPOCH                               empty; the highest is the log's start
 //   owner                                            "CLUSTERID EPOCH" of the last restore
+//   mapping                                          see tier_mapping.c
 // All numbers are decimal. END and OFFSET have 20 digits, so that a listing is in log order. EPOCH
 // is one above the leader epoch, which may be -1. TIME is the greatest timestamp. DATA, INDEX and
 // STATE are the sizes of the object's three parts, KEY identifies its key, and ID is random.

@@ -27,11 +27,15 @@ static enum err last_found(void *arg, const struct tier_piece *piece)
     return ERR_OK;
 }
 
+/* The producers of restored records are not loaded, because this cluster uses their ids again. */
 static enum err prepare_run(struct tier_work *work)
 {
     struct tier_prepared *prepared = CONTAINER_OF(work, struct tier_prepared, work);
     const struct store_remote_range *range = &prepared->range;
     struct log_tier_base *base = &prepared->base;
+    const struct tier_mapping *mapping = work->scope.mapping;
+    struct epochs_entry last = {range->epoch, range->end - 1};
+    struct epochs found = {0};
     struct tier_walk walk = {.scope = &work->scope,
                              .cursor = range->end - 1,
                              .to = range->end,
@@ -39,13 +43,18 @@ static enum err prepare_run(struct tier_work *work)
                              .arg = prepared};
     /* The follower's own epochs end before the range, or belong to another history. */
     epochs_deinit(&work->scope.epochs);
-    enum err err = epochs_add(&work->scope.epochs, range->epoch, walk.cursor);
+    enum err err = tier_mapping_to_bucket(mapping, &(struct epochs){&last, range->epoch >= 0, 1},
+                                          &work->scope.epochs);
     if (!err)
         err = tier_walk(&walk);
     if (!err && walk.cursor < walk.to)
         err = tier_walk_gap(&walk);
     if (!err)
-        err = tier_walk_state(&work->scope, &prepared->object, &base->epochs, &base->producers);
+        err = tier_walk_state(&work->scope, &prepared->object, &found,
+                              range->end > mapping->end ? &base->producers : NULL);
+    if (!err)
+        err = tier_mapping_to_log(mapping, &found, &base->epochs);
+    epochs_deinit(&found);
     epochs_truncate_end(&base->epochs, range->end);
     epochs_truncate_start(&base->epochs, range->start);
     base->first = range->start;
@@ -92,6 +101,7 @@ enum err tier_resume_prepare(struct store_log *log, const struct store_remote_ra
     prepared = state->resume = tier_work_new(state, &ops, sizeof(*prepared));
     if (!prepared)
         return ERR_NO_MEMORY;
+    prepared->work.must_map = true;
     prepared->range = *range;
     prepared->is_loading = true;
     tier_work_submit(&prepared->work);
@@ -138,7 +148,7 @@ static enum err lead_run(struct tier_work *work)
     struct tier_history history = {0};
     bool is_ahead = false;
     enum err err = tier_history_find(&work->scope, &history);
-    if (!err && history.epoch > prepared->range.epoch) {
+    if (!err && history.epoch - work->scope.mapping->shift > prepared->range.epoch) {
         diag_set(work->scope.diag, "the bucket has records of a later leader epoch than %d",
                  prepared->range.epoch);
         err = ERR_FENCED;
@@ -146,8 +156,10 @@ static enum err lead_run(struct tier_work *work)
     if (!err)
         err = history_compare(prepared, &history, &is_ahead);
     prepared->base = (struct log_tier_base){.first = MAX(history.first, work->scope.first),
-                                            .end = is_ahead ? history.end : 0,
-                                            .epochs = history.epochs};
+                                            .end = is_ahead ? history.end : 0};
+    if (!err)
+        err = tier_mapping_to_log(work->scope.mapping, &history.epochs, &prepared->base.epochs);
+    epochs_deinit(&history.epochs);
     epochs_truncate_start(&prepared->base.epochs, prepared->base.first);
     return err;
 }
@@ -170,6 +182,7 @@ enum err tier_resume_prepare_lead(struct store_log *log, int32_t leader_epoch)
     tier_resume_forget(state);
     prepared = state->resume = tier_work_new(state, &ops, sizeof(*prepared));
     if (prepared) {
+        prepared->work.must_map = prepared->work.is_patient = true;
         prepared->range.epoch = leader_epoch;
         prepared->log_end = log->end;
         prepared->is_loading = true;

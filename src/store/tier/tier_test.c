@@ -150,7 +150,8 @@ static void node_open(struct node *node)
     is_stopped = false;
     assert_int_equal(log_fixture_replay(f), ERR_OK);
     const struct tier_options options = {
-        f->store, NULL, node->has_key ? SLICE_LITERAL("the key of the bucket") : SLICE_NULL};
+        .store = f->store,
+        .secret = node->has_key ? SLICE_LITERAL("the key of the bucket") : SLICE_NULL};
     assert_int_equal(tier_open(&options, &node->tier), ERR_OK);
     tier_owner_set(node->tier, "0123456789012345678901");
     assert_int_equal(store_log_new(f->store, f->core, log_fixture_key(0), &f->config, &node->log),

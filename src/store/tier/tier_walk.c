@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "store/tier/tier_mapping.h"
+
 #define START_PREFIX "start-"
 #define DIGIT_COUNT  20
 
@@ -185,6 +187,17 @@ enum err tier_walk_index(const struct tier_scope *scope, const struct tier_objec
     return err;
 }
 
+/* A batch has the epoch of its own cluster. After a restore, the log may number it differently. */
+static void epoch_stamp(struct text *block, int32_t epoch)
+{
+    uint8_t *data = (uint8_t *)block->data;
+    struct batch_header header;
+    for (size_t at = 0; !batch_header_read(slice_make(data + at, block->size - at), &header);
+         at += header.size)
+        if (header.leader_epoch >= 0 && header.leader_epoch != epoch)
+            batch_stamp(data + at, header.base_offset, epoch);
+}
+
 enum err tier_walk_block(const struct tier_scope *scope, const struct tier_object *object,
                          const struct tier_block *block, struct text *out)
 {
@@ -195,6 +208,8 @@ enum err tier_walk_block(const struct tier_scope *scope, const struct tier_objec
         if (!err && !tier_object_block_check(block, text_slice(out)))
             err = ERR_CORRUPT;
     } while (is_repeated(scope, object, err, &attempts));
+    if (!err && object->epoch >= 0)
+        epoch_stamp(out, MAX(object->epoch - tier_mapping_shift(scope), 0));
     return err;
 }
 

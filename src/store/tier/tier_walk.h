@@ -9,13 +9,16 @@
 /* Returned by a callback to end a listing without an error. */
 #define TIER_WALK_STOP ERR_CLOSED
 
+struct tier_mapping;
+
 /* A copy of a log's state, for one job. */
 struct tier_scope {
     char dir[48];
-    struct epochs epochs;
-    int64_t first; /* the start of the whole log */
-    int64_t start; /* the local start */
-    int64_t end;   /* of the committed records */
+    const struct tier_mapping *mapping; /* NULL unless the log is a replica */
+    struct epochs epochs;               /* on a thread: as the bucket numbers them */
+    int64_t first;                      /* the start of the whole log */
+    int64_t start;                      /* the local start */
+    int64_t end;                        /* of the committed records */
     const struct tier_key *key;
     struct s3_client *client;
     struct diag *diag; /* describes the errors that are not the client's */
