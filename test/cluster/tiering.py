@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import shutil
+import struct
 import threading
 import unittest
 
@@ -17,6 +18,7 @@ from lib import leatd
 from lib import tiered
 
 INVALID_CONFIG = 40
+MAPPING = struct.Struct("<I16s4xqq8x")  # its end: version, earlier id, first and end offset
 
 
 class TieringTest(founding.FakeJavaCase):
@@ -151,6 +153,15 @@ class TieringTest(founding.FakeJavaCase):
             data.mkdir()
             (data / "cluster.setup").write_text(setup)
 
+    def elect_uncleanly(self):
+        """Returns the number of the new leader."""
+        def leads():
+            with self.quorum.changed:
+                kraft.outcome(self.quorum.elect_leader, "orders", 0, True)
+                self.quorum.commit()
+            return max(self.partition().leader, 0)
+        return self.until(leads, self.partition)
+
     def copied(self):
         """Returns the end of the last object."""
         return max(int(key.rpartition("/")[2].partition("-")[0])
@@ -177,15 +188,15 @@ class TieringTest(founding.FakeJavaCase):
         self.lose_replicas()
         end = self.copied()
         self.bucket.fault = lambda *_: 404
-        self.members[1].start()
-        self.until(lambda: "orders partition 0" in tiered.warning(self.members[1].http_port))
-        self.assertEqual(self.partition().leader, 1)
-        with tiered.Log("orders", self.members[1].port).client() as client:
+        for number in (1, 2):
+            self.members[number].start()
+        leader = self.elect_uncleanly()
+        self.until(lambda: "orders partition 0" in tiered.warning(self.members[leader].http_port))
+        with tiered.Log("orders", self.members[leader].port).client() as client:
             self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
         self.bucket.fault = lambda *_: None
-        self.check_continues(1, end, 3)
-        self.members[2].start()
-        self.lead(2)
+        self.check_continues(leader, end, 3)
+        self.lead(3 - leader)
         self.log.check(3)
 
     def test_a_stale_leader_continues_after_the_bucket(self):
@@ -195,11 +206,8 @@ class TieringTest(founding.FakeJavaCase):
         self.log.wait_tiered()
         self.kill(1)
         end = self.copied()
-        with self.quorum.changed:
-            self.quorum.configure(kraft.TOPIC, "orders", {"unclean.leader.election.enable": "true"})
-            self.quorum.commit()
         self.members[2].start()
-        self.check_continues(2, end)
+        self.check_continues(self.elect_uncleanly(), end)
         self.members[1].start()
         self.lead(1)
         self.log.check()
@@ -219,7 +227,7 @@ class TieringTest(founding.FakeJavaCase):
 
     def test_a_broker_without_the_same_bucket_stops_tiering(self):
         self.create("plain", {})
-        self.log.fill(1)
+        self.log.fill(2)
         self.log.wait_tiered()
         odd, block = self.members[3], self.bucket.config()
         same, key = odd.config, odd.folder / "bucket.key"
@@ -274,6 +282,9 @@ class TieringTest(founding.FakeJavaCase):
         self.assertIn(f"restored orders partition 0: it starts at offset 3; any records from "
                       f"offset {end} on had not been copied", restorer.tail())
         self.assertIsNotNone(self.quorum.partition("orders", 1))
+        name = base64.urlsafe_b64encode(self.quorum.topic_ids["orders"]).decode()[:22]
+        self.assertEqual(MAPPING.unpack(self.bucket.objects[f"p/logs/{name}/0/mapping"][-48:]),
+                         (1, self.first_id, 3, end))
         return end
 
     def test_an_empty_cluster_restores_the_topics(self):
@@ -292,6 +303,7 @@ class TieringTest(founding.FakeJavaCase):
         self.until(lambda: any("/start-" in key for key in list(self.bucket.objects)) and any(
             b'"partitions":2' in data for data in list(self.bucket.objects.values())))
 
+        self.first_id = self.quorum.topic_ids["orders"]
         end = self.restore(is_interrupted=True)
         self.check_continues(1, end, 3)
         self.assertEqual({each.epoch for each in self.log.read(3, end).values()}, {0})
