@@ -35,5 +35,5 @@ bool broker_tier_is_halted(struct core *core, struct diag *out_why);
 /* Whether the setting would start to tier a cluster topic, and the cluster cannot. Any core. */
 bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
                          struct diag *out_why);
-/* On core 0: whether the metadata says that this node restores the bucket's topics. */
+/* On core 0: whether this node is live, and registered as restoring the bucket's topics. */
 bool broker_tier_is_restoring(struct core *core);

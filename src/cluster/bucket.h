@@ -1,4 +1,4 @@
-// Tells the other brokers about this node's bucket.
+// Announces this node's bucket to the other brokers.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -28,7 +28,7 @@ NODISCARD enum err store_remote_prepare(struct store_log *log,
  * has. Returns ERR_NOT_FOUND if it lacks none. After ERR_AGAIN or ERR_UNSUPPORTED it must not lead
  * yet; failed attempts are reported and repeated. */
 NODISCARD enum err store_remote_prepare_lead(struct store_log *log, int32_t leader_epoch);
-/* Call directly after one of these two has succeeded. As store_log_restart(), but the empty
+/* Call directly after either function has succeeded. As store_log_restart(), but the empty
  * log continues the range in the bucket. */
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg);
 

@@ -38,7 +38,7 @@ static enum err work_map(struct tier_work *work)
         scope->mapping = work->loaded;
     }
     if (work->has_records && scope->start < scope->mapping->end) { /* invariant 8 */
-        diag_set(scope->diag, "it has accepted records at the offsets of those that were restored");
+        diag_set(scope->diag, "it has accepted new records at the offsets of the restored records");
         return ERR_FENCED;
     }
     tier_mapping_dir(scope, &scope->mapping->stored, work->key.partition);

@@ -149,7 +149,10 @@ static enum err lead_run(struct tier_work *work)
     bool is_ahead = false;
     enum err err = tier_history_find(&work->scope, &history);
     if (!err && history.epoch - work->scope.mapping->shift > prepared->range.epoch) {
-        diag_set(work->scope.diag, "the bucket has records of a later leader epoch than %d; if the cluster's metadata comes from a backup, restore the bucket in a new cluster",
+        diag_set(work->scope.diag,
+                 "the bucket has records of a later leader epoch than %d; if the "
+                 "cluster's metadata comes from a backup, restore the bucket in "
+                 "a new cluster",
                  prepared->range.epoch);
         err = ERR_FENCED;
     }
