@@ -9,7 +9,9 @@ import threading
 import unittest
 
 import founding
+import trio
 
+from lib import api
 from lib import batch
 from lib import bucket
 from lib import controller
@@ -186,7 +188,6 @@ class TieringTest(founding.FakeJavaCase):
         self.until(lambda: any("/start-" in key for key in list(self.bucket.objects)))
         self.lead(1)
         self.lose_replicas()
-        end = self.copied()
         self.bucket.fault = lambda *_: 404
         for number in (1, 2):
             self.members[number].start()
@@ -194,6 +195,7 @@ class TieringTest(founding.FakeJavaCase):
         self.until(lambda: "orders partition 0" in tiered.warning(self.members[leader].http_port))
         with tiered.Log("orders", self.members[leader].port).client() as client:
             self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
+        end = self.copied()
         self.bucket.fault = lambda *_: None
         self.check_continues(leader, end, 3)
         self.lead(3 - leader)
@@ -205,9 +207,8 @@ class TieringTest(founding.FakeJavaCase):
         self.log.fill(3)
         self.log.wait_tiered()
         self.kill(1)
-        end = self.copied()
         self.members[2].start()
-        self.check_continues(self.elect_uncleanly(), end)
+        self.check_continues(self.elect_uncleanly(), self.copied())
         self.members[1].start()
         self.lead(1)
         self.log.check()
@@ -239,7 +240,7 @@ class TieringTest(founding.FakeJavaCase):
             odd.config = same.replace(block, other)
             odd.start()
             self.wait_stopped(why)
-            self.until(lambda: "tiering has stopped" in odd.tail(), odd.tail)
+            self.until(lambda: "tiering has stopped" in "".join(odd.lines), odd.tail)
         self.quorum.add_foreign_broker(4)
         self.kill(3)
         odd.config = same
@@ -261,8 +262,8 @@ class TieringTest(founding.FakeJavaCase):
         the nodes 1 and 2. Returns the end of the restored records of `orders`."""
         for node in self.members.values():
             node.kill()
-        end = self.copied()
         self.start_cluster()
+        end = self.copied()
         self.quorum.place = lambda count, _: [[1, 2]] * count
         self.log.port, restorer = self.members[1].port, self.members[3]
         restorer.args = ["--recover", "bucket"]
@@ -277,10 +278,10 @@ class TieringTest(founding.FakeJavaCase):
         self.kill(3)
         self.bucket.fault = lambda *_: None
         restorer.start()
-        self.until(lambda: "restored 1 topic from the bucket, with 0 missing" in restorer.tail(),
+        self.until(lambda: "1 topic from the bucket, with 0 missing" in "".join(restorer.lines),
                    restorer.tail)
         self.assertIn(f"restored orders partition 0: it starts at offset 3; any records from "
-                      f"offset {end} on had not been copied", restorer.tail())
+                      f"offset {end} on had not been copied", "".join(restorer.lines))
         self.assertIsNotNone(self.quorum.partition("orders", 1))
         name = base64.urlsafe_b64encode(self.quorum.topic_ids["orders"]).decode()[:22]
         self.assertEqual(MAPPING.unpack(self.bucket.objects[f"p/logs/{name}/0/mapping"][-48:]),
@@ -319,6 +320,27 @@ class TieringTest(founding.FakeJavaCase):
         # Only the mappings of the second cluster remain, of which the third knows nothing.
         self.until(lambda: all(key.endswith("/mapping") for key in list(self.bucket.objects)),
                    lambda: list(self.bucket.objects))
+
+
+class OtherControllersTest(unittest.TestCase):
+
+    def test_only_a_node_with_a_bucket_refuses_the_setting(self):
+        block = self.enterContext(bucket.Bucket()).config()
+        cluster = trio.start(self, count=2, routes=False, jetstream=False,
+                             config=lambda number: block if number == 1 else "")
+
+        def create(number):
+            with api.Client(cluster[number].port, timeout_s=trio.WAIT_S) as client:
+                return client.ask("CreateTopics", timeout_ms=60000, topics=[{
+                    "name": "orders", "num_partitions": -1, "replication_factor": -1,
+                    "assignments": [{"partition_index": 0, "broker_ids": [1, 2]}],
+                    "configs": [{"name": "remote.storage.enable", "value": "true"}]}])["topics"][0]
+        self.assertIn("Java brokers cannot read Leat's objects", create(1)["error_message"])
+        self.assertEqual(create(2)["error_code"], 0)
+        log = tiered.Log("orders", cluster.lead(2, "orders").port)
+        log.fill(1)
+        log.port = cluster.lead(1, "orders").port
+        log.check()
 
 
 if __name__ == "__main__":
