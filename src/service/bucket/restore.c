@@ -20,7 +20,8 @@
 #define PARALLEL_COUNT       8 /* partitions */
 #define RETRY_NS             (NS_PER_S / 4)
 #define RETRY_NS_MAX         (30 * NS_PER_S)
-#define NAME_TAKEN           "another topic has its name; move the description of the unwanted one away"
+
+#define NAME_TAKEN "another topic has its name; move the description of the unwanted one away"
 
 struct found {
     struct uuid id;
