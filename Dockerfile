@@ -30,6 +30,8 @@ RUN install -D -s -t /image/usr/bin build/release/leatd build/release/leat \
     && ln -s /etc/kafka/docker/run /image/etc/confluent/docker/run \
     && ln -s /etc/kafka/docker/run /image/etc/confluent/docker/launch
 
+# A new volume gets the owner of the directory that it covers, so the data directories of the images
+# of NATS and Kafka exist too.
 FROM debian:12-slim AS runtime
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates tzdata wget libcrypt1 libcurl4 \
@@ -39,7 +41,7 @@ RUN apt-get update \
     && groupadd --gid 65532 leat \
     && useradd --uid 65532 --gid leat --home-dir /var/lib/leat --no-log-init leat \
     && install -d -o leat -g leat -m 0700 /var/lib/leat \
-    && install -d -o leat -g leat /run/nats
+    && install -d -o leat -g leat /run/nats /data /bitnami/kafka /var/lib/kafka /var/lib/kafka/data
 LABEL org.opencontainers.image.title="Leat" \
       org.opencontainers.image.description="One log for Kafka and NATS clients" \
       org.opencontainers.image.licenses="Apache-2.0"

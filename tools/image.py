@@ -178,6 +178,9 @@ class Builder:
             text = (scripts / "configure.sh").read_bytes() if name != "bash-config" else b""
             layer.file(f"{folder}/{name}", text, 0o755, owner=USER)
         layer.folder(DATA, 0o700, owner=USER)
+        # A new volume gets the owner of the directory that it covers.
+        for folder in ("data", "bitnami/kafka", "var/lib/kafka", "var/lib/kafka/data"):
+            layer.folder(folder, owner=USER)
         return layer
 
     def materials(self) -> bytes:
