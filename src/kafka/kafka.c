@@ -170,7 +170,7 @@ enum err kafka_listen(struct kafka *kafka, const struct kafka_listener_options *
             },
         .limits_now = limits_now,
         .counts_with = kafka->first,
-        .is_ipv4_only = true,
+        .is_ipv4_only = !wanted->has_both_families,
     };
     enum err err = listener_open(core, &options, out, diag);
     if (err)

@@ -50,6 +50,7 @@ struct kafka_listener_options {
     uint16_t advertised_port;
     struct security_tls *tls;            /* a reference is added; NULL: bytes are plain */
     const struct kafka_sasl_rules *sasl; /* as long as the room; NULL: clients need no login */
+    bool has_both_families;              /* 0.0.0.0 accepts IPv6 too */
 };
 
 NODISCARD enum err kafka_open(const struct kafka_options *options, struct kafka **out);

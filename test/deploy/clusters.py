@@ -104,6 +104,11 @@ class FilesTest(Case):
                 ("replicaCount", {"replicaCount": 3}),
                 ("not in auth.users", {"auth": {"users": ["shop"]}}),
                 ("need bucket.url", {"bucket": {"secretName": "leat-bucket"}}),
+                ("needs credentials", {"bucket": {"url": "s3://shop"}}),
+                ("cannot contain route", {"auth": {"users": ["admin", "route"]}}),
+                ("memory", {"memory": "lots"}),
+                ("exceed 65535", {"external": values("# Node ports")["external"] | {
+                    "kafkaNodePort": 65534}}),
                 ("one host for each", {"external": {"enabled": True, "hosts": ["a"]}}),
                 ("needs auth.enabled", values("# Node ports") | {"auth": {"enabled": False}})):
             with self.subTest(words), self.assertRaisesRegex(AssertionError, words):
@@ -114,6 +119,10 @@ class FilesTest(Case):
             return declared.Release(declared.render(values() | change), {}).set["spec"]["template"]
         self.assertEqual(template(), template(replicas=5))
         self.assertNotEqual(template(), template(kafkaConfig="num.partitions: 3"))
+        three, four, other = (template(replicas=len(names), external={
+            "enabled": True, "hosts": list(names)}) for names in ("abc", "abcd", "abx"))
+        self.assertEqual(three, four)
+        self.assertNotEqual(three, other)
 
     def test_chart_has_the_version_of_leat(self):
         chart = yaml.safe_load((declared.CHART / "Chart.yaml").read_text())

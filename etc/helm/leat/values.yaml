@@ -45,6 +45,7 @@ external:
   # LoadBalancer or NodePort.
   type: LoadBalancer
   # The host by which clients reach each pod. With NodePort, one host can stand for all pods.
+  # A change of the fourth or a later host takes effect when you delete its pod.
   hosts: []
   # With NodePort, the ports of the first pod. Each further pod has the next ones.
   kafkaNodePort: 31092
@@ -83,6 +84,9 @@ env: []
 secrets: []
 
 serviceAccountName: ""
+
+# The user and group of the pods and their volumes. With null, the platform chooses, as OpenShift does.
+userId: 65532
 
 # DoNotSchedule keeps the pods on different machines. Use ScheduleAnyway to try the chart on one.
 spread: DoNotSchedule

@@ -51,6 +51,18 @@ static bool listener_bind_both(struct listener *listener)
     return true;
 }
 
+/* Replaces [::] by 0.0.0.0, for a kernel without IPv6. False: it is another address. */
+static bool wildcard_narrow(struct listener_options *options)
+{
+    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)&options->address;
+    if (v6->sin6_family != AF_INET6 || !IN6_IS_ADDR_UNSPECIFIED(&v6->sin6_addr))
+        return false;
+    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = v6->sin6_port};
+    *(struct sockaddr_in *)&options->address = v4;
+    options->address_size = sizeof(v4);
+    return true;
+}
+
 static enum err listener_bind(struct listener *listener, struct diag *diag)
 {
     struct os *os = listener->core->os;
@@ -58,6 +70,8 @@ static enum err listener_bind(struct listener *listener, struct diag *diag)
     if (listener_bind_both(listener))
         return ERR_OK;
     int fd = os->ops->socket(os, options->address.ss_family, SOCK_STREAM);
+    if (fd == -EAFNOSUPPORT && wildcard_narrow(&listener->options))
+        fd = os->ops->socket(os, AF_INET, SOCK_STREAM);
     if (fd < 0) {
         diag_set(diag, "cannot create a socket: %s", err_text(err_from_errno(-fd)));
         return err_from_errno(-fd);

@@ -24,6 +24,7 @@ monitoring { login: true }
 authorization {
   users: [
     {{- range $number, $user := $values.auth.users }}
+    {{- if eq $user "route" }}{{ fail "auth.users cannot contain route, which names the password between the nodes" }}{{ end }}
     { user: "{{ $user }}", password: $PASSWORD_{{ $number }} }
     {{- end }}
   ]
@@ -58,14 +59,17 @@ kafka {
   {{- if and (not $hasOneHost) (lt (len .hosts) (int $values.replicas)) }}
   {{- fail "external.hosts needs one host for each replica, or a single host with NodePort" }}
   {{- end }}
+  {{- if and $isNodePort (gt (add (max .kafkaNodePort .natsNodePort) $values.replicas) 65536) }}
+  {{- fail "the node ports of the last pod exceed 65535" }}
+  {{- end }}
   {{- if not $values.auth.enabled }}
   {{- fail "external.enabled needs auth.enabled, because every client could read and delete all data" }}
   {{- end }}
-  listeners: "INTERNAL://:9092,EXTERNAL://:9094"
+  listeners: "INTERNAL://[::]:9092,EXTERNAL://[::]:9094"
   advertised.listeners: "INTERNAL://{{ $host }}:9092,EXTERNAL://{{ index .hosts (ternary 0 $index $hasOneHost) }}:{{ ternary (add .kafkaNodePort $index) 9094 $isNodePort }}"
   listener.security.protocol.map: "INTERNAL:{{ $protocol }},EXTERNAL:{{ $protocol }}"
   {{- else }}
-  listeners: "INTERNAL://:9092"
+  listeners: "INTERNAL://[::]:9092"
   advertised.listeners: "INTERNAL://{{ $host }}:9092"
   listener.security.protocol.map: "INTERNAL:{{ $protocol }}"
   {{- end }}
@@ -84,6 +88,9 @@ kafka {
 }
 {{- with $values.bucket }}
 {{- if .url }}
+{{- if not (or .secretName .config $values.serviceAccountName $values.env) }}
+{{- fail "bucket.url needs credentials: set bucket.secretName or serviceAccountName, or name a source in bucket.config or env" }}
+{{- end }}
 bucket {
   url: {{ quote .url }}
   path_style: {{ .pathStyle }}

@@ -1,5 +1,8 @@
 {{/* The name leaves room for the suffixes of pods and services in 63 characters. */}}
 {{- define "leat.name" -}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" .Release.Name) }}
+{{- fail "the release's name must begin with a letter and have no dot, because it names services" }}
+{{- end }}
 {{- ternary .Release.Name (printf "%s-leat" .Release.Name) (contains "leat" .Release.Name) | trunc 46 | trimSuffix "-" -}}
 {{- end }}
 

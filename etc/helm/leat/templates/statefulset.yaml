@@ -19,7 +19,9 @@ spec:
     metadata:
       labels: {{- include "leat.labels" . | nindent 8 }}
       annotations:
-        checksum/config: {{ print (include "leat.config" (list . 0)) .Values.external.hosts | sha256sum | quote }}
+        {{- /* Only the hosts of the first three pods count, so that adding a node restarts no other. */}}
+        {{- $hosts := .Values.external.hosts }}
+        checksum/config: {{ print (include "leat.config" (list . 0)) (slice $hosts 0 (min 3 (len $hosts))) | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
@@ -33,9 +35,11 @@ spec:
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- with .Values.userId }}
+        runAsUser: {{ int . }}
+        runAsGroup: {{ int . }}
+        fsGroup: {{ int . }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
