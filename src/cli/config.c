@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "cli/client/error.h"
+#include "cli/client/names.h"
 #include "cli/client/topics.h"
 #include "cli/term/stamp.h"
 #include "lib/base/nearest.h"
@@ -303,6 +304,16 @@ static enum cli_exit check_topic(struct cli *cli, struct slice name)
     return cli_topics_require(cli, &name, 1, &topics);
 }
 
+/* Replaces a node's name by its id. */
+static enum cli_exit broker_resolve(struct cli *cli, struct slice *name)
+{
+    int32_t id;
+    enum cli_exit result = cli_names_parse(cli, cli_string(cli, *name), &id);
+    if (!result)
+        *name = slice_text(cli_words(cli, "%d", id));
+    return result;
+}
+
 /* The first arguments: KIND and, where it is there, NAME. */
 static enum cli_exit take_target(struct cli *cli, enum cli_config_kind *out_kind,
                                  struct slice *out_name)
@@ -332,6 +343,8 @@ static enum cli_exit take_target(struct cli *cli, enum cli_config_kind *out_kind
         *out_name = slice_text(cli_words(cli, "%d", cli->cluster->nodes[0].id));
     else if (slice_equal_text(*out_name, "default"))
         *out_name = slice_text("");
+    else if (!result && out_name->size > 0)
+        result = broker_resolve(cli, out_name);
     return result;
 }
 

@@ -301,6 +301,38 @@ static void check_clocks(struct checkup *c, struct cli_place *places, size_t cou
     text_deinit(&what);
 }
 
+static int64_t replica_after(const struct kafka_metadata_response_partition *partition, int64_t id)
+{
+    int64_t next = INT64_MAX;
+    for (size_t i = 0; i < partition->replica_nodes_count; i++)
+        if (partition->replica_nodes[i] > id)
+            next = MIN(next, partition->replica_nodes[i]);
+    return next;
+}
+
+/* Metadata omits a fenced broker, but still lists its replicas. */
+static void check_missing_nodes(struct checkup *c, const struct kafka_metadata_response *topics)
+{
+    struct cli *cli = c->cli;
+    /* Each pass finds the lowest id above the previous one. */
+    for (int64_t last = -1, id = INT64_MAX;; last = id, id = INT64_MAX) {
+        for (size_t t = 0; t < topics->topics_count; t++)
+            for (size_t p = 0; p < topics->topics[t].partitions_count; p++)
+                id = MIN(id, replica_after(&topics->topics[t].partitions[p], last));
+        if (id == INT64_MAX)
+            return;
+        bool is_live = false;
+        for (size_t i = 0; i < topics->brokers_count; i++)
+            is_live |= topics->brokers[i].node_id == id;
+        struct slice name = is_live ? SLICE_NULL : cli_names_of(cli, (int32_t)id);
+        if (!is_live)
+            report(c, CLI_ADVICE_WARNING,
+                   cli_words(cli, "broker %" PRId64 "%s is down or fenced", id,
+                             name.data ? cli_words(cli, " (%s)", cli_string(cli, name)) : ""),
+                   "start it, and stop no other node; if it is lost, replace it (docs/cluster.md)");
+    }
+}
+
 static void check_partitions(struct checkup *c)
 {
     struct cli *cli = c->cli;
@@ -313,6 +345,7 @@ static void check_partitions(struct checkup *c)
                "run leat doctor again, with a longer --timeout or at another node");
         return;
     }
+    check_missing_nodes(c, &topics);
     size_t offline = 0, thin = 0;
     const struct cli_place *first = NULL;
     bool is_replicated = c->has_voters || cli->cluster->node_count > 1;
@@ -337,7 +370,7 @@ static void check_partitions(struct checkup *c)
                      "or were restored from backups, run leat cluster elect unclean"
                    : "check the log of the server that hosts them: a failed write takes a "
                      "partition offline until a restart recovers it");
-    else
+    else if (!c->lacks_quorum) /* without a controller, a leader that is down stays the leader */
         report(c, CLI_ADVICE_OK,
                cli_words(cli, "every partition has a leader (%zu partition%s, %zu topic%s)", count,
                          count == 1 ? "" : "s", topics.topics_count,
@@ -347,7 +380,7 @@ static void check_partitions(struct checkup *c)
         report(c, CLI_ADVICE_WARNING,
                cli_words(cli, "%zu %s under-replicated", thin,
                          thin == 1 ? "partition is" : "partitions are"),
-               "a broker is down or lagging; leat topic describe TOPIC shows which");
+               "a broker is down or lagging; leat cluster status shows which");
     check_clocks(c, places, count);
 }
 
@@ -549,7 +582,8 @@ static void check_voters(struct checkup *c)
                    cli_words(cli, "the controller at %s:%lld is down or behind",
                              cli_string(cli, json_get_string(voter, "host")),
                              (long long)json_get_int(voter, "port")),
-                   "see controller/controller.log in its data directory, and stop no other voter");
+                   "start its node if that is down, or else see controller/controller.log in its "
+                   "data directory; stop no other voter");
     if (findings == c->problems + c->warnings)
         report(c, CLI_ADVICE_OK, cli_words(cli, "all %u controllers are current", voters->count),
                NULL);

@@ -18,7 +18,7 @@ static void add_brokers(struct cli *cli, struct cli_doc *record)
         cli_doc_add_text(cli, row, "host", node->host);
         cli_doc_add(cli, row, "port", CLI_DOC_NUMBER, node->port);
         cli_doc_add_text(cli, row, "rack", node->rack);
-        cli_doc_add(cli, row, "controller", CLI_DOC_BOOL, node->id == cli->cluster->controller);
+        cli_doc_add(cli, row, "controller", CLI_DOC_BOOL, node->id == cli_names_controller(cli));
     }
 }
 
@@ -60,7 +60,7 @@ enum cli_exit cli_overview_show(struct cli *cli)
     cli_doc_add_text(cli, record, "cluster", cli->cluster->id);
     cli_doc_add_text(cli, record, "asked", slice_text(cli->cluster->bootstrap_name));
     cli_names_show(
-        cli, cli_doc_add(cli, record, "controller", CLI_DOC_NUMBER, cli->cluster->controller));
+        cli, cli_doc_add(cli, record, "controller", CLI_DOC_NUMBER, cli_names_controller(cli)));
     cli_doc_add(cli, record, "topics", CLI_DOC_NUMBER, topic_count);
     cli_doc_add(cli, record, "partitions", CLI_DOC_NUMBER, partitions);
     cli_doc_add(cli, record, "internal_partitions", CLI_DOC_NUMBER, internal);

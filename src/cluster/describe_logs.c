@@ -145,6 +145,10 @@ static void verdict_add(const struct cluster_call *call,
     if (voters) {
         out->voter_count = (int16_t)voters->count;
         out->current_voter_count = (int16_t)cluster_voters_current_count(voters);
+        int32_t leader = call->cluster->quorum.leader_id;
+        bool is_active =
+            leader >= CLUSTER_VOTERS_ID_BASE && out->current_voter_count > out->voter_count / 2;
+        out->controller_node = is_active ? leader - CLUSTER_VOTERS_ID_BASE : -1;
     }
 }
 

@@ -37,6 +37,20 @@ class TlsTest(case.ServerCase):
         self.assertRegex(self.leat("doctor"), "the certificate of .* expires in less than 2 days"
                          f"(?s:.*)0 problems, {3 if leatd.IS_FOUNDED else 1} warning")
 
+    def test_a_failed_handshake_affects_no_other_connection(self):
+        folder = pathlib.Path(self.authority).parent
+        pki.Authority(folder, "unknown").sign("stranger", names="DNS:localhost")
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        context.load_cert_chain(folder / "stranger.pem")
+
+        def serve_once(listener):
+            with listener:
+                self.shake_hands(listener, context)
+        listener = socket.create_server(("127.0.0.1", 0))
+        address = f"localhost:{listener.getsockname()[1]}"
+        threading.Thread(target=serve_once, args=(listener,), daemon=True).start()
+        self.assertIn("0 problems", self.leat("doctor", "--http", address))
+
     def test_flags_replace_the_environment(self):
         self.leat("topic", "list", "-X", "security.protocol=ssl", "-X",
                   f"ssl.ca.location={self.authority}", properties="ssl.ca.location=/none")

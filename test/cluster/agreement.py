@@ -158,6 +158,7 @@ class Agreement:
             self.assertIn(f"1 of {self.status['partitions']} partitions has no leader", text)
             self.assertRegex(
                 text, f"(?m)^{self.status['under_replicated']} partitions are under-replicated")
+            self.assertEqual(len(re.findall(r"(?m)^broker \d+.* is down or fenced$", text)), 1)
             self.assertEqual(len(re.findall("controller at .* is down", text)), self.voters // 3)
 
     def test_a_whole_cluster_has_healthy_metrics(self):

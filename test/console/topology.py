@@ -127,6 +127,9 @@ class Topology(founding.FakeJavaCase):
         self.assertEqual([(row["from"], row["to"]) for row in json.loads(moves.out)], [(3, 1)])
         self.assertIn("neither a broker id nor the name",
                       self.leat("cluster", "leave", "n9", code=command.USAGE))
+        self.until(lambda: re.search(r"(?m)^controller +1$", self.leat(
+            "cluster", "info", "-b", self.members[2].address)))
+        self.assertRegex(self.leat("config", "show", "broker", "n2", "node.id"), r"node.id +2 ")
         self.kill_n3()
         self.assertIn("broker 3 is down",
                       self.leat("cluster", "status", "n3", code=command.NOT_FOUND))

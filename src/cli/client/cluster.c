@@ -88,6 +88,26 @@ static bool next_address(struct slice *rest, struct slice *out)
     return true;
 }
 
+enum err cli_cluster_connect(struct cli *cli, struct cli_ask_address *address, struct cli_conn *out,
+                             struct diag *diag)
+{
+    struct slice rest = slice_text(cli->bootstrap), one;
+    enum err err = cli_conn_connect(address, cli->timeout_ms, out, diag);
+    while (err && next_address(&rest, &one)) {
+        struct cli_ask_address other = {0};
+        struct diag ignored;
+        if (!cli_ask_parse_address(one, address->port, &cli->arena, &other) ||
+            strcmp(other.host, address->host) == 0)
+            continue;
+        other.port = address->port;
+        if (cli_conn_connect(&other, cli->timeout_ms, out, &ignored) == ERR_OK) {
+            address->host = other.host;
+            return ERR_OK;
+        }
+    }
+    return err;
+}
+
 /* Connects to the first bootstrap server that answers. */
 static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
 {

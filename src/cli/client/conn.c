@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/err.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -97,7 +98,8 @@ void cli_conn_close(struct cli_conn *conn)
     *conn = (struct cli_conn){.fd = -1};
 }
 
-/* After an incomplete OpenSSL call, waits for the I/O that the call needs. */
+/* After an incomplete OpenSSL call, waits for the I/O that the call needs. The error queue must
+ * have been empty before the call, or another connection's error would count for this one. */
 static enum err await_tls(const struct cli_conn *conn, int result, int64_t deadline_ms)
 {
     switch (SSL_get_error(conn->ssl, result)) {
@@ -119,6 +121,7 @@ enum err cli_conn_start_tls(struct cli_conn *conn, const struct cli_ask_address 
     conn->ssl = cli_tls_start(address->tls, conn->fd, address->host);
     if (!conn->ssl)
         return ERR_NO_MEMORY;
+    ERR_clear_error();
     while (!err && (result = SSL_do_handshake(conn->ssl)) != 1)
         err = await_tls(conn, result, deadline_ms);
     if (err == ERR_CLOSED)
@@ -131,6 +134,7 @@ enum err cli_conn_start_tls(struct cli_conn *conn, const struct cli_ask_address 
 static enum err send_tls(const struct cli_conn *conn, struct slice bytes, int64_t deadline_ms)
 {
     enum err err = ERR_OK;
+    ERR_clear_error();
     while (!err && bytes.size > 0) {
         int sent = SSL_write(conn->ssl, bytes.data, (int)MIN(bytes.size, READ_SIZE));
         if (sent > 0)
@@ -163,6 +167,8 @@ enum err cli_conn_send(const struct cli_conn *conn, struct slice bytes, int64_t 
 static enum err receive_some(const struct cli_conn *conn, void *data, size_t size,
                              int64_t deadline_ms, size_t *out)
 {
+    if (conn->ssl)
+        ERR_clear_error();
     for (;;) {
         ssize_t got =
             conn->ssl ? SSL_read(conn->ssl, data, (int)size) : recv(conn->fd, data, size, 0);

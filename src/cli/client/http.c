@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cli/client/cluster.h"
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/tls.h"
@@ -69,6 +70,7 @@ static enum cli_exit init(struct cli *cli, enum cli_flag flag, const char *given
                                                     : cli_string(cli, text));
     out->host = address.host;
     out->port = given && *given ? address.port : "8222";
+    out->tries_bootstrap = !given || !*given;
     return CLI_OK;
 }
 
@@ -101,14 +103,27 @@ static enum cli_exit fail_io(const struct cli_http *http, enum err err)
                                                  : err_text(err));
 }
 
+static const char *handshake_fix(const struct cli_http *http)
+{
+    if (http->conn.ssl && SSL_get_verify_result(http->conn.ssl) != X509_V_OK)
+        return "use a host that the certificate names, and its authority in ssl.ca.location";
+    return cli_words(http->cli,
+                     "leatd's https setting enables TLS on this port; if the port has no TLS, add "
+                     "--http http://HOST:%s",
+                     http->port);
+}
+
 static enum cli_exit open_connection(struct cli_http *http)
 {
     struct cli *cli = http->cli;
     struct diag diag = {""};
     struct cli_tls *tls = NULL;
     struct cli_ask_address address = {.host = http->host, .port = http->port};
-    if (cli_conn_connect(&address, cli->timeout_ms, &http->conn, &diag))
+    if (http->tries_bootstrap ? cli_cluster_connect(cli, &address, &http->conn, &diag)
+                              : cli_conn_connect(&address, cli->timeout_ms, &http->conn, &diag))
         return unreachable(http, diag.text);
+    http->host = address.host;
+    http->tries_bootstrap = false;
     if (!http->use_tls)
         return CLI_OK;
     enum cli_exit result = cli_tls_open(cli, &tls);
@@ -117,11 +132,7 @@ static enum cli_exit open_connection(struct cli_http *http)
                           "HTTPS requires TLS settings, but none are given");
     address.tls = tls;
     if (!result && cli_conn_start_tls(&http->conn, &address, cli->timeout_ms, &diag))
-        result = cli_fail(cli, CLI_UNREACHABLE,
-                          cli_words(cli,
-                                    "leatd's https setting enables TLS on this port; if the port "
-                                    "has no TLS, add --http http://HOST:%s",
-                                    http->port),
+        result = cli_fail(cli, CLI_UNREACHABLE, handshake_fix(http),
                           "request to https://%s:%s failed: %s", http->host, http->port, diag.text);
     cli_tls_close(tls);
     return result;

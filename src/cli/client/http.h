@@ -11,6 +11,7 @@ struct cli_http {
     const char *host;
     const char *port;
     const char *authorization; /* value of the Authorization header, or NULL */
+    bool tries_bootstrap;      /* the host may still become any of the bootstrap servers' */
     bool use_tls;
     /* the current response */
     struct cli_conn conn;

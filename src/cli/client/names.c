@@ -22,8 +22,11 @@ static const struct kafka_describe_log_dirs_response_result *fetch(struct cli *c
                                     .response = &response,
                                     .quiet = true};
     bool is_known = cli_cluster_call(cli, &call) == CLI_OK && response.results_count > 0;
-    cli->cluster->names =
-        is_known ? response.results : cli_alloc(cli, 1, sizeof(*response.results));
+    if (!is_known) {
+        response.results = cli_alloc(cli, 1, sizeof(*response.results));
+        kafka_describe_log_dirs_response_result_init(response.results);
+    }
+    cli->cluster->names = response.results;
     return cli->cluster->names;
 }
 
@@ -34,6 +37,12 @@ struct slice cli_names_of(struct cli *cli, int32_t id)
         if (all->node_names[i].node_id == id)
             return all->node_names[i].name;
     return SLICE_NULL;
+}
+
+int32_t cli_names_controller(struct cli *cli)
+{
+    int32_t node = fetch(cli)->controller_node;
+    return node >= -1 ? node : cli->cluster->controller;
 }
 
 static enum cli_exit find(struct cli *cli, const char *name, int32_t *out)

@@ -10,6 +10,9 @@
 
 /* Returns the node's name, or a null slice. */
 struct slice cli_names_of(struct cli *cli, int32_t id);
+/* Returns the node that runs the active controller, or -1. If Leat does not run the controllers,
+ * this is the broker that Metadata names, which only forwards requests to them. */
+int32_t cli_names_controller(struct cli *cli);
 /* Takes a broker id or a name; digits are always an id. */
 enum cli_exit cli_names_parse(struct cli *cli, const char *text, int32_t *out);
 /* Adds the member "name" to the row of a node, if any node has a name. */

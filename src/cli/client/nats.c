@@ -87,8 +87,10 @@ static enum cli_exit open_connection(struct session *session)
     struct diag diag = {""};
     struct cli_tls *tls = NULL;
     struct cli_ask_address address = {.host = session->target.host, .port = session->target.port};
-    if (cli_conn_connect(&address, cli->timeout_ms, &session->conn, &diag))
+    if (session->target.given ? cli_conn_connect(&address, cli->timeout_ms, &session->conn, &diag)
+                              : cli_cluster_connect(cli, &address, &session->conn, &diag))
         return unreachable(session, diag.text);
+    session->target.host = address.host;
     session->deadline_ms = cli_conn_now_ms() + cli->timeout_ms;
     enum err err =
         cli_conn_read_line(&session->conn, session->deadline_ms, session->line, LINE_SIZE_MAX);
