@@ -37,6 +37,20 @@ const char *cluster_verdict_waiting(const struct cluster *cluster)
     return cluster->why.text[0] && !cluster_state_image(cluster) ? cluster->why.text : NULL;
 }
 
+bool cluster_verdict_is_unfenced(const struct cluster *cluster)
+{
+    const struct cluster_image *image = cluster_state_image(cluster);
+    struct kafka_register_broker_record broker;
+    struct arena arena;
+    if (!image || !cluster->lifecycle || !cluster_lifecycle_is_in_image(cluster->lifecycle, image))
+        return false;
+    arena_init(&arena, 0);
+    bool is_unfenced =
+        cluster_image_broker(image, cluster->options.node_id, &arena, &broker) && !broker.fenced;
+    arena_deinit(&arena);
+    return is_unfenced;
+}
+
 const char *cluster_verdict_health(const struct cluster *cluster)
 {
     if (!cluster->voters)

@@ -21,6 +21,8 @@ enum cluster_verdict cluster_verdict_stop(const struct cluster *cluster,
                                           struct cluster_safe_stop *out);
 /* Returns the known reason why the node does not have the cluster's metadata yet, or NULL. */
 const char *cluster_verdict_waiting(const struct cluster *cluster);
+/* Whether the metadata shows this process as an unfenced broker. */
+bool cluster_verdict_is_unfenced(const struct cluster *cluster);
 /* Returns why the node cannot take part in a cluster whose controllers Leat runs, or NULL. */
 const char *cluster_verdict_health(const struct cluster *cluster);
 /* Returns what the node lacks before the next one may be restarted, or NULL. A partition without a

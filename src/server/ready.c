@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "server/ready.h"
 
+#include "cluster/verdict.h"
 #include "lib/base/text.h"
 #include "server/nats.h"
 #include "server/notify.h"
@@ -107,9 +108,39 @@ void server_ready_announce(const struct server_options *options, const struct se
     if (!line.failed)
         options->say(options->arg, line.data);
     text_deinit(&line);
-    if (options->settings->has_kafka_variables)
-        print_kafka_ready(options);
     if (options->settings->is_nats_server && places->nats)
         server_nats_say(options, places);
     server_notify(options, "READY=1");
+}
+
+static void metadata_changed(struct cluster_listener *listener)
+{
+    struct server_ready *ready = CONTAINER_OF(listener, struct server_ready, listener);
+    if (ready->is_said || !cluster_verdict_is_unfenced(ready->cluster))
+        return;
+    ready->is_said = true;
+    print_kafka_ready(ready->options);
+}
+
+void server_ready_open(struct server_ready *ready, const struct server_options *options,
+                       struct cluster *cluster)
+{
+    const struct server_settings_cluster *wanted = &options->settings->cluster;
+    if (!options->settings->has_kafka_variables)
+        return;
+    /* A member that holds no partitions may stay fenced for good. */
+    if (!cluster || wanted->stays_fenced || !wanted->holds_partitions) {
+        print_kafka_ready(options);
+        return;
+    }
+    *ready = (struct server_ready){
+        .options = options, .cluster = cluster, .listener.changed = metadata_changed};
+    cluster_listen(cluster, &ready->listener);
+    metadata_changed(&ready->listener);
+}
+
+void server_ready_close(struct server_ready *ready)
+{
+    if (ready->cluster)
+        list_remove(&ready->listener.node);
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "cluster/cluster.h"
 #include "lib/reactor/conn.h"
 #include "server/server.h"
 
@@ -19,5 +20,18 @@ struct server_places {
     struct listener *registry; /* the schema registry's own port */
 };
 
+/* Holds back the lines of Kafka's images until a cluster's node is unfenced. */
+struct server_ready {
+    const struct server_options *options;
+    struct cluster *cluster; /* NULL: nothing is held back */
+    struct cluster_listener listener;
+    bool is_said;
+};
+
 void server_ready_announce(const struct server_options *options,
                            const struct server_places *places);
+/* Prints the lines that tools for Kafka's images wait for, at once if cluster is NULL. */
+void server_ready_open(struct server_ready *ready, const struct server_options *options,
+                       struct cluster *cluster);
+/* Also accepts a zeroed struct. */
+void server_ready_close(struct server_ready *ready);

@@ -200,12 +200,15 @@ static enum err open_kafka_listener(struct server *server,
                                     const struct server_kafka_listener *wanted, struct diag *diag)
 {
     struct listener **out = &server->listeners[server->listener_count];
+    const struct server_settings_cluster *cluster = &server->options.settings->cluster;
     struct server_address address = wanted->address;
     struct kafka_listener_options options = {
         .name = wanted->name,
         .address = &address.socket,
         .advertised_host = wanted->advertised_host,
         .advertised_port = wanted->advertised_port,
+        /* The other nodes find the replication port where they find the routes. */
+        .has_both_families = cluster->is_self_managed && !strcmp(wanted->name, cluster->between),
     };
     enum err err = server_address_resolve(&address, server->options.os, diag);
     options.address_size = address.socket_size;
@@ -479,6 +482,7 @@ static void say_ready(struct server *server)
 {
     struct server_places places = places_of(server);
     server_ready_announce(&server->options, &places);
+    server_ready_open(&server->ready, &server->options, server->cluster);
 }
 
 static enum err listeners_each(struct server *server, enum err (*act)(struct listener *listener))
@@ -674,6 +678,7 @@ bool server_close(struct server *server)
     if (!server_http_close(&server->http))
         return false;
     server_routes_close(&server->routes);
+    server_ready_close(&server->ready);
     server_in_sync_close(&server->in_sync);
     mqtt_close(server->mqtt);
     cluster_close(server->cluster);

@@ -10,6 +10,7 @@
 #include "server/certs/tls_reload.h"
 #include "server/http.h"
 #include "server/in_sync.h"
+#include "server/ready.h"
 #include "server/reload.h"
 #include "server/routes.h"
 #include "server/server.h"
@@ -41,6 +42,7 @@ struct server {
     struct repair *repair;       /* NULL unless the node holds cluster partitions */
     struct server_setup *setup;  /* NULL unless Leat runs the controllers */
     struct server_in_sync in_sync;
+    struct server_ready ready;
     struct nats *nats;
     struct jetstream *jetstream;    /* NULL: off */
     struct listener *nats_listener; /* NULL: none */

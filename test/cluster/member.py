@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 import http.client
 import json
+import os
 import pathlib
 import ssl
 import tempfile
 import unittest
+from unittest import mock
 
 from lib import api
 from lib import case
@@ -91,6 +93,15 @@ class MemberTest(unittest.TestCase):
         self.assertEqual({each["id"]: each["fenced"] for each in report["brokers"]}[7], True)
         self.assertEqual([each["name"] for each in report["topics"] if each["name"] == "t"], ["t"])
         self.assertEqual(report["partition_count"], len(report["partitions"]))
+
+    def test_prints_the_line_of_kafkas_images_when_unfenced(self):
+        self.enterContext(mock.patch.dict(os.environ, KAFKA_NUM_PARTITIONS="1"))
+        member = self.member(start=False, member="broker")
+        member.args.append("--kafka-env")
+        member.start()
+        case.eventually(lambda: "Kafka Server started" in member.tail(), 20 * leatd.SLOWER,
+                        what=member.tail)
+        self.assertFalse(self.controller.is_fenced)
 
     def client(self, member):
         client = api.Client(member.port)

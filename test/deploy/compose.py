@@ -54,6 +54,8 @@ class ComposeTest(features.Case):
         other = features.Node("leat:29092", "leat:4222", "", "leat:8081")
         self.assertEqual(self.leat(other, "consume", "orders", "-e", "-q"), "kafka\nnats\n")
         self.assertIn("orders-value", self.http(other, "leat:8081/subjects"))
+        self.assertIn("42", self.inside(
+            f"leat sql -b {hosts.GATEWAY}:9092,127.0.0.1:9092 'SELECT 42'"), "the second host")
         prefix = "docker compose exec leat "
         self.assertIn("hello\n", self.inside(
             declared.block("containers.md", prefix).replace(prefix, "")))
@@ -100,6 +102,11 @@ class ComposeTest(features.Case):
         for number, settings in enumerate(self.found(declared.compose(KRAFT)), 1):
             self.assertIn("bootstrap.servers=kafka-1:6223,kafka-2:6223,kafka-3:6223\n", settings)
             self.assertIn(f"\nnode.id={1000000 + number}\n", settings)
+        # No controller runs, so no node is unfenced.
+        self.assertNotIn("Kafka Server started", self.hosts[0].log())
+        if pathlib.Path("/proc/net/if_inet6").exists():
+            self.assertRegex(run(*self.hosts[0].enter, "cat", "/proc/net/tcp6"),
+                             f" 0{{32}}:{6224:04X} ", "replication accepts IPv6, as the routes do")
 
     def test_kraft_nodes_with_a_file(self):
         containers = declared.compose(KRAFT)
@@ -111,6 +118,31 @@ class ComposeTest(features.Case):
         for settings in self.found(containers):
             self.assertIn("protocol.map=CONTROLLER:SASL_PLAINTEXT\n", settings)
         self.until(lambda: "schema registry on 0.0.0.0:8081" in self.hosts[0].log())
+
+
+class VolumeTest(features.Case):
+
+    def check(self, prepare):
+        """Returns what the image's script would use, after these commands in a fresh /var/lib."""
+        return run("unshare", "--mount", "sh", "-ec", f"""
+            mount -t tmpfs none /var/lib; mkdir -p /var/lib/leat /var/lib/kafka/data
+            cd /var/lib/leat; ln -s "$1" leatd; {prepare}
+            PATH=$PWD:$PATH sh "$2" --check 2>&1""", "sh", os.path.abspath(leatd.BINARY),
+                   str(ROOT / "etc/image/run.sh"), env={"PATH": os.environ["PATH"]})
+
+    def test_the_data_goes_to_the_volume_of_a_kafka_image(self):
+        volume = "mount -t tmpfs none /var/lib/kafka/data"
+        for prepare, data, warns in (
+                ("", "./leat-data", False),
+                (volume, "/var/lib/kafka/data", False),
+                ("mount -t tmpfs none /var/lib/kafka", "/var/lib/kafka/data", False),
+                (f"{volume}; export KAFKA_LOG_DIRS=/var/lib/leat/a", "/var/lib/leat/a", False),
+                (f"{volume}; mkdir leat-data", "./leat-data", True),
+                (f"{volume}; touch /var/lib/kafka/data/meta.properties", "./leat-data", True)):
+            with self.subTest(prepare):
+                output = self.check(prepare or "true")
+                self.assertRegex(output, rf"(?m)^data +{re.escape(data)} ")
+                self.assertEqual("is not used, because" in output, warns)
 
 
 class KraftSettingsTest(features.Case):
