@@ -104,11 +104,28 @@ components:
             required: [pieces]
             properties: {pieces: {type: integer, description: The number of messages.}}
     JetStream: &jetstream
-      description: The reply of the JetStream API. With status 400 or 403, it has `error`.
+      description: The reply of the JetStream API.
       content:
         application/json:
           schema: {type: object, required: [type], properties: {type: *string},
                    additionalProperties: true}
+    JetStreamFailure: &refusal
+      description: >-
+        JetStream has refused the request, and `error` has its `code` and `description`. If the
+        request was refused earlier, `error` has a `message`.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [error]
+            additionalProperties: true
+            properties:
+              type: *string
+              error:
+                type: object
+                properties: {code: *integer, err_code: *integer, description: *string,
+                             message: *string}
+        text/plain: {schema: *string}
     Kafka: &kafka
       description: A Kafka response without its length. Its error codes do not change the status.
       content: {application/octet-stream: {}}
@@ -347,7 +364,8 @@ paths:
         - *headers
         - {name: hex_headers, in: query, schema: *string,
            description: 'Entries of the form "NAME:VALUE," or "NAME," in hexadecimal.'}
-        - {name: delete, in: query, schema: {const: 1}, description: Writes a null value.}
+        - {name: delete, in: query, schema: &switch {enum: [0, 1, false, true]},
+           description: Writes a null value.}
       requestBody:
         description: The value, of any media type.
         content: {'*/*': {example: '{"total":12,"card":"4111111111111111"}'}}
@@ -644,7 +662,7 @@ paths:
       requestBody:
         content:
           application/json: {schema: {type: object}, example: {name: ALERTS, subjects: [alerts.>]}}
-      responses: {'200': *jetstream, default: *failure}
+      responses: {'200': *jetstream, '400': *refusal, '403': *refusal, default: *failure}
   /api/v1/jetstream/describe:
     post:
       operationId: jetstreamDescribe
@@ -660,7 +678,7 @@ paths:
           schema: *string
           example: STREAM.INFO.ALERTS
       requestBody: {content: {application/json: {schema: {type: object}, example: {}}}}
-      responses: {'200': *jetstream, default: *failure}
+      responses: {'200': *jetstream, '400': *refusal, '403': *refusal, default: *failure}
   /api/v1/publish/nats:
     post:
       operationId: publish
@@ -670,7 +688,7 @@ paths:
         - {name: subject, in: query, required: true, schema: *string, example: alerts.disk,
            description: 'It must not begin with $, or belong to a topic that is not a stream.'}
         - *headers
-        - {name: wait, in: query, schema: {const: 1}, example: 1,
+        - {name: wait, in: query, schema: *switch, example: 1,
            description: 'Waits for the first reply, such as the acknowledgement of a stream.'}
       requestBody:
         description: The payload, of any media type.
@@ -976,8 +994,8 @@ paths:
         default:
           description: >-
             The node is not healthy (503), what was named does not exist (404), or the query is
-            invalid (400).
-          content: {application/json: {schema: *health}}
+            invalid (400). As in nats-server, the JSON of the last two is declared as plain text.
+          content: {application/json: {schema: *health}, text/plain: {schema: *string}}
   /metrics:
     get:
       operationId: metrics

@@ -224,12 +224,16 @@ class Console(unittest.TestCase):
         publish = url + "api/v1/publish?topic=KV_prices"
         self.assertEqual(status(publish + "&key=pear", b"7"), 200)
         self.assertEqual(status(publish + "&key=apple&delete=1", b""), 200)
+        self.assertEqual(status(publish + "&key=plum&delete=true", b"7"), 200)
+        self.assertEqual(status(publish + "&key=pear&delete=yes", b""), 400)
+        self.assertEqual(status(url + "api/v1/publish/nats?subject=a&wait=yes", b""), 400)
         self.assertEqual(status(publish + "&key=two%20words", b"7"), 400)
         self.assertEqual(status(publish, b"7"), 400, "a key is needed")
         with jetstream.Client(server.nats_port) as client:
             get = "$JS.API.DIRECT.GET.KV_prices.$KV.prices."
             self.assertEqual(client.request(get + "pear").data, b"7")
-            self.assertEqual(client.request(get + "apple").header("KV-Operation"), "DEL")
+            for key in "apple", "plum":
+                self.assertEqual(client.request(get + key).header("KV-Operation"), "DEL")
 
     def test_reasons(self):
         """The console gives the same explanations as leat, word for word."""

@@ -192,6 +192,16 @@ class ServerTest(unittest.TestCase):
                 self.check(operation, response, *STATUSES.get(name, [200]))
                 leatd.settle()
 
+    def test_refusals(self):
+        for name, values, status in (
+                ("jetstreamDescribe", {"api": "STREAM.INFO.NONE"}, 400),
+                ("jetstreamAlter", {"api": "STREAM.DELETE.NONE", "body": {}}, 400),
+                ("kafkaDescribe", {"body": b"\0\x0f\0\0\0\0\0\1\0\0\0\0\0\5"}, 400),
+                ("health", {"account": None}, 400),
+                ("health", {"stream": "NONE"}, 404)):
+            with self.subTest(name, status=status):
+                self.check(OPERATIONS[name], self.call(OPERATIONS[name], values), status)
+
     def present(self):
         return [operation for operation in OPERATIONS.values()
                 if leatd.IS_FOUNDED or not operation.get("x-cluster")]

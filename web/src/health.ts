@@ -19,14 +19,16 @@ export function troublesOf(metrics: Metric[]): Trouble[] {
   const lacksController = one('cluster_controller_missing')
   const offline = one('partitions_offline')
   const belowMinimum = one('partitions_under_min_isr')
-  const fenced = one('cluster_nodes_fenced')
+  // Only a controller fences a node, so without one the count is too low.
+  const fenced = lacksController ? 0 : one('cluster_nodes_fenced')
   const behind = lacksController ? 0 : one('cluster_voters_behind')
   const thin = one('partitions_under_replicated')
   const all: [count: number, title: string, words: string, isBad: boolean][] = [
     [
       lacksController,
       'No controller is active',
-      'Leaders cannot be elected, and the state on this page may be out of date.',
+      'Leaders cannot be elected, and the state on this page may be out of date. ' +
+        'Start the nodes that are down.',
       true,
     ],
     [offline, `${have(offline, 'partition')} no leader`, 'Reads and writes there fail.', true],
@@ -39,7 +41,8 @@ export function troublesOf(metrics: Metric[]): Trouble[] {
     [
       fenced,
       `${are(fenced, 'node')} down or fenced`,
-      `${count(one('cluster_nodes') - fenced)} of ${count(one('cluster_nodes'))} are active.`,
+      `${count(one('cluster_nodes') - fenced)} of ${count(one('cluster_nodes'))} are active. ` +
+        `Start ${fenced === 1 ? 'it' : 'them'} again.`,
       false,
     ],
     [behind, `${are(behind, 'controller')} down or behind`, 'Do not stop another one.', false],

@@ -126,6 +126,16 @@ bool admin_http_query(struct slice query, const char *name, struct slice *out)
     return false;
 }
 
+bool admin_http_flag(struct slice query, const char *name, bool *out_is_on)
+{
+    struct slice value;
+    if (!admin_http_query(query, name, &value))
+        value = SLICE_LITERAL("");
+    *out_is_on = slice_equal_text(value, "1") || slice_equal_text(value, "true");
+    return *out_is_on || value.size == 0 || slice_equal_text(value, "0") ||
+           slice_equal_text(value, "false");
+}
+
 static int hex_digit(uint8_t byte)
 {
     if (byte >= '0' && byte <= '9')

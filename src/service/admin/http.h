@@ -29,6 +29,8 @@ NODISCARD enum err admin_http_parse(struct slice input, struct admin_http_reques
 struct slice admin_http_field(const struct admin_http_request *request, const char *name);
 /* The value of name in a query, as written; false: it is not there. */
 bool admin_http_query(struct slice query, const char *name, struct slice *out);
+/* Reads a switch: 1 or true, or else 0, false, empty or absent. Returns false for another value. */
+NODISCARD bool admin_http_flag(struct slice query, const char *name, bool *out_is_on);
 /* What a value of a query means: %XX is a byte, '+' a blank. out has room for text.size bytes;
  * false:
  * '%' without two digits. */

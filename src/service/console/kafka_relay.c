@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/endian.h"
+#include "lib/wire/kafka_codecs.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_frame.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
@@ -62,6 +63,26 @@ static bool has_only_topic_settings(const struct wire_kafka_frame *frame)
     return is_fine;
 }
 
+/* The Kafka front end answers a malformed request by closing the connection. A request that only
+ * exceeds the arena here is left to it. */
+static bool is_malformed(const struct wire_kafka_frame *frame)
+{
+    const struct kafka_codec *codec = NULL;
+    for (size_t i = 0; i < kafka_codecs_count; i++)
+        if (kafka_codecs[i]->key == frame->api->key && !kafka_codecs[i]->is_response)
+            codec = kafka_codecs[i];
+    CHECK(codec);
+    struct arena arena;
+    arena_init(&arena, ARENA_SIZE_MAX);
+    void *request = arena_alloc(&arena, codec->size);
+    enum err err = request
+                       ? wire_kafka_codec_decode(codec, frame->body,
+                                                 frame->header.request_api_version, &arena, request)
+                       : ERR_NO_MEMORY;
+    arena_deinit(&arena);
+    return err && err != ERR_NO_MEMORY;
+}
+
 /* Returns NULL if the frame is not a request that this route relays. */
 static const struct relayed_api *api_of(struct slice bytes, bool is_change)
 {
@@ -71,7 +92,7 @@ static const struct relayed_api *api_of(struct slice bytes, bool is_change)
         return NULL;
     for (size_t i = 0; i < COUNT_OF(apis); i++)
         if (apis[i].key == frame.api->key && apis[i].is_change == is_change)
-            return has_only_topic_settings(&frame) ? &apis[i] : NULL;
+            return has_only_topic_settings(&frame) && !is_malformed(&frame) ? &apis[i] : NULL;
     return NULL;
 }
 

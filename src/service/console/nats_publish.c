@@ -179,8 +179,13 @@ static void start(struct publish *publish, bool waits)
 
 void console_nats_publish(void *arg, struct slice query, struct admin_call *call)
 {
+    bool waits;
+    if (!admin_http_flag(query, "wait", &waits)) {
+        admin_refuse(call, 400, "The parameter wait must be 1 or 0.");
+        return;
+    }
     struct publish *publish = calloc(1, sizeof(*publish));
-    struct slice headers, wait = SLICE_NULL;
+    struct slice headers;
     if (!publish) {
         console_fail(call, ERR_NO_MEMORY, "");
         return;
@@ -200,6 +205,5 @@ void console_nats_publish(void *arg, struct slice query, struct admin_call *call
         publish_free(publish);
         return;
     }
-    (void)admin_http_query(query, "wait", &wait);
-    start(publish, slice_equal_text(wait, "1"));
+    start(publish, waits);
 }

@@ -127,20 +127,22 @@ static void read_request(struct rest_writer *writer, struct slice query)
 {
     struct params *params = arena_alloc(&writer->arena, sizeof(*params));
     uint8_t *memory = arena_alloc(&writer->arena, query.size + 1);
-    struct slice topic, deletes;
+    struct slice topic;
+    bool deletes;
     if (!params || !memory) {
         rest_writer_refuse(writer, 503, err_text(ERR_NO_MEMORY));
         return;
     }
     params->record = (struct rest_record){.record.timestamp_ms = -1, .partition = -1};
     params->headers.count = 0;
-    if (!admin_http_query(query, "delete", &deletes) || !slice_equal_text(deletes, "1"))
+    bool is_valid = admin_http_flag(query, "delete", &deletes);
+    if (!deletes)
         params->record.record.value = admin_body(writer->call);
     writer->records = &params->record;
     writer->count = 1;
     const char *error = parse_params(query, memory, params, &topic);
-    if (error)
-        rest_writer_refuse(writer, 400, error);
+    if (error || !is_valid)
+        rest_writer_refuse(writer, 400, error ? error : "The parameter delete must be 1 or 0.");
     else if (rest_writer_open(writer, topic) && rest_writer_check(writer))
         rest_writer_refuse(writer, params->record.status, params->record.error);
 }
