@@ -121,6 +121,7 @@ class RowsTest(Readers, tables.RowsTest):
         if JARS:
             rows = self.java_rows({"type": "gt-eq", "term": "n", "value": 499})
             self.assertEqual(sorted(row[2] for row in rows), [499, 500, 501, 502])
+        self.assertEqual(table.inspect.entries().num_rows, 503)
         old = table.snapshots()[0].snapshot_id
         self.assertEqual(table.scan(snapshot_id=old).to_arrow().num_rows, 404)
         self.assertEqual(self.duckdb().sql(

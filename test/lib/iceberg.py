@@ -96,10 +96,11 @@ def page_values(source, element):
 
 
 def parquet_columns(data):
-    """Returns the physical values by field id."""
+    """Returns the physical values and the sizes of the columns, by field id."""
     assert data[:4] == data[-4:] == b"PAR1"
     footer = Input(data[-8 - int.from_bytes(data[-8:-4], "little"):]).thrift()
     columns = {element[9]: [] for element in footer[2][1:]}
+    sizes = dict.fromkeys(columns, 0)
     for group in footer[4]:
         for element, chunk in zip(footer[2][1:], group[1], strict=True):
             meta, values = chunk[3], []
@@ -109,7 +110,8 @@ def parquet_columns(data):
             assert (len(values), values.count(None)) == (group[3], meta[12][3])
             check_bounds(values, meta[12].get(6), meta[12].get(5))
             columns[element[9]] += values
-    return columns
+            sizes[element[9]] += meta[7]
+    return columns, sizes
 
 
 def check_bounds(values, low, high):
@@ -179,7 +181,9 @@ class Table:
         for file in self.files(snapshot):
             data = self.get(file["file_path"])
             assert len(data) == file["file_size_in_bytes"]
-            columns = parquet_columns(data)
+            columns, sizes = parquet_columns(data)
+            assert [each["value"] for each in file["column_sizes"]] == [
+                sizes[each["key"]] for each in file["value_counts"]]
             for low, high in zip(file["lower_bounds"], file["upper_bounds"], strict=True):
                 check_bounds(columns[low["key"]], low["value"], high["value"])
             for nulls in file["null_value_counts"]:

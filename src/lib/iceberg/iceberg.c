@@ -23,6 +23,13 @@ static int64_t time_next(const struct iceberg_table *table)
     return MAX(now_ms, table->metadata.updated_ms + 1);
 }
 
+void iceberg_add_current(const struct iceberg_table *table, struct text *out)
+{
+    struct iceberg_metadata metadata = table->metadata;
+    metadata.omitted_count = metadata.snapshot_count - (metadata.snapshot_count > 0);
+    iceberg_metadata_add(&metadata, out);
+}
+
 enum err iceberg_upload(struct iceberg_table *table, const struct parquet_file *content,
                         struct iceberg_file *file)
 {

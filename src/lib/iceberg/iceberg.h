@@ -36,6 +36,7 @@ struct iceberg_metadata {
     struct iceberg_snapshot
         *snapshots; /* the current one is the last; there is room for one more */
     size_t snapshot_count;
+    size_t omitted_count; /* so many of the oldest are written only to the snapshot log */
     /* from the summary of the current snapshot */
     struct uuid file_writer;
     int64_t file_id;
@@ -69,6 +70,8 @@ void iceberg_deinit(struct iceberg_table *table);
 NODISCARD enum err iceberg_load(struct iceberg_table *table);
 /* Appends the URL of the loaded version. */
 void iceberg_add_location(const struct iceberg_table *table, struct text *out);
+/* Appends the JSON of the loaded version without its earlier snapshots. */
+void iceberg_add_current(const struct iceberg_table *table, struct text *out);
 /* Gives the columns the ids that they have in the loaded version, or new ones. */
 NODISCARD enum err iceberg_assign(struct iceberg_table *table, struct parquet_column *columns,
                                   size_t count);

@@ -43,6 +43,7 @@ static const char entry_schema[] = RECORD("manifest_entry",
         FIELD(102, "partition", RECORD("r102", "")) ","
         FIELD(103, "record_count", LONG) ","
         FIELD(104, "file_size_in_bytes", LONG) ","
+        OPTIONAL(108, "column_sizes", MAP(117, 118, LONG)) ","
         OPTIONAL(109, "value_counts", MAP(119, 120, LONG)) ","
         OPTIONAL(110, "null_value_counts", MAP(121, 122, LONG)) ","
         OPTIONAL(125, "lower_bounds", MAP(126, 127, BYTES)) ","
@@ -159,13 +160,15 @@ static bool bytes_take(struct slice *rest, struct slice *out)
     return true;
 }
 
-static bool header_take(struct slice *rest)
+/* Records of another schema cannot be copied. */
+static bool header_take(struct slice *rest, const char *schema)
 {
     struct slice key, value;
     if (!literal_take(rest, SLICE_LITERAL(MAGIC)))
         return false;
     while (one_take(rest))
-        if (!bytes_take(rest, &key) || !bytes_take(rest, &value))
+        if (!bytes_take(rest, &key) || !bytes_take(rest, &value) ||
+            (slice_equal_text(key, "avro.schema") && !slice_equal_text(value, schema)))
             return false;
     return literal_take(rest, SLICE_LITERAL("\0" MARKER));
 }
@@ -178,7 +181,7 @@ static bool block_take(struct slice *rest, struct slice *out_record)
 
 /* --- manifests -------------------------------------------------------------------------------- */
 
-enum metric { METRIC_VALUES, METRIC_NULLS, METRIC_LOW, METRIC_HIGH, METRIC_COUNT };
+enum metric { METRIC_SIZES, METRIC_VALUES, METRIC_NULLS, METRIC_LOW, METRIC_HIGH, METRIC_COUNT };
 
 static void metric_add(const struct parquet_file *content, enum metric metric, struct text *out)
 {
@@ -198,6 +201,8 @@ static void metric_add(const struct parquet_file *content, enum metric metric, s
         le64_put(bound, (uint64_t)(metric == METRIC_LOW ? statistics->low : statistics->high));
         if (metric >= METRIC_LOW)
             bytes_add(out, slice_make(bound, content->columns[i].type == PARQUET_DATE ? 4 : 8));
+        else if (metric == METRIC_SIZES)
+            number_add(out, statistics->size);
         else
             number_add(out, metric == METRIC_NULLS ? statistics->null_count : content->row_count);
     }
@@ -206,7 +211,7 @@ static void metric_add(const struct parquet_file *content, enum metric metric, s
 
 void iceberg_manifest_add_metrics(const struct parquet_file *content, struct text *out)
 {
-    for (enum metric metric = METRIC_VALUES; metric < METRIC_COUNT; metric++)
+    for (enum metric metric = METRIC_SIZES; metric < METRIC_COUNT; metric++)
         metric_add(content, metric, out);
 }
 
@@ -250,7 +255,7 @@ enum err iceberg_manifest_add(const struct iceberg_manifest_change *change, stru
     number_pair_add(out, "partition-spec-id", 0);
     pair_add(out, "content", SLICE_LITERAL("data"));
     header_end(out);
-    if (count > 0 && !header_take(&previous))
+    if (count > 0 && !header_take(&previous, entry_schema))
         return ERR_CORRUPT;
     for (int64_t i = 0; i < count; i++) {
         struct slice record;
@@ -301,7 +306,7 @@ enum err iceberg_manifest_add_list(const struct iceberg_manifest_change *change,
     header_end(out);
     if (sequence == 1)
         return list_entry_add(change, out);
-    if (!header_take(&previous))
+    if (!header_take(&previous, list_schema))
         return ERR_CORRUPT;
     const uint8_t *full = previous.data;
     for (int64_t i = 0; i < (sequence - 1) / ICEBERG_MANIFEST_FILES; i++)

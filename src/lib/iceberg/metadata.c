@@ -223,7 +223,7 @@ void iceberg_metadata_add_snapshot(const struct iceberg_metadata *metadata,
 static void history_add(struct json_writer *w, const struct iceberg_metadata *metadata)
 {
     json_array(w, "snapshots");
-    for (size_t i = 0; i < metadata->snapshot_count; i++)
+    for (size_t i = metadata->omitted_count; i < metadata->snapshot_count; i++)
         json_raw(w, NULL, metadata->snapshots[i].json);
     json_end(w);
     json_array(w, "snapshot-log");

@@ -209,6 +209,7 @@ static void group_end(struct parquet_writer *writer)
         text_add(&writer->file, text_slice(&chunk->pages));
         writer->file.failed |= chunk->pages.failed;
         plain_size += chunk->plain_size;
+        writer->statistics[i].size += (int64_t)chunk->pages.size;
         writer->statistics[i].null_count += chunk->statistics.null_count;
         if (chunk->statistics.has_bounds)
             bounds_extend(&writer->statistics[i], chunk->statistics.low, chunk->statistics.high);

@@ -37,6 +37,7 @@ struct parquet_value {
 };
 
 struct parquet_statistics {
+    int64_t size; /* of the column's pages in the file */
     int64_t null_count;
     bool has_bounds;
     int64_t low;

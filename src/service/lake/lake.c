@@ -20,6 +20,9 @@ static const char config[] =
     "/{namespace}/tables\",\"GET " NAMESPACES "/{namespace}/tables/{table}\",\"HEAD " NAMESPACES
     "/{namespace}/tables/{table}\"]}";
 
+static const char no_oauth[] = "{\"error\":\"unsupported_grant_type\",\"error_description\":\"This "
+                               "catalogue issues no tokens. Use basic authentication.\"}";
+
 struct request {
     struct lake *lake;
     struct list node;
@@ -29,6 +32,7 @@ struct request {
     char name[BROKER_TOPIC_NAME_SIZE_MAX + 1]; /* of the table */
     struct text names;                         /* of a listing; each ends with a NUL */
     size_t charged_size;
+    bool wants_refs; /* only the snapshot of the branch main */
 };
 
 /* --- responses -------------------------------------------------------------------------------- */
@@ -106,19 +110,22 @@ static void names_respond(const struct request *request)
 
 static void table_respond(const struct request *request)
 {
-    struct text text = {0}, location = {0};
+    struct text text = {0}, location = {0}, current = {0};
     struct json_writer *w = JSON_WRITER(&text, JSON_PLAIN);
     if (request->table.version == 0) {
         refuse(request->call, 404, "NoSuchTableException", "There is no such table.");
         return;
     }
     iceberg_add_location(&request->table, &location);
+    if (request->wants_refs)
+        iceberg_add_current(&request->table, &current);
     json_object(w, NULL);
     json_string(w, "metadata-location", text_slice(&location));
-    json_raw(w, "metadata", text_slice(&request->table.json));
+    json_raw(w, "metadata", text_slice(current.size > 0 ? &current : &request->table.json));
     json_raw(w, "config", SLICE_LITERAL("{}"));
     json_end(w);
-    text.failed |= location.failed;
+    text.failed |= location.failed || current.failed;
+    text_deinit(&current);
     text_deinit(&location);
     respond_with(request->call, &text);
 }
@@ -177,8 +184,10 @@ static void request_done(struct tier_job *job)
 }
 
 /* Loads the table, or lists all if the name is empty. */
-static void request_start(struct lake *lake, struct admin_call *call, struct slice name)
+static void request_start(struct lake *lake, struct admin_call *call, struct slice name,
+                          struct slice query)
 {
+    struct slice snapshots;
     struct request *request =
         lake->request_count < REQUESTS_MAX ? calloc(1, sizeof(*request)) : NULL;
     if (!request) {
@@ -192,6 +201,8 @@ static void request_start(struct lake *lake, struct admin_call *call, struct sli
                                           .budget = reactor_budget(core_reactor(lake->core)),
                                           .url = lake->bucket->url,
                                           .name = request->name}};
+    request->wants_refs =
+        admin_http_query(query, "snapshots", &snapshots) && slice_equal_text(snapshots, "refs");
     CHECK(name.size < sizeof(request->name));
     memcpy(request->name, name.data, name.size);
     list_push_back(&lake->requests, &request->node);
@@ -215,14 +226,15 @@ static size_t path_split(struct slice path, struct slice *out)
 }
 
 /* No character of a valid name is escaped in a path. */
-static void table_serve(struct lake *lake, struct admin_call *call, struct slice name)
+static void table_serve(struct lake *lake, struct admin_call *call, struct slice name,
+                        struct slice query)
 {
     if (broker_topic_name_validate(name) != BROKER_TOPIC_NAME_OK)
         refuse(call, 404, "NoSuchTableException", "There is no such table.");
     else if (!may_read(lake, call, name))
         refuse(call, 403, "ForbiddenException", "Your user needs Read on the name of the table.");
     else
-        request_start(lake, call, name);
+        request_start(lake, call, name, query);
 }
 
 static void serve(void *arg, struct slice query, struct admin_call *call)
@@ -231,26 +243,32 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
     size_t count = path_split(admin_rest(call), path);
     bool has_namespace = !broker_tenant_is(admin_principal(call));
     bool has_parent = admin_http_query(query, "parent", &parent) && parent.size > 0;
-    if (admin_method(call) != ADMIN_GET)
+    if (slice_equal_text(admin_rest(call), "/oauth/tokens"))
+        admin_answer_with(
+            call, &(struct admin_http_head){.status = 400, .content_type = "application/json"},
+            SLICE_LITERAL(no_oauth));
+    else if (admin_method(call) != ADMIN_GET)
         refuse(call, 403, "ForbiddenException", "This catalogue is read-only.");
     else if (count == 1 && slice_equal_text(path[0], "config"))
         respond(call, SLICE_LITERAL(config));
     else if (count > SEGMENTS_MAX || !slice_equal_text(path[0], "namespaces") ||
              (count > 2 && !slice_equal_text(path[2], "tables")))
         refuse(call, 404, "NotFoundException", "The catalogue has no such path.");
-    else if (count == 1)
-        respond(call, has_namespace && !has_parent
+    else if (count == 1 && !has_parent)
+        respond(call, has_namespace
                           ? SLICE_LITERAL("{\"namespaces\":[[\"" ICEBERG_NAMESPACE "\"]]}")
                           : SLICE_LITERAL("{\"namespaces\":[]}"));
-    else if (!has_namespace || !slice_equal_text(path[1], ICEBERG_NAMESPACE))
+    else if (!has_namespace || !slice_equal_text(count == 1 ? parent : path[1], ICEBERG_NAMESPACE))
         refuse(call, 404, "NoSuchNamespaceException", "There is no such namespace.");
+    else if (count == 1)
+        respond(call, SLICE_LITERAL("{\"namespaces\":[]}"));
     else if (count == 2)
         respond(call,
                 SLICE_LITERAL("{\"namespace\":[\"" ICEBERG_NAMESPACE "\"],\"properties\":{}}"));
     else if (count == 3)
-        request_start(arg, call, SLICE_LITERAL(""));
+        request_start(arg, call, SLICE_LITERAL(""), query);
     else
-        table_serve(arg, call, path[3]);
+        table_serve(arg, call, path[3], query);
 }
 
 void lake_init(struct lake *lake, struct reactor *reactor, struct tier_pool *pool,
