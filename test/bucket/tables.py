@@ -214,6 +214,22 @@ class RowsTest(TableCase):
         self.assertEqual(self.rows('SELECT n FROM "lake.dead" ORDER BY n'),
                          [{"n": 1.5}, {"n": "x"}])
 
+    def test_malformed_json_is_a_dead_letter(self):
+        self.make_topic()
+        self.rows("CREATE SOURCE orders (n INTEGER)")
+        self.send([b'{"n":2', b"{bad", b'{"n":nul}', b'{"n":3}}', b"{}", b'\xef\xbb\xbf{"n":1}\n'])
+        self.create("SELECT n FROM orders")
+        self.until(state="running", records_out=2, dead_letters=4)
+        self.assert_rows([(1,), (None,)])
+
+    def test_booleans_in_strings_and_huge_reals(self):
+        self.make_topic()
+        self.rows("CREATE SOURCE orders (b BOOLEAN, r REAL)")
+        self.send([b'{"b":"true","r":1e999}', b'{"b":"false","r":-1e400}', b'{"b":"maybe"}'])
+        self.create("SELECT b, r FROM orders")
+        self.until(state="running", records_out=2, dead_letters=1)
+        self.assert_rows([(True, float("inf")), (False, float("-inf"))])
+
     def test_columns_are_added_and_dropped(self):
         self.make_topic()
         self.rows("CREATE SOURCE orders (a INTEGER, b TEXT, c INTEGER)")
@@ -414,6 +430,23 @@ class FaultsTest(TableCase):
 
 
 class SampleTest(TableCase):
+    def write(self):
+        """`tables.py SampleTest.write` has written the sample."""
+        self.make_topic()
+        self.create()
+        self.commit()
+        self.bucket.fault = lambda method, key: (
+            503 if method == "PUT" and "/manifest-" in key else None)
+        self.send(2)
+        self.until(state="retrying")
+        self.server.kill()
+        for name, data in self.bucket.objects.items():
+            (self.server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.server.folder / "bucket" / name).write_bytes(data)
+        with tarfile.open(SAMPLE, "w:xz") as archive:
+            for name in ("data", "bucket"):
+                archive.add(self.server.folder / name, name)
+
     def test_the_stored_sample_continues(self):
         """The server of the sample was killed when its second file was chosen but not appended."""
         self.server.kill()
@@ -484,7 +517,12 @@ class CatalogueTest(TableCase):
         self.make_topic()
         self.create()
         self.commit()
+        self.commit()
         table = self.table()
+        body = self.catalogue("namespaces/default/tables/t?snapshots=refs")[1]
+        self.assertEqual(body["metadata"], table.metadata | {"snapshots": table.snapshots[-1:]})
+        code, body = self.catalogue("oauth/tokens", "POST")
+        self.assertEqual((code, body["error"]), (400, "unsupported_grant_type"))
         self.assertEqual(self.catalogue("config?warehouse=x")[1]["overrides"], {})
         for path, body in (
                 ("namespaces", {"namespaces": [["default"]]}),
@@ -500,6 +538,7 @@ class CatalogueTest(TableCase):
         self.assertEqual(self.catalogue("namespaces/default/tables/t", "HEAD"), (204, None))
         for path, method, status, kind in (
                 ("namespaces/other", "GET", 404, "NoSuchNamespace"),
+                ("namespaces?parent=other", "GET", 404, "NoSuchNamespace"),
                 ("namespaces/default/tables/u", "GET", 404, "NoSuchTable"),
                 ("namespaces/default/tables/..", "GET", 404, "NoSuchTable"),
                 ("namespaces/default/tables/t/more", "GET", 404, "NotFound"),

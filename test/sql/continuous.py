@@ -189,6 +189,18 @@ class QueriesTest(ContinuousCase):
         self.assertLessEqual({"b", "copy"}, self.topics())
         self.assertEqual(self.consume("copy"), [])
 
+    def test_only_the_selected_columns_of_a_wide_source_can_be_bad(self):
+        self.make_topic(name="wide")
+        columns = ", ".join(f"c{i} DECIMAL(5, 1)" for i in range(80))
+        self.rows(f"CREATE SOURCE wide ({columns}, twice AS c75 * 2)")
+        self.write("wide", [{"c70": "x", "c71": 1}, {"c71": "x"}, {"c75": "x"}, {"c71": 2}])
+        for name, select, bad in (
+                ("w_one", "c71 FROM wide", 1), ("w_computed", "twice FROM wide", 1),
+                ("w_all", "* FROM wide", 3),
+                ("w_chain", "count(*) AS n FROM (SELECT c71, count(*) FROM wide GROUP BY c71)", 1)):
+            self.rows(f"CREATE MATERIALIZED VIEW {name} AS SELECT {select}")
+            self.until(name, records_in=4, dead_letters=bad)
+
     def test_bad_records(self):
         self.make_topic(name="mixed")
         self.write("mixed", [{"a": 1}, b"oops", {"a": 2}])

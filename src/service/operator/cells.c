@@ -12,6 +12,14 @@ static bool integer_fit(struct query_value *value)
     return value->type == SQLITE_INTEGER;
 }
 
+static bool boolean_fit(struct query_value *value)
+{
+    bool is_true;
+    if (value->type == SQLITE_TEXT && text_parse_bool(value->bytes, &is_true))
+        *value = query_value_integer(is_true);
+    return integer_fit(value) && (uint64_t)value->integer <= 1;
+}
+
 static bool real_fit(struct query_value *value)
 {
     if (value->type == SQLITE_INTEGER && (__int128)(double)value->integer == value->integer)
@@ -55,7 +63,7 @@ static bool fit(struct operator_task *task, struct syntax_data_type type, struct
     case SYNTAX_DECIMAL:
         return decimal_fits(value, type);
     case SYNTAX_BOOLEAN:
-        return integer_fit(value) && (uint64_t)value->integer <= 1;
+        return boolean_fit(value);
     case SYNTAX_DATE:
         return integer_fit(value) && value->integer >= INT32_MIN && value->integer <= INT32_MAX;
     case SYNTAX_TIMESTAMP:

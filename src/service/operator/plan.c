@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#define SHARED_BIT 63 /* of SQLite's mask of used columns */
+
 #define DELAY_MS_DEFAULT 5000
 #define PLAN_SIZE_MAX    (64 << 20)
 
@@ -198,6 +200,31 @@ void operator_plan_source_time(struct operator_planner *planner, size_t index)
     }
 }
 
+/* Whether the statement may read columns that it does not name. */
+static bool has_wildcard(const struct operator_planner *planner)
+{
+    static const char *const before[] = {"SELECT", "DISTINCT", "ALL", ",", "."};
+    for (uint32_t at = 1; at < planner->select.tokens.count; at++)
+        for (size_t i = 0; operator_plan_is(planner, at, "*") && i < COUNT_OF(before); i++)
+            if (operator_plan_is(planner, at - 1, before[i]))
+                return true;
+    return syntax_select_names(&planner->select, "NATURAL");
+}
+
+/* SQLite has one bit for all later columns, so some only seem to be used. Their bad values must
+ * reject no record, but they stay in `used`, which stored rows follow. */
+static void unread_mark(struct operator_planner *planner, struct operator_source *source)
+{
+    if (source->column_count <= SHARED_BIT || has_wildcard(planner))
+        return;
+    for (int column = SHARED_BIT; column < source->column_count; column++) {
+        struct query_field *field = &source->fields.list[column - QUERY_COLUMN_FIELDS];
+        field->is_unread = column != source->time_column && !field->key_place &&
+                           !strpbrk(field->name, "\"`") && /* a statement may double these */
+                           !syntax_select_names(&planner->select, field->name);
+    }
+}
+
 static void source_complete(struct operator_planner *planner, size_t index)
 {
     struct operator_plan *plan = planner->plan;
@@ -236,6 +263,7 @@ static void source_complete(struct operator_planner *planner, size_t index)
             text_add_format(&planner->signature, "%s,",
                             field ? field->name : query_topic_column((size_t)column));
     }
+    unread_mark(planner, source);
     operator_scan_needs(source, input);
     text_add_format(&planner->signature, "input %s %d %s;", input->name.data, input->is_table,
                     is_timeless ? "" : time_name(source));

@@ -128,6 +128,13 @@ void operator_scan_close(struct operator_task *task)
     task->fields = NULL;
 }
 
+/* The rows of an Iceberg table outlive their records, so damage must not become NULL there. */
+static bool is_object(const struct operator_task *task, struct slice value)
+{
+    return query_fields_is_object(value) &&
+           (!task->plan->statement.options.connector || query_fields_is_valid(value));
+}
+
 bool operator_scan_check(struct operator_task *task)
 {
     const struct operator_record *record = task->row.record;
@@ -137,8 +144,7 @@ bool operator_scan_check(struct operator_task *task)
         message = "The registry does not have the record's schema.";
     } else if (!task->plan->sources[task->row.input].uses_fields) {
         return true;
-    } else if (record->raw_value.data && !query_fields_is_object(record->value) &&
-               !is_deleted(task)) {
+    } else if (record->raw_value.data && !is_object(task, record->value) && !is_deleted(task)) {
         reason = "not_json";
         message = "The query uses fields, but the value is not a JSON object.";
     } else {

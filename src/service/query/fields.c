@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "lib/json/json.h"
 #include "service/query/computed.h"
 #include "service/query/envelope.h"
 #include "service/query/json_scan.h"
@@ -71,17 +72,28 @@ struct query_field *query_fields_add(struct query_fields *fields, struct slice n
     return field;
 }
 
-/* Steps into the value's object, which may follow a byte-order mark. */
+static struct slice without_byte_order_mark(struct slice value)
+{
+    return value.size > 3 && memcmp(value.data, "\xef\xbb\xbf", 3) == 0
+               ? slice_make(value.data + 3, value.size - 3)
+               : value;
+}
+
+/* Steps into the value's object. */
 static bool object_begin(struct slice *value)
 {
-    if (value->size > 3 && memcmp(value->data, "\xef\xbb\xbf", 3) == 0)
-        *value = slice_make(value->data + 3, value->size - 3);
+    *value = without_byte_order_mark(*value);
     return value->data && query_json_begin(value);
 }
 
 bool query_fields_is_object(struct slice value)
 {
     return object_begin(&value);
+}
+
+bool query_fields_is_valid(struct slice value)
+{
+    return json_is_object(without_byte_order_mark(value));
 }
 
 static bool name_set(char **name, struct slice text)

@@ -24,6 +24,7 @@ struct query_field {
     char *computed;
     uint32_t key_place; /* in the primary key, from 1; 0 for other fields */
     bool is_view_key;   /* part of the key of the view that writes it; only a hint for lookups */
+    bool is_unread;     /* it may be wanted, but a bad value is only NULL */
     /* The type comes from a view or a schema; see query_fields_conversion(). */
     bool is_inferred;
     /* The type that the schemas of all sampled records give the field, or ANY. */
@@ -88,6 +89,8 @@ static inline enum syntax_type query_fields_conversion(const struct query_field 
 }
 /* Returns false if the value does not begin like a JSON object. */
 bool query_fields_is_object(struct slice value);
+/* Validates all of such a value, which query_fields_extract() does not. */
+bool query_fields_is_valid(struct slice value);
 /* Returns the column type to declare to SQLite. The type causes no conversions, so each value keeps
  * the type it has in its record. The exception is a field that is compared with _key: there, a
  * number equals the string of its digits. */

@@ -13,6 +13,7 @@
 
 struct query_row_slot {
     bool is_wanted;
+    bool is_read; /* by the query, or by a computed field that is */
     bool is_plain;
     bool is_unchanged;   /* of a computed field */
     uint32_t position;   /* in wanted, unless the field is computed */
@@ -110,6 +111,7 @@ void query_row_want(struct query_row *row, size_t field)
     const struct query_field *wanted = &row->context->fields->list[field];
     CHECK(!row->is_ready && field < row->context->fields->count);
     row->slots[field].is_wanted = true;
+    row->slots[field].is_read = !wanted->is_unread;
     row->needs_marks |= wanted->computed || query_fields_conversion(wanted) > SYNTAX_JSON;
 }
 
@@ -131,8 +133,11 @@ static void make_ready(struct query_row *row)
     const struct query_fields *fields = row->context->fields;
     for (size_t i = fields->count; i-- > 0;)
         for (size_t j = 0; row->slots[i].is_wanted && j < row->slots[i].argument_count; j++)
-            if (row->slots[i].arguments[j] >= QUERY_COLUMN_FIELDS)
-                row->slots[row->slots[i].arguments[j] - QUERY_COLUMN_FIELDS].is_wanted = true;
+            if (row->slots[i].arguments[j] >= QUERY_COLUMN_FIELDS) {
+                size_t argument = (size_t)row->slots[i].arguments[j] - QUERY_COLUMN_FIELDS;
+                row->slots[argument].is_wanted = true;
+                row->slots[argument].is_read |= row->slots[i].is_read;
+            }
     for (size_t i = 0; i < fields->count; i++) {
         struct query_row_slot *slot = &row->slots[i];
         if (!slot->is_wanted)
@@ -292,7 +297,8 @@ static struct query_value convert(struct query_row *row, size_t index, struct sl
     text_clear(&slot->bytes);
     if (query_fields_conversion(field) <= SYNTAX_JSON)
         value = query_value_field(input.json, query_fields_conversion(field), &slot->bytes);
-    else if (!query_typed_read(&input, &slot->bytes, &value) && !query_row_is_unchanged(row, index))
+    else if (!query_typed_read(&input, &slot->bytes, &value) && slot->is_read &&
+             !query_row_is_unchanged(row, index))
         complain(row, field, input.json);
     /* The value must outlive row->scratch. */
     if (is_of_key && (value.type == SQLITE_TEXT || value.type == SQLITE_BLOB) &&
@@ -387,10 +393,10 @@ static void compute(struct query_row *row, size_t index)
         text_add(&slot->bytes, value->bytes);
         value->bytes = slice_or_empty(text_slice(&slot->bytes));
     } else if (result == SQLITE_ERROR || result == SQLITE_TOOBIG || result == SQLITE_MISMATCH) {
-        if (!row->is_bad)
+        if (!row->is_bad && slot->is_read)
             diag_set(&row->problem, "The column %s cannot be computed: %s.",
                      row->context->fields->list[index].name, sqlite3_errmsg(row->context->db));
-        row->is_bad = true;
+        row->is_bad |= slot->is_read;
     } else if (result != SQLITE_ROW && result != SQLITE_DONE) {
         *value = QUERY_VALUE_NULL;
         row->result = result;

@@ -120,6 +120,19 @@ static struct query_value number_of(struct slice json, enum syntax_type type)
     return (struct query_value){.type = SQLITE_FLOAT, .real = real};
 }
 
+/* A number beyond the range of a double is infinite, as in SQLite's JSON functions. */
+static struct query_value extreme_of(struct slice json, struct text *scratch)
+{
+    struct json_reader reader;
+    struct json_token token;
+    json_reader_init(&reader, json);
+    text_clear(scratch);
+    text_add(scratch, json);
+    if (scratch->failed || !json_next(&reader, &token) || token.source.size != json.size)
+        return QUERY_VALUE_NULL;
+    return (struct query_value){.type = SQLITE_FLOAT, .real = strtod(scratch->data, NULL)};
+}
+
 struct query_value query_value_field(struct slice json, enum syntax_type type, struct text *scratch)
 {
     struct query_value value = QUERY_VALUE_NULL;
@@ -130,7 +143,8 @@ struct query_value query_value_field(struct slice json, enum syntax_type type, s
             value = number_of(json, type);
         return value.type == SQLITE_NULL ? query_value_bytes(json) : value;
     case QUERY_JSON_NUMBER:
-        return type == SYNTAX_TEXT ? query_value_bytes(json) : number_of(json, type);
+        value = type == SYNTAX_TEXT ? query_value_bytes(json) : number_of(json, type);
+        return value.type == SQLITE_NULL ? extreme_of(json, scratch) : value;
     case QUERY_JSON_BOOL:
         if (type == SYNTAX_TEXT)
             return query_value_bytes(json);
