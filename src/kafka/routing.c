@@ -39,6 +39,7 @@ struct route {
     void *asked;
     struct kafka_routing_subjects *subjects; /* NULL unless the request changes nats.subjects */
     struct kafka_settings *settings;         /* NULL unless the request changes settings */
+    struct kafka_create_topics_response refused;
     void (*described)(struct kafka_request *request, void *response);
 };
 
@@ -215,6 +216,12 @@ bool kafka_routing_create(struct kafka_request *request, const struct slice *nam
 
 /* --- served by the active controller ---------------------------------------------------------- */
 
+static bool refused_add(struct route *route, void *response)
+{
+    return kafka_settings_add_refused(route->settings, response) &&
+           kafka_routing_topics_add_refused(route->request, &route->refused, response);
+}
+
 static void answered(struct cluster_call *call)
 {
     struct route *route = CONTAINER_OF(call, struct route, call);
@@ -223,7 +230,7 @@ static void answered(struct cluster_call *call)
         return;
     }
     kafka_routing_answers_finish(route->request, call);
-    if (kafka_settings_add_refused(route->settings, call->answer))
+    if (refused_add(route, call->answer))
         kafka_request_answer(route->request, call->response, call->answer);
 }
 
@@ -242,7 +249,7 @@ static void forwarded_answer(struct route *route)
         &r, kafka_api_response_header_version(request->frame.api, route->call.version), &header);
     codec->read(&r, route->call.version, response);
     route->call.err = r.error;
-    if (!r.error && !kafka_settings_add_refused(route->settings, response))
+    if (!r.error && !refused_add(route, response))
         return;
     if (r.error)
         route_fail(route);
@@ -313,7 +320,7 @@ static void route_topics(struct kafka_request *request, int16_t code)
     if (!route)
         return;
     request->refusal = kafka_routing_topics_refusal(request, route->asked);
-    if (request->refusal || !kafka_routing_topics_refuse_tier(request, route->asked))
+    if (request->refusal || kafka_routing_topics_omit_tier(request, &route->call, &route->refused))
         forward_unless_refused(route);
 }
 

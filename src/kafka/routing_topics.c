@@ -13,7 +13,6 @@
 #include "kafka/topic.h"
 #include "lib/wire/kafka_alter_configs.h"
 #include "lib/wire/kafka_create_partitions.h"
-#include "lib/wire/kafka_create_topics.h"
 #include "lib/wire/kafka_delete_topics.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
 
@@ -115,31 +114,78 @@ static bool tier_is_refused(const struct kafka_request *request,
     return false;
 }
 
-bool kafka_routing_topics_refuse_tier(struct kafka_request *request, const void *asked)
+static bool refused_add(struct kafka_request *request, struct kafka_create_topics_response *refused,
+                        size_t count_max, struct slice name, const struct diag *diag)
 {
-    const struct kafka_create_topics_request *create = asked;
-    struct kafka_create_topics_response response;
+    struct slice words = kafka_request_words(request, diag);
+    if (!refused->topics)
+        refused->topics = kafka_request_alloc(request, count_max, sizeof(*refused->topics));
+    if (refused->topics)
+        refused->topics[refused->topics_count++] =
+            (struct kafka_create_topics_response_topic){.name = name,
+                                                        .error_code = KAFKA_INVALID_CONFIG,
+                                                        .error_message = words,
+                                                        .num_partitions = -1,
+                                                        .replication_factor = -1};
+    return refused->topics != NULL;
+}
+
+/* The audit log refers to the decoded request, so a copy is changed. */
+bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluster_call *call,
+                                    struct kafka_create_topics_response *refused)
+{
+    const struct kafka_create_topics_request *create = call->asked;
     struct diag diag;
     size_t at = 0;
     if (request->frame.api->key != KAFKA_API_CREATE_TOPICS)
-        return false;
+        return true;
     while (at < create->topics_count && !tier_is_refused(request, &create->topics[at], &diag))
         at++;
     if (at == create->topics_count)
-        return false;
-    kafka_create_topics_response_init(&response);
-    struct slice words = kafka_request_words(request, &diag);
-    response.topics = kafka_request_alloc(request, create->topics_count, sizeof(*response.topics));
-    if (!response.topics)
         return true;
-    for (; response.topics_count < create->topics_count; response.topics_count++)
-        response.topics[response.topics_count] = (struct kafka_create_topics_response_topic){
-            .name = create->topics[response.topics_count].name,
-            .error_code = KAFKA_INVALID_CONFIG,
-            .error_message = words,
-            .num_partitions = -1,
-            .replication_factor = -1};
-    kafka_request_answer(request, &kafka_create_topics_response_codec, &response);
+    struct kafka_create_topics_request *kept = kafka_request_alloc(request, 1, sizeof(*kept));
+    if (!kept)
+        return false;
+    *kept = *create;
+    kept->topics_count = 0;
+    kept->topics = kafka_request_alloc(request, create->topics_count, sizeof(*kept->topics));
+    if (!kept->topics)
+        return false;
+    kafka_create_topics_response_init(refused);
+    for (size_t i = 0; i < create->topics_count; i++)
+        if (!tier_is_refused(request, &create->topics[i], &diag))
+            kept->topics[kept->topics_count++] = create->topics[i];
+        else if (!refused_add(request, refused, create->topics_count, create->topics[i].name,
+                              &diag))
+            return false;
+    if (kept->topics_count == 0) {
+        kafka_request_answer(request, &kafka_create_topics_response_codec, refused);
+        return false;
+    }
+    call->asked = kept;
+    call->bytes =
+        cluster_call_write(call->request, kept, call->version, call->client_id, call->arena);
+    if (!call->bytes.data)
+        kafka_request_reject_memory(request);
+    return call->bytes.data != NULL;
+}
+
+bool kafka_routing_topics_add_refused(struct kafka_request *request,
+                                      const struct kafka_create_topics_response *refused,
+                                      void *response)
+{
+    struct kafka_create_topics_response *create = response;
+    if (refused->topics_count == 0)
+        return true;
+    struct kafka_create_topics_response_topic *all =
+        kafka_request_alloc(request, create->topics_count + refused->topics_count, sizeof(*all));
+    if (!all)
+        return false;
+    for (size_t i = 0; i < create->topics_count; i++)
+        all[i] = create->topics[i];
+    for (size_t i = 0; i < refused->topics_count; i++)
+        all[create->topics_count++] = refused->topics[i];
+    create->topics = all;
     return true;
 }
 

@@ -2,7 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "cluster/call.h"
 #include "kafka/settings.h"
+#include "lib/wire/kafka_create_topics.h"
 
 /* asked is a decoded CreateTopics, CreatePartitions or DeleteTopics. Returns the error code with
  * which the whole request is refused, or 0. */
@@ -13,6 +15,11 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
  * error code of its response. Returns false if the request was rejected. */
 bool kafka_routing_topics_prepare(struct kafka_request *request, void *asked,
                                   int16_t (**out_code)(const void *response));
-/* Answers a CreateTopics that asks for a tiered topic in a cluster that cannot have one, and
- * returns true. None of the request's topics is created then. */
-bool kafka_routing_topics_refuse_tier(struct kafka_request *request, const void *asked);
+/* Moves the tiered topics that the cluster cannot have from a call with CreateTopics to `refused`,
+ * which the caller has zeroed. Returns false if it has answered or rejected the request. */
+bool kafka_routing_topics_omit_tier(struct kafka_request *request, struct cluster_call *call,
+                                    struct kafka_create_topics_response *refused);
+/* Adds those topics to the controller's response. Returns false if the request was rejected. */
+bool kafka_routing_topics_add_refused(struct kafka_request *request,
+                                      const struct kafka_create_topics_response *refused,
+                                      void *response);

@@ -23,14 +23,13 @@ INVALID_CONFIG = 40
 MAPPING = struct.Struct("<I16s4xqq8x")  # its end: version, earlier id, first and end offset
 
 
-class TieringTest(founding.FakeJavaCase):
+class Case(founding.FakeJavaCase):
 
     def setUp(self):
         super().setUp()
         self.bucket = self.enterContext(bucket.Bucket())
         self.start_cluster()
         self.log = tiered.Log("orders", self.members[1].port)
-        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
 
     def start_cluster(self):
         self.quorum = founding.Quorum()
@@ -65,6 +64,15 @@ class TieringTest(founding.FakeJavaCase):
         self.assertEqual(answer["error_code"], 0, answer)
         self.until(lambda: tiered.Log(topic, self.log.port).offset(tiered.LATEST) is not None)
 
+    def recover(self, text):
+        """Lets node 3 restore the bucket's topics, and waits for a text in its log."""
+        restorer = self.members[3]
+        restorer.args = ["--recover", "bucket"]
+        self.kill(3)
+        self.bucket.fault = lambda *_: None
+        restorer.start()
+        self.until(lambda: text in "".join(restorer.lines), restorer.tail)
+
     def partition(self):
         return self.quorum.partition("orders")
 
@@ -84,6 +92,13 @@ class TieringTest(founding.FakeJavaCase):
         self.quorum.elect(number, "orders")
         self.log.port = self.members[number].port
         self.until(lambda: self.log.offset(tiered.LATEST) is not None)
+
+
+class TieringTest(Case):
+
+    def setUp(self):
+        super().setUp()
+        self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
 
     def test_a_leader_fails_during_a_copy(self):
         self.log.fill(2)
@@ -216,10 +231,16 @@ class TieringTest(founding.FakeJavaCase):
     def wait_stopped(self, why):
         """Waits until node 1 has stopped tiering, and checks that it refuses the setting."""
         self.until(lambda: why in tiered.warning(self.members[1].http_port))
+        other = f"other{len(self.quorum.topic_ids)}"
         with self.log.client() as client:
-            (answer,) = client.ask("CreateTopics", timeout_ms=60000, topics=[{
-                "name": "more", "num_partitions": 1, "replication_factor": 1,
-                "configs": [{"name": "remote.storage.enable", "value": "true"}]}])["topics"]
+            answers = {each["name"]: each for each in client.ask(
+                "CreateTopics", timeout_ms=60000, topics=[{
+                    "name": name, "num_partitions": 1, "replication_factor": 1,
+                    "configs": [{"name": "remote.storage.enable", "value": value}]}
+                    for name, value in (("more", "true"), (other, "false"))])["topics"]}
+            answer = answers["more"]
+            self.assertEqual(answers[other]["error_code"], 0)
+            self.assertEqual({"more", other} & set(self.quorum.topic_ids), {other})
             for code, message in ((answer["error_code"], answer["error_message"]),
                                   client.alter_topic("plain", "remote.storage.enable", "true")):
                 self.assertEqual(code, INVALID_CONFIG)
@@ -275,11 +296,7 @@ class TieringTest(founding.FakeJavaCase):
             self.until(lambda: "has not ended" in tiered.warning(self.members[1].http_port))
             with self.log.client() as client:
                 self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
-        self.kill(3)
-        self.bucket.fault = lambda *_: None
-        restorer.start()
-        self.until(lambda: "1 topic from the bucket, with 0 missing" in "".join(restorer.lines),
-                   restorer.tail)
+        self.recover("1 topic from the bucket, with 0 missing")
         self.assertIn(f"restored orders partition 0: it starts at offset 3; any records from "
                       f"offset {end} on had not been copied", "".join(restorer.lines))
         self.assertIsNotNone(self.quorum.partition("orders", 1))
@@ -287,6 +304,20 @@ class TieringTest(founding.FakeJavaCase):
         self.assertEqual(MAPPING.unpack(self.bucket.objects[f"p/logs/{name}/0/mapping"][-48:]),
                          (1, self.first_id, 3, end))
         return end
+
+    def test_a_restore_names_the_settings_that_it_drops(self):
+        single = leatd.Server([], self.bucket.config())
+        self.addCleanup(single.close)
+        with api.Client(single.start().port) as client:
+            settings = tiered.SETTINGS | {"nats.subjects": "bound.>"}
+            self.assertEqual(client.create_topic("bound", 1, settings)[0], 0)
+        self.until(lambda: b"bound.>" in b"".join(list(self.bucket.objects.values())))
+        single.kill()
+        self.quorum.place = lambda count, _: [[1, 2]] * count
+        self.recover("1 topic from the bucket")
+        self.assertIn("the setting nats.subjects=bound.> of bound is not restored",
+                      "".join(self.members[3].lines))
+        self.assertIn("bound", self.quorum.topic_ids)
 
     def test_an_empty_cluster_restores_the_topics(self):
         def own(value):
