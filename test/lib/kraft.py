@@ -439,7 +439,7 @@ class Controller(Metadata):
         places = places or self.place(abs(count), 1 if factor == -1 else factor)
         self.check_places(places)
         if not is_trial:
-            self.topic_ids[name], self.partitions[name] = new_id(), []
+            self.topic_ids[name], self.partitions[name] = self.given_ids.get(name) or new_id(), []
             self.append(record(2, "topic", 0, name=name, topic_id=self.topic_ids[name]))
             self.configure(TOPIC, name, configs)
             self.add_partitions(name, places)

@@ -78,6 +78,7 @@ class Metadata(controller.Node):
         self.batches, self.end, self.pending = [], 0, []  # a batch is (end offset, bytes)
         self.brokers = {}
         self.topic_ids = {}   # by name
+        self.given_ids = {}   # by name, for topics that are not created yet
         self.partitions = {}  # by topic name: a list
         self.configs = collections.defaultdict(dict)  # by (resource type, name)
         self.unclean_elections = []

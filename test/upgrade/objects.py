@@ -1,10 +1,13 @@
 """The samples of a bucket with their data directories, and the formats 5 and 6."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# `objects.py --write` has written the samples.
+# `objects.py --write` has written the samples of a server, and `--write-mapping` that of a cluster.
+import base64
+import io
 import os
 import shutil
 import sys
+import tarfile
 import unittest
 
 from lib import batch
@@ -15,9 +18,13 @@ from lib import tiered
 from upgrade import encrypted
 from upgrade import make
 
+sys.path.append(str(make.HERE.parent / "cluster"))
+import tiering
+
 KINDS = {"plain": "5", "encrypted": "6"}
 BEGAN_MS = 1_798_000_000_000
 SETTINGS = {"remote.storage.enable": "true", "local.retention.ms": "1", "retention.ms": "-1"}
+MAPPED = make.HERE / "objects-mapping.tar.xz"
 START, COPIED, END = 1, 4, 5
 
 
@@ -120,7 +127,40 @@ class ObjectsTest(unittest.TestCase):
         server.restart()  # the format still names the right key
 
 
+def objects_of(path):
+    with tarfile.open(path) as archive:
+        return {each.name.removeprefix("bucket/"): archive.extractfile(each).read()
+                for each in archive if each.isfile() and each.name.startswith("bucket/")}
+
+
+class MappingTest(tiering.Case):
+    def write(self):
+        """Stores the bucket of the plain sample after a cluster has restored it."""
+        self.bucket.objects = objects_of(make.HERE / "objects-plain-killed.tar.xz")
+        self.quorum.place = lambda count, _: [[1, 2]] * count
+        self.recover("1 topic from the bucket")
+        with self.bucket.lock, tarfile.open(MAPPED, "w:xz") as archive:
+            for key, data in sorted(self.bucket.objects.items()):
+                entry = tarfile.TarInfo(f"bucket/{key}")
+                entry.size = len(data)
+                archive.addfile(entry, io.BytesIO(data))
+
+    def test_a_restored_topic_finds_the_earlier_objects(self):
+        self.bucket.objects = objects_of(MAPPED)
+        (name,) = [key.split("/")[2] for key in self.bucket.objects if key.endswith("/mapping")]
+        topic_id = base64.urlsafe_b64decode(name + "==")
+        self.quorum.given_ids["orders"] = topic_id
+        self.quorum.place = lambda count, _: [[1, 2]] * count
+        self.recover("orders partition 0 is not behind the bucket")  # it has found the mapping
+        self.log.sent = {number: record(number) for number in range(COPIED)}
+        copy(self.log, [COPIED])
+        self.log.check(START)
+        self.assertEqual({each.epoch for each in self.log.read(START, END).values()}, {0})
+
+
 if __name__ == "__main__":
+    if sys.argv[1:] == ["--write-mapping"]:
+        unittest.main(argv=[sys.argv[0], "MappingTest.write"])
     if sys.argv[1:] != ["--write"]:
         unittest.main()
     for each in KINDS:
