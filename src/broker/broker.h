@@ -444,7 +444,7 @@ enum broker_offset_kind {
     BROKER_OFFSET_MAX_TIMESTAMP,
     BROKER_OFFSET_EARLIEST_LOCAL,
     BROKER_OFFSET_LAST_COPIED,    /* to the bucket */
-    BROKER_OFFSET_FIRST_UNCOPIED, /* none before the first copy */
+    BROKER_OFFSET_FIRST_UNCOPIED, /* none unless the log is tiered */
 };
 struct broker_offset_find {
     struct broker_call call;

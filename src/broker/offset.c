@@ -50,10 +50,10 @@ static void offset_look_up(struct broker_partition *partition, struct broker_off
 
 static void offset_of_copy(const struct store_log *log, struct broker_offset_find *find)
 {
-    int64_t copied = store_remote_copied(log);
-    if (copied <= store_log_start(log))
+    int64_t offset = store_remote_copied(log) - (find->kind == BROKER_OFFSET_LAST_COPIED);
+    if (offset < store_log_start(log))
         return;
-    find->offset = copied - (find->kind == BROKER_OFFSET_LAST_COPIED);
+    find->offset = offset;
     find->leader_epoch = store_log_epoch_at(log, find->offset);
 }
 

@@ -365,7 +365,7 @@ int64_t store_remote_local_start(const struct store_log *log)
 
 int64_t store_remote_copied(const struct store_log *log)
 {
-    return log->start;
+    return -1;
 }
 
 void store_remote_lead_set(struct store_log *log, bool is_leader)

@@ -187,6 +187,27 @@ enum err broker_topic_config_change(struct topic_settings *settings,
     return ignored == ERR_NOT_FOUND ? broker_config_change(&layer, change, diag) : ignored;
 }
 
+/* Kafka's rules: -1 is no limit, and a local limit of -2 is that of the whole log. */
+static enum err local_limit_check(const struct broker_topic_config *config, bool is_time,
+                                  struct diag *diag)
+{
+    const char *name = is_time ? "retention.ms" : "retention.bytes";
+    long long local = is_time ? config->local_retention_ms : config->local_retention_bytes;
+    long long whole = is_time ? config->retention_ms : config->retention_bytes;
+    if (local == -2 || local == whole)
+        return ERR_OK;
+    if (whole >= 0 && (local == -1 || local > whole))
+        diag_set(diag, "local.%s (%lld) must not exceed %s (%lld)", name, local, name, whole);
+    else if (config->remote_log_copy_disable)
+        diag_set(diag,
+                 "with remote.log.copy.disable=true, local.%s must be -2 or equal to %s, "
+                 "because records without a copy stay on the disk",
+                 name, name);
+    else
+        return ERR_OK;
+    return ERR_INVALID;
+}
+
 enum err broker_topic_config_check_tier(const struct topic_settings *before,
                                         const struct topic_settings *settings, struct diag *diag)
 {
@@ -205,6 +226,8 @@ enum err broker_topic_config_check_tier(const struct topic_settings *before,
     } else if (!settings->has_tier) {
         why = "needs a server with the block bucket, standalone or in a cluster that Leat has "
               "founded; Java brokers cannot read Leat's objects";
+    } else if (local_limit_check(config, true, diag) || local_limit_check(config, false, diag)) {
+        return ERR_INVALID;
     }
     if (why)
         diag_set(diag, "remote.storage.enable %s", why);

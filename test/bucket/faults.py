@@ -60,6 +60,12 @@ class FaultsTest(Case):
         log = self.begin(server)
         log.fill(2)
         local = log.wait_tiered()
+        for _ in range(2):  # the server knows the times from its copies, and then from a lookup
+            self.bucket.fault = lambda *_: 503
+            self.assertEqual(log.offset(tiered.BEGAN_MS + local + 1), local + local % 2)
+            self.bucket.fault = lambda *_: None
+            server.restart()
+            case.eventually_equal(lambda: log.offset(tiered.BEGAN_MS + 10**6), -1, tiered.WAIT_S)
         self.bucket.fault = lambda *_: 503
         server.restart()
         log.fill(2)
@@ -84,6 +90,18 @@ class FaultsTest(Case):
         with log.client() as client:
             self.assertEqual(log.fetch(0, client)["error_code"], STORAGE_ERROR)
         self.assertEqual(log.offset(tiered.EARLIEST), 0)
+
+    @long
+    def test_a_query_by_time_waits_for_the_bucket_only_once(self):
+        server = self.node()
+        log = self.begin(server)
+        log.fill(2)
+        log.wait_tiered()
+        sql = server.address, "--timeout", "100s", "sql", "--http", f"127.0.0.1:{server.http_port}"
+        self.assertEqual(command.run(*sql, "CREATE SOURCE orders (number INTEGER)").code, 0)
+        self.bucket.fault = lambda *_: 503
+        done = command.run(*sql, "SELECT count(*) FROM orders WHERE _timestamp > 1")
+        self.assertIn("cannot be searched by time: its old records do not arrive", done.err)
 
     def test_kills_and_failing_requests_lose_nothing_and_leave_nothing(self):
         dice = random.Random(SEED)

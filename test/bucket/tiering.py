@@ -1,5 +1,6 @@
 """Tiered storage as clients see it. These tests also run on a founded cluster."""
 # SPDX-License-Identifier: Apache-2.0
+import time
 import unittest
 
 import confluent_kafka
@@ -42,6 +43,7 @@ class TieringTest(sql.SqlCase):
     def test_every_reader_gets_the_records_in_the_bucket(self):
         log = self.log()
         self.assertEqual(log.offset(tiered.LAST_COPIED), -1)
+        self.assertEqual(log.offset(tiered.FIRST_UNCOPIED), 0)
         log.fill(4)
         local = log.wait_tiered()
         log.check()
@@ -122,6 +124,28 @@ class TieringTest(sql.SqlCase):
         self.assertEqual(self.alter(log, "remote.log.delete.on.disable", "true")[0], 0)
         self.assertEqual(self.alter(log, "remote.storage.enable", "false")[0], 0)
         log.check(1)
+
+    def test_a_timestamp_in_the_future_does_not_keep_a_segment_on_the_disk(self):
+        log = self.log(local_retention_ms=1, local_retention_bytes=-2)
+        log.append(batch.build([(None, b"early", ())], int(time.time() * 1000) + 3_000_000))
+        case.eventually_equal(lambda: log.offset(tiered.EARLIEST_LOCAL), 1, tiered.WAIT_S)
+        log.check()
+
+    def test_the_newest_record_is_found_after_a_trim(self):
+        log = tiered.Log(self.make_topic(1), self.server.port)
+        for delay_ms in (9, 1, 5, 5, 2):
+            log.append(batch.build([(None, b"", ())], tiered.BEGAN_MS + delay_ms))
+        self.assertEqual(log.offset(tiered.FIRST_UNCOPIED), -1)
+        for start, newest in ((0, 0), (1, 2), (3, 3), (4, 4), (5, -1)):
+            self.assertEqual(self.raw().delete_records(log.name, 0, start), (start, 0))
+            self.assertEqual(log.offset(tiered.NEWEST), newest)
+
+    def test_local_limits_that_cannot_apply_are_refused(self):
+        for name in ("retention.ms", "retention.bytes"):
+            log = self.log(local_retention_bytes=-2, **{name: 10**9})
+            for value, code in ((10**9 + 1, INVALID_CONFIG), (-1, INVALID_CONFIG), (10**8, 0)):
+                self.assertEqual(self.alter(log, f"local.{name}", str(value))[0], code)
+            self.assertEqual(self.alter(log, "remote.log.copy.disable", "true")[0], INVALID_CONFIG)
 
     def test_compacted_topics_and_streams_are_refused(self):
         code, message = self.raw().create_topic(

@@ -58,7 +58,14 @@ static enum err find_time(const struct query_cursor *cursor, int32_t partition,
     int64_t offset;
     enum err err =
         query_find_time(&cursor->topic->source, partition, range->time_min_ms, range->low, &offset);
-    if (err == ERR_CLOSED || err == ERR_NO_MEMORY)
+    struct query_meter *meter = cursor->topic->engine->meter;
+    if (err == ERR_LOADING && !meter->err) { /* a scan would wait for the bucket as long again */
+        struct diag why;
+        broker_routed_explain(&(struct broker_routed_call){.err = err}, &why);
+        diag_set(&meter->diag, "Partition %d cannot be searched by time: %s.", partition, why.text);
+        meter->err = err;
+    }
+    if (err == ERR_CLOSED || err == ERR_NO_MEMORY || err == ERR_LOADING)
         return err;
     if (!err)
         range->low = offset < 0 ? range->high : MAX(range->low, offset);

@@ -480,8 +480,10 @@ static void data_committed(struct store_log *log, struct log_entry *entry)
         append_committed(log, segment, entry);
     segment->first_ms = entry->place.first_ms;
     segment->size = entry->place.size;
-    if (segment->index.timestamp_max_ms <= 0) /* it is as old as its newest record */
-        segment->modified_ms = core_wall_ms(log->home->core);
+    /* Without a usable timestamp, the segment is as old as its newest record. */
+    int64_t now_ms = core_wall_ms(log->home->core);
+    if (segment->index.timestamp_max_ms <= 0 || segment->index.timestamp_max_ms > now_ms)
+        segment->modified_ms = now_ms;
 }
 
 static void control_committed(struct store_log *log, struct log_entry *entry)

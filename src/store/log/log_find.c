@@ -3,6 +3,7 @@
 //
 // Segments are asked one after the other, each by a job on a helper that loads its index when it
 // must; then the batches in memory. The greatest timestamp is found first, then its first record.
+// If that record has been trimmed, a sweep visits each record that is later than all before it.
 #include <stdlib.h>
 
 #include "lib/record/codec.h"
@@ -33,6 +34,9 @@ struct find_job {
     int64_t found_ms;
     int32_t epoch;
     bool is_rough;
+    bool want_max;
+    bool is_sweeping;
+    int64_t swept; /* the offset of the sweep's result so far, or -1 */
     char path[LOG_PATH_SIZE];
 };
 
@@ -51,10 +55,14 @@ static enum err find_in_records(struct find_job *job, const struct batch_header 
                          : header->base_timestamp_ms + record.timestamp_delta_ms;
         if (offset < job->start || offset >= job->end || ms < job->timestamp_ms)
             continue;
-        job->offset = offset;
         job->found_ms = ms;
         job->epoch = header->leader_epoch;
-        return ERR_OK;
+        if (!job->is_sweeping || ms == INT64_MAX) {
+            job->offset = offset;
+            return ERR_OK;
+        }
+        job->swept = offset;
+        job->timestamp_ms = ms + 1;
     }
     return ERR_NOT_FOUND;
 }
@@ -282,12 +290,12 @@ static bool ask_tail(struct find_job *job)
     return false;
 }
 
-/* All indexes are there: the greatest timestamp of segments and memory. */
-static int64_t max_time(const struct store_log *log)
+/* All indexes are there: the greatest timestamp of the segments from this offset on. */
+static int64_t max_time(const struct store_log *log, int64_t base_min)
 {
     int64_t max_ms = -1;
     for (uint32_t i = 0; i < log->segments.count; i++) {
-        if (log->segments.items[i]->size > 0)
+        if (log->segments.items[i]->size > 0 && log->segments.items[i]->base >= base_min)
             max_ms = MAX(max_ms, log->segments.items[i]->index.timestamp_max_ms);
     }
     return max_ms;
@@ -304,15 +312,25 @@ static void go_on(struct find_job *job)
     if (job->is_loading) {
         job->is_loading = false;
         job->base = -1;
-        job->timestamp_ms = max_time(job->log);
+        job->timestamp_ms = max_time(job->log, 0);
         if (job->timestamp_ms < 0)
             finish(job, ERR_NOT_FOUND);
         else
             go_on(job);
         return;
     }
-    if (!ask_tail(job))
-        finish(job, ERR_NOT_FOUND);
+    if (ask_tail(job))
+        return;
+    if (job->want_max && !job->is_sweeping) {
+        job->is_sweeping = true;
+        job->is_rough = false;
+        job->base = job->offset = -1;
+        job->timestamp_ms = MAX(max_time(job->log, job->start), 0);
+        go_on(job);
+        return;
+    }
+    job->offset = job->swept;
+    finish(job, job->swept >= 0 ? ERR_OK : ERR_NOT_FOUND);
 }
 
 void log_find_wake(struct store_log *log)
@@ -345,7 +363,8 @@ void log_find_local(struct store_log *log, struct store_lookup *lookup, bool wan
     job->lookup = lookup;
     job->base = -1;
     job->timestamp_ms = lookup->timestamp_ms;
-    job->is_loading = want_max;
+    job->is_loading = job->want_max = want_max;
+    job->swept = -1;
     job->start = MAX(log->start, lookup->offset_min);
     job->is_rough = lookup->is_rough;
     job->end = log_durable(log);

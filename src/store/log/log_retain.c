@@ -181,6 +181,7 @@ struct limits {
     int64_t ms;    /* -1: none */
     int64_t bytes; /* -1: none */
     int64_t end;   /* the start may not pass this offset */
+    bool is_local; /* the records remain in the bucket */
 };
 
 static bool is_indexed(const struct segment *segment)
@@ -207,6 +208,8 @@ static bool is_expired(const struct store_log *log, const struct limits *limits,
 {
     int64_t now_ms = core_wall_ms(log->home->core);
     int64_t ms = segment_ms(segment);
+    if (limits->is_local && ms > now_ms) /* or one wrong clock would fill the disk */
+        ms = segment->modified_ms;
     if (limits->ms >= 0 && ms > 0 && now_ms > limits->ms && now_ms - limits->ms > ms)
         return true;
     return limits->bytes >= 0 && segment->base != log->place.segment_base &&
@@ -293,11 +296,11 @@ int64_t log_retain_local_wanted(struct store_log *log, int64_t limit)
 {
     const struct store_log_config *config = log->config;
     struct limits limits = {config->local_retention_ms, config->local_retention_bytes,
-                            MIN(limit, log->retention.high)};
+                            MIN(limit, log->retention.high), true};
     bool is_blind;
     CHECK(log->state == LOG_OPEN);
     if (lacks_space(log->store))
-        limits = (struct limits){-1, 0, limits.end};
+        limits = (struct limits){-1, 0, limits.end, true};
     int64_t start = start_allowed(log, &limits, &is_blind);
     if (is_blind && !log->retention.is_running)
         indexes_load(log);
@@ -315,7 +318,7 @@ static void check(struct store_log *log, bool may_index)
     if (log->tier.depth > 0) /* the oldest records are in the bucket, and store/tier decides */
         return;
     const struct limits limits = {config->retention_ms, config->retention_bytes,
-                                  log->retention.high};
+                                  log->retention.high, false};
     bool is_blind;
     int64_t start = start_allowed(log, &limits, &is_blind);
     log->retention.oldest_ms = log_retain_oldest_ms(log);

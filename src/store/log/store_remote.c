@@ -11,6 +11,8 @@ int64_t store_remote_local_start(const struct store_log *log)
 
 int64_t store_remote_copied(const struct store_log *log)
 {
+    if (!log->config->remote && log->tier.depth == 0)
+        return -1;
     return log->tier.state ? MAX(log->start, log->store->tier_ops->copied(log)) : log->start;
 }
 

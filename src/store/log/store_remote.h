@@ -8,7 +8,8 @@
  * the bucket: a read or lookup that has to wait too long for them ends with ERR_LOADING, and is to
  * be repeated. */
 int64_t store_remote_local_start(const struct store_log *log);
-/* Returns an offset below which the bucket is known to have all of the log's records. */
+/* Returns an offset below which the bucket is known to have all of the log's records, or -1 if
+ * the log is not tiered. */
 int64_t store_remote_copied(const struct store_log *log);
 /* Only the leader among the replicas writes to the bucket. A log that is no replica always does. */
 void store_remote_lead_set(struct store_log *log, bool is_leader);

@@ -74,6 +74,12 @@ struct tier_log {
     int64_t oldest_ms;     /* of the first object */
     uint64_t oldest_bytes; /* likewise */
 
+    /* No record below `end` is later than `ms`, so a lookup of a later time needs no request. */
+    struct {
+        int64_t end;
+        int64_t ms;
+    } newest;
+
     struct list entries;          /* tier_read.c */
     struct tier_prepared *resume; /* tier_resume.c */
 };
@@ -165,12 +171,15 @@ struct tier_find {
     int64_t offset; /* -1: none */
     int64_t found_ms;
     int32_t epoch;
+    int64_t seen_ms; /* the greatest timestamp of the objects that the search has passed */
 };
 /* Searches the records below the scope's local start, on a thread of the pool. */
 NODISCARD enum err tier_find(const struct tier_scope *scope, struct tier_find *find);
 /* Completes the lookup with that result, after a search of the disk if it needs one. */
 void tier_find_finish(struct store_log *log, struct store_lookup *lookup,
                       const struct tier_find *find);
+/* Extends state->newest by the segments below `start`, which are about to leave the disk. */
+void tier_find_note(struct tier_log *state, int64_t start);
 void tier_find_fail(struct store_lookup *lookup, enum err err);
 
 /* --- tier_resume.c --- */

@@ -74,6 +74,7 @@ static enum err piece_search(void *arg, const struct tier_piece *piece)
 {
     struct search *search = arg;
     struct tier_index index;
+    search->find->seen_ms = MAX(search->find->seen_ms, piece->object.max_ms);
     if (piece->object.max_ms < search->min_ms || piece->object.data_size == 0)
         return ERR_OK;
     enum err err = tier_walk_index(search->scope, &piece->object, &search->index, &index);
@@ -108,7 +109,7 @@ enum err tier_find(const struct tier_scope *scope, struct tier_find *find)
                              .arg = &search};
     struct tier_walk bound = walk;
     bound.each = piece_bound;
-    find->offset = -1;
+    find->offset = find->seen_ms = -1;
     enum err err = find->want_max ? tier_walk(&bound) : ERR_OK;
     if (!err)
         err = tier_walk(&walk);
@@ -120,6 +121,22 @@ enum err tier_find(const struct tier_scope *scope, struct tier_find *find)
 }
 
 /* --- on the log's core ------------------------------------------------------------------------ */
+
+void tier_find_note(struct tier_log *state, int64_t start)
+{
+    const struct store_log *log = state->log;
+    if (log->tier.depth == 0)
+        state->newest.ms = -1;
+    else if (state->newest.end < log->start)
+        return;
+    for (uint32_t i = 0; i < log->segments.count && log->segments.items[i]->base < start; i++) {
+        const struct segment *segment = log->segments.items[i];
+        if (segment->index_from != 0)
+            return;
+        state->newest.ms = MAX(state->newest.ms, segment->index.timestamp_max_ms);
+    }
+    state->newest.end = start;
+}
 
 struct local_search {
     struct store_lookup lookup;

@@ -385,6 +385,10 @@ static enum err read_try(struct tier_log *state, struct store_read *read)
 static enum err lookup_try(struct tier_log *state, struct store_lookup *lookup, bool want_max)
 {
     struct store_log *log = state->log;
+    if (!want_max && state->newest.end >= log->start && state->newest.ms < lookup->timestamp_ms) {
+        log_find_local(log, lookup, false);
+        return ERR_OK;
+    }
     list_for_each_safe (node, following, &state->entries) {
         struct entry *entry = LIST_ENTRY(node, struct entry, node);
         if (entry->kind != KIND_FOUND || entry->find.timestamp_ms != lookup->timestamp_ms ||
@@ -398,6 +402,10 @@ static enum err lookup_try(struct tier_log *state, struct store_lookup *lookup, 
         bool is_final = find.offset >= 0 && !want_max;
         if ((find.offset < 0 || find.offset >= log_tier_first(log)) &&
             (is_final || entry->next == log->start)) {
+            if (!is_final && find.offset_min <= entry->first && state->newest.end <= log->start) {
+                state->newest.end = log->start;
+                state->newest.ms = find.seen_ms;
+            }
             entry->is_consumed = true;
             tier_find_finish(log, lookup, &find);
             return ERR_OK;

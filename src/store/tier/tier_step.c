@@ -130,6 +130,7 @@ static void survey_done(struct tier_work *work)
         return;
     }
     state->misses = 0;
+    tier_find_note(state, start);
     if (log->tier.depth == 0)
         state->counted = -1;
     else if (state->remote_bytes >= 0)
@@ -184,7 +185,8 @@ static bool may_evict(const struct store_log *log)
     int64_t ms = config->local_retention_ms, bytes = config->local_retention_bytes;
     if (!config->remote || log->start >= log->committed)
         return false;
-    return (ms >= 0 && log_retain_oldest_ms(log) < core_wall_ms(log->home->core) - ms) ||
+    int64_t age_ms = core_wall_ms(log->home->core) - MAX(log_retain_oldest_ms(log), 0);
+    return (ms >= 0 && (age_ms > ms || age_ms < 0)) ||
            (log->segments.sealed_bytes > 0 &&
             (store_lacks_space(log->store) ||
              (bytes >= 0 && store_log_size(log) > (uint64_t)bytes)));
