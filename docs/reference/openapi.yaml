@@ -603,8 +603,9 @@ paths:
         - *group
         - {name: watch, in: query, schema: {type: integer, maximum: 60000, default: 3000},
            example: 0, description: How many milliseconds to wait for progress.}
-        - {name: type, in: query, schema: {const: jetstream},
-           description: 'The group is STREAM/CONSUMER, and the response is that of CONSUMER.WHY.'}
+        - {name: type, in: query, schema: *string,
+           description: 'With `jetstream`, the group is STREAM/CONSUMER, and the response is that
+             of CONSUMER.WHY. Any other value means a Kafka group.'}
       responses:
         '200':
           description: The diagnosis.

@@ -192,8 +192,6 @@ void console_group_why(void *arg, struct slice query, struct admin_call *call)
     enum err err = console_parameter(query, "group", &reason->memory, &reason->info.group);
     bool is_consumer =
         admin_http_query(query, "type", &type) && slice_equal_text(type, "jetstream");
-    if (!err && type.size > 0 && !is_consumer)
-        err = ERR_INVALID;
     if (!err && admin_http_query(query, "watch", &watch) &&
         (!text_parse_i64(watch, &reason->watch_ms) || reason->watch_ms > WATCH_MS_MAX))
         err = ERR_INVALID;
