@@ -187,7 +187,7 @@ enum err broker_topic_config_change(struct topic_settings *settings,
     return ignored == ERR_NOT_FOUND ? broker_config_change(&layer, change, diag) : ignored;
 }
 
-/* Kafka's rules: -1 is no limit, and a local limit of -2 is that of the whole log. */
+/* Applies Kafka's rules. -1 means no limit, and -2 means the limit of the whole log. */
 static enum err local_limit_check(const struct broker_topic_config *config, bool is_time,
                                   struct diag *diag)
 {

@@ -293,7 +293,7 @@ class TieringTest(Case):
                 "stall" if method == "PUT" and key.endswith("/0/mapping") else None)
             self.kill(3)
             restorer.start()
-            self.until(lambda: "has not ended" in tiered.warning(self.members[1].http_port))
+            self.until(lambda: "of a restore" in tiered.warning(self.members[1].http_port))
             with self.log.client() as client:
                 self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
         self.recover("1 topic from the bucket, with 0 missing")

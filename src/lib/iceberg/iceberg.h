@@ -36,7 +36,7 @@ struct iceberg_metadata {
     struct iceberg_snapshot
         *snapshots; /* the current one is the last; there is room for one more */
     size_t snapshot_count;
-    size_t omitted_count; /* so many of the oldest are written only to the snapshot log */
+    size_t omitted_count; /* of the oldest snapshots, which are written only to the log */
     /* from the summary of the current snapshot */
     struct uuid file_writer;
     int64_t file_id;

@@ -107,8 +107,8 @@ enum err tier_mapping_load(const struct tier_scope *scope, const struct store_lo
         return err;
     if (!has_restore || !uuid_equal(&out->stored, &key->topic))
         return ERR_OK;
-    diag_set(scope->diag, "a restore from the bucket has not ended; if it was interrupted, start "
-                          "a node with --recover bucket");
+    diag_set(scope->diag, "it waits for the end of a restore from the bucket, which needs a "
+                          "running node with --recover bucket");
     return ERR_BUSY;
 }
 
