@@ -36,7 +36,29 @@ static const struct json_node *first_of(const struct json_node *plan, const char
     return json_is(json_get(plan, list), JSON_ARRAY) ? json_get(plan, list)->first : NULL;
 }
 
-static void moves_add(struct cli *cli, struct cli_doc *list, const struct json_node *plan)
+/* Returns the first of the nodes with their names, or NULL. Only a terminal shows names. They come
+ * from the node that made the plan, because the bootstrap server may belong to another cluster. */
+static const struct json_node *names_fetch(struct cli *cli)
+{
+    struct cli_http http;
+    struct slice body;
+    struct json_node *about;
+    if (!cli->out_is_terminal || cli_http_init(cli, &http) ||
+        cli_http_call(&http, "GET /api/v1/console", SLICE_NULL, &body) || http.status != 200 ||
+        json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &about))
+        return NULL;
+    return first_of(about, "nodes");
+}
+
+static void name_show(const struct json_node *names, struct cli_doc *id)
+{
+    for (; names && id->kind == CLI_DOC_NUMBER; names = names->next)
+        if (json_get_int(names, "id") == id->number && json_get_string(names, "name").size > 0)
+            id->text = json_get_string(names, "name");
+}
+
+static void moves_add(struct cli *cli, struct cli_doc *list, const struct json_node *plan,
+                      const struct json_node *names)
 {
     list->no_rows = "There is nothing to move.";
     for (const struct json_node *move = first_of(plan, "planned"); move; move = move->next) {
@@ -48,8 +70,8 @@ static void moves_add(struct cli *cli, struct cli_doc *list, const struct json_n
         cli_doc_add_text(cli, row, "topic", json_get_string(move, "topic"));
         cli_doc_add(cli, row, "partition", CLI_DOC_NUMBER, json_get_int(move, "partition"));
         cli_doc_add_text(cli, row, "moves", slice_text(is_leader ? "leader" : "replica"));
-        cli_doc_add(cli, row, "from", CLI_DOC_NUMBER, json_get_int(move, "from"));
-        cli_doc_add(cli, row, "to", to < 0 ? CLI_DOC_NULL : CLI_DOC_NUMBER, to);
+        name_show(names, cli_doc_add(cli, row, "from", CLI_DOC_NUMBER, json_get_int(move, "from")));
+        name_show(names, cli_doc_add(cli, row, "to", to < 0 ? CLI_DOC_NULL : CLI_DOC_NUMBER, to));
         cli_doc_add(cli, row, "size_bytes", is_leader ? CLI_DOC_NULL : CLI_DOC_BYTES,
                     json_get_int(move, "size"));
         cli_doc_add_text(cli, row, "reason", reason);
@@ -57,7 +79,7 @@ static void moves_add(struct cli *cli, struct cli_doc *list, const struct json_n
 }
 
 static void loads_add(struct cli *cli, struct cli_doc *list, const struct json_node *plan,
-                      const char *when)
+                      const struct json_node *names, const char *when)
 {
     for (const struct json_node *node = first_of(plan, "nodes"); node; node = node->next) {
         struct cli_doc *row = cli_doc_row(cli, list);
@@ -66,7 +88,7 @@ static void loads_add(struct cli *cli, struct cli_doc *list, const struct json_n
         double used = (double)json_get_int(node, "disk_used_bytes") +
                       (double)json_get_int(load, "bytes") -
                       (double)json_get_int(json_get(node, "before"), "bytes");
-        cli_doc_add(cli, row, "node", CLI_DOC_NUMBER, json_get_int(node, "id"));
+        name_show(names, cli_doc_add(cli, row, "node", CLI_DOC_NUMBER, json_get_int(node, "id")));
         cli_doc_add_text(cli, row, "state", json_get_string(node, "state"));
         cli_doc_add(cli, row, "replicas", CLI_DOC_NUMBER, json_get_int(load, "replicas"));
         cli_doc_add(cli, row, "leaders", CLI_DOC_NUMBER, json_get_int(load, "leaders"));
@@ -81,9 +103,10 @@ static void loads_add(struct cli *cli, struct cli_doc *list, const struct json_n
 static enum cli_exit plan_print(struct cli *cli, const struct json_node *plan)
 {
     struct cli_doc *doc = cli_doc_record(cli);
-    moves_add(cli, cli_doc_add_list(cli, doc, "moves"), plan);
-    loads_add(cli, cli_doc_add_list(cli, doc, "before"), plan, "before");
-    loads_add(cli, cli_doc_add_list(cli, doc, "after"), plan, "after");
+    const struct json_node *names = names_fetch(cli);
+    moves_add(cli, cli_doc_add_list(cli, doc, "moves"), plan, names);
+    loads_add(cli, cli_doc_add_list(cli, doc, "before"), plan, names, "before");
+    loads_add(cli, cli_doc_add_list(cli, doc, "after"), plan, names, "after");
     enum cli_exit result = cli_doc_print(cli, doc);
     for (const struct json_node *each = first_of(plan, "blocked"); each; each = each->next)
         cli_note(cli, "Partition %" PRId64 " of %s stays on a dead or leaving node: %s.",

@@ -48,6 +48,9 @@ struct checkup {
     bool is_member;    /* the HTTP port belongs to a node of a cluster */
     bool has_voters;   /* the controllers have been reported */
     bool lacks_quorum; /* so requests that need a controller would only time out */
+    bool lacks_http;   /* the HTTP port has failed, which has been reported */
+    int32_t *silent;   /* the brokers in the metadata that do not respond */
+    size_t silent_count;
 };
 
 /* One line of the result; fix may be NULL. */
@@ -146,6 +149,8 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
         found.err = cli_ask_call(ask, &call, &diag);
         found.other_cluster = !found.err && !slice_equal(response.cluster_id, cli->cluster->id);
     }
+    if (found.err && cli->cluster->node_count > 1)
+        c->silent[c->silent_count++] = node->id;
     if (found.err && c->lacks_quorum) {
         report(c, CLI_ADVICE_PROBLEM,
                cli_words(cli, "broker %s does not respond at %s:%s", cli_names_label(cli, node->id),
@@ -165,6 +170,22 @@ static void check_node(struct checkup *c, const struct cli_cluster_node *node)
         check_door(c, &address);
     }
     cli_ask_close(ask);
+}
+
+static void check_down(struct checkup *c)
+{
+    struct cli *cli = c->cli;
+    struct cli_cluster_node *nodes;
+    size_t count = cli_replicas_down_fetch(cli, &nodes);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = cli_string(cli, cli_names_of(cli, nodes[i].id));
+        report(c, CLI_ADVICE_WARNING,
+               cli_words(cli, "broker %d%s at %s:%d is down or fenced", nodes[i].id,
+                         *name ? cli_words(cli, " (%s)", name) : "", cli_string(cli, nodes[i].host),
+                         nodes[i].port),
+               "start it, and stop no other node; if it runs, its log explains the fencing; if it "
+               "is lost, replace it (docs/cluster.md)");
+    }
 }
 
 #define COORDINATOR_REMEDY                                                                         \
@@ -278,7 +299,8 @@ static void check_clocks(struct checkup *c, struct cli_place *places, size_t cou
 {
     struct cli *cli = c->cli;
     const struct cli_place *newest = NULL;
-    if (count > 0 && !c->lacks_quorum && !cli_topics_offsets(cli, places, count, false))
+    if (count > 0 && !c->lacks_quorum && c->silent_count == 0 &&
+        !cli_topics_offsets(cli, places, count, false))
         for (size_t i = 0; i < count; i++)
             if (!newest || places[i].found_ms > newest->found_ms)
                 newest = &places[i];
@@ -301,38 +323,6 @@ static void check_clocks(struct checkup *c, struct cli_place *places, size_t cou
     text_deinit(&what);
 }
 
-static int64_t replica_after(const struct kafka_metadata_response_partition *partition, int64_t id)
-{
-    int64_t next = INT64_MAX;
-    for (size_t i = 0; i < partition->replica_nodes_count; i++)
-        if (partition->replica_nodes[i] > id)
-            next = MIN(next, partition->replica_nodes[i]);
-    return next;
-}
-
-/* Metadata omits a fenced broker, but still lists its replicas. */
-static void check_missing_nodes(struct checkup *c, const struct kafka_metadata_response *topics)
-{
-    struct cli *cli = c->cli;
-    /* Each pass finds the lowest id above the previous one. */
-    for (int64_t last = -1, id = INT64_MAX;; last = id, id = INT64_MAX) {
-        for (size_t t = 0; t < topics->topics_count; t++)
-            for (size_t p = 0; p < topics->topics[t].partitions_count; p++)
-                id = MIN(id, replica_after(&topics->topics[t].partitions[p], last));
-        if (id == INT64_MAX)
-            return;
-        bool is_live = false;
-        for (size_t i = 0; i < topics->brokers_count; i++)
-            is_live |= topics->brokers[i].node_id == id;
-        struct slice name = is_live ? SLICE_NULL : cli_names_of(cli, (int32_t)id);
-        if (!is_live)
-            report(c, CLI_ADVICE_WARNING,
-                   cli_words(cli, "broker %" PRId64 "%s is down or fenced", id,
-                             name.data ? cli_words(cli, " (%s)", cli_string(cli, name)) : ""),
-                   "start it, and stop no other node; if it is lost, replace it (docs/cluster.md)");
-    }
-}
-
 static void check_partitions(struct checkup *c)
 {
     struct cli *cli = c->cli;
@@ -345,8 +335,7 @@ static void check_partitions(struct checkup *c)
                "run leat doctor again, with a longer --timeout or at another node");
         return;
     }
-    check_missing_nodes(c, &topics);
-    size_t offline = 0, thin = 0;
+    size_t offline = 0, thin = 0, stranded = 0;
     const struct cli_place *first = NULL;
     bool is_replicated = c->has_voters || cli->cluster->node_count > 1;
     for (size_t t = 0; t < topics.topics_count; t++)
@@ -355,6 +344,8 @@ static void check_partitions(struct checkup *c)
                     topics.topics[t].partitions[p].replica_nodes_count;
     for (size_t i = 0; i < count; i++) {
         places[i].timestamp_ms = CLI_PLACE_NEWEST;
+        for (size_t k = 0; k < c->silent_count; k++)
+            stranded += places[i].leader == c->silent[k];
         if (places[i].leader >= 0)
             continue;
         first = first ? first : &places[i];
@@ -370,7 +361,12 @@ static void check_partitions(struct checkup *c)
                      "or were restored from backups, run leat cluster elect unclean"
                    : "check the log of the server that hosts them: a failed write takes a "
                      "partition offline until a restart recovers it");
-    else if (!c->lacks_quorum) /* without a controller, a leader that is down stays the leader */
+    if (stranded > 0)
+        report(c, CLI_ADVICE_PROBLEM,
+               cli_words(cli, "%zu of %zu partition%s %s a leader that does not respond", stranded,
+                         count, count == 1 ? "" : "s", stranded == 1 ? "has" : "have"),
+               NULL);
+    else if (!first && !c->lacks_quorum) /* without a controller, a dead leader stays the leader */
         report(c, CLI_ADVICE_OK,
                cli_words(cli, "every partition has a leader (%zu partition%s, %zu topic%s)", count,
                          count == 1 ? "" : "s", topics.topics_count,
@@ -380,7 +376,7 @@ static void check_partitions(struct checkup *c)
         report(c, CLI_ADVICE_WARNING,
                cli_words(cli, "%zu %s under-replicated", thin,
                          thin == 1 ? "partition is" : "partitions are"),
-               "a broker is down or lagging; leat cluster status shows which");
+               "leat cluster status shows the brokers that are down or lagging");
     check_clocks(c, places, count);
 }
 
@@ -441,10 +437,10 @@ static void check_nats(struct checkup *c)
                "use the form HOST:PORT");
         return;
     }
-    struct cli_ask_address address = {.host = place.given ? place.host : c->dialled.host,
-                                      .port = place.port};
-    const char *where = cli_words(cli, "%s:%s", address.host, address.port);
-    enum err err = cli_conn_connect(&address, cli->timeout_ms, &conn, &diag);
+    if (!place.given)
+        place = (struct cli_nats_address){.host = c->dialled.host, .port = place.port};
+    enum err err = cli_nats_connect(cli, &place, &conn, &diag);
+    const char *where = cli_words(cli, "%s:%s", place.host, place.port);
     if (!err) {
         err = cli_conn_read_line(&conn, cli_conn_now_ms() + cli->timeout_ms, line,
                                  NATS_LINE_SIZE_MAX);
@@ -464,7 +460,7 @@ static void check_masks(struct checkup *c)
 {
     struct cli *cli = c->cli;
     const struct json_node *response = NULL;
-    if (c->lacks_quorum || acls_error(cli) != 0)
+    if (c->lacks_quorum || c->lacks_http || acls_error(cli) != 0)
         return;
     if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP")) {
         report(c, CLI_ADVICE_OK, "masks are not checked without --http HOST:PORT", NULL);
@@ -496,7 +492,8 @@ static void check_bucket(struct checkup *c)
     struct cli_http http;
     struct slice body;
     struct json_node *node;
-    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP") || cli_http_init(cli, &http) ||
+    if (c->lacks_http || !cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP") ||
+        cli_http_init(cli, &http) ||
         cli_http_call(&http, "GET /api/v1/bucket/test", SLICE_NULL, &body) || http.status != 405)
         return;
     if (cli_http_call(&http, "POST /api/v1/bucket/test", SLICE_LITERAL("{}"), &body) ||
@@ -555,9 +552,11 @@ static void check_voters(struct checkup *c)
     struct cli_http http;
     struct slice body;
     struct json_node *node;
-    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP") || cli_http_init(cli, &http) ||
-        cli_http_call(&http, "GET /clusterz", SLICE_NULL, &body) ||
-        json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &node))
+    if (!cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP"))
+        return;
+    c->lacks_http =
+        cli_http_init(cli, &http) || cli_http_call(&http, "GET /clusterz", SLICE_NULL, &body);
+    if (c->lacks_http || json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &node))
         return;
     c->is_member = json_get(node, "node_id") != NULL;
     const struct json_node *voters = json_get(node, "voters");
@@ -582,8 +581,8 @@ static void check_voters(struct checkup *c)
                    cli_words(cli, "the controller at %s:%lld is down or behind",
                              cli_string(cli, json_get_string(voter, "host")),
                              (long long)json_get_int(voter, "port")),
-                   "start its node if that is down, or else see controller/controller.log in its "
-                   "data directory; stop no other voter");
+                   "start its node, and stop no other voter; if the node runs, see "
+                   "controller/controller.log in its data directory");
     if (findings == c->problems + c->warnings)
         report(c, CLI_ADVICE_OK, cli_words(cli, "all %u controllers are current", voters->count),
                NULL);
@@ -676,10 +675,15 @@ enum cli_exit cli_doctor_run(struct cli *cli)
                      cli->cluster->bootstrap_name,
                      cli_ask_versions(cli->cluster->bootstrap)->api_keys_count),
            NULL);
+    if (c.lacks_http)
+        report(&c, CLI_ADVICE_WARNING,
+               "the HTTP port failed, so masks and the bucket were not checked", NULL);
+    check_down(&c);
     if (!c.has_voters)
         check_voter_counts(&c);
     if (cli->cluster->node_count == 0)
         report(&c, CLI_ADVICE_PROBLEM, "the server reports no brokers", "check its log");
+    c.silent = cli_alloc(cli, MAX(cli->cluster->node_count, 1), sizeof(*c.silent));
     c.is_open = !c.lacks_quorum && is_open(cli);
     for (size_t i = 0; i < cli->cluster->node_count; i++)
         check_node(&c, &cli->cluster->nodes[i]);

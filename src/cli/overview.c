@@ -7,7 +7,7 @@
 #include "cli/term/doc.h"
 #include "lib/wire/kafka_api_versions.h"
 
-static void add_brokers(struct cli *cli, struct cli_doc *record)
+static void add_brokers(struct cli *cli, int32_t controller, struct cli_doc *record)
 {
     struct cli_doc *list = cli_doc_add_list(cli, record, "brokers");
     for (size_t i = 0; i < cli->cluster->node_count; i++) {
@@ -18,7 +18,7 @@ static void add_brokers(struct cli *cli, struct cli_doc *record)
         cli_doc_add_text(cli, row, "host", node->host);
         cli_doc_add(cli, row, "port", CLI_DOC_NUMBER, node->port);
         cli_doc_add_text(cli, row, "rack", node->rack);
-        cli_doc_add(cli, row, "controller", CLI_DOC_BOOL, node->id == cli_names_controller(cli));
+        cli_doc_add(cli, row, "controller", CLI_DOC_BOOL, node->id == controller);
     }
 }
 
@@ -59,15 +59,18 @@ enum cli_exit cli_overview_show(struct cli *cli)
     struct cli_doc *record = cli_doc_record(cli);
     cli_doc_add_text(cli, record, "cluster", cli->cluster->id);
     cli_doc_add_text(cli, record, "asked", slice_text(cli->cluster->bootstrap_name));
-    cli_names_show(
-        cli, cli_doc_add(cli, record, "controller", CLI_DOC_NUMBER, cli_names_controller(cli)));
+    int32_t controller = cli_names_controller(cli);
+    struct cli_doc *shown = cli_doc_add(cli, record, "controller", CLI_DOC_NUMBER, controller);
+    cli_names_show(cli, shown);
+    if (controller < 0 && cli->out_is_terminal)
+        shown->text = SLICE_LITERAL("none, or unknown");
     cli_doc_add(cli, record, "topics", CLI_DOC_NUMBER, topic_count);
     cli_doc_add(cli, record, "partitions", CLI_DOC_NUMBER, partitions);
     cli_doc_add(cli, record, "internal_partitions", CLI_DOC_NUMBER, internal);
     cli_doc_add(cli, record, "partitions_offline", CLI_DOC_NUMBER, offline);
     cli_doc_add(cli, record, "apis", CLI_DOC_NUMBER,
                 (int64_t)cli_ask_versions(cli->cluster->bootstrap)->api_keys_count);
-    add_brokers(cli, record);
+    add_brokers(cli, controller, record);
     add_features(cli, record);
     return cli_doc_print(cli, record);
 }

@@ -9,11 +9,13 @@
 #include "cli/client/topics.h"
 #include "cli/term/doc.h"
 #include "lib/base/text.h"
+#include "lib/wire/kafka_describe_cluster.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 #include "lib/wire/kafka_error.h"
 
 #define RESOURCE_TOPIC 2
+#define FENCED_VERSION 2   /* the first of DescribeCluster that lists fenced brokers */
 #define TIERED_STORAGE 109 /* OFFSET_MOVED_TO_TIERED_STORAGE */
 
 /* The values of stop_verdict. Java brokers and standalone servers give none. */
@@ -59,6 +61,8 @@ struct status {
     bool has_hidden;
     bool is_denied;
     struct cli_replicas_voters voters;
+    struct cli_cluster_node *down;
+    size_t down_count;
 };
 
 static bool contains(const int32_t *ids, size_t count, int32_t id)
@@ -205,6 +209,32 @@ struct cli_replicas_voters cli_replicas_voters_fetch(struct cli *cli)
     return (struct cli_replicas_voters){count, current, count < 0 || current > count / 2,
                                         response.results->leaving_nodes,
                                         response.results->leaving_nodes_count};
+}
+
+size_t cli_replicas_down_fetch(struct cli *cli, struct cli_cluster_node **out)
+{
+    struct kafka_describe_cluster_request request;
+    struct kafka_describe_cluster_response response;
+    kafka_describe_cluster_request_init(&request);
+    request.include_fenced_brokers = true;
+    struct cli_cluster_call call = {.node = CLI_CLUSTER_ANY,
+                                    .key = KAFKA_API_DESCRIBE_CLUSTER,
+                                    .request = &request,
+                                    .response = &response,
+                                    .quiet = true};
+    size_t count = 0;
+    *out = NULL;
+    if (cli_ask_version(cli->cluster->bootstrap, call.key) < FENCED_VERSION ||
+        cli_cluster_call(cli, &call))
+        return 0;
+    *out = cli_alloc(cli, MAX(response.brokers_count, 1), sizeof(**out));
+    for (size_t i = 0; i < response.brokers_count; i++) {
+        const struct kafka_describe_cluster_response_broker *broker = &response.brokers[i];
+        if (broker->is_fenced)
+            (*out)[count++] = (struct cli_cluster_node){
+                .id = broker->broker_id, .host = broker->host, .port = broker->port};
+    }
+    return count;
 }
 
 static void lags_fetch(struct status *status, int32_t broker, struct report *out)
@@ -358,6 +388,39 @@ static void add_missing(const struct status *status, const struct entry *entry, 
     cli_doc_add_text(cli, row, "why", slice_text(why));
 }
 
+/* The list is omitted if it is empty. */
+static void add_down(const struct status *status, struct cli_doc *record)
+{
+    struct cli *cli = status->cli;
+    struct cli_doc *list = status->down_count > 0 ? cli_doc_add_list(cli, record, "down") : NULL;
+    for (size_t i = 0; i < status->down_count; i++) {
+        const struct cli_cluster_node *node = &status->down[i];
+        struct cli_doc *row = cli_doc_row(cli, list);
+        int64_t replicas = 0;
+        for (size_t k = 0; k < status->count; k++)
+            replicas += contains(status->entries[k].partition->replica_nodes,
+                                 status->entries[k].partition->replica_nodes_count, node->id);
+        cli_doc_add(cli, row, "broker", CLI_DOC_NUMBER, node->id);
+        cli_names_add(cli, row, node->id);
+        cli_doc_add_text(cli, row, "host", node->host);
+        cli_doc_add(cli, row, "port", CLI_DOC_NUMBER, node->port)->wide = true;
+        cli_doc_add(cli, row, "replicas", CLI_DOC_NUMBER, replicas);
+        cli_doc_add_text(cli, row, "note",
+                         SLICE_LITERAL("start it; if it runs, its log explains the fencing"));
+    }
+}
+
+/* On a terminal, one row of the list `down` stands for the many replicas of such a broker. */
+static bool is_summarized(const struct status *status, int32_t broker)
+{
+    if (!status->cli->out_is_terminal || status->cli->format != CLI_FORMAT_TEXT)
+        return false;
+    for (size_t i = 0; i < status->down_count; i++)
+        if (status->down[i].id == broker)
+            return true;
+    return false;
+}
+
 /* Lists the replicas that are out of sync. All replicas of a leaderless partition are listed,
  * because the partition stays offline until a member of its last ISR returns. */
 static void add_out_of_sync(const struct status *status, struct cli_doc *record)
@@ -370,7 +433,13 @@ static void add_out_of_sync(const struct status *status, struct cli_doc *record)
         const struct entry *entry = &status->entries[i];
         for (size_t r = 0; r < entry->partition->replica_nodes_count; r++) {
             int32_t broker = entry->partition->replica_nodes[r];
-            if (entry->partition->leader_id < 0 || !is_in_sync(entry, broker))
+            bool has_leader = entry->partition->leader_id >= 0;
+            if (has_leader && is_in_sync(entry, broker))
+                continue;
+            if (has_leader && is_summarized(status, broker))
+                list->no_rows = "Only replicas on brokers that are down are out of sync; --format "
+                                "wide lists them.";
+            else
                 add_missing(status, entry, broker, entry->lags[r], list);
         }
     }
@@ -452,6 +521,7 @@ static enum cli_exit print_status(const struct status *status, int32_t only)
     if (!is_known)
         return cli_fail(cli, CLI_NOT_FOUND, "leat cluster status lists the live brokers",
                         "broker %" PRId32 " was not found", only);
+    add_down(status, record);
     add_out_of_sync(status, record);
     add_warnings(status, record);
     add_leaving(status, record);
@@ -472,6 +542,7 @@ enum cli_exit cli_replicas_status(struct cli *cli)
     cli_lookup_init(&status.lookup, (uint64_t)cli_now_ms());
     entries_fill(&status);
     status.voters = cli_replicas_voters_fetch(cli);
+    status.down_count = cli_replicas_down_fetch(cli, &status.down);
     if (status.voters.has_quorum) /* only a controller can answer */
         settings_fetch(&status);
     size_t node_count = cli->cluster->node_count;

@@ -2,11 +2,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
-#include "cli/term/cli.h"
+#include "cli/client/cluster.h"
 
 enum cli_exit cli_replicas_status(struct cli *cli);
 /* Whether a live broker reports replicas of topics outside the user's account. */
 bool cli_replicas_has_hidden(struct cli *cli, int32_t broker);
+/* Returns the number of registered brokers that are down or fenced, which Metadata omits; 0 if
+ * the server does not report them. *out is in the arena. The cluster must be open. */
+size_t cli_replicas_down_fetch(struct cli *cli, struct cli_cluster_node **out);
 
 /* The controllers that Leat runs, as the bootstrap server sees them. */
 struct cli_replicas_voters {

@@ -8,6 +8,8 @@ leat_talk(NAME talk_cli_tls SCRIPT tls.py LABEL talk TIMEOUT 240 ENV LEAT=$<TARG
 leat_talk(NAME talk_cli SCRIPT cli.py LABEL talk TIMEOUT 300 ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_cli_slow_link SCRIPT slow_link.py LABEL talk TIMEOUT 300
           ENV LEAT=$<TARGET_FILE:leat>)
+leat_talk(NAME talk_cli_addresses SCRIPT addresses.py LABEL talk TIMEOUT 120
+          ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_cli_backup SCRIPT backup.py LABEL talk TIMEOUT 300
           ENV LEAT=$<TARGET_FILE:leat>)
 leat_talk(NAME talk_cli_groups SCRIPT groups.py LABEL talk TIMEOUT 300

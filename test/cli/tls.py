@@ -49,7 +49,8 @@ class TlsTest(case.ServerCase):
         listener = socket.create_server(("127.0.0.1", 0))
         address = f"localhost:{listener.getsockname()[1]}"
         threading.Thread(target=serve_once, args=(listener,), daemon=True).start()
-        self.assertIn("0 problems", self.leat("doctor", "--http", address))
+        self.assertRegex(self.leat("doctor", "--http", address),
+                         "the HTTP port failed(?s:.*)0 problems")
 
     def test_flags_replace_the_environment(self):
         self.leat("topic", "list", "-X", "security.protocol=ssl", "-X",

@@ -464,10 +464,11 @@ class Quorum(kraft.Controller):
         self.reports += 1
         if not self.has_leader:
             return {"error_code": 7}
-        return {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"current_voters": [
-            {"replica_id": each, "replica_directory_id": each.to_bytes(16),
-             "last_caught_up_timestamp": 1 if each in self.behind else 10**9}
-            for each in self.voters]}]}],
+        return {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{
+            "leader_id": controller.NODE_ID, "current_voters": [
+                {"replica_id": each, "replica_directory_id": each.to_bytes(16),
+                 "last_caught_up_timestamp": 1 if each in self.behind else 10**9}
+                for each in self.voters]}]}],
             "nodes": [{"node_id": each, "listeners": [
                 {"name": "CONTROLLER", "host": "127.0.0.1", "port": self.port}]}
                 for each in self.voters]}
@@ -618,6 +619,7 @@ class VotersTest(FakeJavaCase):
         self.until(lambda: verdicts() == ([False, False, True, True],) * 2, verdicts)
         quorum.has_leader = False
         self.until(lambda: verdicts() == ([False] * 4,) * 2, verdicts)
+        self.assertRegex(command.run(nodes[0].address, "cluster", "info").out, "controller +-1\n")
         nodes[2].kill()
         for options in (), ("--http", f"127.0.0.1:{nodes[0].http_port}"):
             done = command.run(nodes[0].address, "doctor", *options)

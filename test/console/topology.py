@@ -17,12 +17,14 @@ from unittest import mock
 from lib import api
 from lib import command
 from lib import controller
+from lib import kraft
 from lib import leatd
 
 FOLDER = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(FOLDER.parent / "cluster"))
 
 import founding
+import trio
 
 KAFKA = 'listen: "KAFKA_ADDRESS"\nbroker.session.timeout.ms: 20000'
 # Without no_advertise, the leaf of a dead node would move to another.
@@ -61,6 +63,7 @@ class Topology(founding.FakeJavaCase):
         self.enterContext(mock.patch.object(controller, "NODE_ID", founding.ID_BASE + 1))
         self.quorum, self.members = founding.VotersTest.members(
             self, 3, kafka=KAFKA, more=MORE)
+        self.quorum.report_no_authorizer()
         with api.Client(self.quorum.port) as client:
             client.ask("CreateTopics", topics=[
                 {"name": name, "num_partitions": -1, "replication_factor": -1, "assignments": [
@@ -127,14 +130,49 @@ class Topology(founding.FakeJavaCase):
         self.assertEqual([(row["from"], row["to"]) for row in json.loads(moves.out)], [(3, 1)])
         self.assertIn("neither a broker id nor the name",
                       self.leat("cluster", "leave", "n9", code=command.USAGE))
-        self.until(lambda: re.search(r"(?m)^controller +1$", self.leat(
-            "cluster", "info", "-b", self.members[2].address)))
-        self.assertRegex(self.leat("config", "show", "broker", "n2", "node.id"), r"node.id +2 ")
+        self.assertEqual(self.leat("config", "show", "broker", "n3", "node.id"),
+                         self.leat("config", "show", "broker", "3", "node.id"))
+        self.assertRegex(on_terminal(node, "cluster", "balance", "--dry-run", "--http",
+                                     f"127.0.0.1:{node.http_port}"), r"NODE +STATE .*\nn1 ")
         self.kill_n3()
         self.assertIn("broker 3 is down",
                       self.leat("cluster", "status", "n3", code=command.NOT_FOUND))
         self.assertRegex(on_terminal(node, "cluster", "status"), "visits .* 3 +n3 .* is down")
         self.assertIn("Unregistered broker 3", self.leat("cluster", "unregister", "n3", "--yes"))
+
+    def test_leat_reports_failures(self):
+        def ask(*words, node=self.members[1]):
+            return json.loads(command.run(node.address, *words, "--format", "json").out)
+
+        def findings():
+            rows = ask("doctor", "--nats", f"127.0.0.1:{self.members[1].nats_port}")
+            return "".join(f"{row['result']} {row['what']}: {row['fix']}\n" for row in rows)
+
+        for node in self.members:
+            self.until(lambda node=node: ask("cluster", "info", node=node)["controller"] == 1)
+            rows = ask("cluster", "info", node=node)["brokers"]
+            self.assertEqual([row["broker"] for row in rows if row["controller"]], [1])
+        self.kill_n3()
+        self.assertRegex(findings(), r"warning broker 3 \(n3\) at .* is down or fenced: start it")
+        status = ask("cluster", "status")
+        self.assertEqual([(row["name"], row["replicas"]) for row in status["down"]], [("n3", 3)])
+        self.assertIn("orders", [row["topic"] for row in status["not_in_sync"]])
+        self.assertNotRegex(on_terminal(self.members[1], "cluster", "status"), "(?m)^orders ")
+
+        # No controller fences the second node or replaces its leaders, as without a majority.
+        self.members[0].kill()
+        self.assertRegex(findings(), "problem .* partitions have a leader that does not respond")
+
+
+class ExternalControllers(unittest.TestCase):
+
+    def test_leat_names_the_active_controller(self):
+        self.enterContext(mock.patch.object(kraft, "Controller", founding.Quorum))
+        cluster = trio.start(self, count=2, routes=False, jetstream=False)
+        done = command.run(cluster[2].address, "cluster", "info", "--format", "json")
+        found = json.loads(done.out)
+        self.assertEqual((found["controller"], [row["controller"] for row in found["brokers"]]),
+                         (controller.NODE_ID, [False, False]))
 
 
 if __name__ == "__main__":

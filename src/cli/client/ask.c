@@ -51,6 +51,14 @@ bool cli_ask_parse_address(struct slice text, const char *port_default, struct a
     return out->host && out->port;
 }
 
+struct slice cli_ask_next_address(struct slice *rest)
+{
+    const uint8_t *comma = rest->size > 0 ? memchr(rest->data, ',', rest->size) : NULL;
+    struct slice first = slice_make(rest->data, comma ? (size_t)(comma - rest->data) : rest->size);
+    *rest = comma ? slice_make(comma + 1, rest->size - first.size - 1) : SLICE_NULL;
+    return first;
+}
+
 /* Someone else's first bytes, read as a length. */
 static const char *stranger(uint32_t length)
 {
@@ -121,6 +129,13 @@ static enum err send_request(struct cli_ask *ask, const struct cli_ask_call *cal
     return err;
 }
 
+/* The response to a request that has timed out still arrives, before that to the next one. */
+static bool is_late(const struct cli_ask *ask, struct slice frame)
+{
+    int32_t id = frame.size >= 4 ? (int32_t)be32_get(frame.data) : 0;
+    return id > 0 && id < ask->correlation_id;
+}
+
 static enum err call_version(struct cli_ask *ask, const struct cli_ask_call *call, int16_t version,
                              struct diag *diag)
 {
@@ -128,7 +143,7 @@ static enum err call_version(struct cli_ask *ask, const struct cli_ask_call *cal
     int64_t deadline_ms = cli_conn_now_ms() + ask->timeout_ms;
     enum err err = send_request(ask, call, version, deadline_ms);
     struct slice frame = SLICE_NULL;
-    if (!err)
+    for (bool is_due = !err; is_due; is_due = !err && is_late(ask, frame))
         err = receive_frame(ask, deadline_ms, call->arena, &frame, diag);
     if (err)
         return err;

@@ -22,6 +22,8 @@ struct cli_ask_address {
 /* "HOST:PORT", "[HOST]:PORT", "HOST" (then port_default) in the arena; false: none of these. */
 NODISCARD bool cli_ask_parse_address(struct slice text, const char *port_default,
                                      struct arena *arena, struct cli_ask_address *out);
+/* Removes the first address from a comma-separated list, and returns it. */
+struct slice cli_ask_next_address(struct slice *rest);
 
 /* Connects and learns which versions the server speaks. Also ERR_PROTOCOL: what answers there is no
  * Kafka server; diag says what it seems to be. */

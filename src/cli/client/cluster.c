@@ -75,43 +75,10 @@ static enum cli_exit learn(struct cli *cli, struct cli_cluster *cluster)
     return CLI_OK;
 }
 
-/* Cuts the next address off a list between commas. */
-static bool next_address(struct slice *rest, struct slice *out)
-{
-    if (rest->size == 0)
-        return false;
-    const uint8_t *comma = memchr(rest->data, ',', rest->size);
-    size_t size = comma ? (size_t)(comma - rest->data) : rest->size;
-    *out = slice_make(rest->data, size);
-    size_t used = comma ? size + 1 : size;
-    *rest = slice_make(rest->data + used, rest->size - used);
-    return true;
-}
-
-enum err cli_cluster_connect(struct cli *cli, struct cli_ask_address *address, struct cli_conn *out,
-                             struct diag *diag)
-{
-    struct slice rest = slice_text(cli->bootstrap), one;
-    enum err err = cli_conn_connect(address, cli->timeout_ms, out, diag);
-    while (err && next_address(&rest, &one)) {
-        struct cli_ask_address other = {0};
-        struct diag ignored;
-        if (!cli_ask_parse_address(one, address->port, &cli->arena, &other) ||
-            strcmp(other.host, address->host) == 0)
-            continue;
-        other.port = address->port;
-        if (cli_conn_connect(&other, cli->timeout_ms, out, &ignored) == ERR_OK) {
-            address->host = other.host;
-            return ERR_OK;
-        }
-    }
-    return err;
-}
-
 /* Connects to the first bootstrap server that answers. */
 static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
 {
-    struct slice rest = slice_text(cli->bootstrap), one;
+    struct slice rest = slice_text(cli->bootstrap);
     struct diag diag = {""};
     enum err err = ERR_OK;
     enum cli_exit result = cli_sasl_open(cli, &cluster->sasl);
@@ -119,7 +86,8 @@ static enum cli_exit reach(struct cli *cli, struct cli_cluster *cluster)
         result = cli_tls_open(cli, &cluster->tls);
     if (result)
         return result;
-    while (!cluster->bootstrap && next_address(&rest, &one)) {
+    while (!cluster->bootstrap && rest.size > 0) {
+        struct slice one = cli_ask_next_address(&rest);
         struct cli_ask_address address;
         cluster->bootstrap_name = cli_string(cli, one);
         if (!cli_ask_parse_address(one, "9092", &cli->arena, &address))

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "cli/client/ask.h"
-#include "cli/client/conn.h"
 #include "cli/term/cli.h"
 #include "lib/wire/kafka_apis.h"
 #include "lib/wire/kafka_metadata.h"
@@ -34,10 +33,6 @@ struct cli_cluster {
 /* Connects to the first bootstrap server that answers and learns the cluster; once. */
 enum cli_exit cli_cluster_open(struct cli *cli);
 void cli_cluster_close(struct cli *cli);
-/* Connects to the address. If that fails, it tries the same port on each bootstrap server's host,
- * and stores the host that accepts in address. diag describes the first failure. */
-NODISCARD enum err cli_cluster_connect(struct cli *cli, struct cli_ask_address *address,
-                                       struct cli_conn *out, struct diag *diag);
 
 struct cli_cluster_call {
     int32_t node; /* an id, or one of CLI_CLUSTER_* */

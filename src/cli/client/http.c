@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cli/client/cluster.h"
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/tls.h"
@@ -34,19 +33,15 @@ static const char *basic(struct cli *cli, struct slice authorization)
     return cli_words(cli, "Basic %s", (const char *)text);
 }
 
-/* `given` is the address that the flag stands for, or NULL. */
-static enum cli_exit init(struct cli *cli, enum cli_flag flag, const char *given,
-                          struct cli_http *out)
+/* Selects the first of the remaining addresses. */
+static enum cli_exit take_address(struct cli_http *out)
 {
-    cli_profiles_guard(cli, flag, given);
+    struct cli *cli = out->cli;
     const char *protocol = cli_property_get(cli, "security.protocol", "plaintext");
     const char *name = cli_property_get(cli, "sasl.username", "");
     struct cli_ask_address address;
-    struct slice text = slice_text(given && *given ? given : cli->bootstrap);
-    const uint8_t *comma = memchr(text.data, ',', text.size);
-    if (comma)
-        text.size = (size_t)(comma - text.data);
-    *out = (struct cli_http){.cli = cli, .conn.fd = -1};
+    struct slice text = cli_ask_next_address(&out->others);
+    out->authorization = NULL;
     out->use_tls = strcasestr(protocol, "ssl") != NULL;
     if (take_scheme(&text, "http://"))
         out->use_tls = false;
@@ -62,16 +57,30 @@ static enum cli_exit init(struct cli *cli, enum cli_flag flag, const char *given
         const char *password = cli_property_get(cli, "sasl.password", "");
         out->authorization = basic(cli, slice_text(cli_words(cli, "%s:%s", name, password)));
     }
-    if (!cli_ask_parse_address(text, flag == CLI_FLAG_HTTP ? "8222" : "8081", &cli->arena,
+    /* A comma may be part of a password, which the message must not show. */
+    const uint8_t *later =
+        out->others.size > 0 ? memrchr(out->others.data, '@', out->others.size) : NULL;
+    if (!cli_ask_parse_address(text, out->port_default ? out->port_default : "8222", &cli->arena,
                                &address))
         return cli_fail(cli, CLI_USAGE, "use the form HOST:PORT or https://USER:PASSWORD@HOST:PORT",
                         "'%s' is not an HTTP address",
-                        given && strchr(given, '@') ? strrchr(given, '@') + 1
-                                                    : cli_string(cli, text));
+                        later ? (const char *)later + 1 : cli_string(cli, text));
     out->host = address.host;
-    out->port = given && *given ? address.port : "8222";
-    out->tries_bootstrap = !given || !*given;
+    out->port = out->port_default ? address.port : "8222";
     return CLI_OK;
+}
+
+/* `given` is the list of addresses that the flag stands for, or NULL. */
+static enum cli_exit init(struct cli *cli, enum cli_flag flag, const char *given,
+                          struct cli_http *out)
+{
+    cli_profiles_guard(cli, flag, given);
+    *out = (struct cli_http){.cli = cli, .conn.fd = -1, .others = slice_text(cli->bootstrap)};
+    if (given && *given) {
+        out->others = slice_text(given);
+        out->port_default = flag == CLI_FLAG_HTTP ? "8222" : "8081";
+    }
+    return take_address(out);
 }
 
 enum cli_exit cli_http_init(struct cli *cli, struct cli_http *out)
@@ -103,10 +112,29 @@ static enum cli_exit fail_io(const struct cli_http *http, enum err err)
                                                  : err_text(err));
 }
 
+/* Nothing has been sent when a connection fails, so any request may go to the next address. */
+static enum cli_exit connect_any(struct cli_http *http)
+{
+    for (;;) {
+        struct diag diag = {""};
+        struct cli_ask_address address = {.host = http->host, .port = http->port};
+        if (!cli_conn_connect(&address, http->cli->timeout_ms, &http->conn, &diag))
+            return CLI_OK;
+        enum cli_exit result =
+            http->others.size > 0 ? take_address(http) : unreachable(http, diag.text);
+        if (result)
+            return result;
+    }
+}
+
 static const char *handshake_fix(const struct cli_http *http)
 {
-    if (http->conn.ssl && SSL_get_verify_result(http->conn.ssl) != X509_V_OK)
-        return "use a host that the certificate names, and its authority in ssl.ca.location";
+    long verdict = http->conn.ssl ? SSL_get_verify_result(http->conn.ssl) : X509_V_OK;
+    if (verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH)
+        return "use a host name or address that the server's certificate contains; leat cert show "
+               "FILE lists them";
+    if (verdict != X509_V_OK)
+        return NULL;
     return cli_words(http->cli,
                      "leatd's https setting enables TLS on this port; if the port has no TLS, add "
                      "--http http://HOST:%s",
@@ -118,19 +146,14 @@ static enum cli_exit open_connection(struct cli_http *http)
     struct cli *cli = http->cli;
     struct diag diag = {""};
     struct cli_tls *tls = NULL;
-    struct cli_ask_address address = {.host = http->host, .port = http->port};
-    if (http->tries_bootstrap ? cli_cluster_connect(cli, &address, &http->conn, &diag)
-                              : cli_conn_connect(&address, cli->timeout_ms, &http->conn, &diag))
-        return unreachable(http, diag.text);
-    http->host = address.host;
-    http->tries_bootstrap = false;
-    if (!http->use_tls)
-        return CLI_OK;
-    enum cli_exit result = cli_tls_open(cli, &tls);
+    enum cli_exit result = connect_any(http);
+    if (result || !http->use_tls)
+        return result;
+    result = cli_tls_open(cli, &tls);
     if (!result && !tls)
         result = cli_fail(cli, CLI_USAGE, "add -X security.protocol=ssl -X ssl.ca.location=FILE",
                           "HTTPS requires TLS settings, but none are given");
-    address.tls = tls;
+    struct cli_ask_address address = {.host = http->host, .port = http->port, .tls = tls};
     if (!result && cli_conn_start_tls(&http->conn, &address, cli->timeout_ms, &diag))
         result = cli_fail(cli, CLI_UNREACHABLE, handshake_fix(http),
                           "request to https://%s:%s failed: %s", http->host, http->port, diag.text);

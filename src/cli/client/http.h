@@ -11,8 +11,9 @@ struct cli_http {
     const char *host;
     const char *port;
     const char *authorization; /* value of the Authorization header, or NULL */
-    bool tries_bootstrap;      /* the host may still become any of the bootstrap servers' */
     bool use_tls;
+    struct slice others;      /* the addresses to try if this one accepts no connection */
+    const char *port_default; /* NULL for bootstrap addresses, whose ports are not for HTTP */
     /* the current response */
     struct cli_conn conn;
     int64_t deadline_ms;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "lib/wire/kafka_describe_log_dirs.h"
+#include "lib/wire/kafka_describe_quorum.h"
 
 /* The result has no names if the server reports none. The cluster must be open. */
 static const struct kafka_describe_log_dirs_response_result *fetch(struct cli *cli)
@@ -42,7 +43,28 @@ struct slice cli_names_of(struct cli *cli, int32_t id)
 int32_t cli_names_controller(struct cli *cli)
 {
     int32_t node = fetch(cli)->controller_node;
-    return node >= -1 ? node : cli->cluster->controller;
+    if (node >= -1)
+        return node;
+    /* With KRaft, Metadata names only a broker that forwards requests to the controller. */
+    if (!cli_cluster_supports(cli, KAFKA_API_DESCRIBE_QUORUM))
+        return cli->cluster->controller;
+    struct kafka_describe_quorum_request_partition partition = {0};
+    struct kafka_describe_quorum_request_topic topic = {.topic_name =
+                                                            SLICE_LITERAL("__cluster_metadata"),
+                                                        .partitions = &partition,
+                                                        .partitions_count = 1};
+    struct kafka_describe_quorum_request request = {.topics = &topic, .topics_count = 1};
+    struct kafka_describe_quorum_response response;
+    struct cli_cluster_call call = {.node = CLI_CLUSTER_ANY,
+                                    .key = KAFKA_API_DESCRIBE_QUORUM,
+                                    .request = &request,
+                                    .response = &response,
+                                    .quiet = true};
+    if (!cli_cluster_call(cli, &call) && !response.error_code && response.topics_count == 1 &&
+        response.topics->partitions_count == 1 && !response.topics->partitions->error_code)
+        return response.topics->partitions->leader_id;
+    /* A single server is its own controller, also for a user who may not describe it. */
+    return cli->cluster->node_count == 1 ? cli->cluster->controller : -1;
 }
 
 static enum cli_exit find(struct cli *cli, const char *name, int32_t *out)

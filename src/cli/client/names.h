@@ -10,8 +10,8 @@
 
 /* Returns the node's name, or a null slice. */
 struct slice cli_names_of(struct cli *cli, int32_t id);
-/* Returns the node that runs the active controller, or -1. If Leat does not run the controllers,
- * this is the broker that Metadata names, which only forwards requests to them. */
+/* Returns the node that runs the active controller, or -1 if there is none or it is unknown.
+ * If Leat does not run the controllers, each call asks them, and the node need not be a broker. */
 int32_t cli_names_controller(struct cli *cli);
 /* Takes a broker id or a name; digits are always an id. */
 enum cli_exit cli_names_parse(struct cli *cli, const char *text, int32_t *out);

@@ -39,20 +39,37 @@ static struct slice parse_credentials(struct cli *cli, struct slice text,
     return slice_make(at + 1, (size_t)(text.data + text.size - at - 1));
 }
 
+/* Selects the first of the remaining addresses. Changes nothing if that is invalid. */
+static bool take_address(struct cli *cli, struct cli_nats_address *place)
+{
+    struct cli_nats_address next = {.given = place->given, .others = place->others};
+    struct cli_ask_address address = {.port = "4222"};
+    struct slice text = parse_credentials(cli, cli_ask_next_address(&next.others), &next);
+    if (!cli_ask_parse_address(text, "4222", &cli->arena, &address))
+        return false;
+    next.host = address.host;
+    next.port = next.given ? address.port : "4222";
+    *place = next;
+    return true;
+}
+
 bool cli_nats_address_parse(struct cli *cli, struct cli_nats_address *out)
 {
     const char *given = cli_profiles_address(cli, CLI_FLAG_NATS, "NATS_URL");
-    struct cli_ask_address address = {.port = "4222"};
     *out = (struct cli_nats_address){.given = given && *given ? given : NULL};
-    struct slice first = slice_text(out->given ? out->given : cli->bootstrap);
-    const uint8_t *comma = memchr(first.data, ',', first.size);
-    if (comma)
-        first.size = (size_t)(comma - first.data);
-    if (!cli_ask_parse_address(parse_credentials(cli, first, out), "4222", &cli->arena, &address))
-        return false;
-    out->host = address.host;
-    out->port = out->given ? address.port : "4222";
-    return true;
+    out->others = slice_text(out->given ? out->given : cli->bootstrap);
+    return take_address(cli, out);
+}
+
+enum err cli_nats_connect(struct cli *cli, struct cli_nats_address *place, struct cli_conn *out,
+                          struct diag *diag)
+{
+    enum err err;
+    do {
+        struct cli_ask_address address = {.host = place->host, .port = place->port};
+        err = cli_conn_connect(&address, cli->timeout_ms, out, diag);
+    } while (err && place->others.size > 0 && take_address(cli, place));
+    return err;
 }
 
 /* --- protocol --------------------------------------------------------------------------------- */
@@ -86,11 +103,9 @@ static enum cli_exit open_connection(struct session *session)
     struct cli *cli = session->cli;
     struct diag diag = {""};
     struct cli_tls *tls = NULL;
-    struct cli_ask_address address = {.host = session->target.host, .port = session->target.port};
-    if (session->target.given ? cli_conn_connect(&address, cli->timeout_ms, &session->conn, &diag)
-                              : cli_cluster_connect(cli, &address, &session->conn, &diag))
+    if (cli_nats_connect(cli, &session->target, &session->conn, &diag))
         return unreachable(session, diag.text);
-    session->target.host = address.host;
+    struct cli_ask_address address = {.host = session->target.host, .port = session->target.port};
     session->deadline_ms = cli_conn_now_ms() + cli->timeout_ms;
     enum err err =
         cli_conn_read_line(&session->conn, session->deadline_ms, session->line, LINE_SIZE_MAX);
