@@ -406,6 +406,9 @@ async function outage() {
   await press('Delete 4 records')
   await see('Deleted 2 of 4 records. The deletion failed in partition 0')
   await see('Nothing can be deleted in partitions 0, 2')
+  await page.keyboard.press('Escape')
+  await go('#/groups')
+  await see('The groups are unknown')
 }
 
 await run([login, groups, search, topics, streams, subscribe, schemas, encode, queries, rates,

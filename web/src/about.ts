@@ -62,6 +62,11 @@ export function nodeName(id: number): string {
   // A node that lost its disk returns with its name and another id.
   return nodes.some((node) => node.name === name && node.id !== id) ? `${name} (${id})` : name
 }
+/** Returns "Node n1", but "node-1" for a name that already has that word. */
+export function nodeTitle(id: number, word = 'Node'): string {
+  const name = nodeName(id)
+  return /^node/i.test(name) ? name : `${word} ${name}`
+}
 /** Ends the title of something that describes only this node of a cluster. */
 export const onThisNode = () => (about.value.member ? ` on ${nodeName(about.value.node_id)}` : '')
 /** A new stream or bucket gets three replicas, as a topic does, if there are that many nodes. */

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { rows } from './api'
 import { Live } from './live'
-import { count, plural } from './words'
+import { plural } from './words'
 
 export type Trouble = { title: string; words: string; isBad: boolean }
 type Metric = { name: string; value: number }
@@ -41,8 +41,7 @@ export function troublesOf(metrics: Metric[]): Trouble[] {
     [
       fenced,
       `${are(fenced, 'node')} down or fenced`,
-      `${count(one('cluster_nodes') - fenced)} of ${count(one('cluster_nodes'))} are active. ` +
-        `Start ${fenced === 1 ? 'it' : 'them'} again.`,
+      `Start ${fenced === 1 ? 'it' : 'them'}. The log of a running node explains the fencing.`,
       false,
     ],
     [behind, `${are(behind, 'controller')} down or behind`, 'Do not stop another one.', false],

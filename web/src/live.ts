@@ -95,7 +95,8 @@ export class Trail {
 
   constructor(readonly key = '') {}
 
-  private begin(now: number) {
+  /** Starts with the server's history, at the first call. */
+  begin(now: number) {
     const past = this.isNew && recall(this.key)
     this.isNew = false
     if (!past) return
@@ -115,13 +116,15 @@ export class Trail {
     this.at = this.at.filter((_, i) => i % 2)
   }
 
-  addTotal(at: number, total: number) {
+  /** Returns true if a rate was added. */
+  addTotal(at: number, total: number): boolean {
     this.begin(at)
     const { before } = this
-    if (before && at - before.at < 500) return
+    if (before && at - before.at < 500) return false
     this.before = { at, total }
-    if (before && total >= before.total)
-      this.add(at, ((total - before.total) * 1000) / (at - before.at))
+    if (!before || total < before.total) return false
+    this.add(at, ((total - before.total) * 1000) / (at - before.at))
+    return true
   }
 
   get now() {
@@ -174,14 +177,17 @@ export const topics = new Live(async () => {
   ])
   const list = answer.rows as Topic[]
   const now = Date.now()
-  let total = 0
+  // A sum of the counters would jump when a topic reports again after a failover.
+  const rates: number[] = []
   for (const topic of list) {
-    if (topic.written === null) continue
-    topicTrails.of(topic.name).addTotal(now, topic.written)
-    if (!topic.internal) total += topic.written
+    const trail = topicTrails.of(topic.name)
+    if (topic.written !== null && trail.addTotal(now, topic.written) && !topic.internal)
+      rates.push(trail.now)
   }
   topicTrails.keep(new Set(list.map(({ name }) => name)))
-  written.addTotal(now, total)
+  const sum = rates.reduce((total, rate) => total + rate, 0)
+  if (rates.length > 0 || list.every(({ internal }) => internal)) written.add(now, sum)
+  else written.begin(now)
   return list
 })
 

@@ -3,13 +3,13 @@
 import { signal } from '@preact/signals'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { about, learnAbout, nodeName } from './about'
+import { about, learnAbout, nodeTitle } from './about'
 import { logOut, needsLogin, session, together } from './api'
 import { GoTo, isGoing } from './goto'
 import { troubles } from './health'
 import { Icon, type IconName, Logo, Mark } from './icons'
 import { listenToKeys, Keys } from './keys'
-import { connections, groups, topics, useLive } from './live'
+import { connections, groups, groupsNote, topics, useLive } from './live'
 import { Bare, Empty, Toasts } from './parts'
 import { pulse } from './pulse'
 import { place } from './route'
@@ -98,7 +98,7 @@ function ClusterAlarm() {
 
 function thisNode() {
   const { node_id: id, cluster_name: cluster } = about.value
-  return `Node ${nodeName(id)}${cluster && ` of ${cluster}`}`
+  return `${nodeTitle(id)}${cluster && ` of ${cluster}`}`
 }
 
 function Side() {
@@ -134,7 +134,12 @@ function Side() {
             name="Topics"
             n={topics.value.value?.filter((topic) => !topic.internal).length}
           />
-          <Entry path="groups" icon="groups" name="Groups" n={groups.value.value?.length} />
+          <Entry
+            path="groups"
+            icon="groups"
+            name="Groups"
+            n={groupsNote.value ? undefined : groups.value.value?.length}
+          />
           <Entry path="streams" icon="streams" name="Streams" />
           <Entry
             path="buckets"

@@ -44,8 +44,9 @@ struct entry {
 /* A topic's counter at the previous sample. */
 struct total {
     uint64_t key;
-    uint64_t id;     /* hash of the topic id; 0 if unknown */
-    int64_t written; /* -1 if unknown */
+    uint64_t id;        /* hash of the topic id; 0 if unknown */
+    int64_t written;    /* -1 if unknown */
+    double gap_seconds; /* the length of the steps since then in which the topic was unknown */
     uint64_t step;
 };
 
@@ -289,14 +290,18 @@ static double write_rate(struct monitor_history *history, const struct query_row
     if (is_new) /* the offsets of a stream need not begin at 0 */
         total->written =
             written < 0 ? 0 : written - query_snapshot_integer(rows, row, TOPIC_RECORDS);
-    if (written < 0) /* a partition did not respond; retry at the next step */
+    if (written < 0) { /* a partition did not respond; retry at the next step */
+        total->gap_seconds += history->has_begun && !query_snapshot_failed(rows) ? seconds : 0;
         return NAN;
+    }
     int64_t count = total->written < 0 ? 0 : MAX(written - total->written, (int64_t)0);
     if (count > 0 && !history->has_begun) { /* the first step will count these records */
         history->has_gaps = true;
         return 0;
     }
+    seconds += total->gap_seconds;
     total->written = written;
+    total->gap_seconds = 0;
     return (double)count / seconds;
 }
 

@@ -203,6 +203,12 @@ static void without_memory_there_is_a_gap(void **state)
     expect(&world, "partition mail/sales/1 [3,3,3]\n");
     expect(&world, "consumer mail [3,3,3]\n");
     assert_null(strstr(world.text.data, "orders"));
+    world.account = NULL;
+    world.written = -1; /* a leader does not respond */
+    step(&world);
+    world.written = 1500;
+    step(&world);
+    expect(&world, "topic orders [10,null,10,null,10]");
     fixture_on(world.f, 0, stop_fn, &world);
     monitor_history_close(world.history);
     text_deinit(&world.text);

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { about, nodeName } from '../about'
+import { about, nodeName, nodeTitle } from '../about'
 import { rows } from '../api'
 import { Action, Choice, Confirm, Form } from '../confirm'
 import { type Trouble, troubles } from '../health'
@@ -209,6 +209,8 @@ export function Verdict({ found, act }: { found: Trouble[] | null; act?: Compone
     const verb = names.length > 1 ? 'are' : 'is'
     return names.length > 0 && `${listed(names, 'node')} ${verb} ${state}`
   })
+  // The metrics count a node as active until a controller fences it.
+  const unreachable = nodes.filter(({ state }) => state === 'unreachable').length
   const offline = partitions?.filter(({ leader }) => leader < 0) ?? []
   const topics = [...new Set(offline.map(({ topic }) => topic))]
   const worst = found?.find(({ isBad }) => isBad)?.title
@@ -237,6 +239,15 @@ export function Verdict({ found, act }: { found: Trouble[] | null; act?: Compone
             <b>{title}.</b> {words}
           </p>
         ))}
+        {unreachable > 0 && (
+          <p>
+            <b>
+              {plural(unreachable, 'node')} {unreachable === 1 ? 'is' : 'are'} unreachable, but not
+              fenced.
+            </b>{' '}
+            Start {unreachable === 1 ? 'it' : 'them'}, or check the network.
+          </p>
+        )}
         {act}
       </div>
     </section>
@@ -272,7 +283,7 @@ export function Cluster() {
         about={
           state &&
           (member
-            ? `As seen by node ${nodeName(self)}. Kafka's tools know it as ${state.clusterId}.`
+            ? `As seen by ${nodeTitle(self, 'node')}. Kafka's tools know it as ${state.clusterId}.`
             : 'This server is not a member of a cluster.')
         }
       />

@@ -64,7 +64,7 @@ export function Groups() {
     <main class="page">
       <div class="head">
         <div>
-          <h1>{list ? plural(list.length, 'group') : 'Groups'}</h1>
+          <h1>{list && !groupsNote.value ? plural(list.length, 'group') : 'Groups'}</h1>
           <p>
             {about.value.cluster
               ? "The cluster's Kafka groups and JetStream consumers."
@@ -99,6 +99,8 @@ export function Groups() {
       </div>
       {!list ? (
         !groups.fault.value && <Waiting />
+      ) : list.length === 0 && groupsNote.value ? (
+        <Empty title="The groups are unknown" />
       ) : list.length === 0 ? (
         <Empty title="No groups yet">
           <p>Start a consumer with a group name to create one:</p>

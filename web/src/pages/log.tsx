@@ -1,6 +1,6 @@
 // The newest warnings and errors of the server's log.
 // SPDX-License-Identifier: Apache-2.0
-import { emptyTitle, onThisNode } from '../about'
+import { about, emptyTitle, nodeName, onThisNode } from '../about'
 import { rows } from '../api'
 import { Live, useLive } from '../live'
 import { Empty, Failed, Waiting } from '../parts'
@@ -11,6 +11,12 @@ type Line = { time: number; level: string; room: string; text: string }
 const lines = new Live(() =>
   rows<Line>('select time, level, room, text from sys.errors order by time desc'),
 )
+
+/** The server's log calls a node by its broker id. */
+const withNames = (text: string) =>
+  text.replace(/\bbroker (\d+)\b/g, (all, id) =>
+    nodeName(Number(id)) === id || !about.value.member ? all : `${all} (${nodeName(Number(id))})`,
+  )
 
 export function Log() {
   const list = useLive(lines)
@@ -50,8 +56,8 @@ export function Log() {
                 <td>{moment(time)}</td>
                 <td class={/^err/i.test(level) ? 'bad' : 'warn'}>{level.toLowerCase()}</td>
                 <td class="only-wide">{room}</td>
-                <td class="grow" title={text}>
-                  {text}
+                <td class="grow" title={withNames(text)}>
+                  {withNames(text)}
                 </td>
               </tr>
             )}

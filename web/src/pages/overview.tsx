@@ -8,6 +8,7 @@ import type { Trouble } from '../health'
 import {
   type Group,
   groups,
+  groupsNote,
   type Topic,
   topics,
   topicTrails,
@@ -111,11 +112,13 @@ function idleWarning(idle: Group[]): Warning {
 
 function Sentence({
   warnings,
+  isDegraded,
   topicCount,
   groupCount,
   clients,
 }: {
   warnings: Trouble[]
+  isDegraded: boolean
   topicCount: number
   groupCount: number
   clients: number
@@ -132,12 +135,13 @@ function Sentence({
               {few(warnings.length)} {warnings.length === 1 ? 'issue needs' : 'issues need'}{' '}
               attention.
             </span>{' '}
-            {!isBad && <span class="nowrap">Everything else is fine.</span>}
+            {!isBad && !isDegraded && <span class="nowrap">Everything else is fine.</span>}
           </>
         )}
       </h1>
       <p>
-        {plural(topicCount, 'topic')}, {plural(groupCount, 'group')} and
+        {plural(topicCount, 'topic')},{' '}
+        {groupsNote.value ? 'an unknown number of groups' : plural(groupCount, 'group')} and
         {about.value.member ? `,${onThisNode()}, ` : ' '}
         {plural(clients, 'connection')}. Every acknowledged record is on disk.
       </p>
@@ -288,6 +292,7 @@ export function Overview() {
         {now && topicList && groupList && seesServer && about.value.version && !pulse.fault.value ? (
           <Sentence
             warnings={[...troubles, ...warnings]}
+            isDegraded={troubles.length > 0}
             topicCount={topicList.length}
             groupCount={groupList.length}
             clients={clients}
