@@ -97,7 +97,10 @@ static void fetch_later(struct cluster_observer *observer)
     }
     if (is_counted && observer->failures++ == FAILURES_WARN)
         log_warn(core_logger(observer->options.core), "cluster",
-                 "no active controller responds: the cluster's metadata is becoming stale");
+                 "no active controller responds: %s",
+                 cluster_observer_image(observer)
+                     ? "the cluster's metadata is becoming stale"
+                     : "waiting for the controllers to start and elect a leader");
     core_timer_set(observer->options.core, &observer->timer,
                    core_now_ns(observer->options.core) + wait_ms * NS_PER_MS);
 }
