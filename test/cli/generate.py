@@ -9,6 +9,7 @@ import subprocess
 import unittest
 import urllib.request
 
+from lib import bucket
 from lib import command
 from lib import exposition
 from lib import jetstream
@@ -27,7 +28,8 @@ class Generate(command.CommandCase):
     @classmethod
     def serve(cls, **options):
         cls.http_port = leatd.free_port()
-        cls.config = f"http: 127.0.0.1:{cls.http_port}"
+        store = cls.enterClassContext(bucket.Bucket())
+        cls.config = f"http: 127.0.0.1:{cls.http_port}\n{store.config()}"
         super().serve(**options)
         address = cls.server.address
         for arguments in (("topic", "create", "t"), ("produce", "t", "one"),
