@@ -54,6 +54,7 @@ ROUTES = {
     "events": None, "events/nats": None,  # scripts/routes.py reads from them
     "cluster/join": ("", ""), "cluster/join/announce": ("", ""), "cluster/join/move": ("", ""),
     "cluster/join/stream": ("", ""), "cluster/repair": ("", ""), "cluster/balance": ("", ""),
+    "cluster/leaves": ("?node=1", ""), "bucket/test": ("", ""),
     "mqtt/sessions": ("", ""), "mqtt/sessions/delete": ("?client={name}", ""),
     "masks": ("", ""),
     "masks/why": ("", '{{"user": "somebody", "topic": "{name}"}}'),
