@@ -207,7 +207,8 @@ components:
   parameters:
     Topic: &topic {name: topic, in: query, required: true, schema: *string, example: orders}
     PathTopic: &path_topic {name: topic, in: path, required: true, schema: *string, example: orders}
-    Group: &group {name: group, in: query, required: true, schema: *string, example: billing}
+    Group: &group {name: group, in: query, schema: *string, example: billing,
+                   description: The default is the group with the empty name.}
     Bucket: &bucket {name: bucket, in: query, required: true, schema: *string, example: files}
     Filter: &filter {name: subject, in: query, required: true, schema: *string, example: alerts.>}
     Account: &account {name: account, in: query, schema: {type: string, default: $G}}

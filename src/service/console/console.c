@@ -49,16 +49,6 @@ enum err console_parameter(struct slice query, const char *name, uint8_t **out_m
     return admin_http_decode(written, *out_memory, out) ? ERR_OK : ERR_INVALID;
 }
 
-bool console_has_parameter(struct admin_call *call, const char *name)
-{
-    struct diag diag;
-    if (admin_http_query(admin_request(call)->query, name, &(struct slice){0}))
-        return true;
-    diag_set(&diag, "The parameter %s is missing.", name);
-    admin_refuse(call, 400, diag.text);
-    return false;
-}
-
 void console_caller(const struct admin_call *call, struct broker_caller *out)
 {
     static const struct sockaddr_storage nowhere;

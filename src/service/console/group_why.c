@@ -173,8 +173,6 @@ static const char *authorize(struct reason *reason, const struct console *consol
 void console_group_why(void *arg, struct slice query, struct admin_call *call)
 {
     struct console *console = arg;
-    if (!console_has_parameter(call, "group"))
-        return;
     struct reason *reason = calloc(1, sizeof(*reason));
     struct slice type = SLICE_NULL, watch = SLICE_NULL;
     if (!reason) {

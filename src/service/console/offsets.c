@@ -171,8 +171,6 @@ static enum err names_store(struct commit *commit)
 void console_offsets(void *arg, struct slice query, struct admin_call *call)
 {
     const struct console *console = arg;
-    if (!console_has_parameter(call, "group"))
-        return;
     struct commit *commit = calloc(1, sizeof(*commit));
     if (!commit) {
         console_fail(call, ERR_NO_MEMORY, "");

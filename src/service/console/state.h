@@ -61,8 +61,6 @@ void console_nodes_add_names(const struct console *console, bool with_others,
  * Errors: ERR_INVALID, ERR_NO_MEMORY. */
 NODISCARD enum err console_parameter(struct slice query, const char *name, uint8_t **out_memory,
                                      struct slice *out);
-/* Returns false after sending an error response if the query lacks the parameter. */
-bool console_has_parameter(struct admin_call *call, const char *name);
 /* Fills in the caller's identity for the broker's authorizer. Valid until the response is sent. */
 void console_caller(const struct admin_call *call, struct broker_caller *out);
 /* Finds the caller's account number on the bus. Returns false if the account no longer exists. */
