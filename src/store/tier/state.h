@@ -12,7 +12,7 @@ struct tier_core {
     struct tier *tier;
     struct core *core;
     struct list logs;
-    struct list ready; /* logs that tier_step() is to look at */
+    struct list ready; /* logs that wait for tier_step() */
     struct core_task task;
     struct core_timer tick;
     unsigned busy_count;         /* logs with a step in progress */
@@ -40,7 +40,7 @@ struct tier {
 
 enum tier_duty { TIER_DUTY_STEP, TIER_DUTY_READ, TIER_DUTY_COUNT };
 
-/* The knowledge about one log's objects. All of it can be learned again. */
+/* The cached state of one log's objects. All of it can be rebuilt. */
 struct tier_log {
     struct store_log *log; /* NULL once the log has dropped this state */
     struct tier_core *home;
@@ -54,17 +54,17 @@ struct tier_log {
     struct tier_mapping *mapping; /* of a replica, once a job has loaded it; jobs borrow it */
 
     /* tier_step.c */
-    bool is_held; /* the log refuses appends, because the room is paused */
+    bool is_held; /* the log refuses appends, because tiering is paused */
     bool is_busy;
     bool is_surveyed;
     bool is_flushed;   /* a checkpoint was requested for the next copy */
     unsigned failures; /* consecutive steps that have failed */
-    unsigned misses;   /* consecutive surveys that have let no segment go */
+    unsigned misses;   /* consecutive surveys after which no segment was removed */
     uint64_t retry_ns; /* no step begins before this time */
     uint64_t survey_ns;
     int64_t copied;
     int64_t seen_end;
-    uint64_t grown_ns;   /* when seen_end has changed */
+    uint64_t grown_ns;   /* when seen_end last changed */
     uint64_t pending_ns; /* since when the active segment has records without a copy; 0: none */
 
     /* tier_tidy.c */
@@ -72,7 +72,7 @@ struct tier_log {
     int64_t counted;       /* the start to which the next three fields apply; -1 if unknown */
     int64_t remote_bytes;  /* below the local start; -1 if they were not counted */
     int64_t oldest_ms;     /* of the first object */
-    uint64_t oldest_bytes; /* likewise */
+    uint64_t oldest_bytes; /* of the first object */
 
     /* No record below `end` is later than `ms`, so a lookup of a later time needs no request. */
     struct {
@@ -121,7 +121,7 @@ struct tier_owner tier_work_self(const struct tier_work *work);
 void tier_log_unref(struct tier_log *state);
 /* Records the result of an attempt, and logs a change. problem is NULL after a success. */
 void tier_log_report(struct tier_log *state, enum tier_duty duty, const char *problem);
-/* Has tier_step() called soon. */
+/* Schedules a call of tier_step(). */
 void tier_log_wake(struct tier_log *state);
 static inline uint64_t tier_state_now_ns(const struct tier_log *state)
 {
@@ -178,7 +178,7 @@ NODISCARD enum err tier_find(const struct tier_scope *scope, struct tier_find *f
 /* Completes the lookup with that result, after a search of the disk if it needs one. */
 void tier_find_finish(struct store_log *log, struct store_lookup *lookup,
                       const struct tier_find *find);
-/* Extends state->newest by the segments below `start`, which are about to leave the disk. */
+/* Extends state->newest by the local segments below `start`, which are about to be removed. */
 void tier_find_note(struct tier_log *state, int64_t start);
 void tier_find_fail(struct store_lookup *lookup, enum err err);
 

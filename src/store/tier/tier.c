@@ -1,4 +1,4 @@
-// Keeps a state for each tiered log, gives the logs their turns, and reports their problems.
+// Keeps a state for each tiered log, schedules the logs' steps, and reports their problems.
 // SPDX-License-Identifier: Apache-2.0
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #define TICK_NS         NS_PER_S
 #define BUSY_COUNT_MAX  16              /* on one core */
 #define CACHE_SHARE     8               /* of the memory budget */
-#define READ_PROBLEM_NS (60 * NS_PER_S) /* for which a failed read is reported */
+#define READ_PROBLEM_NS (60 * NS_PER_S) /* how long a failed read is reported */
 
 static struct budget *budget_of(const struct tier *tier)
 {

@@ -12,9 +12,8 @@ struct tier;
 struct tier_options {
     struct store *store;
     struct tier_pool *pool;
-    struct slice secret; /* encrypts the objects; null: they are stored in clear */
-    /* Whether replicas must leave the bucket and their segments alone now. Any core. May be NULL.
-     */
+    struct slice secret; /* encrypts the objects; null: they are not encrypted */
+    /* Whether replicas must not change the bucket or remove segments now. Any core. May be NULL. */
     bool (*is_halted)(struct core *core, struct diag *out_why);
 };
 
@@ -44,14 +43,14 @@ void tier_status(const struct tier *tier, struct tier_status *out);
 
 struct tier_topic {
     struct uuid id;
-    struct uuid stored; /* the id in its keys, which is another if a cluster has restored it */
+    struct uuid stored; /* the id in its keys; differs from id if a cluster has restored it */
 };
 
 /* The functions below are for jobs of the pool. They return ERR_FENCED, described in diag, if
  * another server has restored the topic. */
 NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
                                     const struct tier_topic *topic, struct diag *diag);
-/* Deletes the objects of a deleted topic. Returns ERR_AGAIN after a thousand. */
+/* Deletes the objects of a deleted topic. Returns ERR_AGAIN after 1,000 objects. */
 NODISCARD enum err tier_topic_purge(const struct tier *tier, struct s3_client *client,
                                     const struct tier_topic *topic, struct diag *diag);
 

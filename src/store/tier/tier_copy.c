@@ -11,8 +11,8 @@
 
 struct copy {
     struct tier_work work;
-    struct tier_object object; /* base and end are a wish until the segment has been scanned */
-    bool is_lost;              /* the disk has lost these records, and the object only says so */
+    struct tier_object object; /* scan() replaces the requested base and end by actual ones */
+    bool is_lost;              /* the records are lost; an empty object marks the gap */
     char path[LOG_PATH_SIZE];
     struct read_scope segment; /* borrows the work's epochs */
     struct read_step step;
@@ -216,8 +216,8 @@ static void copy_release(struct tier_work *work)
     text_deinit(&copy->producers);
 }
 
-/* The read reports the damage. A replica is then repaired, and any other log has lost the records:
- * an empty object says so, and lets the copies continue after them. */
+/* The read reports the damage. A replica is then repaired, but an unreplicated log has lost the
+ * records: an empty object marks the gap, so that copying can continue after it. */
 static void probed(struct store_read *read)
 {
     struct copy *copy = CONTAINER_OF(read, struct copy, probe);
@@ -255,7 +255,7 @@ static void copy_done(struct tier_work *work)
         state->copied = copy->object.end;
         state->pending_ns = 0;
     } else {
-        state->is_surveyed = false; /* the object may have been stored all the same */
+        state->is_surveyed = false; /* the object may have been stored despite the error */
     }
     tier_step_finish(work);
 }
@@ -319,7 +319,7 @@ static int64_t copy_end(struct tier_log *state, int64_t from, bool has_active)
         to = MIN(to, stable);
     if (to > stable || to <= from)
         return from;
-    /* The active segment of a busy log is never written to its end. */
+    /* The active segment of a busy log always has records that are not yet in its file. */
     if (to > written && state->is_flushed && log->checkpoint.state == LOG_CP_NONE)
         to = MAX(written, from);
     state->is_flushed = to > written;

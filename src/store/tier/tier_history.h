@@ -4,7 +4,7 @@
 
 #include "store/tier/tier_walk.h"
 
-/* The records [first, end) as the last leader that has written to the bucket had them. */
+/* The records [first, end), according to the last leader that wrote to the bucket. */
 struct tier_history {
     int64_t first;
     int64_t end;

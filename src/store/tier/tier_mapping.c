@@ -86,7 +86,7 @@ static enum err restore_found(void *arg, const struct s3_entry *entry)
     return TIER_WALK_STOP;
 }
 
-/* The requests have the opposite order of a restore's writes, so none of those can be missed. */
+/* The requests are in the reverse order of a restore's writes, so no write can be missed. */
 enum err tier_mapping_load(const struct tier_scope *scope, const struct store_log_key *key,
                            bool is_patient, struct tier_mapping *out)
 {

@@ -96,7 +96,7 @@ static void foot_add(struct text *out, uint32_t number)
     text_add(out, slice_make(bytes, sizeof(bytes)));
 }
 
-/* Cuts the foot off the bytes. */
+/* Verifies the checksum, and removes the footer from the bytes. */
 static bool foot_take(struct slice *bytes, uint32_t *out_number)
 {
     if (bytes->size < FOOT_SIZE ||

@@ -15,7 +15,7 @@ struct tier_object {
     int64_t max_ms; /* 0 if no batch has a timestamp */
     uint64_t id;    /* random */
     int32_t epoch;
-    uint32_t key_id;     /* 0: in clear */
+    uint32_t key_id;     /* 0: not encrypted */
     uint32_t data_size;  /* 0: the records were lost before they could be copied */
     uint32_t index_size; /* both with their checksums */
     uint32_t state_size;

@@ -2,16 +2,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A read needs three entries: a window of the listing, the index of an object, and a block. It
-// starts the first one that is missing, and tries again whenever a job of its core ends. A job
-// outlives the read that has started it. A block that no reader has finished stays while it is in
-// use, so that many partitions take turns instead of evicting each other's blocks.
+// starts a job for the first missing entry, and retries whenever a job of its core ends. A job
+// outlives the read that started it. A block that no reader has finished is not evicted while it is
+// in use, so that many partitions wait for space instead of evicting each other's blocks.
 #include <stdlib.h>
 
 #include "store/log/read.h"
 #include "store/tier/state.h"
 
 #define WINDOW_PIECE_COUNT 256
-#define ENTRY_COUNT_MAX    64 /* of one log, above which unused entries go */
+#define ENTRY_COUNT_MAX    64 /* per log; above it, unused entries are evicted */
 #define AHEAD_COUNT        4  /* blocks */
 #define READ_WAIT_NS       (500 * NS_PER_MS)
 #define FAILING_WAIT_NS    (100 * NS_PER_MS) /* the other partitions of the fetch wait as well */
@@ -369,7 +369,7 @@ static enum err read_try(struct tier_log *state, struct store_read *read)
         read->offset_next = next;
     if (!err)
         err = block_read(block, read);
-    /* A reader that only looks at one batch gets no more than its block. */
+    /* A read that is limited to a batch header triggers no read-ahead. */
     bool goes_on = (!err || err == ERR_AGAIN) && read->size_max > BATCH_HEADER_SIZE;
     for (unsigned i = 0; goes_on && i < AHEAD_COUNT && next >= 0 && next < state->log->start; i++) {
         int64_t offset = next;
@@ -410,7 +410,7 @@ static enum err lookup_try(struct tier_log *state, struct store_lookup *lookup, 
             tier_find_finish(log, lookup, &find);
             return ERR_OK;
         }
-        entry_drop(entry); /* one of the log's starts has moved */
+        entry_drop(entry); /* the log start or the local start has moved */
     }
     struct entry *entry = entry_new(state, KIND_FOUND, log_tier_first(log), log->start);
     if (!entry)
@@ -430,7 +430,7 @@ static bool must_wait(enum err err)
     return err == ERR_AGAIN || err == ERR_BUSY || err == ERR_LOADING;
 }
 
-/* A read that cannot succeed waits too, or its client would repeat it at once. */
+/* A read that cannot succeed also waits; otherwise its client would retry it at once. */
 static bool waiter_add(const struct waiter *wanted, enum err err)
 {
     struct tier_log *state = wanted->state;

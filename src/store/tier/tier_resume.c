@@ -6,15 +6,15 @@
 #include "store/tier/state.h"
 #include "store/tier/tier_history.h"
 
-#define PREPARED_NS (10 * NS_PER_S) /* after which the leader's statement is too old */
+#define PREPARED_NS (10 * NS_PER_S) /* after which the leader's range is stale */
 #define REPEAT_NS   NS_PER_S
 
 /* --- followers -------------------------------------------------------------------------------- */
 
 struct tier_prepared {
     struct tier_work work;
-    struct store_remote_range range; /* of a leader: empty, with its leader epoch */
-    int64_t log_end;                 /* of a leader */
+    struct store_remote_range range; /* for a leader: empty, with its leader epoch */
+    int64_t log_end;                 /* only for a leader */
     bool is_loading;
     uint64_t loaded_ns;
     struct tier_object object; /* end is 0 until it is found */
@@ -141,7 +141,7 @@ static enum err history_compare(const struct tier_prepared *prepared,
     return err;
 }
 
-/* The producers are not loaded: their last batches are lost, so their sequences would not fit. */
+/* The producers are not loaded: their last batches are lost, so their sequences would not match. */
 static enum err lead_run(struct tier_work *work)
 {
     struct tier_prepared *prepared = CONTAINER_OF(work, struct tier_prepared, work);
@@ -341,7 +341,7 @@ static void restore_done(struct tier_work *work)
     epochs_init(&restore->history.epochs);
     tier_work_free(work);
     if (call->is_changed)
-        log_refuses_update(log); /* the pause has kept appends away until now */
+        log_refuses_update(log); /* appends were refused until now, during the pause */
     if (!call->is_changed)
         restore_stored(call, err);
     else if (base.end < log->end)

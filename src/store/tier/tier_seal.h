@@ -4,7 +4,7 @@
 
 #include "lib/base/text.h"
 
-#define TIER_SEAL_FRAME_SIZE (64u << 10) /* of plain text; the last frame may be shorter */
+#define TIER_SEAL_FRAME_SIZE (64u << 10) /* of plaintext; the last frame may be shorter */
 #define TIER_SEAL_TAG_SIZE   16u
 
 struct tier_key {
@@ -16,15 +16,15 @@ struct tier_key {
 
 /* The secret has at least 32 random bytes. A null secret gives no key. */
 NODISCARD bool tier_seal_init(struct tier_key *out, struct slice secret);
-/* Derives the key of one object. No two contents may have the same name. */
+/* Derives the key of one object. A name must never be reused for different content. */
 NODISCARD bool tier_seal_derive(const struct tier_key *key, struct slice name,
                                 struct tier_key *out);
-/* Returns the size of so many bytes in frames. */
+/* Returns the encrypted size of that many bytes, including the tags. */
 uint64_t tier_seal_size(uint64_t plain_size);
 /* Encrypts size bytes in place, and appends the tag. */
 NODISCARD bool tier_seal_frame(const struct tier_key *key, uint64_t number, uint8_t *data,
                                size_t size);
-/* The reverse. size excludes the tag. */
+/* Verifies and decrypts a frame in place. size excludes the tag. */
 NODISCARD bool tier_seal_frame_open(const struct tier_key *key, uint64_t number, uint8_t *data,
                                     size_t size);
 

@@ -38,7 +38,7 @@ void tier_step_end(struct tier_log *state, const char *problem)
     tier_log_wake(state);
 }
 
-/* Only a copy, or a log without work, shows that a problem is over. */
+/* Only a successful copy, or the absence of pending work, clears a reported problem. */
 static void rest(struct tier_log *state)
 {
     state->failures = 0;
@@ -102,7 +102,7 @@ static enum err survey_run(struct tier_work *work)
     return err;
 }
 
-/* Invariant 2: this is the only place where a segment leaves the disk but not the log. */
+/* Invariant 2: only this function removes a local segment whose records stay in the log. */
 static void survey_done(struct tier_work *work)
 {
     struct tier_log *state = work->owner;
@@ -161,7 +161,7 @@ static bool has_passed(const struct tier_log *state, uint64_t since_ns, int64_t 
            (tier_state_now_ns(state) - since_ns) / NS_PER_MS >= (uint64_t)duration_ms;
 }
 
-/* Timestamps may be anything, so the time at which this process has seen the records counts. */
+/* Producers can set any timestamp, so this uses the time at which this process saw the records. */
 static bool active_is_due(struct tier_log *state)
 {
     const struct store_log *log = state->log;
@@ -192,7 +192,7 @@ static bool may_evict(const struct store_log *log)
              (bytes >= 0 && store_log_size(log) > (uint64_t)bytes)));
 }
 
-/* Returns false if the log is not open yet. It closes again when it has been unused for long. */
+/* Returns false if the log is not open yet. It closes again after an idle period. */
 static bool open_log(struct tier_log *state)
 {
     struct store_log *log = state->log;
@@ -205,7 +205,7 @@ static bool open_log(struct tier_log *state)
 static bool evict_start(struct tier_log *state, bool leads)
 {
     struct store_log *log = state->log;
-    /* Only the leader knows without a listing that there are new objects. */
+    /* A follower needs a listing to detect new objects; the leader wrote them itself. */
     if (leads ? state->copied <= log->start : tier_state_now_ns(state) < state->survey_ns)
         return false;
     if (log_retain_local_wanted(log, leads ? state->copied : INT64_MAX) <= log->start)
@@ -244,7 +244,7 @@ void tier_step(struct tier_log *state)
     bool has_tidy = leads && tier_tidy_is_due(state), has_evict = may_evict(log);
     if ((has_copy || has_tidy || has_evict) && !open_log(state))
         return;
-    /* The steps take turns, so that one that keeps failing does not stop the others. */
+    /* The order of the steps rotates, so a step that keeps failing does not block the others. */
     for (unsigned i = 0; i < 3; i++) {
         unsigned kind = (state->failures + i) % 3;
         if (kind == 0   ? has_tidy && tier_tidy_start(state)

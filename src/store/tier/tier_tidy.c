@@ -25,7 +25,7 @@ static enum err start_found(void *arg, struct tier_start start)
 {
     struct tidy *tidy = arg;
     int64_t first, next;
-    /* A start from another history of the log says nothing about this one. */
+    /* A start that was recorded in a diverged history of the log does not apply. */
     tier_walk_epoch(&tidy->work.scope.epochs, start.epoch, &first, &next);
     if (first <= start.offset && start.offset <= next && first < next)
         tidy->recorded = start;
@@ -71,7 +71,7 @@ static enum err delete_old(struct tidy *tidy)
     return err ? err : tier_walk_starts(scope, start_delete, scope);
 }
 
-/* The part of an object counts in proportion to its offsets. */
+/* The size of a piece is estimated from its share of the object's offsets. */
 static uint64_t bytes_of(const struct tier_piece *piece)
 {
     return (uint64_t)((double)piece->object.data_size * (double)(piece->next - piece->first) /
@@ -186,7 +186,7 @@ uint64_t tier_tidy_local_bytes(const struct store_log *log, int64_t end)
     return bytes;
 }
 
-/* A log that begins on the disk at offset 0 has nothing to delete, and no start to learn. */
+/* A log whose local start is 0 has no objects to delete, and no start to read from the bucket. */
 static bool must_delete(const struct tier_log *state)
 {
     return state->log->start > 0 && state->tidied != log_tier_first(state->log);

@@ -161,7 +161,7 @@ static enum err part_read(const struct tier_scope *scope, const struct tier_obje
                         out);
 }
 
-/* Returns whether a part is read again: it may have been damaged on its way. */
+/* Returns whether to read a part again, because it may have been damaged in transit. */
 static bool is_repeated(const struct tier_scope *scope, const struct tier_object *object,
                         enum err err, unsigned *attempts)
 {

@@ -49,7 +49,7 @@ struct tier_walk {
     /* private */
     bool is_repeated;
 };
-/* Passes adjacent pieces until `to` or a gap. A gap is no error. */
+/* Calls each for adjacent pieces until `to` or a gap. It returns ERR_OK at a gap too. */
 NODISCARD enum err tier_walk(struct tier_walk *walk);
 /* Describes the gap at which the walk has ended, and returns ERR_NOT_FOUND. */
 NODISCARD enum err tier_walk_gap(const struct tier_walk *walk);
