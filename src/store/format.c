@@ -8,7 +8,7 @@
 // treats it as the remnant of a deleted log and deletes it when it starts.
 //
 // An earlier release would take the local start of a tiered log for its whole start. As a leader it
-// would pass that on, and the records in the bucket would be deleted. Formats 5 and 6 keep it out.
+// would pass that on, and the records in the bucket would be deleted. It refuses formats 5 and 6.
 #include "store/format.h"
 
 #include <errno.h>
@@ -155,7 +155,7 @@ static void checkpoint_found(void *arg, struct slice key, struct slice value)
         *is_tiered |= has_used_bucket(&log);
 }
 
-/* A deleted log still counts in the start that removes its checkpoint. */
+/* A deleted log still counts during the startup that removes its checkpoint. */
 static bool has_tiered_log(struct store *store)
 {
     const struct store_log *log;

@@ -173,7 +173,7 @@ static void finish(struct find_job *job, enum err err)
 {
     struct store_lookup *lookup = job->lookup;
     if (job->log->tier.depth > 0 && job->log->start > job->start)
-        err = ERR_LOADING; /* a segment has left the disk during the search */
+        err = ERR_LOADING; /* a local segment was removed during the search */
     lookup->result = err == ERR_NOT_FOUND ? ERR_OK : err;
     lookup->offset = err == ERR_OK ? job->offset : -1;
     lookup->found_timestamp_ms = err == ERR_OK ? job->found_ms : -1;

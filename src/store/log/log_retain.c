@@ -208,7 +208,7 @@ static bool is_expired(const struct store_log *log, const struct limits *limits,
 {
     int64_t now_ms = core_wall_ms(log->home->core);
     int64_t ms = segment_ms(segment);
-    if (limits->is_local && ms > now_ms) /* or one wrong clock would fill the disk */
+    if (limits->is_local && ms > now_ms) /* otherwise a future timestamp could fill the disk */
         ms = segment->modified_ms;
     if (limits->ms >= 0 && ms > 0 && now_ms > limits->ms && now_ms - limits->ms > ms)
         return true;
@@ -276,7 +276,7 @@ static void indexes_load(struct store_log *log)
 {
     struct retain_look *look = calloc(1, sizeof(*look));
     if (!look)
-        return; /* at its next turn */
+        return; /* retried at the next retention check */
     log->retention.is_running = true;
     look->log = log;
     look->lookup.done = indexed;

@@ -10,13 +10,13 @@ struct tier_log;
 
 struct log_tier {
     int64_t depth; /* durable: this many offsets before log->start are in the bucket */
-    /* Durable, of a log that is no replica: it has written no object that ends after this offset.
-     * Such an object shows that the data directory is older than the bucket. */
+    /* Durable, and only for an unreplicated log: it has written no object that ends after this
+     * offset. Such an object shows that the data directory is older than the bucket. */
     int64_t claimed;
     struct tier_log *state; /* NULL unless the log uses the bucket */
 };
 
-/* The state with which an empty log continues records in the bucket. */
+/* The state with which an empty log resumes after the records in the bucket. */
 struct log_tier_base {
     int64_t first;
     int64_t end;
@@ -54,7 +54,7 @@ void log_tier_base_deinit(struct log_tier_base *base);
  * that is durable, possibly synchronously. */
 void log_retain_local_set(struct store_log *log, int64_t start, int64_t claimed, store_done_fn done,
                           void *arg);
-/* Returns the local start that the local limits or a full disk ask for, at most `limit`. The log
+/* Returns the local start that the local limits or a full disk require, at most `limit`. The log
  * must be open. It may start to load indexes, after which the result can be greater. */
 int64_t log_retain_local_wanted(struct store_log *log, int64_t limit);
 

@@ -71,7 +71,7 @@ void store_read_release(struct store_read *read)
 
 static void finish(struct store_log *log, struct store_read *read, enum err err)
 {
-    /* The records have left the disk meanwhile, and so may have their aborted transactions. */
+    /* The local records were removed meanwhile, possibly with their aborted transactions. */
     if (read->offset < log->start && read->offset >= log_tier_first(log) && err != ERR_CANCELLED) {
         store_read_release(read);
         err = ERR_LOADING;

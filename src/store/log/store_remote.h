@@ -5,16 +5,16 @@
 #include "store/log/store_log.h"
 
 /* Returns the first offset on this node's disk. Records from store_log_start() up to it are only in
- * the bucket: a read or lookup that has to wait too long for them ends with ERR_LOADING, and is to
- * be repeated. */
+ * the bucket: a read or lookup that times out while waiting for them ends with ERR_LOADING, and
+ * should be retried. */
 int64_t store_remote_local_start(const struct store_log *log);
 /* Returns an offset below which the bucket is known to have all of the log's records, or -1 if
  * the log is not tiered. */
 int64_t store_remote_copied(const struct store_log *log);
-/* Only the leader among the replicas writes to the bucket. A log that is no replica always does. */
+/* Among replicas, only the leader writes to the bucket. An unreplicated log always writes. */
 void store_remote_lead_set(struct store_log *log, bool is_leader);
 
-/* A leader's statement that the bucket has its records [start, end). */
+/* The records [start, end) that a leader reports to be in the bucket. */
 struct store_remote_range {
     int64_t start;
     int64_t end;
@@ -33,12 +33,12 @@ NODISCARD enum err store_remote_prepare_lead(struct store_log *log, int32_t lead
  * log continues the range in the bucket. */
 void store_remote_resume(struct store_log *log, store_done_fn done, void *arg);
 
-/* Lets a log that is no replica continue after the records that the bucket has for its key. */
+/* Lets an unreplicated log resume after the records that the bucket has for its key. */
 struct store_remote_restore {
     void (*done)(struct store_remote_restore *restore); /* possibly synchronously */
     enum err err;
     struct diag diag;   /* the reason for err */
-    bool is_changed;    /* false if the log was not behind the bucket */
+    bool is_changed;    /* false if the bucket had no later records */
     uint64_t gap_count; /* ranges between start and end that no object has */
     struct diag gaps;   /* the first of them, as text */
 };
