@@ -121,7 +121,7 @@ static enum err from_identity(struct lookup *lookup)
                            "the response of STS");
 }
 
-/* Leaves the URL and the header with which the role's credentials are requested. */
+/* Sets lookup->url and lookup->headers for the request of the role's credentials. */
 static enum err find_role(struct lookup *lookup)
 {
     const char *base = lookup->client->options.metadata_url;
@@ -200,6 +200,6 @@ enum err s3_credentials_renew(struct s3_client *client)
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         text_deinit(texts[i]);
     OPENSSL_cleanse(&lookup.secret, sizeof(lookup.secret));
-    /* The old credentials serve until they expire. */
+    /* The old credentials remain in use until they expire. */
     return now_ms < client->secret.expires_ms && err != ERR_CANCELLED ? ERR_OK : err;
 }

@@ -73,7 +73,7 @@ static enum err pass_entries(struct pages *pages, bool is_directory)
     return err;
 }
 
-/* A page that was cut, or that comes from something other than a store, must not look empty. */
+/* A truncated page, or a response that is not from a store, must not count as empty. */
 static enum err take_token(struct pages *pages)
 {
     static const char end[] = "</ListBucketResult>";

@@ -8,7 +8,7 @@
 #include "lib/base/slice_prefix.h"
 #include "lib/s3/request.h"
 
-/* Keeps an error of the body apart from those of the network, which are retried. */
+/* Separates an error in reading the body from network errors, which are retried. */
 struct upload {
     const struct s3_body *body;
     enum err err;

@@ -1,4 +1,4 @@
-// Signs and sends a request, interprets its error, and repeats it if that may pass.
+// Signs and sends a request, interprets its error, and retries it if the error is transient.
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/s3/request.h"
 
@@ -11,7 +11,7 @@
 #define FIRST_PAUSE_MS 100
 #define PAUSE_MS_MAX   5000
 
-/* The error codes whose status does not tell enough. */
+/* The error codes for which the HTTP status alone is not specific enough. */
 static const struct {
     const char *code;
     enum err err;
@@ -35,7 +35,7 @@ static enum err interpret(struct s3_client *client, const struct s3_exchange *ex
     int status = exchange->status;
     struct slice code = slice_or_empty(s3_xml_find(text_slice(exchange->response), "Code"));
     const char *advice = "";
-    /* A 404 without NoSuchKey may come from a proxy, and says nothing about the object. */
+    /* A 404 without NoSuchKey may come from a proxy, so the object may still exist. */
     enum err err =
         status == 401 || status == 403 ? ERR_ACCESS
         : status == 412                ? ERR_EXISTS
@@ -115,7 +115,7 @@ static enum err attempt(struct s3_client *client, struct s3_request *request)
     return err;
 }
 
-/* The random part keeps the nodes of a cluster from returning at the same moment. */
+/* The jitter keeps the nodes of a cluster from retrying at the same moment. */
 static bool pause_after(struct s3_client *client, uint32_t earlier_failures)
 {
     struct os *os = client->options.os;

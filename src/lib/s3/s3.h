@@ -52,7 +52,7 @@ struct s3_counts {
 };
 const struct s3_counts *s3_client_counts(const struct s3_client *client);
 
-/* Each function below retries what may pass. It then returns ERR_OFFLINE or ERR_TIMEOUT if the
+/* Each function below retries transient errors. It then returns ERR_OFFLINE or ERR_TIMEOUT if the
  * store is unavailable or the bucket is missing, ERR_ACCESS, ERR_INVALID, ERR_CANCELLED or
  * ERR_NO_MEMORY. A PUT or DELETE that has failed may still take effect. */
 
@@ -62,8 +62,8 @@ struct s3_body {
     s3_read_fn read;  /* its errors are returned unchanged, without a retry */
     void *arg;
     const uint8_t *md5; /* with NULL, the body is read once more to compute it */
-    /* Fails with ERR_EXISTS if the key exists. That can be the work of an earlier attempt of the
-     * same call, whose response was lost; read the object to find out. */
+    /* Fails with ERR_EXISTS if the key exists. An earlier attempt of the same call, whose response
+     * was lost, may have created it; read the object to find out. */
     bool only_if_absent;
 };
 NODISCARD enum err s3_put(struct s3_client *client, const char *key, const struct s3_body *body);
@@ -74,7 +74,7 @@ NODISCARD enum err s3_get(struct s3_client *client, const char *key, size_t size
  * the object ends before the range does. */
 NODISCARD enum err s3_get_range(struct s3_client *client, const char *key, uint64_t offset,
                                 size_t size, struct text *out);
-/* A missing object is no error. */
+/* Also succeeds if the object does not exist. */
 NODISCARD enum err s3_delete(struct s3_client *client, const char *key);
 
 struct s3_entry {
@@ -92,5 +92,5 @@ struct s3_listing {
     enum err (*each)(void *arg, const struct s3_entry *entry);
     void *arg;
 };
-/* After an error, the entries that were passed are only a part. */
+/* After an error, the entries that were passed to the callback may be incomplete. */
 NODISCARD enum err s3_list(struct s3_client *client, const struct s3_listing *listing);

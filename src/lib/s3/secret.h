@@ -8,7 +8,7 @@ struct s3_secret {
     char id[256];
     char key[256];
     char token[8192];   /* empty for permanent credentials */
-    int64_t expires_ms; /* INT64_MAX for those */
+    int64_t expires_ms; /* INT64_MAX for permanent credentials */
 };
 
 /* Each function returns false, and leaves out undefined, if a part is missing, too long, or has

@@ -1,4 +1,4 @@
-// One blocking HTTP exchange, behind a table that simulations replace.
+// One blocking HTTP exchange, through a table of functions that simulations replace.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -15,7 +15,7 @@ struct s3_exchange {
     uint64_t body_size;
     s3_read_fn read; /* NULL without a body */
     void *read_arg;
-    const char *ca_file; /* NULL: the system's authorities */
+    const char *ca_file; /* NULL: the system's CA certificates */
     uint32_t timeout_ms; /* without progress */
     size_t response_size_max;
 
