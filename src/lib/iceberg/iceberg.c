@@ -160,7 +160,7 @@ static void uuid_add(struct os *os, struct text *out)
         text_add_format(out, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "", uuid.bytes[i]);
 }
 
-/* Makes the writer the table's, with its columns. Does nothing if that is so already. */
+/* Records the writer and its columns in the table's metadata, unless they are already there. */
 static enum err claim(struct iceberg_table *table, const struct iceberg_writer *writer)
 {
     struct iceberg_metadata next = table->metadata;
@@ -232,7 +232,7 @@ static enum err round_run(struct iceberg_table *table, const struct iceberg_writ
     enum err err = iceberg_load(table);
     if (!err)
         err = writer_check(table, writer);
-    /* The file has the columns that the table had when it was written, so it comes first. */
+    /* The file has the table's columns as of its upload, so it precedes any schema change. */
     if (!err && writer->last && table->metadata.sequence < writer->last->sequence)
         err = append(table, writer);
     if (!err)

@@ -61,12 +61,12 @@ struct iceberg_table {
 };
 void iceberg_deinit(struct iceberg_table *table);
 
-/* The functions below return the errors of s3.h, which may pass, and these:
+/* The functions below return the errors of s3.h, which may be transient, and these:
  *   ERR_CORRUPT: an object is missing or damaged, or another program has written it.
- *   ERR_FENCED: another writer has the table, or the writer has forgotten some of its files.
+ *   ERR_FENCED: another writer owns the table, or it has files that the writer does not know.
  *   ERR_UNSUPPORTED: a column has another type in the table. */
 
-/* Reads the highest version. It is no error if the table has no object at all. */
+/* Reads the highest version. If the table has no objects, it succeeds with version 0. */
 NODISCARD enum err iceberg_load(struct iceberg_table *table);
 /* Appends the URL of the loaded version. */
 void iceberg_add_location(const struct iceberg_table *table, struct text *out);
@@ -98,6 +98,6 @@ struct iceberg_writer {
     /* The last file that the writer has durably chosen for its sequence number, or NULL. */
     const struct iceberg_file *last;
 };
-/* Creates the table if necessary, appends the last file unless it has been, makes the columns the
- * table's schema and sets their ids, and deletes expired objects. It may be repeated. */
+/* Creates the table if necessary, appends the last file if the table lacks it, makes the columns
+ * the table's schema and sets their ids, and deletes expired objects. It is idempotent. */
 NODISCARD enum err iceberg_settle(struct iceberg_table *table, const struct iceberg_writer *writer);

@@ -15,9 +15,9 @@ struct iceberg_manifest_change {
 
 /* Encodes the metrics of a file's columns. */
 void iceberg_manifest_add_metrics(const struct parquet_file *content, struct text *out);
-/* These append the object that follows that of the previous snapshot. previous is not read if the
- * file is the first of the manifest or of the table, respectively. Errors: ERR_CORRUPT,
- * ERR_NO_MEMORY. */
+/* These append the new snapshot's manifest or manifest list, based on that of the previous
+ * snapshot. previous is not read if the file is the first of the manifest or of the table,
+ * respectively. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err iceberg_manifest_add(const struct iceberg_manifest_change *change,
                                         struct slice previous, struct text *out);
 NODISCARD enum err iceberg_manifest_add_list(const struct iceberg_manifest_change *change,

@@ -145,7 +145,7 @@ static enum err version_find(struct iceberg_table *table, int64_t *highest)
     return iceberg_table_result(table, s3_list(table->client, &listing));
 }
 
-/* Objects without a version are damage, unless the table has been created since the last look. */
+/* Objects without a version are damage, unless the table was created after the first listing. */
 static enum err absence_confirm(struct iceberg_table *table, int64_t *highest)
 {
     const struct iceberg_table_key prefix = iceberg_table_key(table, "%s", "");
@@ -160,7 +160,7 @@ static enum err absence_confirm(struct iceberg_table *table, int64_t *highest)
     return ERR_CORRUPT;
 }
 
-/* Makes table->json the loaded version. */
+/* Parses table->json as the loaded version. */
 static enum err version_adopt(struct iceberg_table *table, int64_t version)
 {
     struct text location = {0};
@@ -205,7 +205,7 @@ enum err iceberg_table_commit(struct iceberg_table *table, const struct iceberg_
     text_deinit(&table->json);
     arena_reset(&table->arena);
     table->json = json;
-    /* A version that cannot be read would end the table, so it is parsed before it is written. */
+    /* An unreadable version would make the table unusable, so it is parsed before the PUT. */
     enum err err = json.failed ? iceberg_table_no_memory(table) : version_adopt(table, version);
     const struct s3_body body = {.data = json.data, .size = json.size, .only_if_absent = true};
     return err ? err : iceberg_table_result(table, s3_put(table->client, key.text, &body));
@@ -262,8 +262,8 @@ static enum err sweep_list(struct sweep *sweep, const char *prefix)
                    &(struct s3_listing){.prefix = prefix, .each = sweep_note, .arg = sweep});
 }
 
-/* A writer that was stalled for long can write a version again that has since been deleted. Its
- * snapshot is then not the table's, which the higher versions in the listing reveal. */
+/* After a long stall, a writer can recreate a version that has since been deleted. Its snapshot is
+ * then not part of the table, which the higher versions in the listing reveal. */
 enum err iceberg_table_sweep(struct iceberg_table *table)
 {
     struct sweep sweep = {.table = table};
