@@ -54,7 +54,7 @@ struct parquet_writer {
     int64_t row_count;  /* of the finished row groups */
     struct text groups; /* their entries in the footer */
     size_t group_count;
-    struct text file; /* its member failed stands for the whole writer */
+    struct text file; /* file.failed marks a failure of the whole writer */
     ZSTD_CCtx *zstd;
 };
 
