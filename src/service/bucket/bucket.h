@@ -1,4 +1,4 @@
-// The server's bucket: its client, its threads and its pages.
+// The server's bucket: its client, its threads and its monitoring output.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -39,6 +39,6 @@ void bucket_close(struct bucket *bucket);
 const struct s3_options *bucket_client_options(const struct bucket *bucket);
 struct tier_pool *bucket_pool(const struct bucket *bucket);
 struct admin_pages *bucket_pages(struct bucket *bucket);
-/* Each appends nothing if the bucket is NULL. The warning is empty while all is well. */
+/* Each appends nothing if the bucket is NULL. The warning is empty if there is no problem. */
 void bucket_report_warning(const struct bucket *bucket, struct text *out);
 void bucket_report_metrics(const struct bucket *bucket, struct text *out);

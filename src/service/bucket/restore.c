@@ -1,4 +1,4 @@
-// Creates the topics that the bucket describes, and lets their partitions continue its records.
+// Restores the topics that are described in the bucket; their partitions resume after its records.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A standalone server gives each topic its earlier id, and restarts its logs. A node of a cluster
@@ -32,7 +32,7 @@ struct slot {
     struct broker_tier_restore restore;
     struct bucket_restore *all;
     uint32_t index;
-    struct tier_job job; /* this and the next are for a cluster */
+    struct tier_job job; /* job and map are used only in a cluster */
     struct tier_map map;
 };
 
@@ -274,7 +274,7 @@ static void claim(struct bucket_restore *restore)
     const struct broker_topic *topic =
         broker_topic_find(bucket->core, BROKER_SCOPE_CLUSTER, restore->create.name);
     if (broker_topic_find_id(bucket->core, BROKER_SCOPE_BOTH, &restore->topic.id)) {
-        topic_next(restore); /* it was never lost */
+        topic_next(restore); /* the topic still exists under its original id */
         return;
     }
     restore->id = topic ? topic->id : (struct uuid){0};
@@ -284,7 +284,7 @@ static void claim(struct bucket_restore *restore)
     tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
 }
 
-/* A controller refuses a topic with one of Leat's own settings. */
+/* A controller refuses a topic that has a setting specific to Leat. */
 static bool is_left_out(const struct bucket_restore *restore, const struct json_node *setting)
 {
     const struct slice name = restore->create.name;
@@ -435,7 +435,7 @@ static void topic_next(struct bucket_restore *restore)
         tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
         return;
     }
-    /* Producers of the lost server may still run. No server has given out an id per microsecond. */
+    /* The lost server's producers may still run. It allocated less than one id per microsecond. */
     broker_tier_producer_ids_skip(bucket->core, core_wall_ms(bucket->core) * 1000);
     restore->producer = (struct broker_producer_id){.call.done = producer_ids_stored};
     broker_producer_id_get(bucket->core, &restore->producer);
@@ -486,7 +486,7 @@ static void attempt(struct bucket_restore *restore)
     tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_READ, &restore->job);
 }
 
-/* The registration precedes the new topics in the metadata, and makes their leaders look for it. */
+/* The registration precedes the new topics in the metadata, so their leaders check the bucket. */
 static void timer_run(struct core *core, struct core_timer *timer)
 {
     struct bucket_restore *restore = CONTAINER_OF(timer, struct bucket_restore, timer);

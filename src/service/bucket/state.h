@@ -21,15 +21,15 @@ struct bucket_probe {
 /* One job for a topic runs at a time. */
 struct bucket_topics {
     struct map by_id; /* of the topics that have, or may have, objects */
-    struct list due;  /* of those, the ones with work */
+    struct list due;  /* the subset with pending work */
     struct core_timer timer;
     struct broker_topic_listener local, cluster;
     struct tier_job job;
     struct bucket_topic *current; /* NULL if no job runs */
-    struct tier_topic ids;        /* this and the next three belong to the job */
+    struct tier_topic ids;        /* the job owns this and the next three */
     bool purges;
     uint32_t crc;
-    struct text description; /* empty: it is deleted */
+    struct text description; /* empty: the job deletes the description */
     unsigned failures;
     struct diag problem; /* empty after a success */
     bool lacks_memory;   /* while the catalogue was read */

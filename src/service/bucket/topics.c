@@ -140,7 +140,7 @@ static void fact_found(void *arg, struct slice key, struct slice value)
     struct bucket_topic *topic = topic_get(bucket, &id);
     bucket->topics.lacks_memory |= !topic;
     if (topic)
-        topic->is_recorded = topic->is_deleted = true; /* until the broker has shown the topic */
+        topic->is_recorded = topic->is_deleted = true; /* until the broker reports the topic */
 }
 
 /* --- jobs ------------------------------------------------------------------------------------- */
@@ -167,7 +167,7 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
         err = text->size > 0 ? s3_put(client, name.text,
                                       &(struct s3_body){.size = text->size, .data = text->data})
                              : s3_delete(client, name.text);
-    if (!err && key->id) /* from the time before the key */
+    if (!err && key->id) /* deletes a description from before encryption was enabled */
         err = s3_delete(client, bucket_topics_key(&ids->stored, false).text);
     if (!err && topics->purges)
         err = tier_topic_purge(bucket->tier, client, ids, &job->diag);
@@ -179,7 +179,7 @@ static void job_done(struct tier_job *job)
     struct bucket *bucket = CONTAINER_OF(job, struct bucket, topics.job);
     struct bucket_topics *topics = &bucket->topics;
     struct bucket_topic *topic = topics->current;
-    /* The objects of a topic that another server has restored are that server's. */
+    /* If another server has restored a topic, that server owns its objects. */
     bool has_failed = job->err && job->err != ERR_AGAIN && job->err != ERR_FENCED;
     topics->current = NULL;
     if (tier_pool_is_stopped(bucket->pool))
@@ -308,7 +308,7 @@ static void local_changed(struct broker_topic_listener *listener, const struct b
                   !after);
 }
 
-/* A node that leaves its cluster loses all topics from view, although none is deleted. */
+/* A node that leaves its cluster no longer sees its topics, although they are not deleted. */
 static void cluster_changed(struct broker_topic_listener *listener,
                             const struct broker_topic *before, const struct broker_topic *after)
 {
