@@ -17,7 +17,7 @@ void broker_tier_restore(struct core *core, struct broker_partition *partition,
 /* On core 0: whether this node has the cluster's metadata, and the topic is not in it. */
 bool broker_tier_is_absent(struct core *core, const struct uuid *topic_id);
 /* On core 0: all later local producer ids are at least `first`. That is durable once the next id
- * has been given out. No request for an id may be in progress. */
+ * has been allocated. No request for an id may be in progress. */
 void broker_tier_producer_ids_skip(struct core *core, int64_t first);
 
 /* --- the buckets of a cluster --- */
@@ -32,7 +32,7 @@ void broker_tier_update(struct core *core, const struct cluster_image *image);
 /* Whether a member must not use its bucket now, because a registered broker has another one or
  * none. The reason is empty if the metadata is not loaded yet. Any core. */
 bool broker_tier_is_halted(struct core *core, struct diag *out_why);
-/* Whether the setting would start to tier a cluster topic, and the cluster cannot. Any core. */
+/* Whether the setting would enable tiering for a topic of a cluster that cannot tier. Any core. */
 bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
                          struct diag *out_why);
 /* On core 0: whether this node is live, and registered as restoring the bucket's topics. */

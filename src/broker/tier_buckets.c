@@ -16,7 +16,7 @@ void broker_tier_bucket_set(struct broker *broker, const char *feature)
     broker->bucket_feature = feature;
 }
 
-/* Returns false, and sets an empty text, if no broker is an obstacle. */
+/* Returns false, and sets an empty message, if no broker prevents tiering. */
 static bool standing_explain(uint64_t standing, struct diag *out)
 {
     int32_t id = (int32_t)(standing >> 8);

@@ -4,7 +4,8 @@
 
 #include "broker/settings.h"
 
-/* Effective values: the topic's own, else the broker's default. Texts are words of the table. */
+/* Effective values: the topic's own, else the broker's default. Strings are constants from the
+ * table of settings. */
 struct broker_topic_config {
 #define TOPIC_CONFIG(kind, field, name, synonym, value, min, max, doc) SETTING_TYPE_##kind field;
 #include "broker/topic_config.def" // IWYU pragma: keep
