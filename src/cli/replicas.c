@@ -15,7 +15,7 @@
 #include "lib/wire/kafka_error.h"
 
 #define RESOURCE_TOPIC 2
-#define FENCED_VERSION 2   /* the first of DescribeCluster that lists fenced brokers */
+#define FENCED_VERSION 2   /* the first DescribeCluster version with fenced brokers */
 #define TIERED_STORAGE 109 /* OFFSET_MOVED_TO_TIERED_STORAGE */
 
 /* The values of stop_verdict. Java brokers and standalone servers give none. */
@@ -410,7 +410,7 @@ static void add_down(const struct status *status, struct cli_doc *record)
     }
 }
 
-/* On a terminal, one row of the list `down` stands for the many replicas of such a broker. */
+/* On a terminal, one row of the list `down` replaces the rows of such a broker's replicas. */
 static bool is_summarized(const struct status *status, int32_t broker)
 {
     if (!status->cli->out_is_terminal || status->cli->format != CLI_FORMAT_TEXT)

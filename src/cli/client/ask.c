@@ -129,7 +129,7 @@ static enum err send_request(struct cli_ask *ask, const struct cli_ask_call *cal
     return err;
 }
 
-/* The response to a request that has timed out still arrives, before that to the next one. */
+/* The response to a request that has timed out still arrives, before the next response. */
 static bool is_late(const struct cli_ask *ask, struct slice frame)
 {
     int32_t id = frame.size >= 4 ? (int32_t)be32_get(frame.data) : 0;

@@ -12,7 +12,7 @@
 static const char unreachable_fix[] =
     "start a server (leatd), or specify another one with -b HOST:PORT or LEAT_BOOTSTRAP";
 
-/* Returns true if the listener says that it has no logins. */
+/* Returns true if a SASL handshake shows that the listener has no authentication. */
 static bool is_without_logins(struct cli *cli, const struct cli_cluster *cluster)
 {
     struct kafka_sasl_handshake_request request = {.mechanism = SLICE_LITERAL("PLAIN")};

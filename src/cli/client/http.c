@@ -70,7 +70,7 @@ static enum cli_exit take_address(struct cli_http *out)
     return CLI_OK;
 }
 
-/* `given` is the list of addresses that the flag stands for, or NULL. */
+/* `given` is the flag's list of addresses, or NULL. */
 static enum cli_exit init(struct cli *cli, enum cli_flag flag, const char *given,
                           struct cli_http *out)
 {

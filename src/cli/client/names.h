@@ -1,4 +1,4 @@
-// The server names of a cluster's nodes, which stand for their broker ids.
+// The server names of a cluster's nodes, which can be used instead of their broker ids.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
@@ -17,7 +17,7 @@ int32_t cli_names_controller(struct cli *cli);
 enum cli_exit cli_names_parse(struct cli *cli, const char *text, int32_t *out);
 /* Adds the member "name" to the row of a node, if any node has a name. */
 void cli_names_add(struct cli *cli, struct cli_doc *row, int32_t id);
-/* Has a terminal show names for an id or a list of ids. Scripts still get the ids. */
+/* Shows names for an id or a list of ids on a terminal. Scripts still get the ids. */
 void cli_names_show(struct cli *cli, struct cli_doc *ids);
 /* Returns "2 (n2)" for a message on a terminal, and otherwise "2". */
 const char *cli_names_label(struct cli *cli, int32_t id);
