@@ -9,6 +9,6 @@ struct cluster;
 /* Adds the features of cluster/metadata/buckets.h to the registrations. Call before the reactor
  * runs. The text must outlive the cluster. */
 void cluster_bucket_announce(struct cluster *cluster, const char *feature, bool restores);
-/* Returns the place of the cluster's id, which is there once the metadata is loaded. Core 0 only.
- */
+/* Returns the buffer of the cluster id, which is filled when the metadata is loaded. Core 0
+ * only. */
 const char *cluster_bucket_cluster_id(const struct cluster *cluster);

@@ -10,7 +10,7 @@
 
 #define REFUSED_MS 16    /* initial backoff; doubles with each error */
 #define COPY_MS    50    /* within this time, a few diverging records are usually copied */
-#define BUCKET_MS  50    /* between two looks whether the bucket has responded */
+#define BUCKET_MS  50    /* interval for polling a request to the bucket */
 #define TIERED_MS  30000 /* retry interval for records that are in tiered storage */
 
 static void replica_wait(struct cluster_replica *replica, struct cluster_fetch_session *session,
@@ -283,7 +283,7 @@ static void start_found(struct cluster_fetch_session *session, struct cluster_re
     restart(session, replica, start);
 }
 
-/* The replica drops its records and continues after the last one that its leader has copied. The
+/* The replica drops its records and continues after the last record that its leader has copied. The
  * other replicas of the session are fetched while it waits for the bucket. */
 static void copy_found(struct cluster_fetch_session *session, struct cluster_replica *replica,
                        const struct kafka_list_offsets_response_partition *last)

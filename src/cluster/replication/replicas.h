@@ -165,7 +165,7 @@ void cluster_replicas_drop(struct cluster_replica *replica);
 void cluster_replicas_truncate(struct cluster_replica *replica, int64_t offset, bool is_restart,
                                store_done_fn done);
 
-/* The same for store_remote_resume(). The replica is no stream's, so it has no reader. */
+/* The same for store_remote_resume(). Streams are never tiered, so the replica has no reader. */
 void cluster_replicas_resume(struct cluster_replica *replica, store_done_fn done);
 
 /* --- Streams --- */

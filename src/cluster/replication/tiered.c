@@ -1,4 +1,4 @@
-// Decides which new leaders must look into the bucket first, and restarts their logs.
+// Decides which new leaders must compare their logs with the bucket, and restarts those logs.
 // SPDX-License-Identifier: Apache-2.0
 //
 // A leader that was in sync has all records of the bucket, and must not wait for it. That leaves
