@@ -110,7 +110,7 @@ static int16_t broker_check(const struct kafka_settings_resource *resource, stru
     return trial.code;
 }
 
-/* A topic that is tiered already keeps its setting, whoever has set it. */
+/* A topic that is already tiered keeps its setting, regardless of which broker accepted it. */
 static bool tier_is_refused(const struct kafka_settings_resource *one, struct diag *diag)
 {
     const struct broker_topic *topic = kafka_topic_find(one->request, one->name);

@@ -100,7 +100,7 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
 
 /* --- tiered topics ---------------------------------------------------------------------------- */
 
-/* The controller answers for a topic that exists, and for a client without the right. */
+/* An existing topic or an unauthorized client gets the controller's error instead. */
 static bool tier_is_refused(const struct kafka_request *request,
                             const struct kafka_create_topics_request_topic *topic,
                             struct diag *diag)
