@@ -1,4 +1,4 @@
-// Gives the room bucket its settings.
+// Passes the server's settings to service/bucket.
 // SPDX-License-Identifier: Apache-2.0
 #include "server/bucket.h"
 

@@ -179,7 +179,7 @@ static bool check_certificates(const struct program *program,
     return is_fine;
 }
 
-/* A node that is no voter needs Java too, because it may have to replace one. */
+/* A node that is not a voter needs Java too, because it may have to replace a voter. */
 static bool lacks_controller(const struct program *program, const struct server_settings *settings,
                              struct diag *diag)
 {

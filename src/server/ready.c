@@ -128,7 +128,7 @@ void server_ready_open(struct server_ready *ready, const struct server_options *
     const struct server_settings_cluster *wanted = &options->settings->cluster;
     if (!options->settings->has_kafka_variables)
         return;
-    /* A member that holds no partitions may stay fenced for good. */
+    /* A member that holds no partitions may stay fenced permanently. */
     if (!cluster || wanted->stays_fenced || !wanted->holds_partitions) {
         print_kafka_ready(options);
         return;

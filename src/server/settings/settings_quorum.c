@@ -125,7 +125,7 @@ static enum err option_apply(struct quorum *quorum, const char *name, struct tex
     return server_settings_nats_cluster_option(quorum->settings, name, copy, quorum->diag);
 }
 
-/* Without ids, the port of the controller's listener identifies the node among those of a host. */
+/* Without ids, the port of the controller's listener distinguishes the nodes on one host. */
 static const struct voter *own_find(const struct quorum *quorum, struct slice port_text)
 {
     uint64_t port = 0;
@@ -139,7 +139,7 @@ static const struct voter *own_find(const struct quorum *quorum, struct slice po
     return NULL;
 }
 
-/* The routes listen on the interface of the controller's listener, so they are no more exposed. */
+/* The routes listen on the interface of the controller's listener, so no other one is exposed. */
 static enum err routes_apply(struct quorum *quorum)
 {
     struct slice address = entry_of(quorum, "listeners", quorum->listener);
