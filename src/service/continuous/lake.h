@@ -36,7 +36,7 @@ void continuous_lake_create(struct continuous_change *change);
 NODISCARD enum err continuous_lake_open(struct continuous_task *task);
 /* Makes the requests of the running job, and all later ones, fail. */
 void continuous_lake_cancel(struct continuous_task *task);
-/* Forgets the rows that are not committed. */
+/* Discards the rows that are not committed. */
 void continuous_lake_discard(struct continuous_task *task);
 void continuous_lake_close(struct continuous_task *task);
 /* Returns true if steps wait to be committed together with later ones. */
@@ -45,7 +45,7 @@ bool continuous_lake_is_holding(const struct continuous_task *task);
 bool continuous_lake_is_unsettled(const struct continuous_task *task);
 
 /* --- lake.c: on a thread --- */
-/* Applies the record of the last file. A null value forgets it. Errors: ERR_CORRUPT,
+/* Applies the record of the last file. A null value clears it. Errors: ERR_CORRUPT,
  * ERR_NO_MEMORY. */
 NODISCARD enum err continuous_lake_restore(struct continuous_task *task, struct slice value);
 /* Returns that record, or null before the first file. */

@@ -1,4 +1,4 @@
-// Answers the requests of Iceberg's REST protocol that only read.
+// Serves the read-only requests of Iceberg's REST protocol.
 // SPDX-License-Identifier: Apache-2.0
 #include "service/lake/lake.h"
 

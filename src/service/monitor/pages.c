@@ -382,7 +382,7 @@ static void damage_name(void *arg, struct slice topic, uint32_t partition, int64
 }
 
 /* Lost records, full memory and a failing bucket are warnings: the server still serves, and a
- * restart cures none of them. */
+ * restart fixes none of them. */
 static void add_warning(const struct monitor_pages *pages, struct json_writer *w)
 {
     struct core *core = reactor_core(pages->options.reactor, 0);

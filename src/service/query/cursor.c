@@ -59,7 +59,7 @@ static enum err find_time(const struct query_cursor *cursor, int32_t partition,
     enum err err =
         query_find_time(&cursor->topic->source, partition, range->time_min_ms, range->low, &offset);
     struct query_meter *meter = cursor->topic->engine->meter;
-    if (err == ERR_LOADING && !meter->err) { /* a scan would wait for the bucket as long again */
+    if (err == ERR_LOADING && !meter->err) { /* a scan would also wait for the bucket */
         struct diag why;
         broker_routed_explain(&(struct broker_routed_call){.err = err}, &why);
         diag_set(&meter->diag, "Partition %d cannot be searched by time: %s.", partition, why.text);

@@ -13,7 +13,7 @@
 
 struct query_row_slot {
     bool is_wanted;
-    bool is_read; /* by the query, or by a computed field that is */
+    bool is_read; /* by the query, directly or through a computed field */
     bool is_plain;
     bool is_unchanged;   /* of a computed field */
     uint32_t position;   /* in wanted, unless the field is computed */
