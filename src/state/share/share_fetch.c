@@ -264,7 +264,7 @@ static void part_done(struct broker_call *read_call)
         err = ERR_OK; /* it was set beyond the end, which will come there */
         cursor->limit = read->offset;
     } else if (err == ERR_LOADING) {
-        err = ERR_OK; /* the records are on their way from the bucket, and the client asks again */
+        err = ERR_OK; /* the records are being loaded from the bucket; the client retries */
         call->is_over = true;
     } else if (!err && read->store.size > 0) {
         is_again = part_found(part);
