@@ -187,10 +187,12 @@ static enum err take(struct store_log *log, const struct journal_found *found,
     log->committed = head->next_offset;
     if (log->transactions)
         transactions_commit(log->transactions, log->committed);
+    /* A rebuilt log does not know its start in the bucket. Without a claim, it deletes no object.
+     */
+    size_t claim_size = log->store->folder->is_rebuilt ? 0 : found->body.size - LOG_HEAD_SIZE;
     if (found->type == JOURNAL_LOG_START)
-        log_tier_start_apply(
-            log, head->start,
-            slice_make(found->body.data + LOG_HEAD_SIZE, found->body.size - LOG_HEAD_SIZE));
+        log_tier_start_apply(log, head->start,
+                             slice_make(found->body.data + LOG_HEAD_SIZE, claim_size));
     return ERR_OK;
 }
 

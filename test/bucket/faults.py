@@ -217,8 +217,7 @@ class RestoreTest(Case):
         self.wait_warning(old, "the bucket fails")
         with log.client() as client:
             self.assertEqual(client.delete_topic(log.name), 0)
-        count = len(self.bucket.requests)
-        case.eventually(lambda: len(self.bucket.requests) > count + 1, tiered.WAIT_S)
+        case.eventually(lambda: "stay in the bucket" in old.tail(), tiered.WAIT_S)
         self.assertEqual(self.objects(), before)
         copy.check(2)
 
@@ -256,6 +255,70 @@ class RestoreTest(Case):
         new.restart()
         self.assertIn("is not behind the bucket", new.tail())
         log.check()
+
+    def test_an_old_backup_does_not_apply_a_later_start_to_new_records(self):
+        old = self.node()
+        log = self.begin(old)
+        log.fill(1)
+        with log.client() as client:
+            self.assertEqual(client.delete_records(log.name, 0, 6), (6, 0))
+        self.assertEqual(old.stop(), 0)
+        shutil.copytree(old.data, self.folder / "data")
+        old.start()
+        log.fill(1)
+        with log.client() as client:
+            self.assertEqual(client.delete_records(log.name, 0, 12), (12, 0))
+        case.eventually(lambda: not self.objects() and any(
+            f"start-{12:020}" in key for key in list(self.bucket.objects)), tiered.WAIT_S)
+        old.kill()
+
+        new = self.node(folder=self.folder).start()
+        fork = tiered.Log(log.name, new.port)
+        fork.append(tiered.filler(4))
+        new.restart()
+        case.eventually(lambda: "--recover bucket" in tiered.warning(new.http_port) or
+                        fork.offset(tiered.EARLIEST) == 7, tiered.WAIT_S, 0.05)
+        self.assertEqual(fork.offset(tiered.EARLIEST), 6)
+
+    def test_the_earlier_server_cannot_delete_the_objects_of_its_restored_backup(self):
+        old = self.node()
+        log = self.begin(old)
+        self.assertEqual(old.stop(), 0)
+        shutil.copytree(old.data, self.folder / "data")
+        old.start()
+        log.fill(2)
+        log.wait_tiered()
+        self.node("--recover", "bucket", folder=self.folder).start().kill()
+        before = self.objects()
+        with log.client() as client:
+            self.assertEqual(client.delete_topic(log.name), 0)
+        case.eventually(lambda: "stay in the bucket" in old.tail() or not self.objects(),
+                        tiered.WAIT_S)
+        self.assertEqual(self.objects(), before)
+
+    def test_a_rebuilt_catalogue_does_not_give_up_the_objects(self):
+        server = self.node()
+        log = self.begin(server)
+        log.fill(2)
+        local = log.wait_tiered()
+        with log.client() as client:
+            self.assertEqual(client.alter_topic(log.name, "local.retention.bytes", "-2")[0], 0)
+        server.restart()
+        log.fill(1)  # the journal has the claim for this copy
+        case.eventually(lambda: log.offset(tiered.LAST_COPIED) > local, tiered.WAIT_S)
+        server.kill()
+        before = self.objects()
+        shutil.rmtree(server.data / "catalogue")
+        server.args = ["--recover", "catalogue"]
+        with raw.Client(server.start().port) as client:
+            name = "recovered-" + before[0].split("/")[2]
+            self.assertEqual(client.alter_topic(name, "remote.storage.enable", "true")[0], 0)
+        case.eventually(lambda: tiered.warning(server.http_port) or self.objects() != before,
+                        tiered.WAIT_S, 0.05)
+        self.assertEqual(self.objects(), before)
+        server.args = ["--recover", "bucket"]
+        with self.assertRaisesRegex(leatd.ServerError, "restore into an empty data directory"):
+            server.restart()
 
     @long
     def test_accounts_keep_their_own_topics(self):

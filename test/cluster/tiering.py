@@ -294,6 +294,12 @@ class TieringTest(Case):
             self.kill(3)
             restorer.start()
             self.until(lambda: "of a restore" in tiered.warning(self.members[1].http_port))
+            self.kill(3)
+            restorer.args = []  # this must not end the leader's wait
+            restorer.start()
+            count = len(self.bucket.requests)
+            self.until(lambda: self.log.offset(tiered.LATEST) is not None or
+                       self.bucket.requests[count:].count(("LIST", "p/restores/")) > 6)
             with self.log.client() as client:
                 self.assertNotEqual(client.produce("orders", 0, tiered.filler(0))[0], 0)
         self.recover("1 topic from the bucket, with 0 missing")

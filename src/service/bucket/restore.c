@@ -232,7 +232,7 @@ static enum err claim_run(struct tier_job *job, struct s3_client *client)
     struct bucket_restore *restore = CONTAINER_OF(job, struct bucket_restore, job);
     char id[UUID_TEXT_SIZE + 1], key[sizeof(TIER_RESTORES_DIR) + UUID_TEXT_SIZE];
     const struct s3_body body = {.size = strlen(restore->cluster_id), .data = restore->cluster_id};
-    struct tier_topic ids = {restore->id, restore->id};
+    struct tier_topic ids = {.id = restore->id, .stored = restore->id};
     struct text text = {0};
     uuid_to_text(&restore->topic.id, id);
     (void)snprintf(key, sizeof(key), TIER_RESTORES_DIR "%s", id);

@@ -31,6 +31,7 @@ struct bucket_topic {
     struct bucket *bucket;
     struct uuid id;
     struct uuid stored; /* see struct tier_topic; kept, because a purge deletes the mapping */
+    int32_t epoch;      /* likewise; known only if this process has deleted the local topic */
     bool is_local;
     bool is_deleted;
     bool is_recorded; /* in the catalogue */
@@ -75,7 +76,7 @@ static struct bucket_topic *topic_get(struct bucket *bucket, const struct uuid *
     struct bucket_topic *topic = map_get(&bucket->topics.by_id, map_key(id));
     if (topic || !(topic = malloc(sizeof(*topic))))
         return topic;
-    *topic = (struct bucket_topic){.bucket = bucket, .id = *id, .stored = *id};
+    *topic = (struct bucket_topic){.bucket = bucket, .id = *id, .stored = *id, .epoch = INT32_MAX};
     list_init(&topic->node);
     if (map_put(&bucket->topics.by_id, map_key(&topic->id), topic, NULL))
         return topic;
@@ -194,6 +195,11 @@ static void job_done(struct tier_job *job)
     core_timer_set(bucket->core, &topics->timer, core_now_ns(bucket->core) + pause_ns);
     topic->is_described = !has_failed && !topics->purges;
     topic->crc = topics->crc;
+    if (topics->purges && job->err == ERR_FENCED) {
+        log_info(core_logger(bucket->core), "bucket",
+                 "the objects of a deleted topic stay in the bucket: %s", job->diag.text);
+        topic->purge_count = COUNT_OF(purge_pauses_ns);
+    }
     if (has_failed || job->err == ERR_AGAIN)
         schedule(topic, 1);
     else if (topics->purges && topic->purge_count < COUNT_OF(purge_pauses_ns))
@@ -242,7 +248,7 @@ static void job_start(struct bucket *bucket, struct bucket_topic *topic)
         schedule(topic, RETRY_NS);
     } else if (topic->is_deleted || !topic->is_described || topic->crc != topics->crc) {
         topics->current = topic;
-        topics->ids = (struct tier_topic){topic->id, topic->stored};
+        topics->ids = (struct tier_topic){topic->id, topic->stored, topic->epoch};
         topics->purges = topic->is_deleted;
         topics->job = (struct tier_job){.run = job_run, .done = job_done};
         tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_LIST, &topics->job);
@@ -296,6 +302,8 @@ static void topic_changed(struct bucket *bucket, const struct broker_topic *vers
     }
     topic->is_local = is_local;
     topic->is_deleted = is_deleted;
+    if (is_local && is_deleted && version->partitions[0])
+        topic->epoch = broker_partition_epoch(version->partitions[0]);
     if (is_local || is_deleted)
         record(topic);
     schedule(topic, 0);

@@ -308,7 +308,7 @@ enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
                           const struct tier_topic *topic, struct diag *diag)
 {
     struct tier_scope scope = {.client = client, .diag = diag};
-    struct tier_owner self = {.epoch = INT32_MAX};
+    struct tier_owner self = {.epoch = topic->epoch};
     memcpy(self.id, tier->owner, sizeof(self.id));
     if (!uuid_equal(&topic->id, &topic->stored))
         uuid_to_text(&topic->id, self.id);

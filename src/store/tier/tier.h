@@ -44,6 +44,7 @@ void tier_status(const struct tier *tier, struct tier_status *out);
 struct tier_topic {
     struct uuid id;
     struct uuid stored; /* the id in its keys; differs from id if a cluster has restored it */
+    int32_t epoch;      /* of partition 0, or INT32_MAX; a restored backup has a later one */
 };
 
 /* The functions below are for jobs of the pool. They return ERR_FENCED, described in diag, if

@@ -255,6 +255,20 @@ static enum err local_check(struct restore *restore, const struct tier_scope *wh
     return ERR_EXISTS;
 }
 
+/* A log without a claim has copied nothing, unless it was rebuilt with its catalogue. Its start is
+ * then only the local one, and the objects below it must not be deleted. */
+static enum err forgotten_found(void *arg, const struct tier_piece *whole)
+{
+    const struct tier_scope *scope = arg;
+    if (whole->next > scope->first)
+        return TIER_WALK_STOP;
+    diag_set(scope->diag,
+             "this data directory has lost track of the objects below offset %" PRId64
+             "; restore into an empty data directory",
+             scope->first);
+    return ERR_EXISTS;
+}
+
 static enum err restore_run(struct tier_work *work)
 {
     struct restore *restore = CONTAINER_OF(work, struct restore, work);
@@ -265,6 +279,8 @@ static enum err restore_run(struct tier_work *work)
         return tier_history_find(&work->scope, history);
     whole.epochs = history->epochs;
     enum err err = local_check(restore, &whole);
+    if (!err && restore->claimed == 0 && whole.first > 0)
+        err = tier_walk_objects(&whole, 0, forgotten_found, &whole);
     if (!err)
         err = tier_history_gaps(&work->scope, history, &restore->gap_count, &restore->gaps);
     if (!err)

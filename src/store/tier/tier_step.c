@@ -73,19 +73,33 @@ static bool is_writer(const struct store_log *log)
 struct survey {
     struct tier_work work;
     int64_t claimed; /* -1 for a replica, whose epochs identify its objects */
-    int64_t copied;  /* out */
+    bool is_first;
+    int64_t copied; /* out */
 };
 
-static enum err unclaimed_found(void *arg, const struct tier_piece *whole)
+static enum err unclaimed_check(const struct survey *survey, int32_t epoch, int64_t offset)
 {
-    const struct survey *survey = arg;
-    if (whole->object.epoch < epochs_last(&survey->work.scope.epochs))
+    if (survey->claimed > 0 && epoch < epochs_last(&survey->work.scope.epochs))
         return ERR_OK; /* from a server that has continued to write after the restore */
     diag_set(survey->work.scope.diag,
              "the bucket has records from offset %" PRId64 " on that this data directory has not "
              "written; if it comes from a backup, start leatd once with --recover bucket",
-             MAX(survey->claimed, whole->first));
+             offset);
     return ERR_FENCED;
+}
+
+static enum err unclaimed_found(void *arg, const struct tier_piece *whole)
+{
+    const struct survey *survey = arg;
+    return unclaimed_check(survey, whole->object.epoch, MAX(survey->claimed, whole->first));
+}
+
+/* If all later objects have been deleted, only their start shows that the bucket is ahead. */
+static enum err start_found(void *arg, struct tier_start start)
+{
+    const struct survey *survey = arg;
+    int64_t known = MAX(survey->claimed, survey->work.scope.first);
+    return start.offset > known ? unclaimed_check(survey, start.epoch, known) : ERR_OK;
 }
 
 static enum err survey_run(struct tier_work *work)
@@ -96,6 +110,8 @@ static enum err survey_run(struct tier_work *work)
     enum err err = survey->claimed < 0
                        ? ERR_OK
                        : tier_walk_objects(&work->scope, survey->claimed, unclaimed_found, survey);
+    if (!err && survey->claimed >= 0 && survey->is_first)
+        err = tier_walk_starts(&work->scope, start_found, survey);
     if (!err)
         err = tier_walk(&walk);
     survey->copied = walk.cursor;
@@ -150,6 +166,7 @@ static void survey_start(struct tier_log *state)
         return;
     }
     survey->claimed = tier_state_is_replica(state->log) ? -1 : state->log->tier.claimed;
+    survey->is_first = !state->is_surveyed;
     tier_work_submit(&survey->work);
 }
 
