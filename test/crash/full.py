@@ -124,7 +124,9 @@ class FullTest(unittest.TestCase):
         self.assertEqual(client.delete_topic(victim), 0)
         self.assert_writable_again(client, other)
         self.assertEqual(self.health()[0], 200)
-        self.assertGreater(self.fill(client, self.make(client, "again"))[1], count // 2)
+        # A refusal is temporary while the journal holds a second copy of many records.
+        again, data = self.make(client, "again"), self.one()
+        case.eventually(lambda: self.produce(client, again, data)[1] > count // 2, DEADLINE_S)
 
     def test_full_and_records_deleted(self):
         client = self.client()
