@@ -243,7 +243,7 @@ static void serve(void *arg, struct slice query, struct admin_call *call)
     size_t count = path_split(admin_rest(call), path);
     bool has_namespace = !broker_tenant_is(admin_principal(call));
     bool has_parent = admin_http_query(query, "parent", &parent) && parent.size > 0;
-    if (slice_equal_text(admin_rest(call), "/oauth/tokens"))
+    if (count == 2 && slice_equal_text(path[0], "oauth") && slice_equal_text(path[1], "tokens"))
         admin_answer_with(
             call, &(struct admin_http_head){.status = 400, .content_type = "application/json"},
             SLICE_LITERAL(no_oauth));
