@@ -41,11 +41,22 @@ void broker_tier_restore(struct core *core, struct broker_partition *partition,
     broker_call_to_partition(core, partition, &call->call, restore_serve);
 }
 
-bool broker_tier_is_absent(struct core *core, const struct uuid *topic_id)
+static const struct cluster_image *image_of(struct core *core)
 {
     const struct broker *broker = broker_of(core);
-    const struct cluster_image *image =
-        broker->cluster ? broker->cluster_ops->metadata(broker->cluster) : NULL;
+    return broker->cluster ? broker->cluster_ops->metadata(broker->cluster) : NULL;
+}
+
+/* The upper half of a change counter is the serial of cluster_image_watch(). */
+uint32_t broker_tier_image_serial(struct core *core)
+{
+    const struct cluster_image *image = image_of(core);
+    return image ? (uint32_t)(cluster_image_topic_changes(image) >> 32) : 0;
+}
+
+bool broker_tier_is_absent(struct core *core, const struct uuid *topic_id)
+{
+    const struct cluster_image *image = image_of(core);
     struct slice name;
     return image && !cluster_image_topic_name(image, topic_id, &name);
 }

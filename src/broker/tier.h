@@ -16,6 +16,8 @@ void broker_tier_restore(struct core *core, struct broker_partition *partition,
                          struct broker_tier_restore *call);
 /* On core 0: whether this node has the cluster's metadata, and the topic is not in it. */
 bool broker_tier_is_absent(struct core *core, const struct uuid *topic_id);
+/* On core 0: a number that changes when the metadata is loaded again, or 0 without metadata. */
+uint32_t broker_tier_image_serial(struct core *core);
 /* On core 0: all later local producer ids are at least `first`. That is durable once the next id
  * has been allocated. No request for an id may be in progress. */
 void broker_tier_producer_ids_skip(struct core *core, int64_t first);

@@ -280,21 +280,44 @@ class RestoreTest(Case):
                         fork.offset(tiered.EARLIEST) == 7, tiered.WAIT_S, 0.05)
         self.assertEqual(fork.offset(tiered.EARLIEST), 6)
 
-    def test_the_earlier_server_cannot_delete_the_objects_of_its_restored_backup(self):
+    def restore_backup(self, partition):
+        """Restores a backup of which only one partition is behind. Returns both servers."""
         old = self.node()
-        log = self.begin(old)
+        self.begin(old, partitions=2)
         self.assertEqual(old.stop(), 0)
         shutil.copytree(old.data, self.folder / "data")
-        old.start()
-        log.fill(2)
-        log.wait_tiered()
-        self.node("--recover", "bucket", folder=self.folder).start().kill()
-        before = self.objects()
-        with log.client() as client:
-            self.assertEqual(client.delete_topic(log.name), 0)
-        case.eventually(lambda: "stay in the bucket" in old.tail() or not self.objects(),
+        with raw.Client(old.start().port) as client:
+            for _ in range(4):
+                self.assertEqual(client.produce("orders", partition, tiered.filler(0))[0], 0)
+        case.eventually(lambda: self.objects() and any(
+            "topics/" in key for key in list(self.bucket.objects)), tiered.WAIT_S)
+        return old, self.node("--recover", "bucket", folder=self.folder).start()
+
+    def delete_topic(self, server):
+        with raw.Client(server.port) as client:
+            self.assertEqual(client.delete_topic("orders"), 0)
+
+    def check_kept(self, server, before):
+        case.eventually(lambda: "stay in the bucket" in server.tail() or not self.objects(),
                         tiered.WAIT_S)
         self.assertEqual(self.objects(), before)
+
+    def test_the_earlier_server_cannot_delete_the_objects_of_its_restored_backup(self):
+        old, new = self.restore_backup(partition=1)
+        before = self.objects()
+        self.delete_topic(old)
+        self.check_kept(old, before)
+        self.delete_topic(new)
+        case.eventually_equal(lambda: self.bucket.objects, {}, tiered.WAIT_S)
+
+    def test_a_restart_does_not_let_the_earlier_server_delete_them(self):
+        old, _ = self.restore_backup(partition=0)
+        before = self.objects()
+        self.bucket.fault = lambda *_: 503
+        self.delete_topic(old)
+        old.kill()
+        self.bucket.fault = lambda *_: None
+        self.check_kept(old.start(), before)
 
     def test_a_rebuilt_catalogue_does_not_give_up_the_objects(self):
         server = self.node()

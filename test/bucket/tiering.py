@@ -30,7 +30,10 @@ class TieringTest(sql.SqlCase):
 
     def log(self, **settings):
         settings = {name.replace("_", "."): str(value) for name, value in settings.items()}
-        return tiered.Log(self.make_topic(1, tiered.SETTINGS | settings), self.server.port)
+        log = tiered.Log(self.make_topic(1, tiered.SETTINGS | settings), self.server.port)
+        # In a cluster, the new leader first looks into the bucket.
+        case.eventually_equal(lambda: log.offset(tiered.LATEST), 0, tiered.WAIT_S)
+        return log
 
     def keys(self, log):
         with flex.Client(self.server.port) as client:

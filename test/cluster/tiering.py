@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 import base64
 import contextlib
+import functools
+import itertools
 import json
 import shutil
 import struct
@@ -54,7 +56,7 @@ class Case(founding.FakeJavaCase):
             [each["fenced"] for each in node.report().get("brokers", ())] == [False] * 3
             for node in self.members.values()))
 
-    def create(self, topic, settings):
+    def create(self, topic, settings, is_awaited=True):
         with self.log.client() as client:
             (answer,) = client.ask("CreateTopics", timeout_ms=60000, topics=[{
                 "name": topic, "num_partitions": -1, "replication_factor": -1,
@@ -62,7 +64,8 @@ class Case(founding.FakeJavaCase):
                 "configs": [{"name": name, "value": value}
                             for name, value in settings.items()]}])["topics"]
         self.assertEqual(answer["error_code"], 0, answer)
-        self.until(lambda: tiered.Log(topic, self.log.port).offset(tiered.LATEST) is not None)
+        if is_awaited:
+            self.until(lambda: tiered.Log(topic, self.log.port).offset(tiered.LATEST) is not None)
 
     def recover(self, text):
         """Lets node 3 restore the bucket's topics, and waits for a text in its log."""
@@ -310,6 +313,47 @@ class TieringTest(Case):
         self.assertEqual(MAPPING.unpack(self.bucket.objects[f"p/logs/{name}/0/mapping"][-48:]),
                          (1, self.first_id, 3, end))
         return end
+
+    def test_a_new_leader_finds_a_restore_whose_node_has_lost_the_option(self):
+        claim = "p/restores/" + "A" * 22
+        with self.bucket.lock:
+            self.bucket.objects[claim] = controller.CLUSTER_ID.encode()
+        self.create("more", tiered.SETTINGS, is_awaited=False)
+        log = tiered.Log("more", self.log.port)
+        self.until(lambda: log.offset(tiered.LATEST) is not None or
+                   "more partition 0" in tiered.warning(self.members[1].http_port))
+        with log.client() as client:
+            self.assertNotEqual(client.produce("more", 0, tiered.filler(0))[0], 0)
+        with self.bucket.lock:
+            del self.bucket.objects[claim]
+        self.assertEqual(log.append(tiered.filler(0)), 0)
+
+    def test_a_snapshot_without_the_topic_is_no_deletion(self):
+        self.log.fill(2)
+        self.log.wait_tiered()
+        quorum, before = self.quorum, self.copied()
+        marks = [batch.build([(struct.pack(">hh", 0, kind), b"", ())], 0, epoch=controller.EPOCH,
+                             attributes=controller.CONTROL)
+                 for kind in (controller.SNAPSHOT_HEADER, controller.SNAPSHOT_FOOTER)]
+        on_fetch, waiting = quorum.on_fetch, {3}
+
+        def fetch(request):  # The controllers are from a backup, and their log has been cut since.
+            if request["replica_state"]["replica_id"] not in waiting:
+                return on_fetch(request)
+            waiting.clear()
+            return {"responses": [{"topic_id": request["topics"][0]["topic_id"], "partitions": [
+                {"records": b"", "aborted_transactions": [],
+                 "snapshot_id": {"end_offset": quorum.end, "epoch": controller.EPOCH}}]}]}
+        with quorum.changed:
+            older = itertools.takewhile(lambda each: b"orders" not in each[1], quorum.batches)
+            quorum.snapshot = marks[0] + b"".join(data for _, data in older) + marks[1]
+            quorum.on_fetchsnapshot = functools.partial(controller.Controller.on_fetchsnapshot,
+                                                        quorum)
+            quorum.on_fetch = fetch
+        self.until(lambda: "stay in the bucket" in "".join(self.members[3].lines) or
+                   not self.bucket.objects, self.members[3].tail)
+        self.assertTrue(self.bucket.objects)
+        self.assertGreaterEqual(self.copied(), before)
 
     def test_a_restore_names_the_settings_that_it_drops(self):
         single = leatd.Server([], self.bucket.config())

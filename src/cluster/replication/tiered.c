@@ -14,7 +14,7 @@ static bool has_restore(const struct cluster_home *home)
 }
 
 /* A partition in its first leader epoch has had no other leader, unless a restore has created it.
- * A wait for that restore outlasts the registration of its node. */
+ * Only the bucket shows that, once the restoring node has registered without its option. */
 static bool may_lack_records(const struct cluster_home *home, const struct cluster_replica *replica)
 {
     struct kafka_partition_record partition;
@@ -22,7 +22,7 @@ static bool may_lack_records(const struct cluster_home *home, const struct clust
     int64_t end = store_log_end(replica->log);
     bool is_confirmed = end > 0 ? replica->mark.high_watermark >= end : replica->leader_end == 0;
     if (store_log_start(replica->log) == end && !is_confirmed)
-        return replica->leader_epoch > 0 || replica->awaits_bucket || has_restore(home);
+        return replica->leader_epoch > 0 || replica->config.remote || has_restore(home);
     arena_init(&arena, 0);
     bool is_unclean =
         !cluster_image_partition(home->image, &replica->key.topic, (int32_t)replica->key.partition,

@@ -31,7 +31,10 @@ struct bucket_topic {
     struct bucket *bucket;
     struct uuid id;
     struct uuid stored; /* see struct tier_topic; kept, because a purge deletes the mapping */
-    int32_t epoch;      /* likewise; known only if this process has deleted the local topic */
+    int32_t *epochs;    /* likewise; known only if this process has deleted the local topic */
+    uint32_t epoch_count;
+    uint32_t image; /* the metadata image that last had the cluster topic */
+    bool is_checked;
     bool is_local;
     bool is_deleted;
     bool is_recorded; /* in the catalogue */
@@ -76,7 +79,7 @@ static struct bucket_topic *topic_get(struct bucket *bucket, const struct uuid *
     struct bucket_topic *topic = map_get(&bucket->topics.by_id, map_key(id));
     if (topic || !(topic = malloc(sizeof(*topic))))
         return topic;
-    *topic = (struct bucket_topic){.bucket = bucket, .id = *id, .stored = *id, .epoch = INT32_MAX};
+    *topic = (struct bucket_topic){.bucket = bucket, .id = *id, .stored = *id};
     list_init(&topic->node);
     if (map_put(&bucket->topics.by_id, map_key(&topic->id), topic, NULL))
         return topic;
@@ -127,6 +130,7 @@ static void topic_forget(struct bucket_topic *topic)
     fact_put(topic, SLICE_NULL, fact_removed);
     list_remove(&topic->node);
     (void)map_remove(&topic->bucket->topics.by_id, map_key(&topic->id));
+    free(topic->epochs);
     free(topic);
 }
 
@@ -175,6 +179,14 @@ static enum err job_run(struct tier_job *job, struct s3_client *client)
     return err;
 }
 
+static void keep_report(const struct bucket_topic *topic, const char *why)
+{
+    char id[UUID_TEXT_SIZE + 1];
+    uuid_to_text(&topic->stored, id);
+    log_warn(core_logger(topic->bucket->core), "bucket",
+             "the objects of the removed topic %s stay in the bucket, because %s", id, why);
+}
+
 static void job_done(struct tier_job *job)
 {
     struct bucket *bucket = CONTAINER_OF(job, struct bucket, topics.job);
@@ -186,6 +198,7 @@ static void job_done(struct tier_job *job)
     if (tier_pool_is_stopped(bucket->pool))
         return;
     topic->stored = topics->ids.stored;
+    topic->is_checked = topics->ids.is_checked;
     if (has_failed && topics->failures == 0 && job->err != ERR_BUSY)
         log_warn(core_logger(bucket->core), "bucket", "cannot %s a topic in the bucket: %s",
                  topics->purges ? "delete" : "describe", job->diag.text);
@@ -196,8 +209,7 @@ static void job_done(struct tier_job *job)
     topic->is_described = !has_failed && !topics->purges;
     topic->crc = topics->crc;
     if (topics->purges && job->err == ERR_FENCED) {
-        log_info(core_logger(bucket->core), "bucket",
-                 "the objects of a deleted topic stay in the bucket: %s", job->diag.text);
+        keep_report(topic, "another server may have restored it");
         topic->purge_count = COUNT_OF(purge_pauses_ns);
     }
     if (has_failed || job->err == ERR_AGAIN)
@@ -248,7 +260,12 @@ static void job_start(struct bucket *bucket, struct bucket_topic *topic)
         schedule(topic, RETRY_NS);
     } else if (topic->is_deleted || !topic->is_described || topic->crc != topics->crc) {
         topics->current = topic;
-        topics->ids = (struct tier_topic){topic->id, topic->stored, topic->epoch};
+        topics->ids = (struct tier_topic){.id = topic->id,
+                                          .stored = topic->stored,
+                                          .is_deleted = topic->is_deleted,
+                                          .is_checked = topic->is_checked,
+                                          .epochs = topic->epochs,
+                                          .epoch_count = topic->epoch_count};
         topics->purges = topic->is_deleted;
         topics->job = (struct tier_job){.run = job_run, .done = job_done};
         tier_pool_submit(bucket->pool, bucket->core, TIER_LANE_LIST, &topics->job);
@@ -281,6 +298,17 @@ static void timer_run(struct core *core, struct core_timer *timer)
 
 /* --- the broker's topics ---------------------------------------------------------------------- */
 
+/* If memory runs out, the epochs stay unknown, and the objects of a restored topic are kept. */
+static void epochs_note(struct bucket_topic *topic, const struct broker_topic *version)
+{
+    if (topic->epochs || !(topic->epochs = calloc(version->partition_count, sizeof(int32_t))))
+        return;
+    topic->epoch_count = version->partition_count;
+    for (uint32_t i = 0; i < version->partition_count; i++)
+        if (version->partitions[i])
+            topic->epochs[i] = broker_partition_epoch(version->partitions[i]);
+}
+
 static void topic_changed(struct bucket *bucket, const struct broker_topic *version, bool is_local,
                           bool is_deleted)
 {
@@ -302,8 +330,9 @@ static void topic_changed(struct bucket *bucket, const struct broker_topic *vers
     }
     topic->is_local = is_local;
     topic->is_deleted = is_deleted;
-    if (is_local && is_deleted && version->partitions[0])
-        topic->epoch = broker_partition_epoch(version->partitions[0]);
+    topic->image = broker_tier_image_serial(bucket->core);
+    if (is_local && is_deleted)
+        epochs_note(topic, version);
     if (is_local || is_deleted)
         record(topic);
     schedule(topic, 0);
@@ -316,13 +345,23 @@ static void local_changed(struct broker_topic_listener *listener, const struct b
                   !after);
 }
 
-/* A node that leaves its cluster no longer sees its topics, although they are not deleted. */
+/* A node that leaves its cluster no longer sees its topics, although they are not deleted. A new
+ * image comes from a snapshot or another reading of the log, which may have been rolled back. */
 static void cluster_changed(struct broker_topic_listener *listener,
                             const struct broker_topic *before, const struct broker_topic *after)
 {
     struct bucket *bucket = CONTAINER_OF(listener, struct bucket, topics.cluster);
-    if (after || broker_tier_is_absent(bucket->core, &before->id))
-        topic_changed(bucket, after ? after : before, false, !after);
+    if (after) {
+        topic_changed(bucket, after, false, false);
+        return;
+    }
+    const struct bucket_topic *topic = map_get(&bucket->topics.by_id, map_key(&before->id));
+    if (!topic || !broker_tier_is_absent(bucket->core, &before->id))
+        return;
+    if (topic->image == broker_tier_image_serial(bucket->core))
+        topic_changed(bucket, before, false, true);
+    else
+        keep_report(topic, "this node has not seen its deletion");
 }
 
 enum err bucket_topics_open(struct bucket *bucket)
@@ -364,8 +403,10 @@ void bucket_topics_stop(struct bucket *bucket)
 void bucket_topics_close(struct bucket *bucket)
 {
     struct bucket_topic *topic;
-    for (size_t position = 0; (topic = map_next(&bucket->topics.by_id, &position));)
+    for (size_t position = 0; (topic = map_next(&bucket->topics.by_id, &position));) {
+        free(topic->epochs);
         free(topic);
+    }
     map_deinit(&bucket->topics.by_id);
     text_deinit(&bucket->topics.description);
 }

@@ -304,16 +304,53 @@ void tier_status(const struct tier *tier, struct tier_status *out)
 
 /* --- topics ----------------------------------------------------------------------------------- */
 
-enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
-                          const struct tier_topic *topic, struct diag *diag)
+struct check {
+    const struct tier *tier;
+    const struct tier_topic *topic;
+    struct tier_scope scope;
+    size_t prefix_size;
+};
+
+static enum err partition_check(struct check *check, uint32_t index)
 {
-    struct tier_scope scope = {.client = client, .diag = diag};
-    struct tier_owner self = {.epoch = topic->epoch};
-    memcpy(self.id, tier->owner, sizeof(self.id));
+    const struct tier_topic *topic = check->topic;
+    struct tier_owner self = {.epoch = INT32_MAX};
+    memcpy(self.id, check->tier->owner, sizeof(self.id));
     if (!uuid_equal(&topic->id, &topic->stored))
         uuid_to_text(&topic->id, self.id);
-    tier_mapping_dir(&scope, &topic->stored, 0);
-    return tier_walk_owner_check(&scope, &self);
+    else if (topic->is_deleted)
+        self.epoch = index < topic->epoch_count ? topic->epochs[index] : 0;
+    tier_mapping_dir(&check->scope, &topic->stored, index);
+    return tier_walk_owner_check(&check->scope, &self);
+}
+
+static enum err partition_found(void *arg, const struct s3_entry *entry)
+{
+    struct check *check = arg;
+    size_t at = check->prefix_size;
+    uint64_t index;
+    bool is_partition =
+        entry->is_directory && entry->key.size > at &&
+        text_parse_u64(slice_make(entry->key.data + at, entry->key.size - at - 1), &index) &&
+        index <= INT32_MAX;
+    return is_partition ? partition_check(check, (uint32_t)index) : ERR_OK;
+}
+
+/* A restored backup owns a partition only if the bucket had later records of it. */
+enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
+                          struct tier_topic *topic, struct diag *diag)
+{
+    struct check check = {.tier = tier, .topic = topic, .scope = {.client = client, .diag = diag}};
+    char id[UUID_TEXT_SIZE + 1], prefix[sizeof(id) + sizeof("logs//")];
+    if (!topic->is_deleted || topic->is_checked)
+        return partition_check(&check, 0);
+    uuid_to_text(&topic->stored, id);
+    check.prefix_size = (size_t)snprintf(prefix, sizeof(prefix), "logs/%s/", id);
+    const struct s3_listing listing = {
+        .prefix = prefix, .has_directories = true, .each = partition_found, .arg = &check};
+    enum err err = s3_list(client, &listing);
+    topic->is_checked = !err;
+    return err;
 }
 
 struct purge {
@@ -333,7 +370,7 @@ static enum err purge_one(void *arg, const struct s3_entry *entry)
 }
 
 enum err tier_topic_purge(const struct tier *tier, struct s3_client *client,
-                          const struct tier_topic *topic, struct diag *diag)
+                          struct tier_topic *topic, struct diag *diag)
 {
     struct purge purge = {.client = client};
     char id[UUID_TEXT_SIZE + 1], prefix[sizeof(id) + sizeof("logs//")];

@@ -44,16 +44,20 @@ void tier_status(const struct tier *tier, struct tier_status *out);
 struct tier_topic {
     struct uuid id;
     struct uuid stored; /* the id in its keys; differs from id if a cluster has restored it */
-    int32_t epoch;      /* of partition 0, or INT32_MAX; a restored backup has a later one */
+    bool is_deleted;
+    bool is_checked; /* tier_topic_check() has passed all partitions of the deleted topic */
+    /* Of a deleted topic's partitions; the others count as 0. A restored backup has later ones. */
+    const int32_t *epochs;
+    uint32_t epoch_count;
 };
 
 /* The functions below are for jobs of the pool. They return ERR_FENCED, described in diag, if
  * another server has restored the topic. */
 NODISCARD enum err tier_topic_check(const struct tier *tier, struct s3_client *client,
-                                    const struct tier_topic *topic, struct diag *diag);
+                                    struct tier_topic *topic, struct diag *diag);
 /* Deletes the objects of a deleted topic. Returns ERR_AGAIN after 1,000 objects. */
 NODISCARD enum err tier_topic_purge(const struct tier *tier, struct s3_client *client,
-                                    const struct tier_topic *topic, struct diag *diag);
+                                    struct tier_topic *topic, struct diag *diag);
 
 /* While a key has this prefix, a cluster may have topics whose mappings are not written yet. */
 #define TIER_RESTORES_DIR "restores/"
