@@ -21,6 +21,7 @@ struct fixture {
     struct text *log;
     int64_t log_start;
     int64_t log_end;
+    int64_t log_capacity;
     int64_t damaged; /* an offset that cannot be read; -1: none */
     struct text writing;
     bool is_writing;
@@ -96,9 +97,12 @@ static inline void fixture_overflowed(void *arg, struct slice account, struct sl
 /* Appends the write in progress to the log, without telling the shard. */
 static inline void fixture_append(struct fixture *f)
 {
-    struct text *log = realloc(f->log, (size_t)(f->log_end + 1) * sizeof(*log));
-    CHECK(log);
-    f->log = log;
+    if (f->log_end == f->log_capacity) { /* AddressSanitizer copies at every realloc() */
+        f->log_capacity = 2 * f->log_capacity + 1;
+        struct text *log = realloc(f->log, (size_t)f->log_capacity * sizeof(*log));
+        CHECK(log);
+        f->log = log;
+    }
     f->log[f->log_end++] = f->writing;
     f->writing = (struct text){0};
     f->is_writing = false;
