@@ -2,8 +2,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/tier.h"
 
-#include <strings.h>
-
 #include "broker/owner.h"
 #include "cluster/cluster.h"
 #include "cluster/metadata/buckets.h"
@@ -66,9 +64,9 @@ bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
 {
     const struct broker *broker = broker_of(core);
     struct diag why;
+    bool is_enabled;
     if (!slice_equal_text(setting.name, "remote.storage.enable") ||
-        setting.value.size != strlen("true") ||
-        strncasecmp((const char *)setting.value.data, "true", setting.value.size) != 0)
+        !text_parse_bool(setting.value, &is_enabled) || !is_enabled)
         return false;
     if (broker->bucket_feature && !broker_settings_now(core)->has_tier)
         diag_set(&why, "Leat has not founded this cluster, and Java brokers cannot read Leat's "

@@ -6,6 +6,7 @@
 #include "cluster/replication/tiered.h"
 
 #include "cluster/metadata/buckets.h"
+#include "cluster/replication/throttle.h"
 
 static bool has_restore(const struct cluster_home *home)
 {
@@ -43,19 +44,11 @@ static struct slice name_of(const struct cluster_home *home, const struct cluste
 static bool is_tiered_elsewhere(const struct cluster_home *home,
                                 const struct cluster_replica *replica)
 {
-    const struct cluster_entry *each =
-        cluster_image_setting_first(home->image, CLUSTER_RESOURCE_TOPIC, name_of(home, replica));
+    struct slice value = cluster_throttle_setting(
+        cluster_image_setting_first(home->image, CLUSTER_RESOURCE_TOPIC, name_of(home, replica)),
+        "remote.storage.enable");
     struct cluster_buckets buckets;
-    struct arena arena;
-    bool is_set = false;
-    arena_init(&arena, 0);
-    for (; each && !is_set; each = cluster_image_setting_next(each)) {
-        struct cluster_record record;
-        is_set = !cluster_record_decode(each->value, &arena, &record, NULL) &&
-                 slice_equal_text(record.config.name, "remote.storage.enable") &&
-                 record.config.value.size > 0 && (record.config.value.data[0] | ' ') == 't';
-    }
-    arena_deinit(&arena);
+    bool is_set = value.size > 0 && (value.data[0] | ' ') == 't';
     return is_set && cluster_buckets_find(home->image, home->node_id, NULL, &buckets) &&
            buckets.is_used && buckets.without >= 0;
 }
