@@ -167,10 +167,11 @@ static void types_add(const struct import_log_dirs *source, bool about_nodes, co
     }
 }
 
-/* These are the settings that Kafka declares as passwords. */
+/* These are the settings that Kafka declares as passwords, and the credentials of its plugins. */
 static bool is_secret(struct slice name)
 {
-    static const char *const parts[] = {"password", "secret", "jaas", ".key", "certificate"};
+    static const char *const parts[] = {"password", "secret",      "jaas",
+                                        ".key",     "certificate", "credentials"};
     for (size_t i = 0; i < COUNT_OF(parts); i++)
         if (memmem(name.data, name.size, parts[i], strlen(parts[i])))
             return true;
