@@ -18,6 +18,7 @@
 #include "kafka/error.h"
 #include "kafka/kafka.h"
 #include "kafka/state.h"
+#include "lib/os/fake_clock.h"
 #include "lib/record/build.h"
 #include "lib/wire/kafka_create_topics.h"
 #include "lib/wire/kafka_frame.h"
@@ -33,6 +34,7 @@
 #define PEER_TURNS_MAX 20000
 
 struct peer {
+    struct os_fake_clock clock;
     struct budget budget;
     struct reactor *reactor;
     struct core *core;
@@ -80,8 +82,10 @@ static inline struct peer *peer_new(void)
     broker_settings_init(&p->settings);
     fixture_store_init(&p->store);
     arena_init(&p->arena, 0);
+    struct os *os = os_fake_clock_init(&p->clock);
+    os_fake_clock_start(&p->clock);
     struct reactor_options reactor = {
-        .os = os_posix(), .budget = &p->budget, .core_count = 1, .buffers_keep_bytes = 4 << 20};
+        .os = os, .budget = &p->budget, .core_count = 1, .buffers_keep_bytes = 4 << 20};
     assert_int_equal(reactor_open(&reactor, &p->reactor), ERR_OK);
     p->core = reactor_core(p->reactor, 0);
     p->store.reactor = p->reactor;
@@ -90,7 +94,7 @@ static inline struct peer *peer_new(void)
         &group_module, &transaction_module, &share_module, NULL};
     struct broker_options broker = {.reactor = p->reactor,
                                     .store = &p->store,
-                                    .os = os_posix(),
+                                    .os = os,
                                     .settings = &p->settings,
                                     .modules = modules};
     if (broker_open(&broker, &p->broker, &diag) != ERR_OK)

@@ -74,6 +74,7 @@ static void files(void **state)
     struct os *os = place->os;
     int fd = open_new(place);
     struct iovec parts[2] = {{"hello ", 6}, {"world", 5}};
+    int64_t before_ms = os->ops->wall_ms(os);
     assert_int_equal(os->ops->pwritev(os, fd, parts, 2, 10), 11);
     char data[32] = {0};
     assert_int_equal(os->ops->pread(os, fd, data, sizeof(data), 10), 11);
@@ -91,8 +92,7 @@ static void files(void **state)
     struct os_stat found;
     assert_int_equal(os->ops->fstat(os, fd, &found), 0);
     assert_true(found.size_bytes == 21 && !found.is_directory);
-    int64_t age_ms = os->ops->wall_ms(os) - found.modified_ms;
-    assert_true(age_ms > -60000 && age_ms < 60000);
+    assert_in_range(found.modified_ms, before_ms - 60000, os->ops->wall_ms(os) + 60000);
     assert_int_equal(os->ops->truncate(os, fd, 5), 0);
     assert_int_equal(os->ops->stat(os, place->path, &found), 0);
     assert_int_equal(found.size_bytes, 5);

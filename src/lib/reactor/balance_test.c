@@ -152,8 +152,9 @@ static void hop_server_start(struct app *app, uint64_t *out_thread)
         core_task_init(&hops[i].task, hop_start);
         core_task_post(reactor_core(app->reactor, i), &hops[i].task);
     }
-    assert_int_equal(
-        app->ops.thread_start(&app->os, "server", server_main, app->reactor, out_thread), 0);
+    assert_int_equal(app->clock.ops.thread_start(&app->clock.os, "server", server_main,
+                                                 app->reactor, out_thread),
+                     0);
 }
 
 static void moving_keeps_every_byte_in_order(void **state)
@@ -172,7 +173,7 @@ static void moving_keeps_every_byte_in_order(void **state)
     for (unsigned i = 0; i < COUNT_OF(fds); i++)
         close(fds[i]);
     reactor_stop(app->reactor);
-    app->ops.thread_join(&app->os, thread);
+    app->clock.ops.thread_join(&app->clock.os, thread);
     assert_int_equal(atomic_load(&hop_misses), 0);
     app_free(app);
 }
@@ -215,7 +216,7 @@ static void closing_and_draining_while_moving(void **state)
     }
     struct stopper stopper = {{NULL, stopper_run}, app->reactor, 1};
     core_send_from_outside(app->core, &stopper.message);
-    app->ops.thread_join(&app->os, thread);
+    app->clock.ops.thread_join(&app->clock.os, thread);
     assert_int_equal(stopper.left, 0);
     assert_int_equal(app->listener->crowd->ips.count, 0);
     for (unsigned i = 0; i < COUNT_OF(fds); i++)
@@ -273,8 +274,9 @@ static void busy_cores_hand_over_and_take_back(void **state)
                                       .on_move = burn_on_move};
     assert_int_equal(pipe(came_back), 0);
     balance_start(app->reactor, &(struct balance_options){500, 400, 100, 100});
-    assert_int_equal(app->ops.thread_start(&app->os, "server", server_main, app->reactor, &thread),
-                     0);
+    assert_int_equal(
+        app->clock.ops.thread_start(&app->clock.os, "server", server_main, app->reactor, &thread),
+        0);
     for (unsigned i = 0; i < COUNT_OF(fds); i++)
         fds[i] = client_connect_from(app, 1);
     unsigned rounds = 0;
@@ -293,7 +295,7 @@ static void busy_cores_hand_over_and_take_back(void **state)
         close(fds[i]);
     close(came_back[0]);
     reactor_stop(app->reactor);
-    app->ops.thread_join(&app->os, thread);
+    app->clock.ops.thread_join(&app->clock.os, thread);
     close(came_back[1]);
     app_free(app);
 }

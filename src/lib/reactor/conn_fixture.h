@@ -16,6 +16,7 @@
 #include <cmocka.h>
 
 #include "lib/base/endian.h"
+#include "lib/os/fake_clock.h"
 #include "lib/reactor/conn_state.h"
 
 #define PUMP_TURNS_MAX 20000
@@ -30,8 +31,7 @@ enum app_mode {
 };
 
 struct app {
-    struct os os;
-    struct os_ops ops;
+    struct os_fake_clock clock;
     struct budget budget;
     struct reactor *reactor;
     struct core *core;
@@ -127,7 +127,7 @@ static inline struct conn_taken app_on_input(struct conn *conn, struct buf_range
 
 static inline int app_accept(struct os *os, int fd, struct sockaddr_storage *out_peer)
 {
-    struct app *app = CONTAINER_OF(os, struct app, os);
+    struct app *app = CONTAINER_OF(os, struct app, clock.os);
     if (app->accept_failures > 0) {
         app->accept_failures--;
         return -EMFILE;
@@ -137,7 +137,7 @@ static inline int app_accept(struct os *os, int fd, struct sockaddr_storage *out
 
 static inline ssize_t app_recv(struct os *os, int fd, void *data, size_t size)
 {
-    struct app *app = CONTAINER_OF(os, struct app, os);
+    struct app *app = CONTAINER_OF(os, struct app, clock.os);
     size_t none = 0;
     atomic_compare_exchange_strong(&app->asked, &none, size);
     return os_posix()->ops->recv(os, fd, data, size);
@@ -160,20 +160,17 @@ static inline struct app *app_new(const struct conn_limits *limits, unsigned cor
 {
     struct app *app = calloc(1, sizeof(*app));
     signal(SIGPIPE, SIG_IGN);
-    app->ops = *os_posix()->ops;
-    app->ops.accept = app_accept;
-    app->ops.recv = app_recv;
-    app->os.ops = &app->ops;
+    struct os *os = os_fake_clock_init(&app->clock);
+    app->clock.ops.accept = app_accept;
+    app->clock.ops.recv = app_recv;
     app->conn_ops = (struct conn_ops){.on_open = app_on_open,
                                       .on_input = app_on_input,
                                       .on_drain = app_on_drain,
                                       .on_close = app_on_close,
                                       .can_move = app_can_move};
     budget_init(&app->budget, 256 << 20);
-    struct reactor_options options = {.os = &app->os,
-                                      .budget = &app->budget,
-                                      .core_count = core_count,
-                                      .buffers_keep_bytes = 4 << 20};
+    struct reactor_options options = {
+        .os = os, .budget = &app->budget, .core_count = core_count, .buffers_keep_bytes = 4 << 20};
     assert_int_equal(reactor_open(&options, &app->reactor), ERR_OK);
     app->core = reactor_core(app->reactor, 0);
     app_listen(app, limits);

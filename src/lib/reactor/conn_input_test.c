@@ -36,7 +36,7 @@ static struct app *clock_app(unsigned core_count)
 {
     struct app *app = app_new(NULL, core_count);
     the_clock = (struct clock){.app = app, .now_ns = app->core->now_ns};
-    app->ops.mono_ns = clock_mono_ns;
+    app->clock.ops.mono_ns = clock_mono_ns;
     app->mode = APP_CUSTOM;
     app->custom = clock_frame;
     return app;

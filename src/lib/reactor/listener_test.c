@@ -2,13 +2,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "lib/reactor/conn_fixture.h"
 
+static struct app *app_start(const struct conn_limits *limits)
+{
+    struct app *app = app_new(limits, 1);
+    os_fake_clock_start(&app->clock);
+    return app;
+}
+
 static void ignore_frame(struct app *app, struct conn *conn, struct buf_range frame)
 {
 }
 
 static void idle_connections_are_closed(void **state)
 {
-    struct app *app = app_new(&(struct conn_limits){.idle_timeout_ms = 20}, 1);
+    struct app *app = app_start(&(struct conn_limits){.idle_timeout_ms = 20});
     int fd = client_connect(app);
     uint64_t from_ns = core_now_ns(app->core);
     conn_hold(app->conn); /* a request is outstanding */
@@ -27,7 +34,7 @@ static void idle_connections_are_closed(void **state)
 
 static void traffic_keeps_a_connection(void **state)
 {
-    struct app *app = app_new(&(struct conn_limits){.idle_timeout_ms = 300}, 1);
+    struct app *app = app_start(&(struct conn_limits){.idle_timeout_ms = 300});
     int fd = client_connect(app);
     uint64_t from_ns = core_now_ns(app->core);
     uint8_t back[4];
@@ -44,7 +51,7 @@ static void traffic_keeps_a_connection(void **state)
 static void slow_frames_are_cut(void **state)
 {
     struct conn_limits limits = {.idle_timeout_ms = 60000, .frame_timeout_ms = 30};
-    struct app *app = app_new(&limits, 1);
+    struct app *app = app_start(&limits);
     app->mode = APP_CUSTOM;
     app->custom = ignore_frame;
     int fd = client_connect(app);
@@ -81,7 +88,7 @@ static void slow_frames_are_cut(void **state)
 static void progress_extends_a_frame(void **state)
 {
     struct conn_limits limits = {.frame_timeout_ms = 20, .frame_rate_min = 1000000};
-    struct app *app = app_new(&limits, 1);
+    struct app *app = app_start(&limits);
     uint8_t *frame = frame_new(1000000, 1);
     int fd = client_connect(app);
     client_send(app, fd, slice_make(frame, 500000)); /* pays for half a second */
@@ -104,7 +111,7 @@ static void write_much(struct app *app, struct conn *conn, struct buf_range fram
 static void peers_that_do_not_read_are_cut(void **state)
 {
     struct conn_limits limits = {.output_timeout_ms = 50};
-    struct app *app = app_new(&limits, 1);
+    struct app *app = app_start(&limits);
     app->mode = APP_CUSTOM;
     app->custom = write_much;
     int fd = client_connect(app);
@@ -125,7 +132,7 @@ static void expect_refused(struct app *app, int fd)
 static void limits_refuse_connections(void **state)
 {
     struct conn_limits limits = {.connections_max = 3, .connections_per_ip_max = 2};
-    struct app *app = app_new(&limits, 1);
+    struct app *app = app_start(&limits);
     const struct core_metrics *metrics = core_metrics(app->core);
     int a = client_connect(app), b = client_connect(app);
     expect_refused(app, client_connect_from(app, 1));
@@ -151,7 +158,7 @@ static void limits_refuse_connections(void **state)
 static void listeners_count_together(void **state)
 {
     struct conn_limits limits = {.connections_max = 2, .connections_per_ip_max = 1};
-    struct app *app = app_new(&limits, 1);
+    struct app *app = app_start(&limits);
     struct listener *first = app->listener;
     struct listener_options options = first->options;
     struct diag diag;
@@ -179,7 +186,7 @@ static void listeners_count_together(void **state)
 static void who_was_silent_for_longest_makes_room(void **state)
 {
     struct conn_limits limits = {.connections_max = 3, .makes_room = true};
-    struct app *app = app_new(&limits, 1);
+    struct app *app = app_start(&limits);
     uint8_t back[4];
     int busy = client_connect(app);
     conn_hold(app->conn); /* a request is outstanding */
@@ -201,7 +208,7 @@ static void who_was_silent_for_longest_makes_room(void **state)
 
 static void out_of_descriptors_is_survived(void **state)
 {
-    struct app *app = app_new(NULL, 1);
+    struct app *app = app_start(NULL);
     uint8_t byte;
     app->accept_failures = 1;
     int fd = client_connect_from(app, 1); /* accepted on the reserve, and closed */
@@ -234,7 +241,7 @@ static void files_keep_descriptors(void **state)
         struct logger logger;
         unsigned line_count;
     } lines = {.logger = {LOG_WARN, line_counted, line_now}};
-    struct app *app = app_new(NULL, 1);
+    struct app *app = app_start(NULL);
     app->reactor->options.connections_max = 2;
     app->reactor->options.logger = &lines.logger;
     int a = client_connect(app), b = client_connect(app);
@@ -253,7 +260,7 @@ static void files_keep_descriptors(void **state)
 
 static void who_comes_early_waits_for_a_held_listener(void **state)
 {
-    struct app *app = app_new(NULL, 1);
+    struct app *app = app_start(NULL);
     assert_int_equal(listener_hold(app->listener), ERR_OK);
     int fd = client_connect_from(app, 1);
     for (unsigned i = 0; i < 10; i++)
@@ -267,7 +274,7 @@ static void who_comes_early_waits_for_a_held_listener(void **state)
 
 static void addresses_in_use_are_told(void **state)
 {
-    struct app *app = app_new(NULL, 1);
+    struct app *app = app_start(NULL);
     struct listener_options options = {.address_size = sizeof(struct sockaddr_in),
                                        .ops = &app->conn_ops};
     struct listener *second;
@@ -296,7 +303,7 @@ static void count_done(void *arg)
 
 static void shutdown_drains_every_connection(void **state)
 {
-    struct app *app = app_new(NULL, 1);
+    struct app *app = app_start(NULL);
     app->conn_ops.on_shutdown = finish_soon;
     char bye[4] = "";
     unsigned done = 0;
@@ -315,7 +322,7 @@ static void shutdown_drains_every_connection(void **state)
 
 static void shutdown_ends_in_time(void **state)
 {
-    struct app *app = app_new(NULL, 1);
+    struct app *app = app_start(NULL);
     app->conn_ops.on_shutdown = finish_soon;
     app->mode = APP_CUSTOM; /* does not finish */
     unsigned done = 0;

@@ -2,14 +2,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // LEAT_SEEDS=<n> sets the number of clusters, and LEAT_SEED=<n> the first.
+#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "service/repair/plan.h"
 
 #include <cmocka.h>
+
+/* The test has its own copy of the planner, in which every loop counts its iterations. */
+static uint64_t iterations;
+// clang-format off
+#define for(...)   for (__VA_ARGS__) if (++iterations == 0) {} else
+#define while(...) while (++iterations, __VA_ARGS__)
+// clang-format on
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdangling-else"
+#include "service/repair/plan.c"
+#pragma GCC diagnostic pop
+#undef for
+#undef while
 
 #define NODES_MAX    10
 #define REPLICAS_MAX 4
@@ -465,28 +478,25 @@ static void test_a_move_that_has_failed_waits_for_the_others(void **state)
     }
 }
 
-/* Returns the least CPU time of three plans that repair one node and fill another. */
-static double cost_of(size_t count)
+/* Returns the loop iterations of a plan that repairs one node and fills another. */
+static uint64_t cost_of(size_t count)
 {
     struct world w = {.seed = 6};
-    double least = 1e9;
     world_init(&w, 8, 7, count, 3);
     for (size_t i = 0; i < count; i++)
         w.partitions[i].size = dice(&w, MIB << dice(&w, 10));
     w.nodes[0].is_leaving = true;
-    for (int i = 0; i < 3; i++) {
-        clock_t start = clock();
-        assert_true(plan_make(&w)->action_count > count / 4);
-        least = MIN(least, (double)(clock() - start));
-    }
+    iterations = 0;
+    assert_true(plan_make(&w)->action_count > count / 4);
+    assert_true(iterations > count);
     world_deinit(&w);
-    return least;
+    return iterations;
 }
 
-/* Quadratic cost would give a ratio of 400. */
+/* Linear cost gives a ratio of 20, and quadratic cost one of 400. */
 static void test_the_cost_is_linear_in_the_partitions(void **state)
 {
-    assert_true(cost_of(20000) < 80 * cost_of(1000));
+    assert_in_range(cost_of(20000), 0, 25 * cost_of(1000));
 }
 
 int main(void)

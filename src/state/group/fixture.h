@@ -50,7 +50,8 @@ static inline void fixture_polled(unsigned count)
     uint64_t now_ns = os_posix()->ops->mono_ns(os_posix());
     if (count == 0)
         began_ns = now_ns;
-    assert_true(now_ns - began_ns < UINT64_C(30000000000));
+    if (now_ns - began_ns > UINT64_C(30000000000))
+        fail_msg("the wait has timed out");
 }
 
 /* Returns when core 0 has run what the last core was asked to send it. A core reads the other
