@@ -375,7 +375,7 @@ class PlayedLeaderTest(Case):
         began = time.monotonic()
         self.assertEqual(self.member.error("SELECT * FROM assigned"),
                          "Partition 0 of the topic cannot be read: it has no leader.")
-        self.assertLess(time.monotonic() - began, 10 * leatd.SLOWER)
+        measure.below(time.monotonic() - began, 10 * leatd.SLOWER, "seconds until the error")
 
     def test_a_query_without_an_answer_is_cancelled(self):
         """The leader accepts the request and never responds."""

@@ -206,10 +206,8 @@ class ConsumeTest(case.ServerCase):
         data = batch.build([(None, b"x" * 700, ())], int(time.time() * 1000))
         for _ in range(3):
             client.produce(topic, 0, data)
-        began = time.monotonic()
-        limits = {"wait_ms": 20000, "min_bytes": 1000, "partition_size": 1000}
+        limits = {"wait_ms": case.NEVER_MS, "min_bytes": 1000, "partition_size": 1000}
         self.assertEqual(len(client.fetch(topic, 0, 0, **limits)[2]), len(data))
-        self.assertLess(time.monotonic() - began, 10)
 
     def test_reader_and_writer_go_on_after_a_restart(self):
         topic = self.make_topic()
@@ -230,11 +228,13 @@ class ConsumeTest(case.ServerCase):
     def test_a_stop_wakes_long_polls(self):
         topic = self.make_topic()
         client = self.raw()
-        client.send(raw.FETCH, 4, client.fetch_body(topic, 0, 0, wait_ms=60000))
+        client.send(raw.FETCH, 4, client.fetch_body(topic, 0, 0, wait_ms=case.NEVER_MS))
         self.assertEqual(self.raw().api_versions()[0], 0)
         began = time.monotonic()
         self.assertEqual(self.server.stop(), 0)
-        self.assertLess(time.monotonic() - began, 10 * case.SLOWER)
+        measure.below(time.monotonic() - began, 10 * case.SLOWER, "seconds of the stop")
+        # A stop that waited for the poll would close the connection without a response.
+        self.assertEqual(client.fetch_answer(client.receive()[1]), (0, 0, b""))
 
 
 if __name__ == "__main__":

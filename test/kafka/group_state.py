@@ -65,9 +65,9 @@ def fetch_once(client, group, topic, partitions):
             next((code for *_, code in rows if code), 0))
 
 
-def join_body(group, member):
+def join_body(group, member, session_ms=30000, rebalance_ms=60000):
     """JoinGroup 2, before member ids were demanded."""
-    return (raw.string(group) + struct.pack(">ii", 30000, 60000) + raw.string(member)
+    return (raw.string(group) + struct.pack(">ii", session_ms, rebalance_ms) + raw.string(member)
             + raw.string("consumer") + raw.array([raw.string("range") + blob(b"me")]))
 
 
@@ -193,13 +193,11 @@ class LeaveTest(case.ServerCase):
         """After a kill at the moment of its answer either: the next member is let in at once."""
         for _ in range(6):
             with self.raw() as client:
-                began = time.monotonic()
                 code = COORDINATOR_LOAD_IN_PROGRESS
                 while code == COORDINATOR_LOAD_IN_PROGRESS:
-                    code, generation, member = join_answer(
-                        client.call(JOIN_GROUP, 2, join_body("team", "")))
+                    code, generation, member = join_answer(client.call(
+                        JOIN_GROUP, 2, join_body("team", "", case.NEVER_MS, case.NEVER_MS)))
                 self.assertEqual(code, 0)
-                self.assertLess(time.monotonic() - began, 10 * case.SLOWER)  # its session has 30
                 head = raw.string("team") + struct.pack(">i", generation) + raw.string(member)
                 share = raw.array([raw.string(member) + blob(b"share")])
                 reader = client.call(SYNC_GROUP, 1, head + share)

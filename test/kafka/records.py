@@ -166,10 +166,11 @@ class RecordsTest(case.ServerCase):
         producer = confluent_producer(self.server.address)
         producer.produce(topic, b"x", timestamp=1000)
         producer.flush(DEADLINE_S)
+        after_ms = int(case.time.time() * 1000)
         kind, when_ms = read(self.server.address, [(topic, 0, 0)], 1)[0].timestamp()
         self.assertEqual(kind, confluent_kafka.TIMESTAMP_LOG_APPEND_TIME)
         self.assertGreaterEqual(when_ms, before_ms)
-        self.assertLess(when_ms, before_ms + 60000)
+        self.assertLessEqual(when_ms, after_ms)
 
     def test_a_time_far_in_the_future_is_refused(self):
         topic = self.make_topic()

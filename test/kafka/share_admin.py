@@ -341,12 +341,10 @@ class ShareAdminTest(case.ServerCase):
         self.produce(3)
         answer = member.fetch(count=500, min_bytes=100000, wait_ms=300)
         self.assertEqual(answer["acquired"], [(12, 14, 1)])  # time is up: what there is
-        began = time.monotonic()
         other = threading.Thread(target=lambda: [self.produce(1) for _ in range(9)])
         other.start()
-        self.assertEqual(member.fetch(count=500, min_bytes=400, wait_ms=30000)["acquired"][0][0],
-                         15)
-        self.assertLess(time.monotonic() - began, 25)
+        answer = member.fetch(count=500, min_bytes=400, wait_ms=case.NEVER_MS)
+        self.assertEqual(answer["acquired"][0][0], 15)
         other.join()
 
     def limit(self, rate):

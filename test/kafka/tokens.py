@@ -81,10 +81,12 @@ class TokensTest(case.ServerCase):
         token = self.create(alice)
         self.assertEqual(len(token["token_id"]), 22)
         self.assertEqual(token["principal_name"], "alice")
+        before_ms = int(time.time() * 1000)
         program, answer = self.with_token(token)
+        after_ms = int(time.time() * 1000)
         self.assertEqual(answer["error_code"], 0, answer)
-        left_ms = token["expiry_timestamp_ms"] - int(time.time() * 1000)
-        self.assertAlmostEqual(answer["session_lifetime_ms"], left_ms, delta=60000)
+        login_ms = token["expiry_timestamp_ms"] - answer["session_lifetime_ms"]
+        self.assertIn(login_ms, range(before_ms - 1000, after_ms + 1000))
         # The token has alice's permissions (none), and a token login cannot create tokens.
         answer = program.ask("DescribeAcls", resource_type_filter=ANY, pattern_type_filter=ANY,
                              operation=ANY, permission_type=ANY)

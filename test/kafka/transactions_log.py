@@ -277,17 +277,18 @@ class HistoryTest(TransactionsCase):
     def read_all(self, topic, isolation):
         consumer = self.reader(topic, isolation)
         got = []
-        deadline = case.time.monotonic() + DEADLINE_S
+
+        def is_at_end():
+            message = consumer.poll(DEADLINE_S)
+            self.assertIsNotNone(message)
+            if not message.error():
+                got.append((message.offset(), message.value()))
+                return False
+            return message.error().code() == confluent_kafka.KafkaError._PARTITION_EOF
         try:
             consumer.assign([confluent_kafka.TopicPartition(topic, 0, 0)])
-            while True:
-                message = consumer.poll(DEADLINE_S)
-                self.assertIsNotNone(message)
-                self.assertLess(case.time.monotonic(), deadline)
-                if not message.error():
-                    got.append((message.offset(), message.value()))
-                elif message.error().code() == confluent_kafka.KafkaError._PARTITION_EOF:
-                    return got
+            case.eventually(is_at_end, DEADLINE_S, 0)
+            return got
         finally:
             consumer.close()
 

@@ -13,6 +13,8 @@ from lib import pki
 from lib import raw
 
 SLOWER = leatd.SLOWER
+# A timer that outlasts every timeout of a test, so that it cannot be the cause of a response.
+NEVER_MS = 1_800_000
 names = itertools.count(1)
 
 

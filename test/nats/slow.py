@@ -4,7 +4,6 @@
 import http.client
 import json
 import socket
-import time
 import unittest
 
 from lib import case
@@ -85,9 +84,9 @@ class Slow(case.ServerCase):
         data = memoryview((b"PUB stream 1000\r\n" + b"x" * 1000 + b"\r\n") * count)
         got = 0
         want = len(b"MSG stream 1 1000\r\n" + b"x" * 1000 + b"\r\n") * count
-        deadline = time.monotonic() + 60 * SLOWER
-        while got < want:
-            self.assertLess(time.monotonic(), deadline)
+
+        def has_all():
+            nonlocal data, got
             if data:
                 try:
                     data = data[writer.socket.send(data[:1 << 18]):]
@@ -96,6 +95,8 @@ class Slow(case.ServerCase):
             part = reader.socket.recv(1 << 15)
             self.assertTrue(part, "closed as a slow consumer")
             got += len(part)
+            return got >= want
+        case.eventually(has_all, 60 * SLOWER, 0)
         self.assertGreaterEqual(self.varz()["stalled_clients"], before)
 
 

@@ -7,7 +7,6 @@ import socket
 import ssl
 import subprocess
 import tempfile
-import time
 import unittest
 import urllib.request
 
@@ -80,13 +79,13 @@ class TlsTest(unittest.TestCase):
         server = self.serve('timeout: "300ms"')
         wire = self.dial(server)
         self.info(wire)
-        began = time.monotonic()
+        wire.settimeout(10 * case.SLOWER)
         self.assertEqual(wire.recv(100), b"")
         half = self.dial(server)
         self.info(half)
         half.sendall(b"\x16\x03\x01\x02\x00\x01")
+        half.settimeout(10 * case.SLOWER)
         self.assertEqual(half.recv(100), b"")
-        self.assertLess(time.monotonic() - began, 10 * case.SLOWER)
 
     def test_client_certificates(self):
         server = self.serve(f'ca_file: "{self.folder}/ca.crt", verify: true')

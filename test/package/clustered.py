@@ -42,7 +42,8 @@ def check(host, path):
         threading.Thread(target=lines.extend, args=(process.stdout,), daemon=True).start()
     deadline = time.monotonic() + DEADLINE_S
     while host.run("leat", "topic", "create", "orders", check=False).returncode != 0:
-        assert time.monotonic() < deadline, "".join(lines)
+        if time.monotonic() > deadline:
+            raise TimeoutError("".join(lines))
         time.sleep(1)
     host.run("leat", "produce", "orders", "hello")
     assert host.run("leat", "consume", "orders", "-e", "-q", "-b", "n3:29092").stdout == "hello\n"

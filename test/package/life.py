@@ -146,7 +146,8 @@ class LifeTest(unittest.TestCase):
     def eventually(self, check, words):
         deadline = time.monotonic() + DEADLINE_S
         while not (found := check()):
-            self.assertLess(time.monotonic(), deadline, words)
+            if time.monotonic() > deadline:
+                self.fail(words)
             time.sleep(0.05)
         return found
 

@@ -51,7 +51,8 @@ class Http:
         def events():
             event, deadline = {}, time.monotonic() + TIMEOUT_S
             for line in response:
-                self.assertLess(time.monotonic(), deadline)  # heartbeats prevent a timeout
+                if time.monotonic() > deadline:  # Heartbeats prevent a timeout of the socket.
+                    raise TimeoutError(path)
                 name, _, value = line.decode().rstrip("\n").partition(": ")
                 if value:
                     event[name] = json.loads(value) if name == "data" else value

@@ -6,6 +6,7 @@ import threading
 import unittest
 
 from lib import case
+from lib import measure
 from lib import nats
 from lib import raw
 
@@ -65,7 +66,7 @@ class Fair(case.ServerCase):
         worst = self.worst_wait(other.api_versions, lambda: not reader.is_alive())
         reader.join()
         self.assertEqual(left[0], 0)
-        self.assertLess(worst, (self.server.cpu_s() - before) * SHARE_MAX + TICKS)
+        measure.below(worst, (self.server.cpu_s() - before) * SHARE_MAX + TICKS, "CPU seconds")
 
     def test_many_requests_of_a_few_and_few_of_many(self):
         self.make_topics(self.kafka())
@@ -89,7 +90,7 @@ class Fair(case.ServerCase):
         # Removing the subscriptions takes a quarter of the time of creating them.
         before = self.server.cpu_s()
         worst = self.worst_wait(other.flush, lambda: self.server.cpu_s() - before > made / 2)
-        self.assertLess(worst, made * SHARE_MAX / 4 + TICKS)
+        measure.below(worst, made * SHARE_MAX / 4 + TICKS, "CPU seconds")
 
 
 if __name__ == "__main__":
