@@ -27,7 +27,7 @@ def install_programs(folder):
     programs = {"leatd": leatd.confined([leatd.BINARY]),
                 "leat": [os.path.abspath(os.environ["LEAT"])]}
     if leatd.IS_FOUNDED:  # the page's network namespace needs a JVM of its own
-        kept = ("LEATD", "LEAT_KAFKA_JARS", "LEAT_FOUNDINGS", "PYTHONPATH")
+        kept = ("LEATD", "LEAT_KAFKA_JARS", "LEAT_STARTS", "LEAT_TEMPLATES", "PYTHONPATH")
         programs["leatd"] = ["env", *(f"{name}={os.environ.get(name, '')}" for name in kept),
                              f"TMPDIR={folder}", "/usr/bin/python3", f"{ROOT}/test/modes/serve.py"]
     if NATS_TOOLS:

@@ -71,7 +71,8 @@ def show(message, inbox):
         shown = pattern.sub(name, shown)
     if leatd.IS_FOUNDED:  # a single nats-server names no cluster, and a leader only in STREAM.INFO
         kept = ',"cluster":{"leader":"SERVER"}' if "stream_info_response" in shown else ""
-        shown = re.sub(r',"cluster":{"name":"[^"]+","leader":"SERVER"}', kept, shown)
+        shown = re.sub(r',"cluster":{"name":"both-modes",[^[}]*(\[{[^}]*},{[^}]*}\])?}',
+                       kept, shown)
         shown = re.sub(r',"alternates":\[[^]]*\]', "", shown)
     return shown
 

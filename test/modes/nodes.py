@@ -1,19 +1,22 @@
 """Makes the server that a test starts the first node of a founded cluster of three."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# The test's own process, configuration, ports and log are those of node 1, which has no replica.
+# The test's own process, configuration, ports and log are those of node 1, which only follows.
 # The other nodes get the same configuration with other ports. Node 2 leads the topics and streams,
-# and node 3 is the coordinator of groups and transactions and the first meta leader.
+# and node 3 is the coordinator of groups and transactions and the meta leader. The class
+# Arrangement in lib/hosted/Host.java places the replicas, and check_arrangement() verifies that.
 import atexit
 import base64
 import concurrent.futures
 import contextlib
+import fcntl
 import hashlib
 import json
 import multiprocessing
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import threading
@@ -27,6 +30,7 @@ from lib import controllers
 from lib import founders
 from lib import leatd
 from lib import raw
+from modes import templates
 
 FRONT, LEADER, COORDINATOR = NODES = 1, 2, 3
 CONTROLLER_BASE = 1_000_000
@@ -42,16 +46,20 @@ HTTP = re.compile(r"""(?m)^\s*http(?:_port)?\s*[:=]\s*["']?(?:[\d.]+:)?(\d+)""")
 NATS_LISTEN = re.compile(r"""(?m)^\s*(listen: *["']?[\d.]+:|port:)""")
 KAFKA_LISTEN = re.compile(r"(?s)\bkafka *{.*\blisten(ers)?:")
 HTTP_IS_CLOSED = re.compile(r"(?m)^\s*(https\b|monitoring\s*\{\s*login)")
+ENCRYPTION = re.compile(r"\bencryption *{[^}]*}")
 
-# The test's configuration is included in the middle, so it overrides the lines before it.
+# The test's configuration is included in the middle, so it overrides the lines before it. The long
+# timeouts keep a busy machine from changing leaders and in-sync replicas, and the threshold does
+# the same for a balancing that a test requests.
 CONFIG = """server_name: n{node.id}
 jetstream: enabled
 {http}
 kafka {{
   node.id: {node.id}
-  {placement}
   broker.session.timeout.ms: 6000
-  default.replication.factor: 1
+  leat.replica.stall.time.max.ms: 30000
+  leat.repair: "off"
+  leat.repair.imbalance.percent: 1000
   offsets.topic.num.partitions: {partitions}
   transaction.state.log.num.partitions: {partitions}
   share.coordinator.state.topic.num.partitions: {partitions}
@@ -66,8 +74,8 @@ cluster {{
 }}
 """
 COORDINATED_PARTITIONS = 2
-# A file with a line for each cluster, from which script.py learns whether a test had one.
-FOUNDINGS = os.environ.get("LEAT_FOUNDINGS", os.devnull)
+# A file with a line for each started cluster, from which script.py learns whether a test had one.
+STARTS = os.environ.get("LEAT_STARTS", os.devnull)
 
 clusters = {}  # by the folder of the first node
 
@@ -97,7 +105,14 @@ class Node:
         if not self.controller:
             self.controller = subprocess.Popen(
                 [leatd.BINARY, "controller", "--data", data, "--parent", str(os.getpid())],
-                env=os.environ | controllers.variables(), stdin=subprocess.DEVNULL)
+                env=os.environ | controllers.variables() | {"LEAT_CONTROLLER_ARRANGED": "1"},
+                stdin=subprocess.DEVNULL)
+
+    def stop_controller(self):
+        if self.controller:
+            self.controller.kill()
+            self.controller.wait()
+            self.controller = None
 
 
 class Lines(list):
@@ -153,13 +168,13 @@ def with_option(command, names, value):
 
 
 class Cluster:
-    def __init__(self, folder):
-        self.folder = folder
+    def __init__(self, folder, is_template=False):
+        self.folder, self.is_template = folder, is_template
         self.nodes = {node: Node(node) for node in NODES}
         self.peers = {LEADER: Peer(self), COORDINATOR: Peer(self)}
         self.lock = threading.RLock()
         self.front = self.command = self.file = self.data = self.quorum = None
-        self.is_founded = self.is_started = self.has_front_http = False
+        self.has_data = self.is_counted = self.is_started = self.has_front_http = False
 
     # --- configuration ----------------------------------------------------------------------------
 
@@ -168,12 +183,23 @@ class Cluster:
             node=node, included=included, after=after, password=PASSWORD,
             partitions=COORDINATED_PARTITIONS,
             http=f"http: 127.0.0.1:{node.http_port}" if http else "",
-            placement="" if node.id == LEADER else 'cordoned.log.dirs: "*"',
             routes=", ".join(f'"nats://route:{PASSWORD}@127.0.0.1:{each.route_port}"'
                              for each in self.nodes.values()))
 
     def text(self):
         return self.file.read_text(encoding="utf-8")
+
+    def directories(self):
+        return [self.data, *(peer.data for peer in self.peers.values())]
+
+    def partition_count(self, setting):
+        match = re.search(rf"{setting}\W+(\d+)", self.text())
+        return int(match[1]) if match else COORDINATED_PARTITIONS
+
+    def stored_config(self):
+        """Returns the settings that a founding stores. They select the template."""
+        counts = ", ".join(f"{name}: {self.partition_count(name)}" for *_, name in COORDINATED)
+        return "\n".join([f"kafka {{ {counts} }}", *ENCRYPTION.findall(self.text())])
 
     def move_ports(self, node, text):
         """A port that is in use before the first node has opened it belongs to another service."""
@@ -190,11 +216,9 @@ class Cluster:
                       self.move_ports(node, self.text()))
         if found := HTTP.search(text):
             node.http_port = int(found[1])
-        tags = "" if node.id == LEADER else 'server_tags: ["!jetstream"]'
         (folder / "test.conf").write_text(text, encoding="utf-8")
         (folder / "node.conf").write_text(
-            self.config(node, "test.conf", True, f"server_name: n{node.id}\n{tags}"),
-            encoding="utf-8")
+            self.config(node, "test.conf", True, f"server_name: n{node.id}"), encoding="utf-8")
         command = [self.move_ports(node, word) for word in self.command]
         command, _ = with_option(command, ("--config", "-c"), folder / "node.conf")
         command, _ = with_option(command, ("--data",), folder / "data")
@@ -225,8 +249,7 @@ class Cluster:
             front.http_port = int(found[1])
         self.has_front_http = not HTTP_IS_CLOSED.search(text) and "-m" not in self.command
         path = self.file.with_name("node.conf")
-        path.write_text(self.config(front, self.file.name, self.has_front_http,
-                                    'server_tags: ["!jetstream"]'), encoding="utf-8")
+        path.write_text(self.config(front, self.file.name, self.has_front_http), encoding="utf-8")
         command, _ = with_option(self.command, ("--config", "-c"), path)
         return with_option(command, ("--data",), self.data)[0]
 
@@ -236,7 +259,13 @@ class Cluster:
         """Starts the first node. The others follow in settle(), once the test has seen it ready."""
         with self.lock:
             self.stop_peers(self.front)
-            self.front = Process(self, self.configure(command), self.folder)
+            command = self.configure(command)
+            if not self.is_template and not self.has_data:
+                template = templates.provide(self.stored_config(), make_template)
+                templates.copy(template, self.directories(),
+                               [node.route_port for node in self.nodes.values()])
+                self.has_data = True
+            self.front = Process(self, command, self.folder)
             return self.front
 
     def is_running(self):
@@ -245,17 +274,17 @@ class Cluster:
     def start_peers(self):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(Peer.start, self.peers.values()))
-        self.nodes[FRONT].start_controller(self.data)
-        for node, peer in self.peers.items():
-            self.nodes[node].start_controller(peer.data)
+        for node, data in zip(self.nodes.values(), self.directories()):
+            node.start_controller(data)
         self.wait_whole()
-        if not self.is_founded:
-            self.place_internal_topics()
-            self.is_founded = True
-            with open(FOUNDINGS, "a", encoding="ascii") as file:
+        if self.is_template:
+            self.create_coordinated()
+        self.elect_preferred()
+        self.wait_whole()
+        if not self.is_template and not self.is_counted:
+            with open(STARTS, "a", encoding="ascii") as file:
                 print(self.folder, file=file)
-            self.wait_whole()
-        self.is_started = True
+        self.is_started = self.is_counted = True
 
     def stop_peers(self, front):
         """Ends the other nodes as the first one has ended, and returns their worst exit code."""
@@ -285,9 +314,7 @@ class Cluster:
         if self.quorum:
             self.quorum.close()
         for node in self.nodes.values():
-            if node.controller:
-                node.controller.kill()
-                node.controller.wait()
+            node.stop_controller()
         for peer in self.peers.values():
             peer.close()
 
@@ -339,27 +366,28 @@ class Cluster:
             return None
         return case.eventually(attempt, TIMEOUT_S, 0.1, lambda: f"{name}: {found}")
 
-    def place_internal_topics(self):
-        def first_partition(response):
-            return response["responses"][0]["partitions"][0]
-
-        self.ask_controller("AlterPartitionReassignments", first_partition, topics=[
-            {"name": REGISTRY, "partitions": [
-                {"partition_index": 0, "replicas": [COORDINATOR, LEADER]}]}])
+    def create_coordinated(self):
+        """The raw clients send their first request to the coordinator, without FindCoordinator."""
         for name, policy, setting in COORDINATED:
-            found = re.search(rf"{setting}\W+(\d+)", self.text())
-            count = int(found[1]) if found else COORDINATED_PARTITIONS
             self.ask_controller(
                 "CreateTopics", lambda response: response["topics"][0], (0, 36), topics=[{
                     "name": name, "num_partitions": -1, "replication_factor": -1,
                     "assignments": [{"partition_index": index, "broker_ids": [COORDINATOR]}
-                                    for index in range(count)],
+                                    for index in range(self.partition_count(setting))],
                     "configs": [{"name": "cleanup.policy", "value": policy}]}])
-        self.ask_controller(
-            "ElectLeaders",
-            lambda response: response["replica_election_results"][0]["partition_result"][0],
-            (0, 84), topic_partitions=[{"topic": REGISTRY, "partitions": [0]}])
-        self.wait_applied()
+
+    def elect_preferred(self):
+        """After a start, the node that stopped last or started first leads."""
+        def is_done():
+            self.ask_controller("ElectLeaders", lambda response: response, topic_partitions=None)
+            self.wait_applied()
+            return not misplaced(self.nodes[LEADER].report("?topics=1"))
+        case.eventually(is_done, TIMEOUT_S, 0.1,
+                        lambda: misplaced(self.nodes[LEADER].report("?topics=1")))
+
+    def check_arrangement(self):
+        if wrong := misplaced(self.nodes[LEADER].report("?topics=1")):
+            raise AssertionError(f"the cluster has lost its arrangement: {wrong}")
 
     def wait_applied(self):
         quorum = self.ask_controller(
@@ -378,6 +406,38 @@ class Cluster:
                 self.start_peers()
             if self.is_running():
                 self.wait_applied()
+                self.check_arrangement()
+
+
+def misplaced(report):
+    """Returns the partitions that lack an in-sync replica, or that the wrong node leads."""
+    names = {topic["id"]: topic["name"] for topic in report["topics"]}
+    coordinated = {REGISTRY, *(name for name, *_ in COORDINATED)}
+    return [each | {"topic": names[each["topic"]]} for each in report["partitions"]
+            if not sorted(each["replicas"]) == sorted(each["isr"]) == [*NODES]
+            or each["leader"] != (COORDINATOR if names[each["topic"]] in coordinated else LEADER)]
+
+
+def make_template(config, folder):
+    """Founds a cluster and stops it, for templates.provide()."""
+    server = leatd.Server(config=config)
+    server.encryption = server.placement = None
+    cluster = Cluster(server.folder, is_template=True)
+    with contextlib.closing(server), contextlib.closing(cluster):
+        server.start_process(cluster.spawn(server.command()))
+        cluster.settle()
+        if code := server.stop():
+            raise leatd.ServerError(f"a node left with {code}:\n{server.tail()}{cluster.logs()}")
+        with contextlib.ExitStack() as stack:
+            locks = [stack.enter_context(open(data / "controller/metadata/.lock", "ab"))
+                     for data in cluster.directories()]
+            for node in cluster.nodes.values():
+                node.stop_controller()
+            for lock in locks:  # a controller releases it when it has closed its files
+                fcntl.lockf(lock, fcntl.LOCK_EX)
+        for node, data in zip(NODES, cluster.directories()):
+            shutil.move(data, folder / str(node))
+    return [node.route_port for node in cluster.nodes.values()]
 
 
 def spawn(command, folder):
@@ -390,6 +450,12 @@ def spawn(command, folder):
 def settle():
     for cluster in list(clusters.values()):
         cluster.settle()
+
+
+def check_arrangements():
+    for cluster in list(clusters.values()):
+        if cluster.is_running() and cluster.is_started:
+            cluster.check_arrangement()
 
 
 def release(folder):

@@ -5,9 +5,9 @@
 import argparse
 import collections
 import concurrent.futures
+import json
 import os
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
@@ -16,8 +16,10 @@ import time
 from lib import controllers
 from lib import leatd
 from modes import lists
+from modes import templates
 
 SCRIPT_TIMEOUT_S = 1800 * leatd.SLOWER
+TEXT_MAX = 3000  # characters that are shown of a script's output
 GOOD = ("passed", "no cluster", "skipped", "exception", "difference")
 
 
@@ -28,49 +30,62 @@ def environment_of(script):
             if name != "LEAT"}
 
 
-def run_script(script, names):
-    """Returns the number of tests for each outcome."""
-    path = lists.TESTS / script
+def run_script(script, names, templates_home):
+    """Returns the outcome and the name of each test, and the number of started clusters. The output
+    goes to a file, and only the failures are shown, so that those of two scripts do not mix."""
+    log = pathlib.Path(script.replace("/", "-")).with_suffix(".log").resolve()
     with (tempfile.NamedTemporaryFile("r", prefix="leat-outcomes-") as outcomes,
-          tempfile.NamedTemporaryFile(prefix="leat-foundings-") as foundings):
-        variables = {"LEAT_TEST_CLUSTER": "founded", "LEAT_FOUNDINGS": foundings.name}
-        try:
-            code = subprocess.run(
-                [sys.executable, lists.HERE / "script.py", script, outcomes.name, *names],
-                env=os.environ | environment_of(script) | variables,
-                timeout=SCRIPT_TIMEOUT_S, check=False).returncode
-        except subprocess.TimeoutExpired:
-            code = "a timeout"
-        counts = collections.Counter(re.findall(r"(?m)^(.+?):", outcomes.read()))
+          tempfile.NamedTemporaryFile(prefix="leat-starts-") as starts,
+          open(log, "w", encoding="utf-8") as output):
+        variables = {"LEAT_TEST_CLUSTER": "founded", "LEAT_STARTS": starts.name,
+                     "LEAT_TEMPLATES": templates_home}
+        # After SIGINT, the script still ends its nodes.
+        code = subprocess.run(
+            ["timeout", "--foreground", "--signal=INT", "--kill-after=60", str(SCRIPT_TIMEOUT_S),
+             sys.executable, lists.HERE / "script.py", script, outcomes.name, *names],
+            env=os.environ | environment_of(script) | variables, stdin=subprocess.DEVNULL,
+            stdout=output, stderr=output, check=False).returncode
+        results = [json.loads(line) for line in outcomes]
+        started = starts.read().count(b"\n")
+    text = log.read_text(encoding="utf-8", errors="replace")
     if code != 0:
-        print(f"{path} ended with {code}", flush=True)
-        counts["FAILED"] += 1
-    return counts
+        results.append(("FAILED", script, f"The script ended with {code}:\n{text[-TEXT_MAX:]}"))
+    if (at := text.find("leatd crashed")) >= 0:
+        results.append(("FAILED", script, text[at:at + TEXT_MAX]))
+    shown = "".join(f"--- {outcome}: {name} (see {log})\n{details}\n"
+                    for outcome, name, details in results if outcome not in GOOD)
+    print(shown, end="", flush=True)
+    return [(outcome, name) for outcome, name, _ in results], started
 
 
-def show(name, counts, began_s):
-    words = ", ".join(f"{outcome} {count}" for outcome, count in sorted(counts.items()))
-    print(f"== {name}: {words} ({time.monotonic() - began_s:.0f} s)", flush=True)
+def summary(results):
+    counts = collections.Counter(outcome for outcome, _ in results)
+    return ", ".join(f"{outcome} {count}" for outcome, count in sorted(counts.items()))
 
 
-def run_chosen(script, names):
+def run_chosen(script, names, templates_home):
     """Runs the tests of the script that the names select; without names, it runs all."""
-    wanted = [name for name in names if lists.covers(name.partition(":")[0], script)]
-    if names and not wanted:
-        return collections.Counter()
     if lists.find(lists.read("exceptions.txt"), script):
         print(f"== {script}: the whole script is an exception", flush=True)
-        return collections.Counter()
+        return [], 0
     began_s = time.monotonic()
-    counts = run_script(script, wanted)
-    show(script, counts, began_s)
-    return counts
+    results, started = run_script(script, names, templates_home)
+    print(f"== {script}: {summary(results)} ({time.monotonic() - began_s:.0f} s)", flush=True)
+    return results, started
+
+
+def choose(names):
+    """Returns the scripts that the names select, the longest first."""
+    chosen = [script for script in lists.scripts() if not names
+              or any(lists.covers(name.partition(":")[0], script) for name in names)]
+    return sorted(chosen, key=lambda script: -(lists.TESTS / script).stat().st_size)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*")
-    parser.add_argument("--jobs", type=int, default=2, help="scripts at a time; they mostly wait")
+    parser.add_argument("--jobs", type=int, default=2 * len(os.sched_getaffinity(0)),
+                        help="scripts at a time; they mostly wait")
     arguments = parser.parse_args()
     names = arguments.names
     if mistakes := lists.mistakes():
@@ -78,13 +93,19 @@ def main():
     names = list(lists.read("sample.txt")) if names == ["sample"] else names
     if unknown := [name for name in names if not lists.exists(name)]:
         sys.exit(f"no such test: {' '.join(unknown)}")
+    began_s = time.monotonic()
     controllers.variables()
-    total, start_s = collections.Counter(), time.monotonic()
-    with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
-        for counts in pool.map(lambda script: run_chosen(script, names), lists.scripts()):
-            total += counts
-    show("all", total, start_s)
-    if not total or total.keys() - GOOD:
+    with (tempfile.TemporaryDirectory(prefix="leat-templates-") as home,
+          concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool):
+        runs = list(pool.map(lambda script: run_chosen(script, names, home), choose(names)))
+        founded = templates.count(home)
+    results = [result for results, _ in runs for result in results]
+    failed = sorted(result for result in results if result[0] not in GOOD)
+    for outcome, name in failed:
+        print(f"{outcome}: {name}")
+    print(f"== clusters: founded {founded}, started from copies {sum(count for _, count in runs)}")
+    print(f"== all: {summary(results)} ({time.monotonic() - began_s:.0f} s)", flush=True)
+    if failed or not results:
         sys.exit("some tests fail in a cluster; see test/modes/README.md")
 
 

@@ -1,9 +1,10 @@
 """Runs one test script for run.py: script.py SCRIPT OUTCOMES [NAME...]."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# It leaves out the exceptions, expects the known differences to fail, and writes a line with the
-# outcome of each test to the file OUTCOMES.
+# It leaves out the exceptions, expects the known differences to fail, and writes a line of JSON
+# with the outcome of each test to the file OUTCOMES.
 import functools
+import json
 import pathlib
 import runpy
 import sys
@@ -15,20 +16,26 @@ from modes import nodes
 from modes import routing
 
 SCRIPT, OUTCOMES, *NAMES = sys.argv[1:]
+LINES_SHOWN, COLUMNS_SHOWN = 40, 400  # of a failure; the script's log has all of it
 
 
 def name_of(test):
     return f"{SCRIPT}:{type(test).__name__}.{test._testMethodName}"  # pylint: disable=W0212
 
 
-def record(outcome, name):
+def record(outcome, name, details="", took_s=0.0):
     with open(OUTCOMES, "a", encoding="utf-8") as file:
-        print(f"{outcome}: {name}", file=file)
-    print(f"{outcome}: {name}", flush=True)
+        print(json.dumps([outcome, name, shortened(details)]), file=file)
+    print(f"{details}{outcome}: {name} ({took_s:.1f} s)", flush=True)
 
 
-def founded_count():
-    return pathlib.Path(nodes.FOUNDINGS).read_bytes().count(b"\n")
+def shortened(text):
+    lines = [line[:COLUMNS_SHOWN] for line in text.splitlines()]
+    return "\n".join(lines[:LINES_SHOWN] + ["..."] * (len(lines) > LINES_SHOWN))
+
+
+def started_count():
+    return pathlib.Path(nodes.STARTS).read_bytes().count(b"\n")
 
 
 def keep_logs(test):
@@ -47,9 +54,10 @@ class Result(unittest.TestResult):
 
     def startTest(self, test):
         super().startTest(test)
+        test.addCleanup(nodes.check_arrangements)
         self.test, self.began_s = test, time.monotonic()
         self.before = len(self.failures), len(self.errors), len(self.skipped)
-        self.founded_before = founded_count() - len(nodes.clusters)
+        self.started_before = started_count() - len(nodes.clusters)
 
     def addFailure(self, test, err):
         super().addFailure(test, err)
@@ -59,8 +67,7 @@ class Result(unittest.TestResult):
         super().addError(test, err)
         keep_logs(test)
         if not self.test:  # in setUpClass or tearDownClass
-            print(self.errors[-1][1], flush=True)
-            record("FAILED", f"{SCRIPT}: {test}")
+            record("FAILED", f"{SCRIPT}: {test}", self.errors[-1][1])
 
     def stopTest(self, test):
         super().stopTest(test)
@@ -71,13 +78,12 @@ class Result(unittest.TestResult):
             outcome = "difference" if problems else "PASSED, so remove it from differences.txt"
         elif problems:
             outcome = "FAILED"
-            for part, text in problems:
-                print(f"--- {part}\n{text}", flush=True)
         elif self.skipped[skipped:]:
             outcome = "skipped"
         else:
-            outcome = "passed" if founded_count() > self.founded_before else "no cluster"
-        record(outcome, f"{name_of(test)} ({time.monotonic() - self.began_s:.0f} s)")
+            outcome = "passed" if started_count() > self.started_before else "no cluster"
+        details = "".join(text if part is test else f"{part}\n{text}" for part, text in problems)
+        record(outcome, name_of(test), details, time.monotonic() - self.began_s)
 
 
 class Runner:

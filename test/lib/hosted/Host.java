@@ -1,10 +1,13 @@
-// Runs the controllers of many test clusters, unchanged, in one JVM. See ../controllers.py.
+// Runs the controllers of many test clusters in one JVM. See ../controllers.py.
 // SPDX-License-Identifier: Apache-2.0
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.lang.reflect.Field;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -12,16 +15,27 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
+import kafka.server.ControllerServer;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
 import kafka.tools.StorageTool;
+import org.apache.kafka.common.message.BrokerRegistrationRequestData;
+import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
+import org.apache.kafka.common.message.CreateTopicsRequestData;
 import org.apache.kafka.common.utils.Exit;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.controller.BrokerIdAndEpoch;
+import org.apache.kafka.controller.Controller;
+import org.apache.kafka.metadata.placement.PartitionAssignment;
+import org.apache.kafka.metadata.placement.ReplicaPlacer;
+import org.apache.kafka.metadata.placement.TopicAssignment;
+import scala.Option;
 
 /** One run of bin/java. A controller's threads belong to this group, which identifies them. */
 public class Host extends ThreadGroup implements Runnable {
@@ -29,6 +43,7 @@ public class Host extends ThreadGroup implements Runnable {
     private static final Map<Path, Object> LOCKS = new ConcurrentHashMap<>();
 
     private final Socket client;
+    private List<String> words;
 
     private Host(Socket client) {
         super("controller");
@@ -51,9 +66,17 @@ public class Host extends ThreadGroup implements Runnable {
         throw new IllegalStateException("a controller exited with status " + status);
     }
 
-    /** The JVM has one working directory, so the paths in the file are made absolute. */
-    private static Properties settings(Path directory, String file) throws IOException {
+    /** Returns a variable that bin/java has passed on, or null. */
+    private String variable(String name) {
+        return words.stream().filter(word -> word.startsWith(name + "=")).findFirst()
+                .map(word -> word.substring(name.length() + 1)).orElse(null);
+    }
+
+    /** The JVM has one working directory and one environment, so references are resolved here. */
+    private Properties settings(Path directory, String file) throws IOException {
         Properties settings = Utils.loadProps(directory.resolve(file).toString());
+        settings.replaceAll((name, value) -> value.toString().startsWith("${env:")
+                ? variable(value.toString().replaceAll("^[$][{]env:|[}]$", "")) : value);
         settings.replaceAll((name, value) -> name.toString().matches(".*[.](dirs?|location)")
                 ? directory.resolve(value.toString()).toString() : value);
         return settings;
@@ -73,11 +96,18 @@ public class Host extends ThreadGroup implements Runnable {
         }
     }
 
-    private void serve(Properties settings) throws IOException {
+    private void serve(Properties settings) throws IOException, ReflectiveOperationException {
+        boolean isArranged = variable("LEAT_CONTROLLER_ARRANGED") != null;
+        if (isArranged) {
+            settings.putAll(Arrangement.SETTINGS);
+        }
         KafkaRaftServer server = new KafkaRaftServer(KafkaConfig.fromProps(settings, false),
                 Time.SYSTEM);
         try {
             server.startup();
+            if (isArranged) {
+                Arrangement.install(server);
+            }
             client.getInputStream().read();
         } finally {
             server.shutdown();
@@ -89,8 +119,7 @@ public class Host extends ThreadGroup implements Runnable {
         try {
             BufferedReader reader = new BufferedReader(
                     new InputStreamReader(client.getInputStream(), StandardCharsets.UTF_8));
-            List<String> words = new ArrayList<>(reader.lines().takeWhile(s -> !s.isEmpty())
-                    .toList());
+            words = new ArrayList<>(reader.lines().takeWhile(s -> !s.isEmpty()).toList());
             if (words.isEmpty()) {
                 finish(1, "no command");
                 return;
@@ -104,7 +133,7 @@ public class Host extends ThreadGroup implements Runnable {
                     serve(settings(directory, words.get(words.indexOf("kafka.Kafka") + 1)));
                 }
             }
-        } catch (IOException | RuntimeException error) {
+        } catch (IOException | ReflectiveOperationException | RuntimeException error) {
             finish(1, error);
         }
     }
@@ -119,5 +148,87 @@ public class Host extends ThreadGroup implements Runnable {
                 new Thread(host, host).start();
             }
         }
+    }
+}
+
+/**
+ * Gives every new partition the three replicas of modes/nodes.py. The controller is the one place
+ * that all creations pass, whichever client or protocol began them. Kafka has no setting for this.
+ */
+class Arrangement {
+    /** No controller fails here, so only the first election has to be quick. */
+    static final Map<String, String> SETTINGS = Map.of(
+            "controller.quorum.election.timeout.ms", "200",
+            "controller.quorum.fetch.timeout.ms", "20000",
+            "num.io.threads", "2",
+            "num.network.threads", "1");
+
+    private static final List<Integer> LED = List.of(2, 3, 1), COORDINATED = List.of(3, 2, 1);
+    private static final String COORDINATORS_TOPICS =
+            "__(leat_metadata|consumer_offsets|transaction_state|share_group_state)";
+
+    private static Field field(Object owner, String name) throws NoSuchFieldException {
+        Field field = owner.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field;
+    }
+
+    /** An invalid assignment is kept, so that the controller refuses it. */
+    private static List<Integer> replicas(String topic, List<Integer> asked) {
+        if (asked.isEmpty() || !LED.containsAll(asked)
+                || asked.stream().distinct().count() < asked.size()) {
+            return asked;
+        }
+        return topic.matches(COORDINATORS_TOPICS) ? COORDINATED : LED;
+    }
+
+    private static void reassign(Object request) {
+        if (request instanceof CreateTopicsRequestData creation) {
+            creation.topics().forEach(topic -> topic.assignments().forEach(
+                    each -> each.setBrokerIds(replicas(topic.name(), each.brokerIds()))));
+        } else if (request instanceof CreatePartitionsTopic topic && topic.assignments() != null) {
+            topic.assignments().forEach(
+                    each -> each.setBrokerIds(replicas(topic.name(), each.brokerIds())));
+        } else if (request instanceof List<?> requests) {
+            requests.forEach(Arrangement::reassign);
+        }
+    }
+
+    /** A node restarts only after its process has ended, so it need not wait out its session. */
+    private static void endSession(Object brokers, int id) throws ReflectiveOperationException {
+        Object heartbeats = field(brokers, "heartbeatManager").get(brokers);
+        if (heartbeats != null) { // in the active controller
+            Object tracker = field(heartbeats, "tracker").get(heartbeats);
+            ((Map<?, ?>) field(tracker, "contactTimes").get(tracker)).keySet()
+                    .removeIf(broker -> ((BrokerIdAndEpoch) broker).id() == id);
+        }
+    }
+
+    static void install(KafkaRaftServer raftServer) throws ReflectiveOperationException {
+        var server = (ControllerServer) ((Option<?>) field(raftServer, "controller")
+                .get(raftServer)).get();
+        Controller controller = server.controller();
+        Object brokers = field(controller, "clusterControl").get(controller);
+        var placer = (ReplicaPlacer) field(brokers, "replicaPlacer").get(brokers);
+        // Kafka's placer still refuses an impossible replication factor.
+        field(brokers, "replicaPlacer").set(brokers, (ReplicaPlacer) (wanted, cluster) ->
+                new TopicAssignment(Collections.nCopies(
+                        placer.place(wanted, cluster).assignments().size(),
+                        new PartitionAssignment(LED, cluster))));
+        field(server.controllerApis(), "controller").set(server.controllerApis(),
+                Proxy.newProxyInstance(Controller.class.getClassLoader(),
+                        new Class<?>[] {Controller.class}, (proxy, method, arguments) -> {
+                            if (method.getName().matches("create(Topics|Partitions)")) {
+                                reassign(arguments[1]);
+                            } else if (method.getName().equals("registerBroker")) {
+                                endSession(brokers,
+                                        ((BrokerRegistrationRequestData) arguments[1]).brokerId());
+                            }
+                            try {
+                                return method.invoke(controller, arguments);
+                            } catch (InvocationTargetException error) {
+                                throw error.getCause();
+                            }
+                        }));
     }
 }
