@@ -17,7 +17,8 @@ const browser = await chromium.launch({
 export const context = await browser.newContext({
   viewport: { width: 1280, height: 800 }, permissions: ['clipboard-read', 'clipboard-write'] })
 export const page = await context.newPage()
-page.setDefaultTimeout(15000 * Number(slower))
+// A page polls less often when the server is slow, so a busy machine needs a long timeout.
+page.setDefaultTimeout(60000 * Number(slower))
 
 const strangers = []
 page.on('request', (request) => {
