@@ -1,6 +1,115 @@
-# What crosses rooms: every folder here that has a CMakeLists.txt adds its own tests to the suite.
-file(GLOB lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/*/CMakeLists.txt)
-foreach(list ${lists})
-  get_filename_component(folder ${list} DIRECTORY)
+# Adds the suites of test/SUITES to ctest. The folders here only build the programs that they need.
+
+# librdkafka starts its threads with C11's functions, which ThreadSanitizer does not intercept, so
+# that build has no leat of its own. `./dev tsan` builds the one of the preset dev first.
+if(LEAT_SANITIZE STREQUAL "thread")
+  add_executable(leat IMPORTED GLOBAL)
+  set_target_properties(leat PROPERTIES IMPORTED_LOCATION ${CMAKE_SOURCE_DIR}/build/dev/leat)
+endif()
+
+# leat_client(TARGET SOURCE LIBRARY): a client in C. Its library is not built for sanitizers.
+function(leat_client target source library)
+  add_executable(${target} ${source})
+  target_link_libraries(${target} PRIVATE ${library})
+  target_compile_options(${target} PRIVATE -fno-sanitize=all)
+  target_link_options(${target} PRIVATE -fno-sanitize=all)
+endfunction()
+
+foreach(folder kafka nats package server sim)
   add_subdirectory(${folder})
 endforeach()
+
+# The programs of the suites with one of these labels, so that a run builds no others.
+add_custom_target(programs_quick)
+add_custom_target(programs_ci)
+add_custom_target(programs_asan)
+
+# Replaces each @TARGET in the list with the target's file, and adds the target to `programs`.
+function(leat_resolve suite list)
+  string(REGEX MATCHALL "@[a-z0-9_]+" used "${${list}}")
+  list(TRANSFORM used REPLACE "@" "")
+  foreach(target ${used})
+    if(NOT TARGET ${target})
+      message(FATAL_ERROR "test/SUITES: ${suite} needs ${target}, which this build does not have")
+    endif()
+  endforeach()
+  string(REGEX REPLACE "@([a-z0-9_]+)" "$<TARGET_FILE:\\1>" resolved "${${list}}")
+  set(${list} ${resolved} PARENT_SCOPE)
+  set(programs ${programs} ${used} PARENT_SCOPE)
+endfunction()
+
+# Adds one test, with the arguments of leat_suite().
+function(leat_test name command)
+  set(folder ${CMAKE_CURRENT_BINARY_DIR}/${SUITE_SERVER})
+  file(MAKE_DIRECTORY ${folder})
+  if(command MATCHES "^@([a-z0-9_]+)$" AND TARGET ${CMAKE_MATCH_1})
+    # leat_test_program() in cmake/rooms.cmake sets these.
+    get_target_property(labels ${CMAKE_MATCH_1} LEAT_LABELS)
+    get_target_property(command ${CMAKE_MATCH_1} LEAT_COMMAND)
+    list(APPEND SUITE_LABELS ${labels})
+  endif()
+  if(SUITE_SERVER)
+    list(APPEND SUITE_ENV LEATD=@leatd LEAT=@leat LEAT_SANITIZE=${LEAT_SANITIZE}
+         PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR} PYTHONDONTWRITEBYTECODE=1)
+  endif()
+  if(SUITE_SERVER AND NOT LEAT_SANITIZE)
+    list(APPEND SUITE_ENV LEAT_CONFINE=${CMAKE_CURRENT_BINARY_DIR}/package)
+    set(programs confine)
+  endif()
+  if(LEAT_SANITIZE)
+    math(EXPR SUITE_TIMEOUT "3 * ${SUITE_TIMEOUT}")
+  endif()
+  leat_resolve(${name} command)
+  leat_resolve(${name} SUITE_ENV)
+  if("measure" IN_LIST SUITE_LABELS)
+    set(only CONFIGURATIONS measure)
+  endif()
+  add_test(NAME ${name} COMMAND ${command} WORKING_DIRECTORY ${folder} ${only})
+  set_tests_properties(${name} PROPERTIES LABELS "${SUITE_LABELS}" ENVIRONMENT "${SUITE_ENV}"
+    COST ${SUITE_COST} PROCESSORS ${SUITE_SLOTS} TIMEOUT ${SUITE_TIMEOUT})
+  if(SUITE_SERVER)
+    set_tests_properties(${name} PROPERTIES FAIL_REGULAR_EXPRESSION "leatd crashed")
+  endif()
+  if("alone" IN_LIST SUITE_NEEDS)
+    set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
+  endif()
+  foreach(label ${SUITE_LABELS})
+    if(programs AND TARGET programs_${label})
+      add_dependencies(programs_${label} ${programs})
+    endif()
+  endforeach()
+endfunction()
+
+# A row of the table. Only its needs can keep it out of a build; a missing program is an error.
+function(leat_suite name)
+  cmake_parse_arguments(SUITE "" "COST;SLOTS;TIMEOUT;SERVER" "COMMAND;NEEDS;ENV;LABELS" ${ARGN})
+  if(("no-sanitizer" IN_LIST SUITE_NEEDS AND LEAT_SANITIZE) OR
+     ("no-tsan" IN_LIST SUITE_NEEDS AND LEAT_SANITIZE STREQUAL "thread"))
+    return()
+  endif()
+  if(NOT SUITE_COMMAND MATCHES "^@[*](.+)")
+    leat_test(${name} "${SUITE_COMMAND}")
+    return()
+  endif()
+  get_property(targets GLOBAL PROPERTY LEAT_TEST_PROGRAMS)
+  list(FILTER targets INCLUDE REGEX "${CMAKE_MATCH_1}$")
+  if(NOT targets)
+    message(FATAL_ERROR "test/SUITES: this build has no program for ${name}")
+  endif()
+  # The row has the cost of all its programs. They are short, and fill the gaps between the others.
+  set(SUITE_COST 0.1)
+  set(SUITE_SLOTS 6)
+  list(APPEND SUITE_LABELS ${name})
+  foreach(target ${targets})
+    if(NOT TEST ${target})
+      leat_test(${target} @${target})
+    endif()
+  endforeach()
+endfunction()
+
+set(inputs test/SUITES .ci/repeat-on-timeout tools/suites.py tools/suites_cmake.py)
+list(TRANSFORM inputs PREPEND ${CMAKE_SOURCE_DIR}/)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${inputs})
+execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tools/suites_cmake.py
+                OUTPUT_VARIABLE calls COMMAND_ERROR_IS_FATAL ANY)
+cmake_language(EVAL CODE "${calls}")

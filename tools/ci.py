@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tells .ci/run which tests to repeat, which are slow, and which files to check."""
+"""Tells .ci/run and ./dev which tests failed, are slow or may repeat, and what to check."""
 # SPDX-License-Identifier: Apache-2.0
 import argparse
 import dataclasses
@@ -8,11 +8,12 @@ import pathlib
 import re
 import subprocess
 import sys
+from xml.etree import ElementTree
 
 SLOWEST_COUNT = 20
 RESULT = re.compile(r"^ *\d+/\d+ Test +#\d+: (\S+) \.* *(?:\*\*\*)?(.+?) +(\d+\.\d+) sec$")
 SUMMARY = re.compile(r"^\d+% tests passed, (\d+) tests? failed")
-# Only scripts can be listed: test/lib/talk.cmake makes a listed one stop at its first failed
+# Only scripts can be listed: suites_cmake.py makes a listed one stop at its first failed
 # assertion, so that a timeout cannot conceal one.
 LISTED = re.compile(r"((?:talk|browser)_\w+): +(\S.*)")
 FAULT = re.compile(r"check failed|Sanitizer|runtime error:|leatd crashed|AssertionError|^FAIL",
@@ -68,8 +69,22 @@ def slowest(logs: dict[str, str]) -> list[str]:
     """One line for each of the slowest tests in the logs, which are given by stage."""
     rows = [(result.seconds, stage, result.name)
             for stage, log in logs.items() for result in results_of(log)]
-    return [f"{seconds:6.0f} s  {stage:5} {name}"
+    return [f"{seconds:6.0f} s  {stage:11} {name}"
             for seconds, stage, name in sorted(rows, reverse=True)[:SLOWEST_COUNT]]
+
+
+def result_of(junit: str) -> str:
+    """Sums up ctest's JUnit report in one line. A test that did not run has not passed."""
+    report = ElementTree.fromstring(junit)
+    tests = report.findall("testcase")
+    failed = [test.attrib["name"] for test in tests if test.get("status") != "run"]
+    minutes, seconds = divmod(int(report.attrib["time"]), 60)
+    took = f"in {minutes} min {seconds} s"
+    if not tests:
+        return "dev: FAILED: no test was run"
+    if failed:
+        return f"dev: FAILED: {len(failed)} of {len(tests)} tests {took}: {' '.join(failed)}"
+    return f"dev: passed: {len(tests)} of {len(tests)} tests {took}"
 
 
 def inputs_of(dependencies: str, build: pathlib.Path) -> dict[str, list[pathlib.Path]]:
@@ -105,6 +120,8 @@ def main() -> int:
     command.add_argument("log", type=pathlib.Path)
     command = commands.add_parser("slowest", help="print the slowest tests of ctest's logs")
     command.add_argument("logs", type=pathlib.Path, nargs="*")
+    command = commands.add_parser("result", help="print the result of a run of ctest")
+    command.add_argument("junit", type=pathlib.Path)
     command = commands.add_parser("affected", help="print the C files that depend on given files")
     command.add_argument("build", type=pathlib.Path)
     command.add_argument("files", type=pathlib.Path, nargs="*")
@@ -114,6 +131,8 @@ def main() -> int:
         lines = [f"{name}: {reasons[name]}" for name in repeatable(read(options.log), reasons)]
     elif options.command == "slowest":
         lines = slowest({log.stem: read(log) for log in options.logs if log.exists()})
+    elif options.command == "result":
+        lines = [result_of(read(options.junit))]
     else:
         lines = affected(output_of("ninja", "-C", str(options.build), "-t", "deps"),
                          options.build.resolve(), {file.resolve() for file in options.files})

@@ -11,6 +11,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 import ci
+import suites
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 # A stage fails the first time if there is a file STAGE.out, which is then its output.
@@ -21,6 +22,12 @@ echo "$1" >>calls
 cat "$1.out"
 rm "$1.out"
 exit 8
+"""
+TABLE = """compare ci 1 1 - - ./dev compare
+cluster-sample ci 1 1 - - ./dev cluster-sample
+asan-sample ci 1 1 - - ./dev asan sample
+tsan ci 1 1 - - ./dev tsan
+soak long 1 1 - never ./dev soak
 """
 
 
@@ -36,7 +43,10 @@ class RunTest(unittest.TestCase):
         self.addCleanup(shutil.rmtree, root)
         shutil.copytree(ROOT / ".ci", root / ".ci")
         (root / "tools").mkdir()
-        shutil.copy(ROOT / "tools/ci.py", root / "tools")
+        for name in ("ci.py", "suites.py", "suites_run.py"):
+            shutil.copy(ROOT / "tools" / name, root / "tools")
+        (root / "test").mkdir()
+        (root / "test/SUITES").write_text(TABLE)
         (root / ".ci/repeat-on-timeout").write_text("talk_slow: it starts a browser\n")
         (root / "dev").write_text(DEV)
         (root / "dev").chmod(0o755)
@@ -50,11 +60,17 @@ class RunTest(unittest.TestCase):
     def test_a_listed_timeout_is_repeated_and_reported(self):
         code, printed, calls = self.run_ci(test=ctest_log("talk_slow", "Timeout"))
         self.assertEqual(code, 0, printed)
-        self.assertEqual(calls.count("test"), 2)
+        self.assertEqual(calls.count("test"), 3)  # two tiers and the repetition
         self.assertIn("repeated after a timeout in ./dev test: talk_slow: it starts a browser",
                       printed)
-        self.assertRegex(printed, r"\d+ s  asan\n")
-        self.assertRegex(printed, r"240 s  test  talk_slow\n +2 s  test  talk_quick\n")
+        self.assertRegex(printed, r"\d+ s  asan-sample\n")
+        self.assertRegex(printed, r"240 s  test +talk_slow\n +2 s  test +talk_quick\n")
+
+    def test_an_overdue_suite_is_named_and_not_run(self):
+        code, printed, calls = self.run_ci()
+        self.assertEqual(code, 0, printed)
+        self.assertIn("in the last 400 commits: 1\nsoak has never passed\n", printed)
+        self.assertNotIn("soak", calls)
 
     def test_no_other_failure_is_repeated(self):
         for stage, output in (
@@ -70,14 +86,14 @@ class RunTest(unittest.TestCase):
             with self.subTest(stage=stage, output=output):
                 code, printed, calls = self.run_ci(**{stage: output})
                 self.assertEqual(code, 1, printed)
-                self.assertEqual(calls.count(stage.replace("_", "-")), 1)
+                self.assertEqual(calls.count(stage.replace("_", "-")), 2 if stage == "test" else 1)
 
 
 class ListTest(unittest.TestCase):
     def test_the_checked_in_list_is_valid(self):
-        names = "".join(path.read_text() for path in ROOT.glob("test/*/CMakeLists.txt"))
+        names = {suite.name for suite in suites.read()}
         listed = ci.reasons_of((ROOT / ".ci/repeat-on-timeout").read_text())
-        self.assertEqual([name for name in listed if f"NAME {name} " not in names], [])
+        self.assertEqual([name for name in listed if name not in names], [])
 
     def test_only_scripts_with_a_reason_can_be_listed(self):
         for line in ("talk_sql", "talk_sql: ", "crash_kill: slow", "store_log_test: slow"):
@@ -90,6 +106,18 @@ class ListTest(unittest.TestCase):
                         "c.o: #deps 2\n    ../../src/c.c\n    ../../src/x.h\n\n")
         self.assertEqual(ci.affected(dependencies, pathlib.Path("/r/build/dev"),
                                      {pathlib.Path("/r/src/x.h")}), ["/r/src/a.c", "/r/src/c.c"])
+
+
+class ResultTest(unittest.TestCase):
+    def result(self, **statuses):
+        tests = (f'<testcase name="{name}" status="{word}"/>' for name, word in statuses.items())
+        return ci.result_of(f'<testsuite time="75">{"".join(tests)}</testsuite>')
+
+    def test_only_tests_that_ran_have_passed(self):
+        self.assertEqual(self.result(a="run"), "dev: passed: 1 of 1 tests in 1 min 15 s")
+        self.assertEqual(self.result(a="run", b="fail", c="notrun"),
+                         "dev: FAILED: 2 of 3 tests in 1 min 15 s: b c")
+        self.assertEqual(self.result(), "dev: FAILED: no test was run")
 
 
 class TidyTest(unittest.TestCase):

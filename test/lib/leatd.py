@@ -30,7 +30,7 @@ CONFINE = ([f"{os.environ['LEAT_CONFINE']}/{name}" for name in ("confine", "leat
            if os.environ.get("LEAT_CONFINE") else [])
 # The contents of the block "encryption". With LEAT_TEST_ENCRYPTED=1, every server has them.
 ENCRYPTION = 'key: "the master key of the tests, long enough"'
-# These fail a test even if it goes on to kill the server; talk.cmake looks for "leatd crashed".
+# These fail a test even if it goes on to kill the server; ctest looks for "leatd crashed".
 FAULT = re.compile(r"\.[ch]:\d+: check failed|(ERROR|WARNING): \w+Sanitizer|: runtime error: ")
 FAULT_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV,
                  signal.SIGSYS)

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `./dev measure` runs the scripts that have such bounds one at a time, and enforces the bounds.
-# `./dev test` runs the same scripts side by side, for their other assertions.
+# `./dev test all` runs the same scripts side by side, for their other assertions.
 import os
 
 IS_ON = bool(os.environ.get("LEAT_MEASURE"))

@@ -3,11 +3,13 @@
 import ast
 import functools
 import pathlib
-import re
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS = HERE.parent
+sys.path.append(str(TESTS.parent / "tools"))
+import suites
+
 LISTS = ("exceptions.txt", "differences.txt", "sample.txt")
 # `./dev compare` runs these, and ctest does not.
 COMPARISONS = ("nats/jetstream_compare.py", "nats/tool.py")
@@ -15,14 +17,13 @@ COMPARISONS = ("nats/jetstream_compare.py", "nats/tool.py")
 
 @functools.cache
 def scripts():
-    """Returns the scripts of ctest that start a single server, each with the CMake targets that
-    its variables name."""
+    """Returns the scripts of test/SUITES that start a single server, the longest first, each with
+    the CMake targets that its variables name."""
     found = {}
-    for path in sorted(TESTS.glob("*/CMakeLists.txt")):
-        text = path.read_text(encoding="utf-8") if path.parent.name != "cluster" else ""
-        for script, rest in re.findall(r"leat_talk\(NAME \S+\s+SCRIPT (\S+)([^)]*)", text):
-            found.setdefault(f"{path.parent.name}/{script}", {}).update(
-                re.findall(r"(\w+)=\$<TARGET_FILE:(\w+)>", rest))
+    for suite in sorted(suites.read(), key=lambda suite: -suite.wall_s):
+        if suite.script and not suite.script.startswith("cluster/"):
+            found.setdefault(suite.script, {}).update(
+                each.split("=@") for each in suite.variables if "=@" in each)
     return found | {script: {} for script in COMPARISONS}
 
 
@@ -65,7 +66,10 @@ def exists(entry):
 
 
 def mistakes():
-    found = []
+    parts = [name for suite in suites.read() if suite.arguments[:1] == ["both-modes"]
+             for name in suite.arguments[1:]]
+    found = [f"{suites.TABLE}: no suite runs {script} in both modes"
+             for script in scripts() if not find(parts, script)]
     for name in LISTS:
         earlier = [entry for other in LISTS[:LISTS.index(name)] for entry in read(other)]
         for entry, reason in read(name).items():

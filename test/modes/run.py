@@ -26,8 +26,7 @@ GOOD = ("passed", "no cluster", "skipped", "exception", "difference")
 def environment_of(script):
     """Returns the variables with which ctest names the script's clients in the build directory."""
     build = pathlib.Path(leatd.BINARY).parent / "test" / script.partition("/")[0]
-    return {name: str(build / target) for name, target in lists.scripts()[script].items()
-            if name != "LEAT"}
+    return {name: str(build / target) for name, target in lists.scripts()[script].items()}
 
 
 def run_script(script, names, templates_home):

@@ -8,12 +8,5 @@ foreach(name cluster_model side_log jetstream_model repair_model registry)
   add_executable(${target} ${name}_test.c)
   target_compile_options(${target} PRIVATE "SHELL:-iquote ${CMAKE_SOURCE_DIR}/test")
   target_link_libraries(${target} PRIVATE leat_server cmocka)
-  add_test(NAME ${target} COMMAND ${target})
-  set_tests_properties(${target} PROPERTIES TIMEOUT 300 LABELS "unit;seeded" PROCESSORS 2 COST 300)
-endforeach()
-
-foreach(target sim_cluster_model_test sim_side_log_test)
-  add_test(NAME ${target}_encrypted COMMAND ${target})
-  set_tests_properties(${target}_encrypted PROPERTIES
-    TIMEOUT 300 LABELS "unit;encrypted" PROCESSORS 2 ENVIRONMENT LEAT_TEST_ENCRYPTED=1)
+  leat_test_program(${target} "unit;seeded" @${target})
 endforeach()

@@ -23,9 +23,3 @@ leat_room(wire GENERATED ${made} TEST_LIBS leat_wire_fill)
 # Random values for tests; not part of the server.
 add_library(leat_wire_fill STATIC EXCLUDE_FROM_ALL ${fill})
 target_link_libraries(leat_wire_fill PUBLIC leat_lib_wire m)
-
-if(LEAT_TESTS)
-  add_test(NAME wire_schema_test
-           COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/schema_test.py)
-  set_tests_properties(wire_schema_test PROPERTIES LABELS unit)
-endif()
