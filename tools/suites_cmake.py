@@ -9,7 +9,8 @@ import suites
 PYTHON = "/usr/bin/python3"  # Debian's, which has the clients
 # ./dev gives ctest twelve slots for each CPU. A suite takes ten for each CPU that it keeps busy.
 SLOTS_PER_CPU = 10
-SLOTS_MIN = 2
+# A script that mostly waits still has bursts of work, so at most three run on each CPU.
+SLOTS_MIN = 4
 TIMEOUT_MIN_S = 300
 # The label of a test by the first word of its name; the others are unit tests.
 KINDS = {"talk": "talk", "docs": "talk", "crash": "crash", "browser": "browser",

@@ -26,7 +26,7 @@ foreach(name leatd confine a_test b_test)
   set_target_properties(${name} PROPERTIES IMPORTED_LOCATION /bin/true)
 endforeach()
 leat_test_program(a_test unit @a_test)
-leat_test_program(b_test unit @b_test)
+leat_test_program(b_test seeded @b_test argument)
 add_subdirectory(test)
 """
 
@@ -111,6 +111,8 @@ class CMakeTest(Case):
     def test_a_pattern_takes_the_programs_without_a_row(self):
         self.assertEqual(self.configure("", "units quick 1 1 - - @*_test",
                                         "a_test ci 1 1 - - @a_test"), (0, ["b_test"]))
+        printed = self.call("ctest", "--test-dir", "build", "-N", "-V", "-L", "seeded")[1]
+        self.assertIn('Test command: /bin/true "argument"', printed)
 
     def test_a_missing_program_is_an_error(self):
         for row, words in (("c_test quick 1 1 - - @c_test", "c_test needs c_test"),
