@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+import layout_clocks
 import layout_links
 import layout_modes
 import layout_seams
@@ -218,6 +219,11 @@ def strip(text: str) -> str:
     return re.sub(pattern, blank, text, flags=re.DOTALL)
 
 
+@functools.cache
+def lines_of(text: str) -> list[str]:
+    return text.splitlines()
+
+
 # --- rules on lines and files -----------------------------------------------------------------
 
 
@@ -334,6 +340,11 @@ def check_headers_alone(tree: Tree, build: pathlib.Path | None) -> Iterator[Find
 # --- rules on calls and words -----------------------------------------------------------------
 
 
+@functools.cache
+def called_names(text: str) -> set[str]:
+    return set(re.findall(r"\b(\w++)\s*\(", text))
+
+
 def calls_of(text: str) -> Iterator[tuple[int, str]]:
     """(line, name) of everything that looks like a direct call."""
     for number, line in enumerate(strip(text).splitlines(), 1):
@@ -348,6 +359,9 @@ def calls_of(text: str) -> Iterator[tuple[int, str]]:
 def check_calls(tree: Tree) -> Iterator[Finding]:
     for path in tree.c_files():
         room = tree.prefix_of(tree.room_of(path))
+        if not any(name in BANNED_CALLS or name in SYSTEM_CALLS or name.startswith(
+                SYSTEM_CALL_FAMILIES) for name in called_names(strip(tree.text(path)))):
+            continue
         for number, name in calls_of(tree.text(path)):
             if (str(path), name) in CALLS_ALLOWED:
                 continue
@@ -390,7 +404,7 @@ def functions_of(tree: Tree) -> list[Function]:
         cwd=tree.root, input="\n".join(paths), capture_output=True, text=True, check=True)
     functions = [Function(json.loads(line)) for line in done.stdout.splitlines()]
     for function in functions:
-        lines = tree.text(function.path).splitlines()
+        lines = lines_of(tree.text(function.path))
         start = lines[max(function.line - 2, 0): function.line]
         head = lines[function.line - 1]
         if re.match(r"(static|inline)\b", head) or (
@@ -429,7 +443,9 @@ def check_functions(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
 
 def nesting(tree: Tree, function: Function) -> tuple[int, int]:
     """The deepest statement, by the indentation that clang-format enforces, and its line."""
-    body = strip(tree.text(function.path)).splitlines()[function.line - 1: function.end]
+    body = lines_of(strip(tree.text(function.path)))[function.line - 1: function.end]
+    if not any(line.startswith(" " * INDENT * (NESTING_MAX + 2)) for line in body):
+        return 0, function.line  # The exact depth matters only above the limit.
     stack: list[str] = []  # of "block", "value" (braces) and "(" with the token before it
     opened = ""
     before = ""
@@ -485,8 +501,8 @@ def is_of_face(tree: Tree, function: Function) -> bool:
     """What src/room/room.h declares lies in any file of the room and begins with its name."""
     room = tree.prefix_of(tree.room_of(function.path))
     face = function.path.with_name(room + ".h")
-    return function.name.startswith(room + "_") and (tree.root / face).exists() and bool(
-        re.search(rf"\b{function.name}\(", tree.text(face)))
+    return function.name.startswith(room + "_") and (tree.root / face).exists() and (
+        function.name in called_names(tree.text(face)))
 
 
 def handlers_of(tree: Tree) -> dict[str, str]:
@@ -516,6 +532,7 @@ def check_handlers(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
 
 def check_names(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
     handlers = handlers_of(tree)
+    prefixes_of = functools.cache(lambda path: list(name_prefixes(tree, path)))
     for function in functions:
         path = function.path
         public = not function.is_static or path.suffix == ".h"
@@ -524,7 +541,7 @@ def check_names(tree: Tree, functions: list[Function]) -> Iterator[Finding]:
             continue
         if function.name in handlers or is_of_face(tree, function):  # check_handlers
             continue
-        prefixes = list(name_prefixes(tree, path))
+        prefixes = prefixes_of(path)
         if not any(function.name == prefix or function.name.startswith(prefix + "_")
                    for prefix in prefixes):
             yield Finding(path, function.line, "name",
@@ -610,6 +627,12 @@ def check_modes(tree: Tree) -> Iterator[Finding]:
             yield Finding(layout_modes.LIMITS, 1, "modes", f"lower {directory} to {count}")
 
 
+def check_clocks(tree: Tree) -> Iterator[Finding]:
+    tests = {str(path): tree.text(path) for path in tree.files if tree.is_test(path)}
+    for path, number, problem in layout_clocks.problems(tree.root, tests, strip):
+        yield Finding(path, number, "clock", problem)
+
+
 # --- rules on object files --------------------------------------------------------------------
 
 
@@ -649,7 +672,7 @@ def check_all(root: pathlib.Path | str, build: pathlib.Path | None = None) -> li
                   check_typedefs(tree), check_functions(tree, functions),
                   check_names(tree, functions), check_handlers(tree, functions),
                   check_documents(tree, functions), check_seams(tree), check_wording(tree),
-                  check_modes(tree)):
+                  check_modes(tree), check_clocks(tree)):
         findings.extend(found)
     if build and is_plain(build):
         findings.extend(check_globals(build))

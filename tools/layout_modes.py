@@ -17,13 +17,13 @@ FIELDS = r"is_member|has_cluster|is_shared"
 POINTERS = (r"(?:cluster|replica|(?<=continuous->)shared"
             r"|(?:(?<=js->)|(?<=home->)|(?<=main->))(?:node|meta|directory|address|front|home))")
 
-PATH = rf"(?:\w+(?:\([\w>.-]*\))?(?:->|\.))+{POINTERS}\b(?!->|\.|\[)"
+PATH = rf"(?:\w++(?:\([\w>.-]*\))?(?:->|\.))+{POINTERS}\b(?!->|\.|\[)"
 QUESTION = re.compile("|".join((
     rf"(?<!bool )(?<![\s{{]\.)\b(?:{ANSWERS})\b(?!\s*=[^=])",
     rf"(?<=[\w)])(?:->|\.)(?:{FIELDS})\b(?!\s*=[^=])",
     r"[=!]=\s*JETSTREAM_ROLE_",
     rf"(?:!|&&\s*|\|\|\s*|\b(?:if|while) \(){PATH}(?!\s*[=!]=)",
-    rf"{PATH}\s*(?:&&|\|\||\?|[=!]= NULL)",
+    rf"\b{PATH}\s*(?:&&|\|\||\?|[=!]= NULL)",
 )))
 ASSERTION = re.compile(r"\bD?CHECK\(.*?\);", re.DOTALL)
 

@@ -7,6 +7,7 @@ import tempfile
 import unittest
 
 import layout
+import layout_clocks
 import layout_modes
 
 HEAD = "// A file of the example.\n// SPDX-License-Identifier: Apache-2.0\n"
@@ -263,6 +264,77 @@ class Rules(unittest.TestCase):
                                 ("lib/json/x.c", "json_x", "lib_x")):
             self.silent(rooms | {f"src/{path}": body("", f"int {good}(void)")})
             self.fires("name", rooms | {f"src/{path}": body("", f"int {bad}(void)")})
+
+
+class Clocks(unittest.TestCase):
+    SCRIPT = f'''"""A test."""
+# {layout.SPDX}
+class Base:
+    def wait(self):
+        self.assertGreater(time.monotonic() - self.began, 1)
+    def test_waits(self):
+        self.wait()
+    def test_counts(self):
+        pass
+class Derived(Base):
+    pass
+class Other:
+    def test_waits(self):
+        pass
+'''
+
+    def test_bounds_in_python(self):
+        for expected, examples in {
+                (True,): (
+                    "self.assertLess(time.monotonic() - began, 1)",
+                    "self.assertLess(case.time.monotonic(), deadline)",
+                    "self.assertGreater(5, server.start_s)",
+                    "assert all(0 < each.cpu_s() < 1 for each in servers)",
+                    "self.assertAlmostEqual(created - time.time(), 0, delta=5)",
+                    "took = time.time() - began; self.assertTrue(took <= 1)",
+                    "all.append(time.perf_counter() - a); self.assertLess(max(all), 1)",
+                    "self.assertGreater(count / (time.process_time() - a), 1000)",
+                    "def cost(): return 1, time.thread_time()\n_, a = cost()\nassert a < 1",
+                    "def check(a): assert a < 1\ndef test(): check(time.monotonic() - b)",
+                    "def a(): self.b = time.monotonic() - c\ndef d(): assert self.b < 1"),
+                (False,): ("self.assertGreater(time.monotonic() - began, 1)",
+                           "self.assertLessEqual(expiry, time.time())"),
+                (): ("measure.below(time.monotonic() - began, 1, 'seconds')",
+                     "self.assertTrue(case.eventually(lambda: time.time() > due, 5))",
+                     "if time.monotonic() > deadline: raise TimeoutError",
+                     "now = int(time.time()); self.assertEqual(record.timestamp, now)",
+                     "def cost(): return 1, time.thread_time()\na, _ = cost()\nassert a < 2",
+                     "def a(): b = time.monotonic()\ndef c(): b = 1; assert b < 2")}.items():
+            for text in examples:
+                found = tuple(each.is_upper for each in layout_clocks.in_python(text))
+                self.assertEqual(found, expected, text)
+
+    def test_an_upper_bound_is_refused_in_every_script(self):
+        script = self.SCRIPT.replace("assertGreater", "assertLess")
+        self.assertEqual(rules_of({"test/kafka/x.py": script}), ["clock"])
+
+    def test_a_lower_bound_is_refused_where_a_quick_suite_reaches_it(self):
+        self.assertEqual(rules_of({"test/lib/x.py": self.SCRIPT}), ["clock"])
+        for tier, arguments, rules in (
+                ("ci", "", []), ("quick", "", ["clock"]), ("quick", "Other Base.test_counts", []),
+                ("quick", "Other Derived", ["clock"]), ("quick", "Base.test_waits", ["clock"])):
+            self.assertEqual(rules_of({
+                "test/kafka/x.py": self.SCRIPT,
+                "test/SUITES": f"x {tier} 1 1 - - kafka/x.py {arguments}\n"}), rules, arguments)
+
+    def test_comparisons_in_c(self):
+        def rules(*lines):
+            header = HEAD + "#pragma once\n#define OS os_posix()\n"
+            text = body("".join(f"    {line}\n" for line in lines), "static int go(void)")
+            return rules_of({"src/store/x_fixture.h": header, "src/store/x_test.c": text.replace(
+                HEAD, HEAD + '#include "store/x_fixture.h"\n')})
+        took = "uint64_t took = core_now_ns(core) - from;", "assert_true(took < 5);"
+        self.assertEqual(rules("clock_t start = clock();"), ["clock"])
+        self.assertEqual(rules("assert_in_range(os->ops->wall_ms(os) - from, 0, 5);"), ["clock"])
+        self.assertEqual(rules(*took), ["clock"])
+        self.assertEqual(rules("os_fake_clock_start(&clock);", *took), [])
+        self.assertEqual(rules("fake = os_fake_new(1);", *took), [])
+        self.assertEqual(rules("while (core_now_ns(core) < until)", "    assert_true(go());"), [])
 
 
 class Globals(unittest.TestCase):

@@ -21,6 +21,9 @@ PHRASES = {advice: re.compile(pattern, re.IGNORECASE) for advice, pattern in {
     "write validate, honor or repair": r"\b(?:judge[sd]?|heed(?:s|ed)?|mend(?:s|ed)?)\b",
     "write for lack of": r"\bwant of\b",
 }.items()}
+# One search rejects most paragraphs. Every phrase begins at a word or at a punctuation mark.
+ANY_PHRASE = re.compile(
+    r"(?=\b[a-z]|[.:;])(?:%s)" % "|".join(each.pattern for each in PHRASES.values()))
 
 # Words that no identifier or file name may contain, with the term to use.
 RETIRED = {
@@ -32,9 +35,10 @@ RETIRED = {
     "packer": "deflate", "heed": "honor", "mend": "repair",
 }
 
-C_TOKEN = re.compile(
-    r"""(?P<comment>/\*.*?\*/|//.*?$)|(?P<string>"(?:\\.|[^"\\\n])*")|'(?:\\.|[^'\\\n])*'"""
-    r"|(?P<name>[A-Za-z_]\w*)", re.DOTALL | re.MULTILINE)
+C_TEXT = re.compile(
+    r"""(?=[/"'])(?:(?P<comment>/\*.*?\*/|//.*?$)|(?P<string>"(?:\\.|[^"\\\n])*")"""
+    r"""|'(?:\\.|[^'\\\n])*')""", re.DOTALL | re.MULTILINE)
+C_TOKEN = re.compile(rf"{C_TEXT.pattern}|(?P<name>[A-Za-z_]\w*)", C_TEXT.flags)
 PYTHON_PROSE = re.compile(r'^ *""".*?"""|(?:^| )# .*?$', re.DOTALL | re.MULTILINE)
 CODE = re.compile(r"`[^`]*`|\w+(?:\(\)|->)")
 C_LIKE = {".c", ".h", ".def", ".ts", ".tsx", ".js", ".mjs"}
@@ -48,7 +52,7 @@ def prose_of(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
     elif path.suffix == ".py":
         found = PYTHON_PROSE.finditer(text)
     elif path.suffix in C_LIKE:
-        found = (token for token in C_TOKEN.finditer(text)
+        found = (token for token in C_TEXT.finditer(text)
                  if token["comment"] or (has_messages and " " in (token["string"] or "")))
     else:
         return
@@ -62,13 +66,15 @@ def prose_of(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
 def phrases(path: pathlib.Path, text: str) -> list[tuple[int, str]]:
     """Returns the line and the advice for each phrase to rewrite."""
     return [(text.count("\n", 0, start) + 1, f"'{match[0].strip(' .:;')}': {advice}")
-            for start, content in prose_of(path, text)
+            for start, content in prose_of(path, text) if ANY_PHRASE.search(content.lower())
             for advice, pattern in PHRASES.items()
             for match in pattern.finditer(content)]
 
 
 def retired_names(path: pathlib.Path, text: str) -> Iterator[tuple[int, str]]:
     """Yields the first use of each name in a C file that contains a retired word."""
+    if RETIRED.keys().isdisjoint(re.findall("[a-z]+", f"{path.stem} {text}".lower())):
+        return
     names = {path.stem: 0}
     for token in C_TOKEN.finditer(text):
         if token["name"]:
