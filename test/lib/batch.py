@@ -1,9 +1,11 @@
 """Builds and reads record batches (magic 2) by hand, so that bytes can be compared."""
 # SPDX-License-Identifier: Apache-2.0
+import functools
 import struct
 
 HEADER = struct.Struct(">qiibIhiqqqhii")
 HEADER_SIZE = 61
+FOLD_SIZE_MIN = 256
 
 
 def _make_table():
@@ -18,12 +20,44 @@ def _make_table():
 TABLE = _make_table()
 
 
-def crc32c(data):
-    crc = 0xFFFFFFFF
+def _remainder(data, crc=0):
     table = TABLE
     for byte in data:
         crc = (crc >> 8) ^ table[(crc ^ byte) & 0xFF]
-    return crc ^ 0xFFFFFFFF
+    return crc
+
+
+@functools.cache
+def _terms(size):
+    """Returns the exponents of x to the power of 8 * size, modulo the polynomial. The size is a
+    power of two."""
+    if size == 4:
+        power = _remainder(b"\0\0\0\x80")
+    else:  # A square has the doubled exponents.
+        square = sum(1 << 63 - 2 * each for each in _terms(size // 2)).to_bytes(8, "little")
+        power = _remainder(square[:4]) ^ int.from_bytes(square[4:], "little")
+    return [31 - bit for bit in range(32) if power >> bit & 1]
+
+
+def crc32c(data):
+    """A loop over the bytes is slow. The head of long data is therefore multiplied, as one large
+    integer, by the remainder of a power of x, and added to the following bytes."""
+    size, crc = len(data), 0xFFFFFFFF
+    if size >= FOLD_SIZE_MIN:
+        rest = int.from_bytes(data, "little") ^ crc
+        while size >= FOLD_SIZE_MIN:
+            distance = 1 << size.bit_length() - 1
+            head_size = min(size - distance, distance - 4)
+            if head_size < distance // 2:
+                distance //= 2
+                head_size = distance - 4
+            head, product = rest & (1 << 8 * head_size) - 1, 0
+            for exponent in _terms(distance):
+                product ^= head << 31 - exponent
+            rest = rest >> 8 * head_size ^ product << 8 * (distance - head_size) - 31
+            size -= head_size
+        data, crc = rest.to_bytes(size, "little"), 0
+    return _remainder(data, crc) ^ 0xFFFFFFFF
 
 
 def varint(value):

@@ -11,7 +11,6 @@ from seams import contexts
 
 FEW, MANY = 30, 300
 FACTOR_MAX = 2
-ROUNDS = 7 if measure.IS_ON else 1
 
 
 def add_unrelated(site, count):
@@ -64,7 +63,7 @@ class GrowthTest(contexts.ContextCase):
         small, large = self.grown(FEW), self.grown(MANY)
         for capability in capabilities.WITH_USERS:
             # Background work only adds to a measurement, so the lowest one is the best.
-            few, many = (min(cost_ns(*each, capability) for _ in range(ROUNDS))
+            few, many = (min(cost_ns(*each, capability) for _ in range(7))
                          for each in (small, large))
             with self.subTest(type(capability).__name__):
                 measure.below(many, FACTOR_MAX * few, "nanoseconds of CPU time")
