@@ -248,7 +248,8 @@ class MemberTest(unittest.TestCase):
         self.assertEqual(member.stop(), 0, member.tail())
         member.write(address, extra=trust)  # without a certificate
         member.start()
-        case.eventually(lambda: "no active controller responds" in member.tail(), 20 * leatd.SLOWER,
+        # The warning follows more than 30 failed handshakes.
+        case.eventually(lambda: "no active controller responds" in member.tail(), 90 * leatd.SLOWER,
                         what=member.tail)
         self.assertEqual(len(secure.registrations), 1)
 

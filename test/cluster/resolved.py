@@ -159,9 +159,11 @@ class RoutesTest(routes.Case):
             node.configure([nodes[SHOP]],
                            pushes.configuration("jwt", 'type: full, interval: "200ms"'))
             node.start()
+        # After a second, nats-server 2.9 stores an empty file for the unknown system account.
         for node in nodes.values():
-            trio.until(lambda node=node: {path.stem for path in node.folder.glob("jwt/*.jwt")}
-                       == {SHOP.public, BANK.public}, node.log)
+            trio.until(lambda node=node: {path.stem for path in node.folder.glob("jwt/*.jwt")
+                                          if path.stat().st_size} == {SHOP.public, BANK.public},
+                       node.log)
 
 
 if __name__ == "__main__":
