@@ -429,9 +429,9 @@ class FaultsTest(TableCase):
         self.assertEqual(sorted(row[2] for row in self.table().rows()), [*range(6)])
 
 
-class SampleTest(TableCase):
-    def write(self):
-        """`tables.py SampleTest.write` has written the sample."""
+class SampleCase(TableCase):
+    def leave_a_file_pending(self):
+        """The table has two rows, and the sink has chosen a file with two more."""
         self.make_topic()
         self.create()
         self.commit()
@@ -439,6 +439,12 @@ class SampleTest(TableCase):
             503 if method == "PUT" and "/manifest-" in key else None)
         self.send(2)
         self.until(state="retrying")
+
+
+class SampleTest(SampleCase):
+    def write(self):
+        """`tables.py SampleTest.write` has written the sample."""
+        self.leave_a_file_pending()
         self.server.kill()
         for name, data in self.bucket.objects.items():
             (self.server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)

@@ -4,7 +4,6 @@
 # Ciphertext cannot be compressed, so the sample is small: a stream whose first messages are in a
 # segment, and whose last ones are only in the journal.
 import base64
-import os
 import sys
 
 from lib import jetstream
@@ -12,7 +11,6 @@ from lib import leatd
 from upgrade import make
 
 MESSAGES = [f"message {number}".encode() for number in range(20)]
-JOURNAL_USED_MAX = 128 << 10
 
 
 class Server(leatd.Server):
@@ -37,10 +35,7 @@ def main(commit):
                 for message in messages:
                     client.request("s", message)
         server.kill()
-        for path in server.data.glob("journal/*"):  # a hole reads as the zeros that it replaces
-            size = path.stat().st_size
-            os.truncate(path, min(size, JOURNAL_USED_MAX))
-            os.truncate(path, size)
+        make.shrink(server)
         make.pack(server, make.HERE / f"{commit}-encrypted.tar.xz")
     finally:
         server.close()

@@ -11,7 +11,9 @@ from lib import leatd
 
 # A setting is recorded with the first of these values that the release accepts.
 VALUES = ("1", "true", "false", "30000", "3000000", "1m", "x", "{}", "[]", "127.0.0.1:4000",
-          "least_loaded", f'"{"k" * 32}"')
+          "least_loaded", f'"{"k" * 32}"', "spread", "warn", '"http://127.0.0.1:4000"')
+BUCKET = {"url": "s3://b", "endpoint": "http://127.0.0.1:4000", "access_key_id": "a",
+          "secret_access_key": "s"}
 # Each block, with the files in server/settings whose strings are the candidates for its names.
 BLOCKS = {
     "%s": ("keys.def", "settings_nats.c", "nats_settings_known.def"),
@@ -27,7 +29,31 @@ BLOCKS = {
     "encryption { %s }": ("settings_encryption.c",),
     "masking { %s }": ("settings_masking.c",),
     "queue_groups { %s }": ("settings_nats_cluster.c",),
+    "postgres { listen: 5432, %s }": ("settings_console.c",),
+    "mqtt { port: 1883, %s }": ("settings_nats_mqtt.c",),
+    "leafnodes { port: 7422, %s }": ("settings_nats_leaf.c", "keys.def"),
+    'leafnodes { remotes: [{ url: "nats://127.0.0.1:7422", %s }] }':
+        ("settings_nats_leaf_remote.c", "settings_nats_leaf.c"),
+    f"bucket {{ {json.dumps(BUCKET)[1:-1]}, %s }}": ("settings_bucket.c",),
 }
+MEMBER = ("process.roles=broker\nnode.id=1\nleat.cluster.member=broker\n"
+          "controller.quorum.bootstrap.servers=127.0.0.1:4000\n"
+          "advertised.listeners=PLAINTEXT://127.0.0.1:4001\n%s")
+# These settings need a particular value, or another setting.
+LINES = {
+    "conf": [
+        "memory: 64mib", "kafka { anonymous: true, nats_users: true }",
+        "authorization { token: t }, kafka { anonymous: true }",
+        "jetstream { key: k, prev_key: p, cipher: aes }",
+        "authorization { users: [{ user: u, password: p }] }, kafka { anonymous: true }, "
+        "no_auth_user: u, mqtt { port: 1883, no_auth_user: u }",
+        "jetstream { domain: d }, mqtt { port: 1883, js_domain: d }",
+        'bucket { url: "s3://b", endpoint: "http://127.0.0.1:4000", credentials: container, '
+        'metadata_url: "http://127.0.0.1:4000" }'],
+    "properties": [
+        "\n".join(f"leat.bucket.{key.replace('_', '.')}={text}" for key, text in BUCKET.items()),
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]}
+IGNORED = "# unknown, ignored"  # an unknown property is not an error
 UNKNOWN = re.compile(r"unknown|has no (setting|field)|not (implemented|supported)")
 OPTION_VALUES = {"FILE": os.devnull, "ADDR": "none", "N": "1", "SIZE": "64mib", "LEVEL": "warn",
                  "WHAT": "journal", "HOST": "127.0.0.1", "PORT": "4300"}
@@ -48,7 +74,8 @@ def accepted(kind, template, name):
     for value in VALUES:
         line = template % (f"{name}: {value}" if kind == "conf" else f"{name}={value}")
         code, printed = check(kind, line)
-        if any(UNKNOWN.search(each) and name in each for each in printed.splitlines()):
+        if IGNORED in printed or any(UNKNOWN.search(each) and name in each
+                                     for each in printed.splitlines()):
             return None
         if code == 0:
             return line
@@ -64,11 +91,12 @@ def settings(source):
 
     kafka = strings(r"[a-z][a-z0-9]*(?:\.[a-z0-9]+)+", "server/settings/*.def",
                     "server/settings/settings*.c", "broker/*settings.def")
-    return {"properties": [line for name in kafka if (line := accepted("properties", "%s", name))],
-            "conf": [line for block, files in BLOCKS.items()
-                     for name in strings("[a-z][a-z_]+",
-                                         *(f"server/settings/{each}" for each in files))
-                     if (line := accepted("conf", block, name))]}
+    found = {"properties": [accepted("properties", "%s", name)
+                            or accepted("properties", MEMBER, name) for name in kafka],
+             "conf": [accepted("conf", block, name) for block, files in BLOCKS.items()
+                      for name in strings("[a-z][a-z0-9_]+",
+                                          *(f"server/settings/{each}" for each in files))]}
+    return {kind: [*filter(None, lines), *LINES[kind]] for kind, lines in found.items()}
 
 
 def options():
@@ -90,10 +118,14 @@ def flags_of(text):
     return sorted({name for names, _ in FLAG.findall(text) for name in names.split(", ")})
 
 
+def command_names():
+    return re.findall(r"^  ([a-z]+(?: [-a-z]+)?)\b", help_of([]), re.MULTILINE)
+
+
 def commands():
     """Returns {command: flags}, including aliases."""
     found = {}
-    for name in re.findall(r"^  ([a-z]+(?: [-a-z]+)?)\b", help_of([]), re.MULTILINE):
+    for name in command_names():
         text = help_of(name.split())
         aliases = re.search(r"^also: +(.*)", text, re.MULTILINE)
         for last in (name.split()[-1], *(aliases[1].split() if aliases else ())):
@@ -126,7 +158,7 @@ def routes(source, server):
 
     asked = [("GET", path) for path in found("service/monitor/pages.c", r'^ {8}\{"(/[^"]*)", ')]
     asked += [("GET" if is_read else "POST", path) for path, is_read in
-              found("service/console/console.c", r'^ {8}\{"(/api/[^"]*)", \w+, \{(NULL)?')]
+              found("service/console/console.c", r'^ {8}\{"(/api/[^"]*)",\s+\w+,\s+\{(NULL)?')]
     asked += [("POST", path) for path in found("service/mask/mask.c", r'"(/api/v1/[^"]*)"')]
     for method, path in found("service/schemas/routes.c",
                               r'^ {4}\{"([A-Z]+)", "([^"]+)", \w+, \w+\}'):
@@ -146,7 +178,7 @@ def columns_of(server, table):
 
 def tables(source, server):
     names = {name for path in ("service/monitor/tables.c", "service/query/tables.c")
-             for name in re.findall(r'^ +\{?"(\w+)",', (source / path).read_text(), re.MULTILINE)}
+             for name in re.findall(r'[ {]"(\w+)",', (source / path).read_text())}
     found = {table: columns_of(server, table)
              for table in ("orders", *(f"sys.{name}" for name in sorted(names)))}
     return {table: columns for table, columns in found.items() if columns}

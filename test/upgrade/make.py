@@ -5,7 +5,9 @@
 # journal), it writes the data directory to NAME-<end>.tar.xz and the state that clients saw to
 # NAME-<end>.json.
 import json
+import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import time
@@ -143,10 +145,40 @@ def populate(server):
     transact(client, "open", "transactions", None, (None,))
 
 
+def shrink(server):
+    """Replaces the unused part of an encrypted journal with holes, which can be compressed. The
+    decryption of a copy shows that part: it removes spare pieces, and leaves zeros elsewhere."""
+    copy, config = server.folder / "decrypted", server.folder / "decrypt.conf"
+    shutil.copytree(server.data, copy, ignore=shutil.ignore_patterns("*.socket"))
+    config.write_text(f"encryption {{ {leatd.ENCRYPTION} }}", encoding="utf-8")
+    code, printed = leatd.run(["--decrypt", "--data", copy, "--config", config])
+    assert code == 0, printed
+    used = {path.name: len(path.read_bytes().rstrip(b"\0")) for path in copy.glob("journal/*")}
+    for path in server.data.glob("journal/*"):
+        if path.name >= min(used, default=""):
+            size = path.stat().st_size
+            os.truncate(path, min(size, (used.get(path.name, 0) // 4096 + 1) * 4096))
+            os.truncate(path, size)
+    shutil.rmtree(copy)
+
+
+def save_objects(store, server):
+    for name, data in store.objects.items():
+        (server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)
+        (server.folder / "bucket" / name).write_bytes(data)
+
+
+def load_objects(store, server):
+    root = server.folder / "bucket"
+    store.objects = {str(file.relative_to(root)): file.read_bytes()
+                     for file in root.rglob("*") if file.is_file()}
+
+
 def pack(server, path):
-    subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
-                    "-C", server.folder, "-cJf", path, *getattr(server, "packed", ["data"])],
-                   check=True)
+    assert not path.exists(), f"{path} exists, and a sample is never rewritten"
+    subprocess.run(["tar", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0",
+                    "--group=0", "--numeric-owner", "--exclude=*.socket", "-C", server.folder,
+                    "-cJf", path, *getattr(server, "packed", ["data"])], check=True)
 
 
 def unpack(server, name):
@@ -155,7 +187,8 @@ def unpack(server, name):
 
 def samples(kind):
     """Returns the names of the samples of one kind that record.py has written."""
-    names = sorted(path.stem for path in HERE.glob(f"{'[0-9a-f]' * 8}-{kind}-*.json"))
+    names = sorted(path.name.removesuffix(".tar.xz")
+                   for path in HERE.glob(f"{'[0-9a-f]' * 8}-{kind}-*.tar.xz"))
     assert names, kind
     return names
 

@@ -4,7 +4,6 @@
 # `objects.py --write` has written the samples of a server, and `--write-mapping` that of a cluster.
 import base64
 import io
-import os
 import shutil
 import sys
 import tarfile
@@ -15,7 +14,6 @@ from lib import bucket
 from lib import case
 from lib import leatd
 from lib import tiered
-from upgrade import encrypted
 from upgrade import make
 
 sys.path.append(str(make.HERE.parent / "cluster"))
@@ -53,7 +51,7 @@ def copy(log, numbers):
                           tiered.WAIT_S)
 
 
-def write(kind, store, server):
+def populate(store, server):
     """Leaves objects of two epochs, a start, an owner, and one record that is only on the disk."""
     log = tiered.Log("orders", server.start().port)
     with log.client() as client:
@@ -68,14 +66,21 @@ def write(kind, store, server):
     copy(log, range(2, COPIED))
     store.fault = lambda *_: 503
     log.append(record(COPIED))
+
+
+def check(log, end):
+    log.sent = {number: record(number) for number in range(end)}
+    assert log.offset(tiered.LATEST) == end, log.offset(tiered.LATEST)
+    log.check(START)
+    case.eventually_equal(lambda: log.offset(BEGAN_MS + 2), 2, tiered.WAIT_S)
+
+
+def write(kind, store, server):
+    populate(store, server)
     server.kill()
-    for name, data in store.objects.items():
-        (server.folder / "bucket" / name).parent.mkdir(parents=True, exist_ok=True)
-        (server.folder / "bucket" / name).write_bytes(data)
-    for path in server.data.glob("journal/*"):  # a hole reads as the zeros that it replaces
-        size = path.stat().st_size
-        os.truncate(path, min(size, encrypted.JOURNAL_USED_MAX))
-        os.truncate(path, size)
+    make.save_objects(store, server)
+    if server.encryption:
+        make.shrink(server)
     make.pack(server, make.HERE / f"objects-{kind}-killed.tar.xz")
 
 
@@ -85,22 +90,14 @@ class ObjectsTest(unittest.TestCase):
         server = Server(kind, store)
         self.addCleanup(server.close)
         make.unpack(server, f"objects-{kind}-killed")
-        root = server.folder / "bucket"
-        store.objects = {str(file.relative_to(root)): file.read_bytes()
-                         for file in root.rglob("*") if file.is_file()}
+        make.load_objects(store, server)
         return server, tiered.Log("orders", server.port)
-
-    def check(self, log, end):
-        log.sent = {number: record(number) for number in range(end)}
-        self.assertEqual(log.offset(tiered.LATEST), end)
-        log.check(START)
-        case.eventually_equal(lambda: log.offset(BEGAN_MS + 2), 2, tiered.WAIT_S)
 
     def test_the_data_directory_continues(self):
         for kind, version in KINDS.items():
             server, log = self.unpack(kind)
             self.assertEqual(server.start().format(), version)
-            self.check(log, END)
+            check(log, END)
             copy(log, [END])
             log.check(START)
 
@@ -110,7 +107,7 @@ class ObjectsTest(unittest.TestCase):
             shutil.rmtree(server.data)
             server.args = ["--recover", "bucket"]
             self.assertEqual(server.start().format(), version)
-            self.check(log, COPIED)
+            check(log, COPIED)
 
     def test_the_format_returns_with_the_last_tiered_log(self):
         server, log = self.unpack("plain")

@@ -1,40 +1,89 @@
-"""Writes all samples of a release: LEATD=<its leatd> LEAT=<its leat> record.py COMMIT [SOURCES]."""
+"""Writes all samples of a release: LEATD=<its leatd> LEAT=<its leat> record.py COMMIT [KIND...]."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# If SOURCES, the src directory of that commit, is given, the interface is recorded too. The founded
+# Run it in a tree with the sources of that commit, from which the interface is read. The founded
 # cluster needs Java, and the controller's jars in LEAT_KAFKA_JARS.
+import contextlib
 import json
-import pathlib
 import sys
+import types
 
+from docs import openapi
+from upgrade import clustered
 from upgrade import interface
 from upgrade import make
+from upgrade import outputs
+from upgrade import registry
 from upgrade import replica
+from upgrade import resumed
 from upgrade import secured
 from upgrade import state
 from upgrade import streams
 from upgrade import three_nodes
 from upgrade import views
 
+VALUES = {"produceV3": {"cluster": "@CLUSTER@"}, "disconnect": {"id": "CONNECTION"}}
+CATALOGUE = [["GET", f"/iceberg/v1/{path}"] for path in (
+    "config", "namespaces", "namespaces/default", "namespaces/default/tables",
+    "namespaces/default/tables/t")]
 
-def main(commit, sources=None):
-    make.write(f"{commit}-kafka", make.populate, lambda server: state.of(server.port))
-    make.write(f"{commit}-streams", streams.populate, streams.see)
-    secured.write(f"{commit}-secured")
-    replica.write(f"{commit}-replica")
-    views.write(f"{commit}-queries", views.Server)
-    views.write(f"{commit}-encrypted", views.EncryptedServer)
-    views.write(f"{commit}-staged", views.StagedServer)
-    three_nodes.write(f"{commit}-founded")
-    if sources:
-        server = secured.Server()
-        try:
-            make.unpack(server, f"{commit}-secured-stopped")
-            text = json.dumps(interface.of(pathlib.Path(sources), server.start()), indent=1)
-        finally:
-            server.close()
-        (make.HERE / f"{commit}-interface.json").write_text(text + "\n", encoding="utf-8")
 
+def examples(in_cluster):
+    """Yields the requests with the examples of the OpenAPI file."""
+    def send(method, target, body, headers):
+        return [method, target.replace("=CONNECTION", "=@CONNECTION@"),
+                headers.get("Content-Type"), body]
+
+    for name, operation in openapi.OPERATIONS.items():
+        if operation.get("x-cluster", False) == in_cluster:
+            if name == "moveTopic":
+                yield "topic create orders -p 1"
+            yield openapi.ServerTest.call(types.SimpleNamespace(send=send), operation,
+                                          VALUES.get(name), {})
+
+
+def outputs_of_steps():
+    steps = {"standalone": [*examples(False), *CATALOGUE, *outputs.STANDALONE],
+             "cluster": [["GET", "/api/v1/cluster/leaves?node=2"], ["GET", "/clusterz?topics=1"],
+                         *outputs.CLUSTER, *examples(True)]}
+    lines = [f"{line} " for line in outputs.STANDALONE + outputs.CLUSTER]
+    missing = [name for name in interface.command_names() if name not in outputs.WITHOUT_CSV
+               and not any(line.startswith(f"{name} ") for line in lines)]
+    assert not missing, f"outputs.py needs a line for {missing}"
+    found = {}
+    for name, kind in outputs.SITES.items():
+        with kind() as site:
+            site.start()
+            found[name] = [[step, site.run(step)] for step in steps[name]]
+    return found
+
+
+def write_interface(commit):
+    with contextlib.closing(secured.Server()) as server:
+        make.unpack(server, f"{commit}-secured-stopped")
+        found = interface.of(openapi.ROOT / "src", server.start())
+    text = json.dumps(found | {"outputs": outputs_of_steps()}, indent=1)
+    with open(make.HERE / f"{commit}-interface.json", "x", encoding="utf-8") as file:
+        file.write(text + "\n")
+
+
+WRITERS = {
+    "kafka": lambda commit: make.write(f"{commit}-kafka", make.populate,
+                                       lambda server: state.of(server.port)),
+    "streams": lambda commit: make.write(f"{commit}-streams", streams.populate, streams.see),
+    "secured": lambda commit: secured.write(f"{commit}-secured"),
+    "replica": lambda commit: replica.write(f"{commit}-replica"),
+    "queries": lambda commit: views.write(f"{commit}-queries", views.Server),
+    "encrypted": lambda commit: views.write(f"{commit}-encrypted", views.EncryptedServer),
+    "staged": lambda commit: views.write(f"{commit}-staged", views.StagedServer),
+    "registry": registry.write,
+    "clustered": clustered.write,
+    **{each.kind: each().write_samples for each in resumed.KINDS},
+    "founded": lambda commit: three_nodes.write(f"{commit}-founded"),
+    "interface": write_interface,
+}
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    for each in sys.argv[2:] or WRITERS:
+        print(f"Writing {sys.argv[1]}-{each}.", flush=True)
+        WRITERS[each](sys.argv[1])

@@ -8,6 +8,7 @@ from lib import leatd
 from upgrade import encrypted
 from upgrade import interface
 from upgrade import make
+from upgrade import outputs
 from upgrade import replica
 from upgrade import secured
 from upgrade import views
@@ -71,7 +72,7 @@ class DataTest(ReleaseCase):
 
 
 class InterfaceTest(ReleaseCase):
-    released = {commit: recorded(f"{commit}-interface") for commit in ("1f8cfcc7", "f0a057f6")}
+    released = {path.name[:8]: recorded(path.stem) for path in make.HERE.glob("*-interface.json")}
 
     def test_options(self):
         for line in sorted({line for each in self.released.values() for line in each["options"]}):
@@ -79,11 +80,16 @@ class InterfaceTest(ReleaseCase):
             self.assertEqual(code, 0, f"{line}: {printed}")
 
     def test_settings(self):
+        # The files before 0.4 also have properties that their release did not know.
+        known = {line for each in self.released.values() if "outputs" in each
+                 for line in each["settings"]["properties"]}
         for kind, line in sorted({(kind, line) for each in self.released.values()
                                   for kind, lines in each["settings"].items() for line in lines}):
             with self.subTest(line):
                 code, printed = interface.check(kind, line)
                 self.assertEqual(code, 0, printed)
+                if line in known:
+                    self.assertNotIn(interface.IGNORED, printed)
 
     def test_commands(self):
         for name, flags in sorted({pair for each in self.released.values()
@@ -106,6 +112,35 @@ class InterfaceTest(ReleaseCase):
                 now = interface.answer_of(server, *route.split())
                 self.assertEqual(now["status"], before["status"])
                 self.assertEqual(set(before["names"].split()) - set(now["names"].split()), set())
+
+
+class OutputsTest(unittest.TestCase):
+    """A later version may add fields to a response, and columns at the end of a table."""
+
+    def replay(self, kind):
+        scripts = [each["outputs"][kind] for each in InterfaceTest.released.values()
+                   if "outputs" in each]
+        self.assertTrue(scripts)
+        for script in scripts:
+            with outputs.SITES[kind]() as site:
+                site.start()
+                for step, before in script:
+                    with self.subTest(step):
+                        self.assert_kept(site.run(step), before)
+
+    def assert_kept(self, now, before):
+        if isinstance(before, str):
+            columns = before.split(",") if before else []
+            self.assertEqual(now.split(",")[:len(columns)], columns)
+        else:
+            self.assertEqual((now["status"], now["type"]), (before["status"], before["type"]))
+            self.assertEqual(set(before["names"].split()) - set(now["names"].split()), set())
+
+    def test_a_standalone_server(self):
+        self.replay("standalone")
+
+    def test_a_cluster(self):
+        self.replay("cluster")
 
 
 if __name__ == "__main__":

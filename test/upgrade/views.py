@@ -5,7 +5,6 @@
 # if their state was loaded. A sample's JSON file has what the release showed before it ended, and
 # what the release itself showed after go_on().
 import json
-import os
 
 from lib import batch
 from lib import case
@@ -16,7 +15,6 @@ from upgrade import streams
 
 START_MS = 1_700_000_000_000
 ROUND = 12  # records; no window ends with a round
-JOURNAL_USED_MAX = 48 << 10
 # name: (options, columns that are compared, SELECT)
 VIEWS = {
     "totals": ("", "shop, n, kinds, total, low",
@@ -87,10 +85,7 @@ class EncryptedServer(Server):
         self.encryption, self.cores = leatd.ENCRYPTION, 1
 
     def shrink(self):
-        for path in self.data.glob("journal/*"):  # a hole reads as the zeros that it replaces
-            size = path.stat().st_size
-            os.truncate(path, min(size, JOURNAL_USED_MAX))
-            os.truncate(path, size)
+        make.shrink(self)
 
 
 class StagedServer(Server):
