@@ -27,7 +27,6 @@ super.users=User:ANONYMOUS;User:root;User:alice
 leat.audit.log=true
 offsets.topic.num.partitions=1
 share.coordinator.state.topic.num.partitions=1
-group.initial.rebalance.delay.ms=0
 """ + "".join(f"group.{kind}.{name}session.timeout.ms=600000\n"
               for kind in ("consumer", "share", "streams") for name in ("", "max."))
 DESCRIBE_APIS = {"Classic": ("DescribeGroups", "groups"), **{

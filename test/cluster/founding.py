@@ -69,7 +69,8 @@ class FakeJavaCase(founders.Case):
         (self.home / "kafka_2.13-4.3.0.jar").touch()
 
     def nodes(self, count=3, kafka="", more="", **options):
-        """Returns nodes that list the first three."""
+        """Returns nodes that list the first three. Repair is off unless `kafka` configures it."""
+        kafka += "" if "leat.repair" in kafka else '\nleat.repair: "off"'
         nodes = [self.node(f"n{i + 1}") for i in range(count)]
         for node in nodes:
             node.variables = {"JAVA_HOME": self.home, "LEAT_KAFKA_JARS": self.home}

@@ -278,7 +278,7 @@ class ThrottleTest(RepairCase):
             self.configure(TOPIC, "t", {
                 f"{role}.replication.throttled.replicas": f"0:{broker},1:{broker}"})
             started = time.monotonic()
-            cluster.ask("AlterPartitionReassignments", topics=[{"name": "t", "partitions": [
+            cluster.send("AlterPartitionReassignments", topics=[{"name": "t", "partitions": [
                 {"partition_index": index, "replicas": [1, target]} for index in range(2)]}])
             trio.until(lambda target=target: all(each.isr == [1, target]
                                                  for each in self.partitions()))

@@ -43,8 +43,7 @@ class Case(founding.FakeJavaCase):
         for number, node in self.members.items():
             node.config = node.config.replace(
                 founding.QUICK, f"broker.heartbeat.interval.ms: 100\nnode.id: {number}\n"
-                "broker.session.timeout.ms: 600000\n"
-                "leat.repair: \"off\"\n")  # it would move the lead back to node 1 after 10 s
+                "broker.session.timeout.ms: 600000\n")
             node.data.mkdir()
             (node.data / "cluster.setup").write_text(json.dumps({
                 "version": 1, "node": number, "port": 1, "cluster": controller.CLUSTER_ID,

@@ -41,6 +41,7 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT
 broker.heartbeat.interval.ms=250
 broker.session.timeout.ms={session_ms}
 offsets.topic.replication.factor={factor}
+group.initial.rebalance.delay.ms=0
 """
 CONTROLLER = """process.roles=controller
 node.id={node}
@@ -171,7 +172,9 @@ class Trio:
     block; jetstream is a boolean or the contents of that block. Each may be a function of the
     node's id. Without session_ms, the mock controller fences a node only when a test kills or
     freezes it, and does so at once, so that a slow machine causes no elections. With
-    `kafka`, a directory with Kafka's jars, there are `controllers` real controllers instead."""
+    `kafka`, a directory with Kafka's jars, there are `controllers` real controllers instead.
+    Repair is off unless `settings` has one of its settings. The methods that start a node or
+    change the metadata return when all running nodes have applied the change."""
 
     def __init__(self, count=3, routes=True, jetstream=True, session_ms=None, cores=None,
                  config="", settings="", cluster="", kafka=KAFKA, controllers=1, placement=None):
@@ -214,11 +217,12 @@ class Trio:
                          f"routes: [{routes}]\n{text_for(self.cluster, node.id)}\n}}")
         node.config = "\n".join([*lines, text_for(self.config, node.id), config, ""])
         addresses = ",".join(f"127.0.0.1:{port}" for port in self.controller_ports.values())
+        settings = f"{text_for(self.settings, node.id)}\n{settings}"
         node.settings = "\n".join([
             BROKER.format(node=node, controllers=addresses, session_ms=self.session_ms,
                           factor=min(len(self.nodes), 3)),
             "" if self.session_ms == LONG_SESSION_MS else "leat.replica.stall.time.max.ms=500",
-            text_for(self.settings, node.id), settings, ""])
+            "" if "leat.repair" in settings else "leat.repair=off", settings, ""])
 
     # --- processes --------------------------------------------------------------------------------
 
@@ -249,6 +253,8 @@ class Trio:
                 until(lambda node=node: is_ready(node), node.report)
             if self.routes:
                 until(lambda node=node: has_routes(node), lambda node=node: node.get("/routez"))
+        if self.is_mock:
+            self.settle()
 
     def start_node(self, node, wait=True):
         node = self[node].start()
@@ -322,7 +328,14 @@ class Trio:
         return until(lambda: max(0, *(node.report()["controller"] for node in self.running())))
 
     def ask(self, name, version=None, **fields):
-        """Sends a Kafka request directly to the active controller."""
+        """Sends a Kafka request directly to the active controller, and waits for the nodes."""
+        answer = self.send(name, version, **fields)
+        if not name.startswith(("Describe", "List")):
+            self.settle()
+        return answer
+
+    def send(self, name, version=None, **fields):
+        """Like ask(), but the nodes may not know the result yet."""
         port = self.controller_ports[self.active_controller()]
         with contextlib.closing(api.Client(port, timeout_s=WAIT_S)) as client:
             return client.ask(name, version, **fields)
@@ -354,8 +367,10 @@ class Trio:
         if self.is_mock:
             end = self.controller.end
             ids = {node.id for node in self.running()} - self.controller.deaf
-            until(lambda: all(self.controller.fetched.get(node, 0) >= end for node in ids),
-                  lambda: (end, self.controller.fetched))
+            with self.controller.changed:
+                assert self.controller.changed.wait_for(
+                    lambda: all(self.controller.fetched.get(node, 0) >= end for node in ids),
+                    WAIT_S), (end, self.controller.fetched)
             for node in ids:
                 self[node].report("?topics=1")  # This report visits every core.
         else:
@@ -382,7 +397,7 @@ class Trio:
 
     def create_topic(self, name, assignment, settings=None):
         """assignment: the replicas of each partition."""
-        (answer,) = self.ask("CreateTopics", topics=[{
+        (answer,) = self.send("CreateTopics", topics=[{
             "name": name, "num_partitions": -1, "replication_factor": -1,
             "assignments": [{"partition_index": index, "broker_ids": replicas}
                             for index, replicas in enumerate(assignment)],
@@ -413,9 +428,10 @@ class Trio:
                 return self.controller.elect(node.id, topic, index)
             replicas = [node.id, *kraft.without(partition.replicas, [node.id])]
             with contextlib.suppress(OSError, raw.Closed):
-                self.ask("AlterPartitionReassignments", topics=[{"name": topic, "partitions": [
+                self.send("AlterPartitionReassignments", topics=[{"name": topic, "partitions": [
                     {"partition_index": index, "replicas": replicas}]}])
-                self.ask("ElectLeaders", topic_partitions=[{"topic": topic, "partitions": [index]}])
+                self.send("ElectLeaders",
+                          topic_partitions=[{"topic": topic, "partitions": [index]}])
             return partition.leader == node.id
         until(elect, lambda: self.partition(topic, index))
         self.wait_serving(topic, index)
@@ -445,7 +461,7 @@ def main():
     counts = [int(word) for word in sys.argv[1:] if word != "--no-routes"]
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with (contextlib.closing(Trio(*counts, routes="--no-routes" not in sys.argv,
-                                  session_ms=SESSION_MS)) as cluster,
+                                  session_ms=SESSION_MS, settings="leat.repair=advise")) as cluster,
           contextlib.suppress(KeyboardInterrupt)):
         for node in cluster.start():
             print(f"{node}: pid {node.process.pid}, {node.url}, Kafka {node.address}, "

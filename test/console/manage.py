@@ -171,7 +171,8 @@ class Manage(unittest.TestCase):
                          [None, [1, 7]])
 
     def test_outage(self):
-        cluster = trio.start(self, jetstream=False, settings="offsets.topic.num.partitions=1")
+        cluster = trio.start(self, jetstream=False,
+                             settings="offsets.topic.num.partitions=1\nleat.repair=advise")
         cluster.create_topic("orders", [[1], [2], [3]])
         console = browser.Client(cluster[1].http_port)
         for number in range(6):
