@@ -61,6 +61,7 @@ class AclTest(case.ServerCase):
                 users {{ {users} }}
                 authorizer.class.name: {AUTHORIZER}
                 super.users: "User:admin"
+                {case.PROMPT_GROUPS}
             }}"""
         cls.serve(listens=False)
 

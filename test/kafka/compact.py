@@ -65,8 +65,8 @@ class CompactTest(case.ServerCase):
     def kcat(self, topic, *more):
         """Everything from the beginning on: (offset, key, value or None)."""
         done = subprocess.run(
-            ["kcat", "-b", self.server.address, "-C", "-t", topic, "-o", "beginning", "-e", "-q",
-             "-Z", "-f", "%o|%k|%S|%s\n", "-X", "check.crcs=true", *more],
+            [*case.KCAT, "-b", self.server.address, "-C", "-t", topic, "-o", "beginning", "-e",
+             "-q", "-Z", "-f", "%o|%k|%S|%s\n", "-X", "check.crcs=true", *more],
             check=True, stdout=subprocess.PIPE, timeout=DEADLINE_S)
         out = []
         for line in done.stdout.splitlines():

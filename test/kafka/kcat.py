@@ -11,9 +11,11 @@ CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 class KcatTest(case.ServerCase):
 
+    config = f"kafka {{ {case.PROMPT_GROUPS} }}"
+
     def kcat(self, *arguments, data=b""):
         done = subprocess.run(
-            ["kcat", "-b", self.server.address, *arguments], input=data, check=False,
+            [*case.KCAT, "-b", self.server.address, *arguments], input=data, check=False,
             capture_output=True, timeout=60 * case.SLOWER)
         self.assertEqual(done.returncode, 0, done.stderr.decode(errors="replace"))
         return done.stdout

@@ -16,7 +16,8 @@ DEADLINE_S = 60 * case.SLOWER
 
 def confluent_producer(address, **settings):
     return confluent_kafka.Producer({
-        **case.connect(address), "message.timeout.ms": int(DEADLINE_S * 1000),
+        **case.connect(address), **case.PROMPT_PRODUCER,
+        "message.timeout.ms": int(DEADLINE_S * 1000),
         **{key.replace("_", "."): value for key, value in settings.items()}})
 
 

@@ -63,7 +63,7 @@ class SaslTest(case.ServerCase):
 
     def kcat(self, mechanism, password, *arguments, user="alice", data=b""):
         return subprocess.run(
-            ["kcat", "-b", f"127.0.0.1:{self.port}", "-X", "security.protocol=sasl_plaintext",
+            [*case.KCAT, "-b", f"127.0.0.1:{self.port}", "-X", "security.protocol=sasl_plaintext",
              "-X", f"sasl.mechanisms={mechanism}", "-X", f"sasl.username={user}",
              "-X", f"sasl.password={password}", *arguments],
             input=data, check=False, capture_output=True, timeout=60 * case.SLOWER)

@@ -59,7 +59,7 @@ CLOSED://127.0.0.1:{cls.closed_port},LOGIN://127.0.0.1:{cls.login_port}"
             options += ["-X", f"ssl.certificate.location={self.folder}/{who}.crt",
                         "-X", f"ssl.key.location={self.folder}/{who}.key"]
         return subprocess.run(
-            ["kcat", "-b", f"localhost:{port}", *options, *arguments], input=data, check=False,
+            [*case.KCAT, "-b", f"localhost:{port}", *options, *arguments], input=data, check=False,
             capture_output=True, timeout=60 * case.SLOWER)
 
     def context(self, who=None, version=None):

@@ -1,6 +1,7 @@
 """A Kafka client driven by schema/kafka, with requests and responses of any API as dicts."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import functools
 import hashlib
 import hmac
 import os
@@ -41,6 +42,11 @@ def default(field, version):
     return field.default if field.kind == "string" else int(field.default)
 
 
+@functools.cache
+def fields_of(structure, version):
+    return [field for field in structure.fields if field.versions.holds(version)]
+
+
 class Codec:
     """Reads and writes one version of a message."""
 
@@ -49,7 +55,7 @@ class Codec:
         self.is_flexible = message.is_flexible(version)
 
     def fields(self, of):
-        return [field for field in of.fields if field.versions.holds(self.version)]
+        return fields_of(of, self.version)
 
     def size(self, size, layout):
         if self.is_flexible:
@@ -81,7 +87,7 @@ class Codec:
             raise ValueError(f"{of.c_name} {self.version} has no {', '.join(unknown)}")
         out, tags = b"", []
         for field in self.fields(of):
-            value = values.get(field.name, default(field, self.version))
+            value = values[field.name] if field.name in values else default(field, self.version)
             if field.tag == schema_model.UNTAGGED:
                 out += self.write_field(field, value)
             elif field.name in values:

@@ -15,6 +15,12 @@ from lib import raw
 SLOWER = leatd.SLOWER
 # A timer that outlasts every timeout of a test, so that it cannot be the cause of a response.
 NEVER_MS = 1_800_000
+FETCH_WAIT_MS = 100
+KCAT = ("kcat", "-X", f"fetch.wait.max.ms={FETCH_WAIT_MS}")
+# A new producer of librdkafka can miss its topic in its first request, and then waits a second.
+PROMPT_PRODUCER = {"topic.metadata.refresh.interval.ms": 100}
+# A setting for tests in which no member has to be part of a group's first generation.
+PROMPT_GROUPS = "group.initial.rebalance.delay.ms: 0"
 names = itertools.count(1)
 
 
@@ -47,9 +53,10 @@ def eventually_equal(read, wanted, timeout_s, step_s=0.01):
 
 
 def connect(address):
-    """What every librdkafka client of the tests is told: quiet, and quick to come back."""
+    """What every librdkafka client of the tests is told: quiet, and quick to come back. A consumer
+    sees the end of a partition, and can close, only when its last fetch has ended."""
     return {"bootstrap.servers": address, "log_level": 0, "reconnect.backoff.ms": 10,
-            "reconnect.backoff.max.ms": 100}
+            "reconnect.backoff.max.ms": 100, "fetch.wait.max.ms": FETCH_WAIT_MS}
 
 
 def has_failed(test):

@@ -20,6 +20,7 @@ VERSIONS = {"Fetch": (4, 18), "FetchSnapshot": (0, 1), "ApiVersions": (0, 4),
             "Envelope": (0, 0), "AllocateProducerIds": (0, 0), "CreateTopics": (2, 7),
             "DescribeConfigs": (1, 4),
             "AlterPartition": (2, 3), "AssignReplicasToDirs": (0, 0)}
+SCHEMAS_BY_KEY = {file.api.key: file for file in api.Client.schemas.values()}
 WAIT_S = 20
 CONTROL, SNAPSHOT_HEADER, SNAPSHOT_FOOTER = 0x20, 3, 4
 ASSIGNED = b"\1" * 16  # id of the topic that Controller.assign() creates
@@ -358,7 +359,7 @@ def version_of(data):
 def read_request(data):
     """Returns the API's schema, the request's fields and the response header."""
     key, version, correlation = struct.unpack_from(">hhi", data)
-    file = next(f for f in api.Client.schemas.values() if f.api.key == key)
+    file = SCHEMAS_BY_KEY[key]
     reader = raw.Reader(data)
     reader.at = 8
     reader.bytes_of(max(reader.take("h"), 0))

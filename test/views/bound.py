@@ -40,7 +40,8 @@ class BoundCase(both.ViewsCase):
         return client
 
     def produce(self, topic, value, key=None, headers=None, **options):
-        producer = confluent_kafka.Producer({**case.connect(self.server.address), **options})
+        producer = confluent_kafka.Producer(
+            {**case.connect(self.server.address), **case.PROMPT_PRODUCER, **options})
         producer.produce(topic, value, key, 0, headers=headers)
         self.assertEqual(producer.flush(DEADLINE_S), 0)
 
