@@ -1,7 +1,7 @@
-"""Founded clusters of the release f0a057f6: its samples, and a rolling upgrade and downgrade."""
+"""Founded clusters of the releases: their samples, and a rolling upgrade and downgrade."""
 # SPDX-License-Identifier: Apache-2.0
 #
-# LEAT_PREVIOUS names the release's leatd; the samples do not need it.
+# LEAT_PREVIOUS names the leatd of release 0.3 or of a later one; the samples do not need it.
 import contextlib
 import http.client
 import json
@@ -26,6 +26,16 @@ from upgrade import streams
 from upgrade import three_nodes
 
 
+def previous_program():
+    return mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"]))
+
+
+def is_before_04():
+    """The earlier releases all print the version 0.1.0."""
+    with previous_program():
+        return leatd.run(["--version"]) == (0, "leatd 0.1.0\n")
+
+
 class SamplesTest(unittest.TestCase):
     maxDiff = None
 
@@ -45,11 +55,17 @@ class SamplesTest(unittest.TestCase):
             messages, _ = site.nats.pull("queue", "half", 25, site.timeout_s)
             self.assertEqual([int(each.data) for each in messages], list(range(5, 30)))
 
+    def ended(self, end):
+        for commit in sorted({name[:8] for name in make.samples("founded")}):
+            with self.subTest(commit):
+                self.written_by(f"{commit}-founded-{end}")
+            self.doCleanups()  # all samples have the same ports
+
     def test_after_a_stop(self):
-        self.written_by("f0a057f6-founded-stopped")
+        self.ended("stopped")
 
     def test_after_a_kill(self):
-        self.written_by("f0a057f6-founded-killed")
+        self.ended("killed")
 
 
 class MixedTest(placed.Case):
@@ -65,16 +81,15 @@ class MixedTest(placed.Case):
             return [topic["error_message"] or "", stream.get("error", {}).get("description", "")]
         self.start()
         self.cluster.lead(1, placed.REGISTRY)
-        with mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"])):
+        with previous_program():
             self.cluster.restart(3)
-        trio.until(lambda: all("node 3 runs an earlier release" in each for each in errors()),
-                   errors)
-        self.cluster.restart(3)
+        if is_before_04():
+            trio.until(lambda: all("node 3 runs an earlier release" in each for each in errors()),
+                       errors)
+            self.cluster.restart(3)
+        else:  # the release has these settings, so they must not wait for its node
+            self.cluster.barrier()
         trio.until(lambda: errors() == ["", ""], errors)
-
-
-def previous_program():
-    return mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"]))
 
 
 class MixedMasksTest(mask_races.ClusterTest):
@@ -138,7 +153,7 @@ class RollingTest(founded.FoundedCase):
         self.consume()
 
     def explain_chain(self):
-        """Returns the plan or the refusal of a query that the release cannot run."""
+        """Returns the plan or the refusal of a query that release 0.3 cannot run."""
         request = {"sql": "EXPLAIN CREATE MATERIALIZED VIEW keys AS SELECT _key AS k "
                           f"FROM LATEST({founded.TOPIC})"}
         connection = http.client.HTTPConnection("127.0.0.1", self.nodes[0].http_port, timeout=60)
@@ -148,12 +163,15 @@ class RollingTest(founded.FoundedCase):
             return connection.getresponse().read().decode()
 
     def test_a_chain_waits_for_the_last_node(self):
-        with mock.patch.object(leatd, "BINARY", os.path.abspath(os.environ["LEAT_PREVIOUS"])):
+        with previous_program():
             self.found()
         self.nodes[0].restart()
-        self.until(lambda: "Upgrade all nodes" in self.explain_chain(), self.explain_chain)
-        for node in self.nodes[1:]:
-            node.restart()
+        if is_before_04():
+            self.until(lambda: "Upgrade all nodes" in self.explain_chain(), self.explain_chain)
+            for node in self.nodes[1:]:
+                node.restart()
+        else:  # the release has chains, so they must not wait for its nodes
+            self.wait_whole()
         self.until(lambda: "operator: chain" in self.explain_chain(), self.explain_chain)
 
     def test_to_this_version_and_back_under_load(self):
