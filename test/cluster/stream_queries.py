@@ -22,10 +22,10 @@ class StreamQueriesTest(unittest.TestCase):
     def setUp(self):
         self.cluster = trio.start(self, cores=2, config=CONFIG, settings=SETTINGS)
 
-    def sql(self, user, query):
+    def sql(self, user, query, node=0):
         login = base64.b64encode(f"{user}:{user[0]}".encode()).decode()
         with contextlib.closing(http.client.HTTPConnection(
-                "127.0.0.1", self.cluster.running()[0].http_port, timeout=trio.WAIT_S)) as web:
+                "127.0.0.1", self.cluster.running()[node].http_port, timeout=trio.WAIT_S)) as web:
             web.request("POST", "/api/v1/sql", json.dumps({"sql": query}),
                         {"Authorization": f"Basic {login}", "Content-Type": "application/json"})
             response = web.getresponse()
@@ -67,6 +67,18 @@ class StreamQueriesTest(unittest.TestCase):
 
     def test_the_query_of_an_account(self):
         self.copy_across_failovers("alice", (1,))
+
+    def test_no_node_reports_a_pause_after_it_has_resumed_the_query(self):
+        def is_paused(node):
+            status, body = self.sql("gus", "SELECT state FROM sys.queries", node)
+            self.assertEqual(status, 200, body)
+            return b"paused" in body
+        self.copy_across_failovers("gus", ())
+        for node in range(3):
+            self.assertEqual(self.sql("gus", "ALTER SINK copying PAUSE", node)[0], 200)
+            self.assertTrue(is_paused(node))
+            self.assertEqual(self.sql("gus", "ALTER SINK copying RESUME", node)[0], 200)
+            self.assertFalse(is_paused(node))
 
 
 if __name__ == "__main__":

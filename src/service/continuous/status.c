@@ -290,8 +290,12 @@ static void task_refresh(struct continuous_task *task)
     int32_t node = continuous_status_node(task->query, task->index);
     bool is_current = node >= 0 && node == task->published.node;
     *status = task->published.status;
-    task->halt =
-        is_current && task->published.has_loss ? CONTINUOUS_HALT_LOSS : CONTINUOUS_HALT_NONE;
+    /* Each new definition restarts the task, so a halt under an older one is over. */
+    bool is_restarting = task->published.definition_offset < task->query->offset;
+    task->halt = is_current && !is_restarting && task->published.has_loss ? CONTINUOUS_HALT_LOSS
+                                                                          : CONTINUOUS_HALT_NONE;
+    if (is_restarting)
+        status->state = CONTINUOUS_STATE_STARTING;
     if (is_current)
         return;
     status->state = CONTINUOUS_STATE_STARTING;
