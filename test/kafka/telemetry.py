@@ -102,6 +102,10 @@ class TelemetryTest(case.ServerCase):
         connection.request("GET", "/metrics")
         return connection.getresponse().read().decode()
 
+    def test_a_pattern_that_could_not_be_matched_is_refused(self):
+        self.assertEqual(self.set("sub", "match", "client_id=(a)"), INVALID_CONFIG)
+        self.assertEqual(self.set("sub", "match", "client_id=a.*,client_software_name=b"), NONE)
+
     def test_subscriptions_have_settings(self):
         name = "sub"
         defaults = {"interval.ms": "300000", "metrics": "", "match": ""}

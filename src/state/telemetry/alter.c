@@ -165,6 +165,18 @@ enum err telemetry_alter_build(struct core *core, struct broker_settings_alter *
     return err;
 }
 
+enum err telemetry_alter_check_patterns(struct broker_settings_alter *alter)
+{
+    struct telemetry_work work = {.alter = alter};
+    enum err err = ERR_OK;
+    for (size_t i = 0; i < alter->change_count && !err; i++)
+        if (alter->changes[i].op == BROKER_SETTING_SET &&
+            slice_equal_text(alter->changes[i].name, "match"))
+            err = list_change(&work, TELEMETRY_MATCH, &alter->changes[i]);
+    work_deinit(&work);
+    return err;
+}
+
 static enum err rule_put(struct broker_table_change *change, const struct telemetry_rule *rule)
 {
     if (!rule->set)
