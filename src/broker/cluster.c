@@ -123,51 +123,21 @@ static struct topic_settings *settings_get(struct core *core, const struct clust
     return settings;
 }
 
-/* Adds the settings of a stream, if the topic is one. Returns NULL if out of memory. */
-static struct topic_settings *stream_add(struct broker *broker, const struct uuid *id,
-                                         struct topic_settings *take_settings)
+/* Returns a copy of the settings with these subjects, or NULL if out of memory. Versions with the
+ * same subjects share their binding, so listeners can detect an unchanged binding. */
+static struct topic_settings *settings_bind(struct core *core, const struct uuid *id,
+                                            struct topic_settings *take_settings,
+                                            struct slice subjects)
 {
-    struct broker_cluster_streams *streams = broker->cluster_changes.streams;
-    struct text config = {0}, subjects = {0};
-    struct diag diag;
-    if (!take_settings || !streams || !streams->find(streams, id, &config, &subjects))
-        return take_settings;
-    struct topic_settings *settings =
-        broker_topic_config_copy(take_settings, broker->cluster_defaults.version);
-    struct broker_setting_change change = {.value = slice_or_empty(text_slice(&subjects))};
-    if (settings && !config.failed && !subjects.failed &&
-        broker_binding_change(&settings->binding, &change, &diag) != ERR_NO_MEMORY) {
-        broker_stream_config_unref(settings->stream_config);
-        settings->stream_config = broker_stream_config_new(text_slice(&config));
-        settings->log.async = settings->log.remote = false;
-    }
-    text_deinit(&config);
-    text_deinit(&subjects);
-    broker_topic_config_unref(take_settings);
-    if (settings && settings->stream_config)
-        return settings;
-    broker_topic_config_unref(settings);
-    return NULL;
-}
-
-/* Adds the subjects of a topic that is not a stream. Versions with the same subjects share their
- * binding, so listeners can detect an unchanged binding. Returns NULL if out of memory. */
-static struct topic_settings *subjects_add(struct core *core, const struct uuid *id,
-                                           struct topic_settings *take_settings)
-{
-    const struct owner *owner = broker_owner_of(core);
     const struct broker_topic *old = broker_topic_view_find_id(&broker_core(core)->cluster, id);
-    struct broker_setting_change change = {
-        .value = owner->cluster_subjects ? owner->cluster_subjects(core, id) : SLICE_NULL};
-    if (!take_settings || take_settings->stream_config || !change.value.data)
-        return take_settings;
+    struct broker_setting_change change = {.value = subjects};
     struct topic_settings *settings =
         broker_topic_config_copy(take_settings, broker_of(core)->cluster_defaults.version);
     broker_topic_config_unref(take_settings);
     if (!settings)
         return NULL;
     settings->log.async = false;
-    if (old && old->binding && slice_equal_text(change.value, old->binding->text)) {
+    if (old && old->binding && slice_equal_text(subjects, old->binding->text)) {
         settings->binding = broker_binding_ref(broker_topic_version_of(old)->settings->binding);
     } else if (broker_binding_change(&settings->binding, &change, NULL) == ERR_NO_MEMORY) {
         broker_topic_config_unref(settings);
@@ -176,13 +146,52 @@ static struct topic_settings *subjects_add(struct core *core, const struct uuid 
     return settings;
 }
 
+/* Adds the settings of a stream, if the topic is one. Returns NULL if out of memory. */
+static struct topic_settings *stream_add(struct core *core, const struct uuid *id,
+                                         struct topic_settings *take_settings)
+{
+    struct broker_cluster_streams *streams = broker_of(core)->cluster_changes.streams;
+    struct broker_stream_config_found found = {0};
+    if (!take_settings || !streams || !streams->find(streams, id, &found))
+        return take_settings;
+    struct topic_settings *settings =
+        settings_bind(core, id, take_settings, slice_or_empty(text_slice(&found.subjects)));
+    struct broker_stream_config *stream_config =
+        settings && !found.config.failed && !found.subjects.failed
+            ? broker_stream_config_new(text_slice(&found.config))
+            : NULL;
+    text_deinit(&found.config);
+    text_deinit(&found.subjects);
+    if (!stream_config) {
+        broker_topic_config_unref(settings);
+        return NULL;
+    }
+    stream_config->phase = found.phase;
+    broker_stream_config_unref(settings->stream_config);
+    settings->stream_config = stream_config;
+    settings->log.remote = false;
+    return settings;
+}
+
+/* Adds the subjects of a topic that is not a stream. Returns NULL if out of memory. */
+static struct topic_settings *subjects_add(struct core *core, const struct uuid *id,
+                                           struct topic_settings *take_settings)
+{
+    const struct owner *owner = broker_owner_of(core);
+    struct slice subjects =
+        owner->cluster_subjects ? owner->cluster_subjects(core, id) : SLICE_NULL;
+    if (!take_settings || take_settings->stream_config || !subjects.data)
+        return take_settings;
+    return settings_bind(core, id, take_settings, subjects);
+}
+
 /* Returns NULL if out of memory. */
 static const struct broker_topic *topic_build(struct core *core, const struct cluster_image *image,
                                               const struct uuid *id, struct slice name)
 {
     struct broker *broker = broker_core(core)->broker;
     struct topic_settings *settings =
-        subjects_add(core, id, stream_add(broker, id, settings_get(core, image, id, name)));
+        subjects_add(core, id, stream_add(core, id, settings_get(core, image, id, name)));
     struct topic_version_options options = {
         .broker = broker,
         .id = *id,

@@ -4,6 +4,7 @@
 
 #include "broker/broker.h"
 
+struct broker_stream_config_found;
 struct cluster;
 struct cluster_image;
 struct cluster_ops;
@@ -37,9 +38,9 @@ bool broker_cluster_is_new(const struct core *core);
 /* The controllers do not store the settings nats.stream and nats.subjects. This supplies them for
  * the topics of the cluster's streams. */
 struct broker_cluster_streams {
-    /* Appends the two values. Returns false if the topic is no stream. */
+    /* Fills in a zeroed struct. Returns false if the topic is no stream. */
     bool (*find)(struct broker_cluster_streams *streams, const struct uuid *topic_id,
-                 struct text *out_config, struct text *out_subjects);
+                 struct broker_stream_config_found *out);
 };
 /* Sets the source of these settings, or with NULL removes it. Core 0 only. */
 void broker_cluster_streams_set(struct core *core, struct broker_cluster_streams *streams);

@@ -11,6 +11,7 @@ struct broker_stream_config *broker_stream_config_new(struct slice text)
     if (!stream_config)
         return NULL;
     atomic_init(&stream_config->refs, 1);
+    stream_config->phase = BROKER_STREAM_CONFIG_SERVING;
     stream_config->size = text.size;
     memcpy(stream_config->text, text.data, text.size);
     stream_config->text[text.size] = 0;

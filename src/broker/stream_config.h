@@ -4,6 +4,7 @@
 
 #include "lib/base/err.h"
 #include "lib/base/slice.h"
+#include "lib/base/text.h"
 
 /* The topic setting that holds the string. Clients can read it; only the stream hook can change it
  * (is_from_hook). A topic with this setting is a stream: it has one partition, and the hook decides
@@ -11,11 +12,26 @@
 #define BROKER_STREAM_CONFIG_NAME     "nats.stream"
 #define BROKER_STREAM_CONFIG_SIZE_MAX 65535
 
+/* A cluster creates the topic of a stream first, so the topic has versions without the stream. */
+enum broker_stream_config_phase {
+    BROKER_STREAM_CONFIG_SERVING,
+    BROKER_STREAM_CONFIG_NEW,       /* the topic has just been created for the stream */
+    BROKER_STREAM_CONFIG_RESTORING, /* the records that are appended now are old ones */
+};
+
 /* Immutable and reference counted. */
 struct broker_stream_config {
     _Atomic uint32_t refs;
+    enum broker_stream_config_phase phase;
     size_t size;
     char text[]; /* NUL-terminated */
+};
+
+/* What JetStream knows about a cluster's topic; see broker_cluster_streams. */
+struct broker_stream_config_found {
+    struct text config;   /* nats.stream */
+    struct text subjects; /* nats.subjects */
+    enum broker_stream_config_phase phase;
 };
 
 /* Returns NULL if out of memory. */

@@ -7,12 +7,14 @@ import json
 import os
 import pathlib
 import subprocess
+import time
 import unittest
 
 import placed
 import trio
 
 from lib import api
+from lib import batch
 from lib import leatd
 from lib import raw
 from lib import transactional
@@ -169,6 +171,31 @@ class Joins(placed.Case):
         self.assertEqual(len(before[0]), 2)
         self.assertEqual(streams.see_by(self.client(2))["T"]["messages"], before[1])
         trio.until(lambda: records(self.cluster.leader("T").port) == before[0])
+
+    def test_subscribers_do_not_get_the_moved_records_again(self):
+        def produce(port, value):
+            with raw.Client(port) as client:
+                records = batch.build([(b"T", value, ())], int(time.time() * 1000))
+                return client.produce("T", 0, records)[0]
+
+        def fill(single):
+            with contextlib.closing(placed.Client(single.start().nats_port)) as client:
+                client.create("T")
+            self.assertEqual(produce(single.port, b"old"), 0)
+
+        def has_arrived():
+            produce(self.cluster.leader("T").port, b"new")
+            for client, values in got.items():
+                values.extend(each.data for each in client.settle())
+            return all(got.values())
+        self.grow(fill)
+        got = {self.client(node): [] for node in self.cluster}
+        for client in got:
+            client.subscribe("T")
+            client.settle()
+        self.join("--replicas", "3")
+        trio.until(has_arrived, lambda: got)
+        self.assertEqual([values[0] for values in got.values()], [b"new"] * 3)
 
     def test_a_taken_name_leaves_the_local_stream_in_service(self):
         self.grow(self.fill_orders)

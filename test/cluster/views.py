@@ -83,6 +83,25 @@ class ViewsTest(unittest.TestCase):
         self.assertEqual(self.take(reader, 2), [(3, b"c"), (4, b"d")])
         self.assertEqual(self.member.stop(), 0, self.member.tail())
 
+    def test_a_fetch_for_an_earlier_subscriber_brings_the_next_one_nothing(self):
+        def held_fetch(request):
+            asked.set()
+            self.leader.changed.wait_for(released.is_set)
+            return fetch(request)
+        asked, released = threading.Event(), threading.Event()
+        fetch, self.leader.on_fetch = self.leader.on_fetch, held_fetch
+        self.controller.assign(1, 2)
+        self.start()
+        earlier = self.client("kafka.assigned.0")
+        self.assertTrue(asked.wait(20 * leatd.SLOWER))
+        earlier.send(b"UNSUB 1\r\n")
+        self.assertEqual(earlier.flush(), b"")
+        self.leader.write(b"old")
+        reader = self.client("kafka.assigned.0")
+        released.set()
+        self.leader.write(b"new")
+        self.assertEqual(self.take(reader), [(1, b"new")])
+
     def test_what_may_have_been_written_is_written_once(self):
         self.controller.assign(1, 2)
         self.start()

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "cluster/metadata/image.h"
 #include "jetstream/config/overlap.h"
@@ -146,15 +147,20 @@ jetstream_directory_node_named(const struct jetstream_directory *directory, stru
 }
 
 static bool find_settings(struct broker_cluster_streams *streams, const struct uuid *topic_id,
-                          struct text *out_config, struct text *out_subjects)
+                          struct broker_stream_config_found *out)
 {
     const struct jetstream_directory_stream *stream = jetstream_directory_find_topic(
         CONTAINER_OF(streams, struct jetstream_directory, topics), topic_id);
     if (!stream)
         return false;
-    text_add(out_config, stream->entry->config_json);
-    if (!broker_topic_name_is_hidden(stream->entry->topic))
-        (void)jetstream_reserved_bind(stream->entry->config, out_subjects);
+    const struct jetstream_entry *entry = stream->entry;
+    text_add(&out->config, entry->config_json);
+    if (!broker_topic_name_is_hidden(entry->topic))
+        (void)jetstream_reserved_bind(entry->config, &out->subjects);
+    if (entry->state == JETSTREAM_ENTRY_CREATING && entry->restore_seq > 0)
+        out->phase = BROKER_STREAM_CONFIG_RESTORING;
+    else if (jetstream_state_row(stream)->has_new_topic)
+        out->phase = BROKER_STREAM_CONFIG_NEW;
     return true;
 }
 
@@ -272,9 +278,12 @@ static void row_put(struct jetstream_directory *directory, const struct jetstrea
     const struct jetstream_entry *before = row->stream.entry;
     row->stream.entry = take_entry;
     row->is_sent = false;
+    row->has_new_topic = directory->is_loaded && before && uuid_is_zero(&before->topic_id) &&
+                         take_entry->state == JETSTREAM_ENTRY_CREATING;
     row_link(directory, row);
     (void)row_read_members(directory, row);
-    if (!before || before->version != take_entry->version || uuid_is_zero(&before->topic_id))
+    if (!before || before->version != take_entry->version || uuid_is_zero(&before->topic_id) ||
+        before->state == JETSTREAM_ENTRY_CREATING)
         broker_cluster_stream_changed(directory->js->core, &take_entry->topic_id);
     notify_stream(directory, row, before);
     jetstream_entry_unref(before);

@@ -18,6 +18,7 @@ struct jetstream_row {
     struct jetstream_row_claim *claims;
     struct budget_overhead overhead;
     bool has_quorum;
+    bool has_new_topic; /* the last change of the entry has named the topic that it waited for */
     /* The following members matter only at the meta leader. */
     struct list due;             /* in one of the lists of struct jetstream_meta */
     struct list waits;           /* struct jetstream_meta_wait */

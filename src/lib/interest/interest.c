@@ -317,41 +317,62 @@ uint32_t interest_remote_get(const struct interest *interest, uint32_t core, str
     return other ? other->count : 0;
 }
 
-static bool wants_below(const struct interest *interest, const struct interest_node *node,
+struct wanting {
+    const struct interest *interest;
+    interest_counts_fn counts; /* NULL: every subscription counts */
+};
+
+static bool wants_below(const struct wanting *wanting, const struct interest_node *node,
                         struct slice filter);
 
+/* Whether a subscription that counts has the filter which ends at the link. */
+static bool wants_here(const struct wanting *wanting, const struct interest_link *link)
+{
+    if (link->form != INTEREST_NODE)
+        return link->form == INTEREST_FAR || !wanting->counts ||
+               wanting->counts(CONTAINER_OF(link, struct interest_sub, leaf));
+    const struct interest_node *node = interest_trie_node(link);
+    const struct interest_sub *sub = node->subs;
+    while (sub && wanting->counts && !wanting->counts(sub))
+        sub = sub->next;
+    return sub || node->others;
+}
+
 /* filter begins with the token that led to the link; NULL: nothing. */
-static bool wants_at(const struct interest *interest, const struct interest_link *link,
+static bool wants_at(const struct wanting *wanting, const struct interest_link *link,
                      struct slice filter)
 {
     struct slice token;
     if (!link)
         return false;
     if (link->form != INTEREST_NODE)
-        return subject_collide(interest_leaf_label(link), filter);
+        return subject_collide(interest_leaf_label(link), filter) && wants_here(wanting, link);
     (void)subject_token_next(&filter, &token);
-    return wants_below(interest, interest_trie_node(link), filter);
+    return wants_below(wanting, interest_trie_node(link), filter);
 }
 
 /* Nodes live only while something hangs on them, so to have children is to be wanted. */
-static bool wants_below(const struct interest *interest, const struct interest_node *node,
+static bool wants_below(const struct wanting *wanting, const struct interest_node *node,
                         struct slice filter)
 {
+    const struct interest *interest = wanting->interest;
     struct slice rest = filter;
     struct slice token;
     if (!subject_token_next(&rest, &token))
-        return node->subs || node->others;
+        return wants_here(wanting, &node->link);
     bool is_star = token.size == 1 && token.data[0] == '*';
     bool is_tail = token.size == 1 && token.data[0] == '>';
-    if (node->has_tail || ((is_star || is_tail) && node->literals > 0) ||
-        (is_tail && node->has_star))
+    if (((is_star || is_tail) && node->literals > 0) || (is_tail && node->has_star))
+        return true;
+    if (node->has_tail && wants_here(wanting, interest_trie_child(interest, node, INTEREST_TAIL,
+                                                                  SLICE_LITERAL(">"), 0)))
         return true;
     if (node->has_star &&
-        wants_at(interest,
-                 interest_trie_child(interest, node, INTEREST_STAR, SLICE_LITERAL("*"), 0), filter))
+        wants_at(wanting, interest_trie_child(interest, node, INTEREST_STAR, SLICE_LITERAL("*"), 0),
+                 filter))
         return true;
     return node->literals > 0 &&
-           wants_at(interest,
+           wants_at(wanting,
                     interest_trie_child(interest, node, INTEREST_LITERAL, token,
                                         interest_trie_hash(interest, token)),
                     filter);
@@ -359,7 +380,13 @@ static bool wants_below(const struct interest *interest, const struct interest_n
 
 bool interest_wants(const struct interest *interest, struct slice filter)
 {
-    return wants_below(interest, interest->root, filter);
+    return interest_wants_if(interest, filter, NULL);
+}
+
+bool interest_wants_if(const struct interest *interest, struct slice filter,
+                       interest_counts_fn counts)
+{
+    return wants_below(&(struct wanting){interest, counts}, interest->root, filter);
 }
 
 void interest_stats(const struct interest *interest, struct interest_stats *out)

@@ -186,6 +186,11 @@ void interest_tap_changed(struct interest *interest);
 /* Returns whether a subscription on any core may match a subject that matches the filter. False
  * positives are possible if a "*" in the filter stands for several tokens. */
 bool interest_wants(const struct interest *interest, struct slice filter);
+/* The same, but ignores this core's plain subscriptions for which counts returns false. Such a
+ * subscription is a false positive if it is narrower than a wildcard of the filter. */
+typedef bool (*interest_counts_fn)(const struct interest_sub *sub);
+bool interest_wants_if(const struct interest *interest, struct slice filter,
+                       interest_counts_fn counts);
 /* Keeps a match valid across interest_add(), interest_remove() and other matches. Subscriptions
  * that are removed meanwhile become NULL in the match. Each hold needs one release. */
 void interest_hold(struct interest *interest, const struct interest_match *match);

@@ -52,6 +52,39 @@ static void add_with_little(struct interest *interest, struct budget *budget,
     assert_int_equal(nodes_of(interest), nodes);
 }
 
+static bool is_public(const struct interest_sub *sub)
+{
+    return !sub->is_private;
+}
+
+/* The ignored subscription is a leaf at first, and in a node's list after the other has come. */
+static void test_wants_ignores_some(void **state)
+{
+    static const char *const FILTERS[] = {"a.b", "a.*", "a.>", "a.*.c", ">"};
+    struct interest *interest = new_interest();
+    for (size_t i = 0; i < COUNT_OF(FILTERS); i++) {
+        struct slice filter = slice_text(FILTERS[i]);
+        struct interest_sub ignored, counted;
+        interest_set(&ignored, filter, 0);
+        interest_set(&counted, filter, 0);
+        ignored.is_private = true;
+        assert_int_equal(interest_add(interest, &ignored), ERR_OK);
+        assert_true(interest_wants(interest, filter));
+        assert_false(interest_wants_if(interest, filter, is_public));
+        assert_int_equal(interest_add(interest, &counted), ERR_OK);
+        assert_true(interest_wants_if(interest, filter, is_public));
+        counted.is_private = true;
+        assert_false(interest_wants_if(interest, filter, is_public));
+        counted.is_private = false;
+        interest_remove(interest, &counted);
+        assert_int_equal(interest_remote_set(interest, 1, filter, SLICE_NULL, 1), ERR_OK);
+        assert_true(interest_wants_if(interest, filter, is_public));
+        assert_int_equal(interest_remote_set(interest, 1, filter, SLICE_NULL, 0), ERR_OK);
+        interest_remove(interest, &ignored);
+    }
+    interest_free(interest);
+}
+
 static void test_no_memory(void **state)
 {
     struct budget budget;
@@ -427,6 +460,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_refuses),
+        cmocka_unit_test(test_wants_ignores_some),
         cmocka_unit_test(test_no_memory),
         cmocka_unit_test(test_far_without_memory),
         cmocka_unit_test(test_held),

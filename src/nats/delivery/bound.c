@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "broker/stream_config.h"
 #include "lib/base/subject.h"
+#include "lib/bus/bus.h"
 #include "nats/delivery/leaves.h"
 #include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
@@ -108,14 +110,18 @@ static void changed(struct broker_topic_listener *listener, const struct broker_
     rebind(CONTAINER_OF(listener, struct nats_core, bound_listener), before, after, false);
 }
 
-/* JetStream takes the messages of a cluster's stream to its leader, so its subjects are omitted. */
+/* Returns -1 if the topic is not a stream. */
+static int phase_of(const struct broker_topic *topic)
+{
+    return topic->stream_config ? (int)topic->stream_config->phase : -1;
+}
+
 static void cluster_changed(struct broker_topic_listener *listener,
                             const struct broker_topic *before, const struct broker_topic *after)
 {
     struct nats_core *home = CONTAINER_OF(listener, struct nats_core, bound_cluster_listener);
-    before = before && before->stream_config ? NULL : before;
-    after = after && after->stream_config ? NULL : after;
-    bool is_same = before && after && before->binding && before->binding == after->binding;
+    bool is_same = before && after && before->binding && before->binding == after->binding &&
+                   phase_of(before) == phase_of(after);
     struct nats_bound *bound = is_same ? bound_of(home, before) : NULL;
     if (!bound) {
         rebind(home, before, after, true);
@@ -175,14 +181,28 @@ void *nats_bound_find(void *arg, struct slice subject)
     const struct interest_match *match;
     if (list_empty(&home->bounds) || is_excepted(home, subject) || !subject_is_literal(subject) ||
         subject.size > BROKER_SUBJECT_SIZE_MAX ||
-        interest_match(home->bound_interest, subject, &match) != ERR_OK || match->plain_count == 0)
+        interest_match(home->bound_interest, subject, &match) != ERR_OK)
         return NULL;
-    return CONTAINER_OF(match->plain[0], struct nats_bound_filter, interest)->bound;
+    /* JetStream takes the messages of a cluster's stream to its leader, and claims its subjects. */
+    for (uint32_t i = 0; i < match->plain_count; i++) {
+        struct nats_bound *bound =
+            CONTAINER_OF(match->plain[i], struct nats_bound_filter, interest)->bound;
+        if (!bound->is_in_cluster || !bound->topic->stream_config)
+            return bound;
+    }
+    return NULL;
+}
+
+/* Returns the number of filters on whose subjects the topic's new records are delivered. */
+static size_t delivered_count(const struct broker_topic *topic)
+{
+    bool is_restoring = phase_of(topic) == BROKER_STREAM_CONFIG_RESTORING;
+    return topic->binding && !is_restoring ? topic->binding->count : 0;
 }
 
 bool nats_bound_topic_collides(const struct broker_topic *topic, struct slice filter)
 {
-    for (size_t i = 0; topic->binding && i < topic->binding->count; i++)
+    for (size_t i = 0; i < delivered_count(topic); i++)
         if (subject_collide(topic->binding->filters[i], filter))
             return true;
     return false;
@@ -200,10 +220,17 @@ bool nats_bound_collides(struct nats_core *home, struct slice filter)
     return subject_set_next(&search, NULL) != NULL;
 }
 
+/* A stream subscribes to its own subjects, but takes no record from a log. */
+static bool takes_records(const struct interest_sub *matched)
+{
+    const struct nats_sub *sub = CONTAINER_OF(matched, struct nats_sub, interest);
+    return sub->conn || !sub->service->is_stream;
+}
+
 bool nats_bound_is_wanted(struct nats_core *home, const struct broker_topic *topic)
 {
-    for (size_t i = 0; topic->binding && i < topic->binding->count; i++)
-        if (interest_wants(home->global.interest, topic->binding->filters[i]))
+    for (size_t i = 0; i < delivered_count(topic); i++)
+        if (interest_wants_if(home->global.interest, topic->binding->filters[i], takes_records))
             return true;
     return false;
 }

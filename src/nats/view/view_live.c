@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "broker/cluster.h"
+#include "broker/stream_config.h"
 #include "lib/base/subject.h"
 #include "nats/delivery/bound.h"
 
@@ -96,12 +97,17 @@ static void wants_check(struct nats_live *live)
 
 /* --- readers that come and go ----------------------------------------------------------------- */
 
-static void reader_free(struct nats_live *live, struct nats_reader *reader)
+void nats_view_live_forget(struct nats_live *live, const struct nats_reader *reader)
 {
-    struct budget *budget = reactor_budget(core_reactor(live->home->core));
     struct slice key = slice_make(reader->key, sizeof(reader->key));
     if (map_get(&live->readers, key) == reader)
         (void)map_remove(&live->readers, key);
+}
+
+static void reader_free(struct nats_live *live, struct nats_reader *reader)
+{
+    struct budget *budget = reactor_budget(core_reactor(live->home->core));
+    nats_view_live_forget(live, reader);
     list_remove(&reader->all);
     list_remove(&reader->starting);
     broker_topic_unref(reader->topic);
@@ -462,6 +468,10 @@ void nats_view_live_rebound(struct nats *nats, const struct broker_topic *topic)
     struct nats_live *live = nats->live;
     if (!nats_view_shows(topic) || !nats_bound_is_wanted(live->home, topic))
         return;
+    if (topic->stream_config && topic->stream_config->phase == BROKER_STREAM_CONFIG_NEW) {
+        partitions_changed(live, NULL, topic, 0);
+        return;
+    }
     struct want *want = calloc(1, sizeof(*want));
     if (!want) {
         live->refused += topic->partition_count;

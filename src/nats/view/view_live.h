@@ -60,7 +60,8 @@ struct nats_reader {
     int64_t offset; /* of the next record to send; -1: start with the next append */
     bool has_started;
     bool is_ending; /* no subscription left, or the partition is deleted */
-    bool is_gone;   /* the partition is deleted */
+    bool is_gone; /* the partition is deleted, or another reader may have taken this one's place */
+    bool is_locating;
     bool is_watching;
     bool is_waiting;     /* until its core knows the interest of all others */
     bool is_refused;     /* the leader does not let this node read, which has been told */
@@ -95,6 +96,8 @@ void nats_view_reader_listening(struct nats_core *home);
 /* view_live.c, core 0: messages of readers. */
 void nats_view_live_started(struct core *core, struct core_message *message);
 void nats_view_live_returns(struct core *core, struct core_message *message);
+/* view_live.c, core 0: the partition's next subscriber gets a new reader. */
+void nats_view_live_forget(struct nats_live *live, const struct nats_reader *reader);
 
 enum nats_live_result {
     NATS_LIVE_MORE,   /* more records may follow */

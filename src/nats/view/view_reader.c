@@ -17,6 +17,7 @@
 #define LOCATE_NS_MAX UINT64_C(2000000000) /* so long a subscriber waits for a leader */
 
 static void reader_next(struct nats_core *home, struct nats_reader *reader);
+static void reader_tell_start(struct nats_core *home, struct nats_reader *reader);
 
 static bool is_matched(struct nats_core *home, const struct nats_reader *reader)
 {
@@ -59,7 +60,10 @@ static void reader_pause(struct nats_core *home, struct nats_reader *reader)
 static void reader_resumes(struct core *core, struct core_timer *timer)
 {
     struct nats_reader *reader = CONTAINER_OF(timer, struct nats_reader, timer);
-    reader_next(nats_state_of(core), reader);
+    if (reader->is_locating)
+        reader_tell_start(reader->home, reader); /* the leader does not respond */
+    else
+        reader_next(reader->home, reader);
 }
 
 static void reader_arrives(struct core *core, struct core_message *message)
@@ -105,17 +109,17 @@ static void reader_tell_start(struct nats_core *home, struct nats_reader *reader
 }
 
 /* Another leader comes soon, and may have records at once; a partition without one has none. */
-static bool is_worth_waiting(struct nats_reader *reader, enum err err)
+static bool is_worth_waiting(const struct nats_reader *reader, enum err err)
 {
     uint64_t now_ns = core_now_ns(reader->home->core);
-    if (reader->located_ns == 0)
-        reader->located_ns = now_ns;
     return err == ERR_MOVED && now_ns - reader->located_ns < LOCATE_NS_MAX;
 }
 
 static void reader_located(struct broker_call *call)
 {
     struct nats_reader *reader = CONTAINER_OF(call, struct nats_reader, state.call);
+    reader->is_locating = false;
+    core_timer_cancel(reader->home->core, &reader->timer);
     if (call->err && call->err != ERR_NOT_FOUND) {
         /* Nothing can be appended there: nobody need wait for it. */
         if (!reader->has_started && !is_worth_waiting(reader, call->err))
@@ -133,6 +137,11 @@ static void reader_located(struct broker_call *call)
 
 static void reader_locate(struct nats_core *home, struct nats_reader *reader)
 {
+    if (reader->located_ns == 0)
+        reader->located_ns = core_now_ns(home->core);
+    if (!reader->has_started && !partition_of(reader))
+        core_timer_set(home->core, &reader->timer, reader->located_ns + LOCATE_NS_MAX);
+    reader->is_locating = true;
     reader->state = (struct broker_partition_state){.call.done = reader_located};
     broker_topic_state(home->core, reader->topic, reader->partition, &reader->state);
 }
@@ -204,7 +213,8 @@ static void reader_got(struct broker_call *call)
         return;
     }
     reader->is_refused = false;
-    enum nats_live_result result = nats_view_send_batches(home, reader);
+    enum nats_live_result result =
+        reader->is_gone ? NATS_LIVE_NOBODY : nats_view_send_batches(home, reader);
     broker_read_release(&reader->read);
     reader->is_ending |= result == NATS_LIVE_NOBODY;
     if (result == NATS_LIVE_MORE)
@@ -325,6 +335,12 @@ static void reader_recheck(struct nats_core *home, struct nats_reader *reader)
     reader->is_ending = true;
     if (reader->is_watching)
         broker_watch_disarm(home->core, &reader->watch);
+    /* A fetch from another broker cannot be cancelled, and the next subscriber must not get the
+     * records that it returns: they may be older than its subscription. */
+    if (!partition_of(reader) && core_id(home->core) == 0) {
+        reader->is_gone = true;
+        nats_view_live_forget(home->nats->live, reader);
+    }
 }
 
 /* The list turns: those that come meanwhile are behind the others, those that go make it shorter.
