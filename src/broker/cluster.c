@@ -170,6 +170,9 @@ static struct topic_settings *stream_add(struct core *core, const struct uuid *i
     broker_stream_config_unref(settings->stream_config);
     settings->stream_config = stream_config;
     settings->log.remote = false;
+    /* The log keeps the controller's values, because the stream removes its messages itself. */
+    settings->config.retention_ms = found.retention_ms;
+    settings->config.retention_bytes = found.retention_bytes;
     return settings;
 }
 
@@ -262,6 +265,28 @@ void broker_cluster_stream_changed(struct core *core, const struct uuid *topic_i
         return;
     broker->cluster_changes.has_missed = true;
     broker_cluster_settings_changed(broker);
+}
+
+static void retain_serve(struct core *core, struct broker_call *call)
+{
+    struct broker_cluster_streams *streams = broker_of(core)->cluster_changes.streams;
+    const struct settings_version *defaults = broker_of(core)->cluster_defaults.version;
+    struct broker_stream_config_retain *retain =
+        CONTAINER_OF(call, struct broker_stream_config_retain, call);
+    if (!streams || !defaults) {
+        broker_call_finish(core, call, ERR_NOT_FOUND);
+        return;
+    }
+    if (retain->retention_ms == BROKER_STREAM_CONFIG_DEFAULT)
+        retain->retention_ms = defaults->values.log_retention_ms;
+    if (retain->retention_bytes == BROKER_STREAM_CONFIG_DEFAULT)
+        retain->retention_bytes = defaults->values.log_retention_bytes;
+    streams->retain(streams, retain);
+}
+
+void broker_cluster_stream_retain(struct core *core, struct broker_stream_config_retain *retain)
+{
+    broker_call_to_owner(core, &retain->call, retain_serve);
 }
 
 /* --- changed topics --------------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include "broker/broker.h"
 
 struct broker_stream_config_found;
+struct broker_stream_config_retain;
 struct cluster;
 struct cluster_image;
 struct cluster_ops;
@@ -38,14 +39,19 @@ bool broker_cluster_is_new(const struct core *core);
 /* The controllers do not store the settings nats.stream and nats.subjects. This supplies them for
  * the topics of the cluster's streams. */
 struct broker_cluster_streams {
-    /* Fills in a zeroed struct. Returns false if the topic is no stream. */
+    /* Fills in a zeroed struct. Returns false if the topic is not a stream. */
     bool (*find)(struct broker_cluster_streams *streams, const struct uuid *topic_id,
                  struct broker_stream_config_found *out);
+    /* Updates the stream, and ends the call with broker_call_finish(). */
+    void (*retain)(struct broker_cluster_streams *streams,
+                   struct broker_stream_config_retain *retain);
 };
 /* Sets the source of these settings, or with NULL removes it. Core 0 only. */
 void broker_cluster_streams_set(struct core *core, struct broker_cluster_streams *streams);
 /* Publishes a new version of the topic, after the result of find has changed. Core 0 only. */
 void broker_cluster_stream_changed(struct core *core, const struct uuid *topic_id);
+/* Changes the limits of a cluster's stream. Any core. */
+void broker_cluster_stream_retain(struct core *core, struct broker_stream_config_retain *retain);
 
 struct cluster_share;
 /* Sends a request to the share coordinator of a share group, which must be another broker; see

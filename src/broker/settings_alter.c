@@ -129,6 +129,31 @@ static enum err alter_topic_settings(struct core *core, const struct broker_topi
     return ERR_OK;
 }
 
+enum err broker_settings_check_stream(struct core *core, const struct broker_topic *topic,
+                                      struct broker_settings_alter *alter,
+                                      struct broker_stream_config_retain *out)
+{
+    struct topic_settings *settings;
+    enum err err = alter_topic_settings(core, topic, alter, &settings);
+    if (err)
+        return err;
+    for (size_t i = 0; i < alter->change_count; i++) {
+        /* Only core 0 has the defaults of the cluster. */
+        bool is_default = alter->changes[i].op == BROKER_SETTING_DELETE;
+        if (slice_equal_text(alter->changes[i].name, "retention.ms")) {
+            out->has_ms = true;
+            out->retention_ms =
+                is_default ? BROKER_STREAM_CONFIG_DEFAULT : settings->config.retention_ms;
+        } else if (slice_equal_text(alter->changes[i].name, "retention.bytes")) {
+            out->has_bytes = true;
+            out->retention_bytes =
+                is_default ? BROKER_STREAM_CONFIG_DEFAULT : settings->config.retention_bytes;
+        }
+    }
+    broker_topic_config_unref(settings);
+    return ERR_OK;
+}
+
 static enum err alter_topic(struct core *core, const struct broker_topic *topic,
                             struct broker_settings_alter *alter, bool *out_begun)
 {

@@ -2,9 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/call.h"
 #include "lib/base/err.h"
 #include "lib/base/slice.h"
 #include "lib/base/text.h"
+#include "lib/base/uuid.h"
 
 /* The topic setting that holds the string. Clients can read it; only the stream hook can change it
  * (is_from_hook). A topic with this setting is a stream: it has one partition, and the hook decides
@@ -27,12 +29,27 @@ struct broker_stream_config {
     char text[]; /* NUL-terminated */
 };
 
-/* What JetStream knows about a cluster's topic; see broker_cluster_streams. */
+/* The settings that a cluster's stream gives its topic; see broker_cluster_streams. */
 struct broker_stream_config_found {
     struct text config;   /* nats.stream */
     struct text subjects; /* nats.subjects */
     enum broker_stream_config_phase phase;
+    int64_t retention_ms; /* max_age and max_bytes; -1 if there is no limit */
+    int64_t retention_bytes;
 };
+
+/* A change of retention.ms or retention.bytes of a cluster stream's topic. The errors are
+ * ERR_INVALID, ERR_LIMIT (the meta leader has an earlier release), ERR_NOT_FOUND, ERR_NO_MEMORY,
+ * and ERR_TIMEOUT, after which the change may still take effect. call.diag may have a message. */
+struct broker_stream_config_retain {
+    struct broker_call call;
+    struct uuid topic_id;
+    bool has_ms;
+    bool has_bytes;
+    int64_t retention_ms; /* these two may be BROKER_STREAM_CONFIG_DEFAULT */
+    int64_t retention_bytes;
+};
+#define BROKER_STREAM_CONFIG_DEFAULT INT64_MIN /* the cluster's default for topics */
 
 /* Returns NULL if out of memory. */
 struct broker_stream_config *broker_stream_config_new(struct slice text);

@@ -17,6 +17,7 @@
 #include "jetstream/replica/barrier.h"
 #include "jetstream/restore.h"
 #include "jetstream/state.h"
+#include "jetstream/stream/account.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/transfer.h"
 #include "lib/base/subject.h"
@@ -98,15 +99,35 @@ void jetstream_api_restored(struct jetstream_account *account, const struct bus_
         request->is_restored = true;
 }
 
-bool jetstream_api_relay(struct jetstream_account *account, const struct bus_message *message,
-                         struct jetstream_question *question)
+void jetstream_api_relay(struct jetstream_question *question, const char *api)
 {
-    struct jetstream_request *request = enqueue(account, message);
-    if (!request)
-        return false;
-    request->is_cluster = true;
-    request->question = question;
-    return true;
+    struct text text = {0};
+    struct json_node *asked;
+    struct arena arena;
+    arena_init(&arena, 0);
+    struct jetstream_account *account = NULL;
+    if (json_parse(question->body, JSON_TREE_UNIQUE, &arena, &asked) == ERR_OK) {
+        account = jetstream_account_find(question->js, json_get_string(asked, "account"));
+        text_add_format(&text, PREFIX "%s", api);
+        text_add(&text, json_get_string(asked, "name"));
+    }
+    struct buf *buf = account && !text.failed ? buf_new(text.size + question->body.size) : NULL;
+    if (buf)
+        (void)slice_put(slice_put(buf->data, text_slice(&text)), question->body);
+    struct bus_message message = {
+        .subject = buf ? slice_make(buf->data, text.size) : SLICE_NULL,
+        .payload = {buf, (uint32_t)text.size, (uint32_t)question->body.size}};
+    struct jetstream_request *request = buf ? enqueue(account, &message) : NULL;
+    if (request) {
+        request->is_cluster = true;
+        request->question = question;
+    } else {
+        jetstream_ask_answer(question, account ? ERR_NO_MEMORY : ERR_NOT_FOUND);
+    }
+    if (buf)
+        buf_unref(buf);
+    text_deinit(&text);
+    arena_deinit(&arena);
 }
 
 /* --- responses -------------------------------------------------------------------------------- */

@@ -19,10 +19,9 @@ void jetstream_api_enqueue(struct jetstream_account *account, const struct bus_m
                            bool is_unavailable);
 /* Queues the STREAM.CREATE whose response ends a restore. */
 void jetstream_api_restored(struct jetstream_account *account, const struct bus_message *message);
-/* Queues a request whose response answers the question. Returns false if the queue is full. */
-NODISCARD bool jetstream_api_relay(struct jetstream_account *account,
-                                   const struct bus_message *message,
-                                   struct jetstream_question *question);
+/* Queues the question as a request, whose response answers it. api is a prefix from api.def. The
+ * body is a JSON object, which names the stream with the members "account" and "name". */
+void jetstream_api_relay(struct jetstream_question *question, const char *api);
 /* Task that handles the queued requests. */
 void jetstream_api_run(struct core *core, struct core_task *task);
 

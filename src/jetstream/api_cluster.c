@@ -19,6 +19,7 @@
 #include "jetstream/stream/account.h"
 #include "jetstream/stream/advisory.h"
 #include "jetstream/stream/reserved.h"
+#include "jetstream/topic_limits.h"
 #include "lib/bus/peers.h"
 
 #define CONFLICT_MS 2000
@@ -500,21 +501,24 @@ static void check_consumers(struct jetstream_call *call)
 
 static void decide_update(struct jetstream_call *call)
 {
-    const struct jetstream_row *row =
-        read_config(call, JETSTREAM_STREAM_UPDATE) ? jetstream_api_call_ready_row(call) : NULL;
+    bool is_of_topic = call->request->question != NULL;
+    const struct jetstream_row *row = is_of_topic || read_config(call, JETSTREAM_STREAM_UPDATE)
+                                          ? jetstream_api_call_ready_row(call)
+                                          : NULL;
     if (!row)
         return;
     struct jetstream_entry entry = *row->stream.entry;
     if (row->stream.leader < 0)
         jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_OFFLINE);
-    else if (jetstream_stream_config_may_change(entry.config, call->config, &call->error) &&
+    else if ((!is_of_topic || jetstream_topic_limits_read(call, &entry)) &&
+             jetstream_stream_config_may_change(entry.config, call->config, &call->error) &&
              is_known_to_all_nodes(call) &&
              jetstream_admit_check(call->request, call->config, &call->error) &&
              plan_replicas(call, row, &entry))
         entry.config_json = encode_config(call, entry.topic);
     if (call->error.error)
         jetstream_api_call_refuse(call);
-    else if (!call->is_checked)
+    else if (!call->is_checked && !is_of_topic)
         check_local_streams(call, check_consumers);
     else
         commit_update(call, &entry);

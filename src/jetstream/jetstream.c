@@ -33,6 +33,7 @@
 #include "jetstream/stream/state_store.h"
 #include "jetstream/stream/stream.h"
 #include "jetstream/survey.h"
+#include "jetstream/topic_limits.h"
 #include "lib/bus/peers.h"
 #include "lib/bus/refusal.h"
 #include "lib/os/zones.h"
@@ -493,6 +494,7 @@ static enum err front_open(struct jetstream *js)
         return err;
     jetstream_restore_cluster_open(js);
     jetstream_survey_open(js);
+    jetstream_topic_limits_open(js);
     return ERR_OK;
 }
 

@@ -158,28 +158,7 @@ void jetstream_restore_ready(struct jetstream_stream *stream)
 
 static void serve_join(struct jetstream_question *question)
 {
-    struct text text = {0};
-    struct json_node *asked;
-    struct arena arena;
-    arena_init(&arena, 0);
-    struct jetstream_account *account = NULL;
-    if (json_parse(question->body, JSON_TREE_UNIQUE, &arena, &asked) == ERR_OK) {
-        account = jetstream_account_find(question->js, json_get_string(asked, "account"));
-        text_add_text(&text, "$JS.API.STREAM.RESTORE.");
-        text_add(&text, json_get_string(asked, "name"));
-    }
-    struct buf *buf = account && !text.failed ? buf_new(text.size + question->body.size) : NULL;
-    if (buf)
-        (void)slice_put(slice_put(buf->data, text_slice(&text)), question->body);
-    struct bus_message message = {
-        .subject = buf ? slice_make(buf->data, text.size) : SLICE_NULL,
-        .payload = {buf, (uint32_t)text.size, (uint32_t)question->body.size}};
-    if (!buf || !jetstream_api_relay(account, &message, question))
-        jetstream_ask_answer(question, account ? ERR_NO_MEMORY : ERR_NOT_FOUND);
-    if (buf)
-        buf_unref(buf);
-    text_deinit(&text);
-    arena_deinit(&arena);
+    jetstream_api_relay(question, "STREAM.RESTORE.");
 }
 
 struct copy {

@@ -19,6 +19,7 @@
 #include "kafka/error.h"
 #include "kafka/routing_answers.h"
 #include "kafka/routing_settings.h"
+#include "kafka/routing_streams.h"
 #include "kafka/routing_subjects.h"
 #include "kafka/routing_topics.h"
 #include "kafka/sasl.h"
@@ -302,7 +303,6 @@ static void account_relay(struct route *route)
 static void forward_unless_refused(struct route *route)
 {
     struct kafka_request *request = route->request;
-    kafka_routing_streams_check(request, route->asked, route->settings);
     if (request->refusal) {
         kafka_handlers_find(request->frame.api->key)->handle(request);
     } else if (request->account) {
@@ -320,6 +320,7 @@ static void route_topics(struct kafka_request *request, int16_t code)
     if (!route)
         return;
     request->refusal = kafka_routing_topics_refusal(request, route->asked);
+    kafka_routing_streams_check(request, route->asked, NULL);
     if (request->refusal || kafka_routing_topics_omit_tier(request, &route->call, &route->refused))
         forward_unless_refused(route);
 }
@@ -341,6 +342,13 @@ static void node_handle(struct kafka_request *request, size_t here, size_t count
                              "the request mixes settings of this node and of the cluster");
 }
 
+static void settings_forward(struct cluster_call *call)
+{
+    struct route *route = CONTAINER_OF(call, struct route, call);
+    if (kafka_routing_settings_check(route->settings, call))
+        forward_unless_refused(route);
+}
+
 static void route_settings(struct kafka_request *request, int16_t code)
 {
     struct route *route = route_decode(request);
@@ -357,8 +365,11 @@ static void route_settings(struct kafka_request *request, int16_t code)
     route->settings = settings;
     /* Missing rights take precedence over invalid values. */
     request->refusal = kafka_routing_topics_settings_refusal(settings);
-    if (request->refusal || kafka_routing_settings_check(settings, &route->call))
+    kafka_routing_streams_check(request, route->asked, settings);
+    if (request->refusal)
         forward_unless_refused(route);
+    else
+        kafka_routing_streams_alter(settings, &route->call, settings_forward);
 }
 
 static void route_relay(struct kafka_request *request, int16_t code)

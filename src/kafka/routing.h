@@ -32,8 +32,8 @@ bool kafka_routing_create(struct kafka_request *request, const struct slice *nam
     "The request names the topic of a replicated JetStream stream, which has one partition and "   \
     "is configured through the JetStream API."
 /* Sets request->refusal if the decoded request would add partitions to the topic of a stream, or
- * change its settings. The code is POLICY_VIOLATION for an authorized client. settings is NULL
- * unless the request changes settings. */
+ * change a setting that JetStream owns. The code is POLICY_VIOLATION for an authorized client.
+ * settings is NULL unless the request changes settings. */
 void kafka_routing_streams_check(struct kafka_request *request, const void *asked,
                                  const struct kafka_settings *settings);
 /* Answers a decoded AlterPartitionReassignments that names a leaving node. Returns false for any

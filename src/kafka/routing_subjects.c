@@ -5,8 +5,11 @@
 // setting, after its own checks and without changing it, and the response gets the true reason.
 #include "kafka/routing_subjects.h"
 
+#include <stdio.h>
+
 #include "broker/cluster.h"
 #include "broker/registry/subjects.h"
+#include "broker/stream_config.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
 #include "kafka/error.h"
@@ -16,7 +19,9 @@
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
 
-#define CONFIG_TYPE_CODE_LIST 7
+#define CONFIG_TYPE_CODE_STRING 2
+#define CONFIG_TYPE_CODE_LONG   5
+#define CONFIG_TYPE_CODE_LIST   7
 
 struct kafka_routing_subjects {
     struct broker_registry_subjects alter;
@@ -314,46 +319,69 @@ void kafka_routing_subjects_answer(struct kafka_routing_subjects *subjects, void
 
 /* --- DescribeConfigs -------------------------------------------------------------------------- */
 
-static bool is_asked_for(const struct kafka_describe_configs_request *asked, struct slice topic)
+static bool is_asked_for(const struct kafka_describe_configs_request *asked, struct slice topic,
+                         const char *name)
 {
     for (size_t i = 0; i < asked->resources_count; i++) {
         const struct kafka_describe_configs_request_resource *one = &asked->resources[i];
         if (one->resource_type != KAFKA_RESOURCE_TOPIC || !slice_equal(one->resource_name, topic))
             continue;
         for (size_t j = 0; j < one->configuration_keys_count; j++)
-            if (slice_equal_text(one->configuration_keys[j], BROKER_BINDING_NAME))
+            if (slice_equal_text(one->configuration_keys[j], name))
                 return true;
         return one->configuration_keys_count == 0;
     }
     return false;
 }
 
-static void result_extend(const struct cluster_call *call, const struct broker_binding *binding,
-                          struct kafka_describe_configs_response_result *result)
+/* Adds a setting to the result, or replaces the controller's value. */
+static void result_put(const struct cluster_call *call,
+                       struct kafka_describe_configs_response_result *result, const char *name,
+                       const char *text, int8_t type)
 {
     const struct kafka_describe_configs_request *asked = call->asked;
+    if (result->error_code || !is_asked_for(asked, result->resource_name, name))
+        return;
     struct kafka_describe_configs_response_config *configs =
         arena_alloc_array(call->arena, result->configs_count + 1, sizeof(*configs));
     struct kafka_describe_configs_response_synonym *synonym =
         arena_alloc(call->arena, sizeof(*synonym));
-    struct slice value = arena_copy(call->arena, slice_text(binding->text));
+    struct slice value = arena_copy(call->arena, slice_text(text));
+    size_t count = 0;
     if (!configs || !synonym || !value.data) {
         result->error_code = kafka_error_of(ERR_NO_MEMORY);
         result->configs_count = 0;
         return;
     }
+    if (value.size > INT16_MAX) /* the limit of a string in the protocol */
+        value = SLICE_NULL;
     for (size_t i = 0; i < result->configs_count; i++)
-        configs[i] = result->configs[i];
-    *synonym = (struct kafka_describe_configs_response_synonym){SLICE_LITERAL(BROKER_BINDING_NAME),
-                                                                value, CONFIG_SOURCE_TOPIC};
-    configs[result->configs_count++] =
-        (struct kafka_describe_configs_response_config){.name = synonym->name,
-                                                        .value = value,
-                                                        .config_source = CONFIG_SOURCE_TOPIC,
-                                                        .synonyms = synonym,
-                                                        .synonyms_count = asked->include_synonyms,
-                                                        .config_type = CONFIG_TYPE_CODE_LIST};
+        if (!slice_equal_text(result->configs[i].name, name))
+            configs[count++] = result->configs[i];
+    *synonym = (struct kafka_describe_configs_response_synonym){slice_text(name), value,
+                                                                CONFIG_SOURCE_TOPIC};
+    configs[count++] = (struct kafka_describe_configs_response_config){
+        .name = synonym->name,
+        .value = value,
+        .read_only = strcmp(name, BROKER_STREAM_CONFIG_NAME) == 0,
+        .config_source = CONFIG_SOURCE_TOPIC,
+        .synonyms = synonym,
+        .synonyms_count = asked->include_synonyms,
+        .config_type = type};
     result->configs = configs;
+    result->configs_count = count;
+}
+
+static void stream_describe(const struct cluster_call *call, const struct broker_topic *topic,
+                            struct kafka_describe_configs_response_result *result)
+{
+    char number[24];
+    result_put(call, result, BROKER_STREAM_CONFIG_NAME, topic->stream_config->text,
+               CONFIG_TYPE_CODE_STRING);
+    (void)snprintf(number, sizeof(number), "%lld", (long long)topic->config->retention_ms);
+    result_put(call, result, "retention.ms", number, CONFIG_TYPE_CODE_LONG);
+    (void)snprintf(number, sizeof(number), "%lld", (long long)topic->config->retention_bytes);
+    result_put(call, result, "retention.bytes", number, CONFIG_TYPE_CODE_LONG);
 }
 
 void kafka_routing_subjects_describe(const struct kafka_request *request,
@@ -366,8 +394,9 @@ void kafka_routing_subjects_describe(const struct kafka_request *request,
             one->resource_type == KAFKA_RESOURCE_TOPIC && !one->error_code
                 ? broker_topic_find(request->core, BROKER_SCOPE_CLUSTER, one->resource_name)
                 : NULL;
-        if (topic && topic->binding && !topic->stream_config &&
-            is_asked_for(call->asked, topic->name))
-            result_extend(call, topic->binding, one);
+        if (topic && topic->binding)
+            result_put(call, one, BROKER_BINDING_NAME, topic->binding->text, CONFIG_TYPE_CODE_LIST);
+        if (topic && topic->stream_config)
+            stream_describe(call, topic, one);
     }
 }

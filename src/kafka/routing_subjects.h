@@ -14,6 +14,7 @@ bool kafka_routing_subjects_forward(struct kafka_request *request, struct cluste
                                     struct kafka_routing_subjects **out);
 /* Binds the subjects of the topics that the controller has accepted, and answers the request. */
 void kafka_routing_subjects_answer(struct kafka_routing_subjects *subjects, void *response);
-/* Adds the setting to the bound topics in the controller's response to DescribeConfigs. */
+/* Adds the setting to the bound topics in the controller's response to DescribeConfigs, and the
+ * configuration and the limits of a stream to its topic. */
 void kafka_routing_subjects_describe(const struct kafka_request *request,
                                      const struct cluster_call *call);

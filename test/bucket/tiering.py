@@ -16,7 +16,7 @@ from lib import sql
 from lib import tiered
 from lib import transactional
 
-INVALID_CONFIG, POLICY_VIOLATION, GROUP = 40, 44, 32
+INVALID_CONFIG, GROUP = 40, 32
 
 
 class TieringTest(sql.SqlCase):
@@ -162,7 +162,7 @@ class TieringTest(sql.SqlCase):
             error = client.api(f"STREAM.CREATE.{log.name}", {"name": log.name})["error"]
         self.assertIn("tiered storage", error["description"])
         code, message = self.raw().alter_topic("EVENTS", "remote.storage.enable", "true")
-        self.assertIn(code, (INVALID_CONFIG, POLICY_VIOLATION))  # a cluster refuses every change
+        self.assertEqual(code, INVALID_CONFIG)
         self.assertIn("JetStream stream", message)
 
 

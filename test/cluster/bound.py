@@ -1,6 +1,8 @@
 """Subjects that are bound to the topics of a cluster work through every node."""
 # SPDX-License-Identifier: Apache-2.0
 import concurrent.futures
+import json
+import re
 import time
 import unittest
 
@@ -10,7 +12,7 @@ import trio
 from lib import batch
 
 SETTING = "nats.subjects"
-TOPIC = 2
+TOPIC, BROKER = 2, 4
 SET, DELETE, APPEND, SUBTRACT = range(4)
 UNKNOWN_TOPIC, TOPIC_EXISTS, INVALID_CONFIG = 3, 36, 40
 
@@ -86,6 +88,90 @@ class BoundTest(placed.Case):
         for client, sid in zip(clients, sids):
             self.assertEqual(sorted(client.next(sid).data for _ in range(4)),
                              [b"kafka", b"nats 0", b"nats 1", b"nats 2"])
+
+    def test_the_records_of_a_stream_reach_each_subscriber_once_under_every_leader(self):
+        def expect(*values):
+            for client, sid in zip(clients, sids):
+                self.assertEqual(sorted(client.next(sid).data for _ in values), sorted(values))
+        clients = [self.client(node) for node in self.cluster]
+        sids = [client.subscribe("once.*") for client in clients]
+        members = [(client, client.subscribe("once.kafka", "group")) for client in clients]
+        for node in self.cluster:
+            trio.until(lambda node=node: all("once.*" in each.get("subscriptions_list", ())
+                                             for each in node.get("/routez?subs=1")["routes"]))
+        self.assertNotIn("error", clients[0].create("ONCE", subjects=["once.*"], num_replicas=3))
+        self.produce("ONCE", b"once.first", b"first")
+        expect(b"first")
+        for number in range(3):
+            clients[number].must("STREAM.LEADER.STEPDOWN.ONCE")
+            clients[number].settled("ONCE")
+            self.assertEqual(clients[number].store("once.nats", b"nats"), 2 * number + 2)
+            self.produce("ONCE", b"once.kafka", b"kafka")
+            expect(b"kafka", b"nats")
+        shared = []
+        trio.until(lambda: shared.extend((each.sid, each.data) for client, _ in members
+                                         for each in client.settle()) or len(shared) >= 3)
+        self.assertEqual(shared, [(members[0][1], b"kafka")] * 3)
+
+    def test_a_stream_is_fetched_only_for_subscribers(self):
+        def reads():
+            metrics = self.cluster.leader("QUIET").fetch("/metrics/kafka")[1].decode()
+            return int(re.search(r'totalfetchrequests_total\{topic="QUIET"\} (\d+)', metrics)[1])
+        client = self.client()
+        client.create("QUIET", subjects=["quiet.>"])
+        unread = reads()
+        for _ in range(5):
+            self.produce("QUIET", b"quiet.a", b"unread")
+            self.cluster.barrier()
+        self.assertEqual(reads(), unread)
+        sid = client.subscribe("quiet.a")
+        client.settle()
+        self.produce("QUIET", b"quiet.a", b"read")
+        self.assertEqual(client.next(sid).data, b"read")
+        self.assertGreater(reads(), unread)
+
+    def test_the_topic_of_a_stream_shows_and_changes_its_settings(self):
+        def change(**settings):
+            return self.alter("AGED", *({"name": name.replace("_", "."), "value": value}
+                                        for name, value in settings.items()))
+
+        def limits():
+            config = client.must("STREAM.INFO.AGED")["config"]
+            return (config["max_age"] // 10**6, config["max_bytes"],
+                    self.described("AGED", "retention.ms"),
+                    self.described("AGED", "retention.bytes"))
+        client = self.client()
+        client.create("AGED", subjects=["aged"], max_age=3600 * 10**9, num_replicas=3)
+        self.assertEqual((self.described("AGED"), limits()),
+                         ("aged", (3600_000, -1, "3600000", "-1")))
+        self.assertEqual(json.loads(self.described("AGED", "nats.stream"))["name"], "AGED")
+        self.assertEqual(change(retention_ms="90000", compression_type="gzip"), 0)
+        self.assertEqual(change(retention_bytes="50000"), 0)
+        changed = (90_000, 50_000, "90000", "50000")
+        self.assertEqual((limits(), self.described("AGED", "compression.type")), (changed, "gzip"))
+        self.assertEqual(self.setting("AGED", "retention.ms"), "-1")  # for the log itself
+        self.assertEqual(change(retention_ms="-1", cleanup_policy="compact"), INVALID_CONFIG)
+        self.assertEqual(change(retention_ms="soon"), INVALID_CONFIG)
+        (answer,) = placed.kafka(
+            self.cluster[1], "IncrementalAlterConfigs", validate_only=True, resources=[
+                {"resource_type": TOPIC, "resource_name": "AGED",
+                 "configs": [{"name": "retention.ms", "value": "-1"}]}])["responses"]
+        self.assertEqual((answer["error_code"], limits()), (0, changed))
+        placed.kafka(self.cluster[1], "IncrementalAlterConfigs", resources=[
+            {"resource_type": BROKER, "resource_name": "",
+             "configs": [{"name": "log.retention.ms", "value": "7200000"}]}])
+        self.cluster.barrier()
+        self.assertEqual(self.alter("AGED", {"name": "retention.ms", "config_operation": DELETE,
+                                             "value": None}), 0)
+        self.assertEqual(limits()[0], 7200_000)
+        client.must("STREAM.UPDATE.AGED", client.must("STREAM.INFO.AGED")["config"])
+        self.assertEqual(change(max_message_bytes="2000"), 0)
+        self.assert_error(client.request("aged", "x", [("Filler", "x" * 3000)]).json(), 10054)
+        # A new leader must be able to read the compressed messages and its side log.
+        self.assertEqual([client.store("aged") for _ in range(2)], [1, 2])
+        client.must("STREAM.MSG.DELETE.AGED", {"seq": 1})
+        client.must("STREAM.LEADER.STEPDOWN.AGED")
+        self.assertEqual(client.settled("AGED")["state"]["messages"], 1)
 
     def test_the_setting_is_changed_like_any_other(self):
         self.bind("changed", "c.1")

@@ -184,15 +184,16 @@ class FaultsTest(placed.Case):
                           ("retention.ms", "min.insync.replicas")], ["-1", "2"])
         self.cluster.ask("DeleteTopics", topics=[{"name": "wide"}])
 
-    def test_kafka_clients_can_delete_a_stream_but_not_change_it(self):
+    def test_kafka_clients_can_delete_a_stream_but_not_weaken_it(self):
         client, node = self.client(), self.cluster[2]
         client.create("C", num_replicas=3)
 
         def change(name, value):
             return {"resources": [{"resource_type": 2, "resource_name": "C",
                                    "configs": [{"name": name, "value": value}]}]}
-        for api in ("AlterConfigs", "IncrementalAlterConfigs"):
-            (answer,) = placed.kafka(node, api, **change("retention.ms", "1"))["responses"]
+        for api, name in (("AlterConfigs", "retention.ms"),
+                          ("IncrementalAlterConfigs", "min.insync.replicas")):
+            (answer,) = placed.kafka(node, api, **change(name, "1"))["responses"]
             self.assertEqual(answer["error_code"], POLICY_VIOLATION)
             self.assertIn("JetStream", answer["error_message"])
         (answer,) = placed.kafka(node, "CreatePartitions", topics=[

@@ -10,6 +10,7 @@ import shutil
 import time
 import unittest
 
+import placed
 import trio
 
 from lib import api
@@ -20,6 +21,7 @@ from lib import raw
 
 REGISTRY = "__leat_metadata"
 TOPIC_AUTHORIZATION_FAILED = 29
+INVALID_CONFIG = 40
 UNACCEPTABLE_CREDENTIAL = 93
 ACCOUNTS = """accounts {
     SHOP { users: [ { user: alice, password: a } ] }
@@ -42,9 +44,10 @@ def credential(name, password):
 
 class Case(unittest.TestCase):
     settings = ""
+    options = {"routes": False, "jetstream": False, "config": ACCOUNTS}
 
     def setUp(self):
-        self.cluster = trio.Trio(routes=False, jetstream=False, config=ACCOUNTS)
+        self.cluster = trio.Trio(**self.options)
         self.addCleanup(self.cluster.close)
         trio.show_on_failure(self, self.cluster)
         for node in self.cluster:
@@ -272,6 +275,37 @@ class SchemasTest(unittest.TestCase):
         self.cluster.kill(2, fence=False)
         self.assertEqual(self.name_of(1, known), "known")
         self.assertEqual(self.call(1, "/schemas/ids/99")[1]["error_code"], 50003)
+
+
+class StreamSettingsTest(Case):
+    settings = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+                "super.users=User:root;User:alice;User:ANONYMOUS\n")
+    options = {"config": """accounts {
+        SHOP { jetstream: { max_file: 1MB }, users: [ { user: alice, password: a } ] }
+    }
+    authorization { users: [ { user: root, password: r } ] }
+    kafka { anonymous: true, users { gus: g } }
+    """}
+
+    def nats(self, user):
+        return self.enterContext(contextlib.closing(placed.Client(
+            self.cluster[1].nats_port, timeout_s=trio.WAIT_S, **{"user": user, "pass": user[0]})))
+
+    def set_size(self, user, size):
+        return self.ask(2, user, "IncrementalAlterConfigs", resources=[
+            {"resource_type": 2, "resource_name": "S",
+             "configs": [{"name": "retention.bytes", "value": str(size)}]}]
+        )["responses"][0]["error_code"]
+
+    def test_the_retention_of_a_stream_needs_the_right_and_stays_within_the_account(self):
+        clients = [self.nats("alice"), self.nats("root")]
+        for client in clients:
+            client.must("STREAM.CREATE.S", {"name": "S"})
+        self.assertEqual([self.set_size("alice", 5000), self.set_size("alice", 1 << 30),
+                          self.set_size("gus", 6000)],
+                         [0, INVALID_CONFIG, TOPIC_AUTHORIZATION_FAILED])
+        self.assertEqual([each.must("STREAM.INFO.S")["config"]["max_bytes"] for each in clients],
+                         [5000, -1])
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@
 #include "jetstream/meta/state.h"
 #include "jetstream/stream/reserved.h"
 #include "lib/base/crc32c.h"
+#include "lib/base/units.h"
 
 struct jetstream_row_claim {
     struct subject_set_entry entry;
@@ -154,9 +155,12 @@ static bool find_settings(struct broker_cluster_streams *streams, const struct u
     if (!stream)
         return false;
     const struct jetstream_entry *entry = stream->entry;
+    int64_t age_ns = entry->config->max_age_ns;
     text_add(&out->config, entry->config_json);
     if (!broker_topic_name_is_hidden(entry->topic))
         (void)jetstream_reserved_bind(entry->config, &out->subjects);
+    out->retention_ms = age_ns > 0 ? MAX(age_ns / NS_PER_MS_SIGNED, INT64_C(1)) : -1;
+    out->retention_bytes = entry->config->max_bytes > 0 ? entry->config->max_bytes : -1;
     if (entry->state == JETSTREAM_ENTRY_CREATING && entry->restore_seq > 0)
         out->phase = BROKER_STREAM_CONFIG_RESTORING;
     else if (jetstream_state_row(stream)->has_new_topic)

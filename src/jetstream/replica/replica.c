@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "jetstream/copy/source_batch.h"
 #include "jetstream/delivery/dispatcher.h"
 #include "jetstream/delivery/dispatcher_record.h"
@@ -32,6 +33,7 @@ enum repair { REPAIR_NONE, REPAIR_INDEX, REPAIR_COPY, REPAIR_FAILED };
 struct jetstream_replicas {
     struct jetstream *js;
     struct broker_stream_listener terms;
+    struct broker_topic_listener topics;
     struct map slots;      /* by topic id */
     struct list listeners; /* struct jetstream_replica_listener */
     bool is_loaded;        /* jetstream_replica_loaded() has been called */
@@ -638,6 +640,20 @@ bool jetstream_replica_publish(struct jetstream_stream *stream, struct bus_messa
            jetstream_publish_receive(&subject.service, message);
 }
 
+/* A leader sizes its batches by the topic's settings. A version with another partition belongs to
+ * another term. */
+static void topic_changed(struct broker_topic_listener *listener, const struct broker_topic *before,
+                          const struct broker_topic *after)
+{
+    const struct jetstream *js = CONTAINER_OF(listener, struct jetstream_replicas, topics)->js;
+    struct jetstream_stream *stream = after ? jetstream_replica_stream(js, &after->id) : NULL;
+    if (!stream || broker_partition_at(after, 0) != broker_partition_at(stream->topic, 0))
+        return;
+    const struct broker_topic *old = stream->topic;
+    stream->topic = stream->place.topic = broker_topic_ref(after);
+    broker_topic_unref(old);
+}
+
 enum err jetstream_replica_open(struct jetstream *js)
 {
     struct jetstream_replicas *replicas = js->home.replicas = calloc(1, sizeof(*replicas));
@@ -649,6 +665,8 @@ enum err jetstream_replica_open(struct jetstream *js)
     map_init(&replicas->slots, core_random(js->core));
     list_init(&replicas->listeners);
     broker_stream_listen(js->core, &replicas->terms);
+    replicas->topics.changed = topic_changed;
+    broker_cluster_listen(js->core, &replicas->topics);
     return ERR_OK;
 }
 
@@ -674,6 +692,7 @@ void jetstream_replica_close(struct jetstream *js)
         slot_free(slot);
     }
     broker_stream_listen(js->core, NULL);
+    list_remove(&js->home.replicas->topics.node);
     map_deinit(&js->home.replicas->slots);
     free(js->home.replicas);
     js->home.replicas = NULL;
