@@ -19,7 +19,8 @@ HOME = pathlib.Path(__file__).resolve().parent / "hosted"
 
 
 def command(port):
-    return ["java", "-Xmx2g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=OFF",
+    return ["java", "-Xmx2g", "-XX:MetaspaceSize=128m", "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=OFF",
             "-cp", os.environ["LEAT_KAFKA_JARS"] + "/*", str(HOME / "Host.java"), str(port)]
 
 

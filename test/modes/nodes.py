@@ -42,7 +42,7 @@ COORDINATED = (("__consumer_offsets", "compact", "offsets.topic.num.partitions")
                ("__transaction_state", "compact", "transaction.state.log.num.partitions"),
                ("__share_group_state", "delete", "share.coordinator.state.topic.num.partitions"))
 PORT = re.compile(r"(?:(?<=\d:)|(?<=localhost:)|(?<=/:)|(?<=port: ))\d{4,5}\b")
-HTTP = re.compile(r"""(?m)^\s*http(?:_port)?\s*[:=]\s*["']?(?:[\d.]+:)?(\d+)""")
+HTTP = re.compile(r"""(?m)(?:^|,)\s*http(?:_port)?\s*[:=]\s*["']?(?:[\d.]+:)?(\d+)""")
 NATS_LISTEN = re.compile(r"""(?m)^\s*(listen: *["']?[\d.]+:|port:)""")
 KAFKA_LISTEN = re.compile(r"(?s)\bkafka *{.*\blisten(ers)?:")
 HTTP_IS_CLOSED = re.compile(r"(?m)^\s*(https\b|monitoring\s*\{\s*login)")
@@ -56,7 +56,8 @@ jetstream: enabled
 {http}
 kafka {{
   node.id: {node.id}
-  broker.session.timeout.ms: 6000
+  broker.session.timeout.ms: 9000
+  broker.heartbeat.interval.ms: 1000
   leat.replica.stall.time.max.ms: 30000
   leat.repair: "off"
   leat.repair.imbalance.percent: 1000
@@ -329,6 +330,8 @@ class Cluster:
 
     def wait_whole(self):
         def is_whole(node):
+            if node.controller.poll() is not None:
+                raise leatd.ServerError(f"the controller of node {node.id} has ended")
             report = node.report("?topics=1")
             return (report.get("state") == "running"
                     and [each["fenced"] for each in report["brokers"]] == [False] * len(NODES)

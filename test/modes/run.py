@@ -75,9 +75,8 @@ def run_chosen(script, names, templates_home):
 
 def choose(names):
     """Returns the scripts that the names select, the longest first."""
-    chosen = [script for script in lists.scripts() if not names
-              or any(lists.covers(name.partition(":")[0], script) for name in names)]
-    return sorted(chosen, key=lambda script: -(lists.TESTS / script).stat().st_size)
+    return [script for script in lists.scripts() if not names
+            or any(lists.covers(name.partition(":")[0], script) for name in names)]
 
 
 def main():

@@ -31,7 +31,9 @@ def record(outcome, name, details="", took_s=0.0):
 
 def shortened(text):
     lines = [line[:COLUMNS_SHOWN] for line in text.splitlines()]
-    return "\n".join(lines[:LINES_SHOWN] + ["..."] * (len(lines) > LINES_SHOWN))
+    if len(lines) > LINES_SHOWN:
+        lines[LINES_SHOWN // 2:-LINES_SHOWN // 2] = ["..."]
+    return "\n".join(lines)
 
 
 def started_count():

@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import kafka.server.ControllerServer;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
@@ -97,17 +98,18 @@ public class Host extends ThreadGroup implements Runnable {
     }
 
     private void serve(Properties settings) throws IOException, ReflectiveOperationException {
-        boolean isArranged = variable("LEAT_CONTROLLER_ARRANGED") != null;
-        if (isArranged) {
+        Arrangement arrangement = null;
+        if (variable("LEAT_CONTROLLER_ARRANGED") != null) {
+            arrangement = new Arrangement();
             settings.putAll(Arrangement.SETTINGS);
         }
         KafkaRaftServer server = new KafkaRaftServer(KafkaConfig.fromProps(settings, false),
-                Time.SYSTEM);
+                arrangement == null ? Time.SYSTEM : arrangement);
         try {
-            server.startup();
-            if (isArranged) {
-                Arrangement.install(server);
+            if (arrangement != null) {
+                arrangement.attach(server);
             }
+            server.startup();
             client.getInputStream().read();
         } finally {
             server.shutdown();
@@ -155,17 +157,25 @@ public class Host extends ThreadGroup implements Runnable {
  * Gives every new partition the three replicas of modes/nodes.py. The controller is the one place
  * that all creations pass, whichever client or protocol began them. Kafka has no setting for this.
  */
-class Arrangement {
-    /** No controller fails here, so only the first election has to be quick. */
+class Arrangement implements Time {
+    /**
+     * No controller fails here, so only the first election has to be quick. Empty records cost CPU
+     * time in every idle cluster, and JMX has one lock for all controllers of the JVM.
+     */
     static final Map<String, String> SETTINGS = Map.of(
-            "controller.quorum.election.timeout.ms", "200",
+            "controller.quorum.election.timeout.ms", "500",
             "controller.quorum.fetch.timeout.ms", "20000",
+            "metadata.max.idle.interval.ms", "0",
+            "metric.reporters", "",
+            "metrics.jmx.exclude", ".*",
             "num.io.threads", "2",
             "num.network.threads", "1");
 
     private static final List<Integer> LED = List.of(2, 3, 1), COORDINATED = List.of(3, 2, 1);
     private static final String COORDINATORS_TOPICS =
             "__(leat_metadata|consumer_offsets|transaction_state|share_group_state)";
+
+    private volatile ControllerServer starting;
 
     private static Field field(Object owner, String name) throws NoSuchFieldException {
         Field field = owner.getClass().getDeclaredField(name);
@@ -204,9 +214,45 @@ class Arrangement {
         }
     }
 
-    static void install(KafkaRaftServer raftServer) throws ReflectiveOperationException {
-        var server = (ControllerServer) ((Option<?>) field(raftServer, "controller")
-                .get(raftServer)).get();
+    void attach(KafkaRaftServer server) throws ReflectiveOperationException {
+        starting = (ControllerServer) ((Option<?>) field(server, "controller").get(server)).get();
+    }
+
+    /** Requests arrive before startup() returns, but their handlers read the clock first. */
+    @Override
+    public long nanoseconds() {
+        if (starting != null) {
+            synchronized (this) {
+                if (starting != null && starting.controllerApis() != null) {
+                    try {
+                        install(starting);
+                    } catch (ReflectiveOperationException error) {
+                        throw new IllegalStateException(error);
+                    }
+                    starting = null;
+                }
+            }
+        }
+        return Time.SYSTEM.nanoseconds();
+    }
+
+    @Override
+    public long milliseconds() {
+        return Time.SYSTEM.milliseconds();
+    }
+
+    @Override
+    public void sleep(long ms) {
+        Time.SYSTEM.sleep(ms);
+    }
+
+    @Override
+    public void waitObject(Object object, Supplier<Boolean> condition, long deadlineMs)
+            throws InterruptedException {
+        Time.SYSTEM.waitObject(object, condition, deadlineMs);
+    }
+
+    private static void install(ControllerServer server) throws ReflectiveOperationException {
         Controller controller = server.controller();
         Object brokers = field(controller, "clusterControl").get(controller);
         var placer = (ReplicaPlacer) field(brokers, "replicaPlacer").get(brokers);
