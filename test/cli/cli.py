@@ -133,7 +133,7 @@ class TopicsTest(command.CommandCase):
         self.assertIn(f'- topic: "{name}"\n', self.leat("--format", "yaml", "topic", "list"))
         line = next(line for line in self.leat("topic", "list").splitlines()
                     if line.startswith(name + " "))
-        self.assertEqual(line.split()[1:4], ["3", "1", "2"])
+        self.assertEqual(line.split()[1:4], ["3", str(leatd.BROKER_COUNT), "2"])
 
 
 class RecordsTest(command.CommandCase):

@@ -203,7 +203,8 @@ class AccountsTest(case.ServerCase):
         producer = confluent_kafka.Producer(self.options("ann"))
         producer.produce("adopted", "by kafka")
         producer.flush(TIMEOUT_S)
-        nats.must("STREAM.CREATE.adopted", {"name": "adopted", "subjects": ["adopted"]})
+        nats.must("STREAM.CREATE.adopted", {"name": "adopted", "subjects": ["adopted"],
+                                            "num_replicas": leatd.BROKER_COUNT})
         self.assertEqual(nats.must("STREAM.INFO.adopted")["state"]["messages"], 1)
 
     # --- every request type -------------------------------------------------------------------

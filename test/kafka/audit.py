@@ -79,8 +79,11 @@ class AuditTest(case.ServerCase):
         """Sends a request as admin; returns its audit events without the common fields."""
         answer = self.admin.ask(name, **fields)
         self.assertEqual(matrix.codes(answer) - {0}, set(), answer)
-        told = []
-        for event in self.mark():
+        told, events = [], self.mark()
+        if leatd.IS_FOUNDED and name in ("DeleteGroups", "DeleteRecords", "OffsetDelete"):
+            # Another node logs this event, so it may follow the marker.
+            events = events or case.eventually(self.mark, 60 * case.SLOWER)
+        for event in events:
             common = {key: event.pop(key) for key in
                       ("event", "api", "principal", "address", "client")}
             self.assertEqual(common, {"event": "change", "api": name, "principal": "User:admin",

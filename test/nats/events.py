@@ -84,7 +84,7 @@ kafka { anonymous: true }
 
     def test_sent_away(self):
         leaves = self.watch("$SYS.ACCOUNT.APP.DISCONNECT")
-        server = self.admin.request("$SYS.REQ.SERVER.PING.IDZ").json()["id"]
+        server = self.admin.info["server_id"]
         ann = self.client("ann", protocol=1)
         ann.settle()
         known = json.loads(ann.request("$SYS.REQ.ACCOUNT.PING.CONNZ", '{"auth":true}').data)

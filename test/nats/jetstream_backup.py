@@ -13,6 +13,7 @@ import unittest
 
 from lib import batch
 from lib import jetstream
+from lib import leatd
 
 BACKUPS = pathlib.Path(__file__).parent / "backups"
 PIECE = 1000
@@ -165,7 +166,9 @@ class Backup(jetstream.StreamCase):
         self.restore(client, about, packed)
         self.back_up(client, "ORDERS")
         seen = {}
-        while "STREAM.SNAPSHOT_COMPLETE.ORDERS" not in seen:
+        # In a cluster, the events come from several nodes.
+        while ("STREAM.SNAPSHOT_COMPLETE.ORDERS" not in seen
+               or (leatd.IS_FOUNDED and len(seen.get("API", ())) < 2)):
             event = client.next(events)
             seen.setdefault(event.subject.partition("ADVISORY.")[2], []).append(event.json())
         self.assertEqual([event["subject"] for event in seen.pop("API")],

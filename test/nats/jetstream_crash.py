@@ -11,6 +11,7 @@ import unittest
 
 from lib import case
 from lib import jetstream
+from lib import leatd
 from lib import seed
 
 KILLS = int(os.environ.get("LEAT_KILLS", "15"))
@@ -21,6 +22,11 @@ ACK_WAIT_NS = 10**9 * case.SLOWER
 DEADLINE_S = 60 * case.SLOWER
 # Client errors after a kill: connection reset, connection refused, EOF or timeout.
 LOST = (OSError, AssertionError)
+
+
+def is_in_doubt(answer):
+    """In a cluster, error 10008 means that the leader failed or changed during the publish."""
+    return leatd.IS_FOUNDED and answer.get("error", {}).get("err_code") == 10008
 
 
 class History:
@@ -121,6 +127,9 @@ class Publisher(Worker):
                 self.send_one(client, number)
                 continue
             answer = message.json()
+            if is_in_doubt(answer):
+                self.send_one(client, number)
+                continue
             if "error" in answer:
                 self.fault = answer
                 return
@@ -226,6 +235,9 @@ class KeyWriter(Worker):
                 if answer.status.startswith("503"):
                     break
                 answer = answer.json()
+                if is_in_doubt(answer):
+                    self.check(client, key)
+                    break
                 if "error" in answer:
                     self.fault = answer
                     return

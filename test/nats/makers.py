@@ -209,8 +209,9 @@ class MakersTest(unittest.TestCase):
                                                "allow_msg_schedules": True})
             maker.request("timed.plan", b"tick", [("Nats-Schedule", "@every 1s"),
                                                   ("Nats-Schedule-Target", "timed.tick")])
-        server.restart()
+        self.assertEqual(server.stop(), 0)
         count = site.asked.count(path)
+        server.start()
         self.assertTrue(case.eventually(lambda: site.asked.count(path) > count, TIMEOUT_S))
         with Token(self.port, user(USER), USER) as maker:
             self.assertTrue(case.eventually(lambda: maker.must(

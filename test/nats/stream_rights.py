@@ -71,7 +71,8 @@ class RightsCase(case.ServerCase):
     @staticmethod
     def create(client, name, **config):
         return client.api(f"STREAM.CREATE.{name}",
-                          {"name": name, "subjects": [f"{name}.>"], **config})
+                          {"name": name, "subjects": [f"{name}.>"],
+                           "num_replicas": leatd.BROKER_COUNT, **config})
 
     def assert_refused(self, answer, *words):
         for word in words:

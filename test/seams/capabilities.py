@@ -14,6 +14,7 @@ from lib import api
 from lib import batch
 from lib import case
 from lib import jetstream
+from lib import leatd
 from lib import transactional
 
 TIMEOUT_S = 30 * case.SLOWER
@@ -118,6 +119,7 @@ class Site:
     def add_stream(self, name, **config):
         if not config.keys() & {"mirror", "sources"}:
             config.setdefault("subjects", [f"{name}.>"])
+        config.setdefault("num_replicas", leatd.BROKER_COUNT)  # as an adopted topic has
         self.nats.must(f"STREAM.CREATE.{name}", {"name": name, **config})
 
     def publish(self, subject, body, *headers):

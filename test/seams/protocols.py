@@ -56,7 +56,8 @@ class ProtocolsTest(contexts.ContextCase):
         self.transact(topic, b"apple", b"committed", True)
         self.transact(topic, b"apple", b"aborted", False)
         producer = self.transact(topic, b"apple", b"open", None)
-        config = {"name": topic, "subjects": ["$KV.prices.>"], "allow_direct": True}
+        config = {"name": topic, "subjects": ["$KV.prices.>"], "allow_direct": True,
+                  "num_replicas": leatd.BROKER_COUNT}
         for limits in ({}, {"max_msgs_per_subject": 1}):
             answer = nats.api(f"STREAM.CREATE.{topic}", config | limits)
             self.assertIn("has an open transaction", answer["error"]["description"])
@@ -162,7 +163,8 @@ class AuthorizerTest(contexts.ContextCase):
         with server.site("boss") as boss, server.site("ann") as ann:
             boss.create("secret")
             boss.produce("secret", (b"key", b"value"))
-            answer = ann.nats.api("STREAM.CREATE.secret", {"name": "secret"})
+            answer = ann.nats.api("STREAM.CREATE.secret",
+                                  {"name": "secret", "num_replicas": leatd.BROKER_COUNT})
             self.assertIn("may not adopt", answer["error"]["description"])
             ann.add_stream("own")
             boss.add_stream("secret")
