@@ -46,11 +46,21 @@ def find(entries, name):
     return next((entry for entry in entries if covers(entry, name)), None)
 
 
-def tests_of(classes, name):
-    """Returns the methods of a class and of its base classes in the same script."""
-    found = {each.name for each in classes[name].body if isinstance(each, ast.FunctionDef)}
-    return found.union(*(tests_of(classes, base.id) for base in classes[name].bases
-                         if isinstance(base, ast.Name) and base.id in classes))
+@functools.cache
+def classes_of(path):
+    tree = ast.parse(path.read_text(encoding="utf-8"))
+    return {each.name: each for each in tree.body if isinstance(each, ast.ClassDef)}
+
+
+def tests_of(path, name):
+    """Returns the methods of a class and of its base classes in the same directory."""
+    if not path.exists() or not (tree := classes_of(path).get(name)):
+        return set()
+    found = {each.name for each in tree.body if isinstance(each, ast.FunctionDef)}
+    for base in tree.bases:
+        module, _, parent = ast.unparse(base).rpartition(".")
+        found |= tests_of(path.with_stem(module) if module else path, parent)
+    return found
 
 
 def exists(entry):
@@ -59,10 +69,9 @@ def exists(entry):
         return any(covers(entry, each) for each in scripts())
     if script not in scripts():
         return False
-    tree = ast.parse((TESTS / script).read_text(encoding="utf-8"))
-    classes = {each.name: each for each in tree.body if isinstance(each, ast.ClassDef)}
     name, _, method = test.partition(".")
-    return name in classes and (not method or method in tests_of(classes, name))
+    path = TESTS / script
+    return method in tests_of(path, name) if method else name in classes_of(path)
 
 
 def mistakes():

@@ -47,8 +47,9 @@ def run_script(script, names, templates_home):
         results = [json.loads(line) for line in outcomes]
         started = starts.read().count(b"\n")
     text = log.read_text(encoding="utf-8", errors="replace")
-    if code != 0:
-        results.append(("FAILED", script, f"The script ended with {code}:\n{text[-TEXT_MAX:]}"))
+    if code != 0 or not results:
+        results.append(("FAILED", script, f"The script ended with {code} after {len(results)} "
+                                          f"tests:\n{text[-TEXT_MAX:]}"))
     if (at := text.find("leatd crashed")) >= 0:
         results.append(("FAILED", script, text[at:at + TEXT_MAX]))
     shown = "".join(f"--- {outcome}: {name} (see {log})\n{details}\n"
