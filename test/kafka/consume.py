@@ -11,6 +11,7 @@ import confluent_kafka
 from lib import batch
 from lib import case
 from lib import flex
+from lib import leatd
 from lib import measure
 from lib import raw
 
@@ -234,7 +235,9 @@ class ConsumeTest(case.ServerCase):
         self.assertEqual(self.server.stop(), 0)
         measure.below(time.monotonic() - began, 10 * case.SLOWER, "seconds of the stop")
         # A stop that waited for the poll would close the connection without a response.
-        self.assertEqual(client.fetch_answer(client.receive()[1]), (0, 0, b""))
+        # A cluster's leader may first hand the partition over: NOT_LEADER_OR_FOLLOWER.
+        self.assertIn(client.fetch_answer(client.receive()[1]),
+                      [(0, 0, b""), (6, -1, b"")] if leatd.IS_FOUNDED else [(0, 0, b"")])
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ import continuous
 import pipelines
 
 from lib import case
+from lib import leatd
 
 COMPACT = {"cleanup.policy": "compact"}
 UNCHANGED = "__debezium_unavailable_value"
@@ -349,6 +350,7 @@ class RightsTest(ChangingCase):
         subprocess.run([os.environ["LEAT"], *arguments], check=True, capture_output=True, env={
             "LEAT_BOOTSTRAP": self.server.address, "LEAT_PROPERTIES": properties,
             "LEAT_HTTP": f"127.0.0.1:{self.http_port}"})
+        leatd.settle()
 
     def as_ana(self, function, *arguments):
         self.user = "ana"
