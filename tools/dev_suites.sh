@@ -39,8 +39,7 @@ Suites, which test/SUITES assigns to CI or to the rotation:
   iceberg-test [TEST]      Iceberg tables after 100 kills, read by pyiceberg, DuckDB and Iceberg's
                            Java library, which pip and Maven fetch; and their manual against MinIO.
                            TEST can be "sample", which is short and needs no Java
-  downgrade-test           the release 1f8cfcc7, built from git, on encrypted and plain directories,
-                           and f0a057f6 on MQTT sessions
+  downgrade-test           the releases 0.2 to 0.4, built from git, on this version's directories
   docs-test [TEST]         run all examples of the quick start and the task pages, with Go, Java,
                            Kafka, MinIO and nats-server; read masked records with Java and nats.go
   deploy-test [TEST]       lint the Dockerfile, the compose files and the Helm chart, and found a
@@ -259,17 +258,21 @@ docs_python() {
         PYTHONPATH="$root/test" PYTHONDONTWRITEBYTECODE=1 "$python" "$@")
 }
 
+# downgrade_to COMMIT SCRIPT [TEST...]
+downgrade_to() {
+    build_release "$1"
+    released="$root/build/$1/build/leatd" script="$root/test/$2"
+    shift 2
+    LEAT_RELEASED="$released" "$python" -B "$script" -v "$@"
+}
+
 run_downgrade_test() {
     provide talk
     build dev leatd leat
-    build_release 1f8cfcc7
-    LEAT_RELEASED="$root/build/1f8cfcc7/build/leatd" LEATD="$root/build/dev/leatd" \
-        LEAT="$root/build/dev/leat" PYTHONPATH="$root/test" \
-        "$python" -B "$root/test/upgrade/downgrade.py" -v DowngradeTest
-    build_release f0a057f6
-    LEAT_RELEASED="$root/build/f0a057f6/build/leatd" LEATD="$root/build/dev/leatd" \
-        LEAT="$root/build/dev/leat" PYTHONPATH="$root/test" \
-        "$python" -B "$root/test/upgrade/downgrade.py" -v MqttTest TieringTest
+    export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
+    downgrade_to 1f8cfcc7 upgrade/downgrade.py DowngradeTest
+    downgrade_to f0a057f6 upgrade/downgrade.py MqttTest TieringTest
+    downgrade_to 1ba827e1 upgrade/reverted.py
 }
 
 run_docs_test() {
