@@ -119,6 +119,8 @@ class BoundTest(placed.Case):
             return int(re.search(r'totalfetchrequests_total\{topic="QUIET"\} (\d+)', metrics)[1])
         client = self.client()
         client.create("QUIET", subjects=["quiet.>"])
+        # At an update, the stream's own subscription exists already.
+        self.assertNotIn("error", client.update("QUIET", subjects=["quiet.>", "calm"]))
         unread = reads()
         for _ in range(5):
             self.produce("QUIET", b"quiet.a", b"unread")
