@@ -402,6 +402,8 @@ class Cluster:
         case.eventually(lambda: len((report := leader.report("?topics=1"))["copies"])
                         >= report["replicas_here"], TIMEOUT_S)
         barrier.wait([leader], quorum["high_watermark"])
+        # Arrangement holds this request until the controller has applied its ACLs and tokens.
+        self.ask_controller("ListPartitionReassignments", lambda response: response, topics=[])
 
     def settle(self):
         with self.lock:

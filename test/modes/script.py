@@ -74,9 +74,14 @@ class Result(unittest.TestResult):
     def stopTest(self, test):
         super().stopTest(test)
         self.test = None
+        if sys.exc_info()[0] is KeyboardInterrupt:  # run.py's timeout
+            record("FAILED", name_of(test), "The test was interrupted.\n")
+            return
         failures, errors, skipped = self.before
         problems = self.failures[failures:] + self.errors[errors:]
-        if lists.find(lists.read("differences.txt"), name_of(test)):
+        differences = lists.read("differences.txt")
+        entry = lists.find(differences, name_of(test))
+        if entry and (problems or not differences[entry].startswith("Sometimes")):
             outcome = "difference" if problems else "PASSED, so remove it from differences.txt"
         elif problems:
             outcome = "FAILED"

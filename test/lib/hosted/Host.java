@@ -214,6 +214,13 @@ class Arrangement implements Time {
         }
     }
 
+    /** The loader applies ACLs and tokens after the response. The barrier waits for that here. */
+    private static void awaitLoader(Object loader) throws ReflectiveOperationException {
+        var wait = loader.getClass().getDeclaredMethod("waitForAllEventsToBeHandled");
+        wait.setAccessible(true);
+        wait.invoke(loader);
+    }
+
     void attach(KafkaRaftServer server) throws ReflectiveOperationException {
         starting = (ControllerServer) ((Option<?>) field(server, "controller").get(server)).get();
     }
@@ -269,6 +276,8 @@ class Arrangement implements Time {
                             } else if (method.getName().equals("registerBroker")) {
                                 endSession(brokers,
                                         ((BrokerRegistrationRequestData) arguments[1]).brokerId());
+                            } else if (method.getName().equals("listPartitionReassignments")) {
+                                awaitLoader(server.sharedServer().loader());
                             }
                             try {
                                 return method.invoke(controller, arguments);
