@@ -10,6 +10,7 @@ from lib import bucket
 from lib import case
 from lib import flex
 from lib import jetstream
+from lib import leatd
 from lib import masked
 from lib import share
 from lib import sql
@@ -159,7 +160,8 @@ class TieringTest(sql.SqlCase):
         self.assertEqual(self.alter(log, "cleanup.policy", "compact")[0], INVALID_CONFIG)
         with jetstream.Client(self.server.nats_port) as client:
             client.must("STREAM.CREATE.EVENTS", {"name": "EVENTS", "subjects": ["events"]})
-            error = client.api(f"STREAM.CREATE.{log.name}", {"name": log.name})["error"]
+            error = client.api(f"STREAM.CREATE.{log.name}", {
+                "name": log.name, "num_replicas": leatd.BROKER_COUNT})["error"]
         self.assertIn("tiered storage", error["description"])
         code, message = self.raw().alter_topic("EVENTS", "remote.storage.enable", "true")
         self.assertEqual(code, INVALID_CONFIG)

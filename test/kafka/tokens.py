@@ -186,6 +186,7 @@ class TokensTest(case.ServerCase):
                  "-X", f"sasl.username={user}", "-X", f"sasl.password={USERS[user]}"],
                 check=False, capture_output=True, text=True, timeout=60 * case.SLOWER)
             self.assertEqual(done.returncode, code, done.stderr)
+            leatd.settle()
             return done.stdout or done.stderr
 
         made = json.loads(leat("create", "bob", "--format", "json"))

@@ -400,8 +400,8 @@ class AclsTest(AclsCase):
         self.grant("admin", "eve", **acls)
         sid = admin.subscribe(source["consumer"]["deliver_subject"])
         admin.request(f"{origin}.x", "secret")
-        while (message := admin.next(sid)).status:  # skips heartbeats
-            continue
+        message = case.eventually(  # skips heartbeats
+            lambda: not (each := admin.next(sid)).status and each, TIMEOUT_S)
         self.assertEqual(message.data, b"secret")
         self.assertEqual(copies.contents(admin, origin), {2: "secret"})
         self.assertEqual(copies.contents(admin, own), {1: "shared"})
@@ -410,7 +410,8 @@ class AclsTest(AclsCase):
         for admin, user in self.PAIRS:
             origin, name = self.stream(admin), self.stream(admin)
             sender, client, mirror = self.dial(admin), self.dial(user), f"m{next(numbers)}"
-            config = {"name": name, "sources": [{"name": origin}]}
+            config = {"name": name, "sources": [{"name": origin}],
+                      "num_replicas": leatd.BROKER_COUNT}
             acls = {origin: [rights.READ], name: OWNER, mirror: OWNER}
             self.grant(admin, user, **acls)
             self.assert_refused(client.api(f"STREAM.UPDATE.{name}", config), "WRITE")
@@ -458,7 +459,8 @@ class AclsTest(AclsCase):
                 self.assert_refused(self.create(client, name, subjects=[subject], no_ack=True),
                                     subject, "ALTER on the cluster")
             self.assertNotIn("error", self.create(client, name))
-            config = {"name": name, "subjects": ["_INBOX.audit.>"]}
+            config = {"name": name, "subjects": ["_INBOX.audit.>"],
+                      "num_replicas": leatd.BROKER_COUNT}
             self.assert_refused(client.api(f"STREAM.UPDATE.{name}", config), "ALTER on the cluster")
             self.grant(admin, user, **{name: OWNER}, cluster=[rights.ALTER])
             client.must(f"STREAM.UPDATE.{name}", config)
