@@ -29,6 +29,9 @@ IDLE_COUNT = 5000
 DEADLINE_S = 60 * case.SLOWER
 LIST_TRANSACTIONS = 66
 SHARE_DESCRIBE, SHARE_FETCH, SHARE_OFFSETS = 77, 78, 90
+# A cluster executes AlterPartitionReassignments, UnregisterBroker, AddRaftVoter and
+# RemoveRaftVoter, which would take the leader away from the healthy client.
+REARRANGING = 45, 64, 80, 81
 INVALID_PATTERN = 128
 IMAGINED_ROUNDS = int(os.environ.get("LEAT_ROUNDS", "6"))
 SEED = int(os.environ.get("LEAT_SEED", "7"))
@@ -200,7 +203,7 @@ class GarbageTest(case.ServerCase):
         for _ in range(IMAGINED_ROUNDS):
             for key, (low, high) in self.raw().api_versions()[1].items():
                 data = imagination.frame(key, self.dice.randint(low, high))
-                if not data:
+                if not data or (case.leatd.IS_FOUNDED and key in REARRANGING):
                     continue
                 if key != raw.PRODUCE:  # which may want no answer
                     self.ask(data)

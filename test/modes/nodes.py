@@ -225,7 +225,8 @@ class Cluster:
         command, _ = with_option(command, ("--data",), folder / "data")
         if "nats-server" not in command:  # the default ports are those of the first node
             if "--nats-listen" not in command and not NATS_LISTEN.search(text):
-                command += leatd.QUIET
+                command += (["--nats-listen", f"127.0.0.1:{leatd.free_port()}"]
+                            if re.search(r"\bmqtt *{", text) else leatd.QUIET)  # MQTT needs one
             if "--listen" not in command and not KAFKA_LISTEN.search(text):
                 command += ["--listen", self.move_ports(node, "127.0.0.1:9092")]
         if "-m" in command:
