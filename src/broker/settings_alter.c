@@ -138,20 +138,33 @@ enum err broker_settings_check_stream(struct core *core, const struct broker_top
     if (err)
         return err;
     for (size_t i = 0; i < alter->change_count; i++) {
+        const struct broker_setting_change *change = &alter->changes[i];
         /* Only core 0 has the defaults of the cluster. */
-        bool is_default = alter->changes[i].op == BROKER_SETTING_DELETE;
-        if (slice_equal_text(alter->changes[i].name, "retention.ms")) {
+        bool is_default = change->op == BROKER_SETTING_DELETE;
+        if (slice_equal_text(change->name, "cleanup.policy") &&
+            (change->op != BROKER_SETTING_SET || !slice_equal_text(change->value, "delete"))) {
+            diag_set(&alter->call.diag, "the cleanup.policy of a stream must be set to delete");
+            err = ERR_INVALID;
+        } else if (slice_equal_text(change->name, "retention.ms")) {
             out->has_ms = true;
             out->retention_ms =
                 is_default ? BROKER_STREAM_CONFIG_DEFAULT : settings->config.retention_ms;
-        } else if (slice_equal_text(alter->changes[i].name, "retention.bytes")) {
+        } else if (slice_equal_text(change->name, "retention.bytes")) {
             out->has_bytes = true;
             out->retention_bytes =
                 is_default ? BROKER_STREAM_CONFIG_DEFAULT : settings->config.retention_bytes;
         }
     }
     broker_topic_config_unref(settings);
-    return ERR_OK;
+    /* The controller stores the other settings. If it refused them, the client would get an error
+     * although the stream may already have removed messages. */
+    size_t limit_count = (size_t)out->has_ms + out->has_bytes;
+    if (!err && limit_count > 0 && limit_count < alter->change_count) {
+        diag_set(&alter->call.diag, "change retention.ms and retention.bytes of a replicated "
+                                    "stream separately from its other settings");
+        err = ERR_INVALID;
+    }
+    return err;
 }
 
 static enum err alter_topic(struct core *core, const struct broker_topic *topic,

@@ -9,12 +9,14 @@
 #include <stdlib.h>
 
 #include "broker/stream_config.h"
+#include "jetstream/stream/account.h"
 #include "jetstream/stream/drain.h"
 #include "lib/base/units.h"
 
 #define QUESTION    "limits"
 #define ASK_MS      15000 /* the meta leader gives up earlier */
 #define UNAVAILABLE 10008
+#define AGE_NS_MIN  (100 * NS_PER_MS_SIGNED)
 
 /* --- at the client's node --------------------------------------------------------------------- */
 
@@ -116,6 +118,27 @@ static void retain_begin(struct broker_cluster_streams *streams,
 
 /* --- at the meta leader ----------------------------------------------------------------------- */
 
+/* Applies the rules of STREAM.UPDATE to the limits that the question names. */
+static void limits_check(struct jetstream_call *call, const struct json_node *asked)
+{
+    const struct jetstream_stream_config *config = call->config;
+    const struct bus_account *limits =
+        jetstream_account_limits(call->request->account, config->replicas);
+    int64_t bytes_max = config->storage == JETSTREAM_STORAGE_MEMORY ? limits->memory_stream_max
+                                                                    : limits->storage_stream_max;
+    bool has_bytes = json_get(asked, "max_bytes") != NULL;
+    if (config->sealed && config->max_age_ns > 0)
+        jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_SEALED);
+    else if (json_get(asked, "max_age") && config->max_age_ns > 0 &&
+             config->max_age_ns < AGE_NS_MIN)
+        jetstream_api_error_format(&call->error, JETSTREAM_ERROR_STREAM_INVALID_CONFIG,
+                                   "max age needs to be >= 100ms");
+    else if (has_bytes && limits->needs_stream_max && config->max_bytes <= 0)
+        jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_MAX_BYTES_REQUIRED);
+    else if (has_bytes && bytes_max > 0 && config->max_bytes > bytes_max)
+        jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_MAX_STREAM_BYTES_EXCEEDED);
+}
+
 bool jetstream_topic_limits_read(struct jetstream_call *call, const struct jetstream_entry *entry)
 {
     struct jetstream_request *request = call->request;
@@ -143,8 +166,8 @@ bool jetstream_topic_limits_read(struct jetstream_call *call, const struct jetst
         jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_NOT_FOUND);
     else if (config->run_as.data && !request->run_as.data)
         jetstream_api_error_set(&call->error, JETSTREAM_ERROR_INSUFFICIENT_RESOURCES);
-    else if (config->sealed && config->max_age_ns > 0)
-        jetstream_api_error_set(&call->error, JETSTREAM_ERROR_STREAM_SEALED);
+    else
+        limits_check(call, asked);
     return !call->error.error;
 }
 

@@ -13,7 +13,6 @@
 #include "kafka/settings.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
-#include "lib/base/map.h"
 #include "state/group/settings.h"
 #include "state/telemetry/telemetry.h"
 
@@ -41,47 +40,6 @@ static void alter_done(struct broker_call *call)
 }
 
 /* --- the request ------------------------------------------------------------------------------ */
-
-static size_t type_slot(int8_t type)
-{
-    switch (type) {
-    case KAFKA_RESOURCE_TOPIC:
-        return 1;
-    case KAFKA_RESOURCE_BROKER:
-        return 2;
-    case KAFKA_RESOURCE_LOGGER:
-        return 3;
-    case KAFKA_RESOURCE_METRICS:
-        return 4;
-    case KAFKA_RESOURCE_GROUP:
-        return 5;
-    default:
-        return 0;
-    }
-}
-
-/* What is named twice is refused: nobody could say which of the two holds. */
-static bool doubles_refuse(struct kafka_settings *state, struct core *core)
-{
-    struct map seen[6]; /* by type; those of no known type together */
-    bool ok = true;
-    for (size_t i = 0; i < COUNT_OF(seen); i++)
-        map_init(&seen[i], core_random(core));
-    for (size_t i = 0; i < state->count && ok; i++) {
-        struct kafka_settings_resource *one = &state->ones[i];
-        void *before = NULL;
-        ok = map_put(&seen[type_slot(one->type)], one->name, one, &before);
-        if (!before)
-            continue;
-        kafka_settings_refuse(one, KAFKA_INVALID_REQUEST,
-                              "Each resource must appear at most once.");
-        kafka_settings_refuse(before, KAFKA_INVALID_REQUEST,
-                              "Each resource must appear at most once.");
-    }
-    for (size_t i = 0; i < COUNT_OF(seen); i++)
-        map_deinit(&seen[i]);
-    return ok;
-}
 
 /* Done at once: the level is this server's alone, and forgotten when it stops. */
 static void logger_alter(struct kafka_request *request, struct kafka_settings_resource *one)
@@ -184,10 +142,6 @@ static void alter_start(struct kafka_request *request, const void *asked)
     if (!state)
         return;
     request->state = state;
-    if (!doubles_refuse(state, request->core)) {
-        kafka_request_reject_memory(request);
-        return;
-    }
     for (size_t i = 0; i < state->count; i++) {
         struct kafka_settings_resource *one = &state->ones[i];
         int16_t refused = request->refusal; /* routing.c may have refused the whole request */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kafka/settings.h"
 
+#include "kafka/configs.h"
 #include "kafka/error.h"
 #include "lib/base/map.h"
 #include "lib/wire/kafka_alter_configs.h"
@@ -77,6 +78,47 @@ static void changes_check(struct kafka_settings_resource *one)
     map_deinit(&seen);
 }
 
+static size_t type_slot(int8_t type)
+{
+    switch (type) {
+    case KAFKA_RESOURCE_TOPIC:
+        return 1;
+    case KAFKA_RESOURCE_BROKER:
+        return 2;
+    case KAFKA_RESOURCE_LOGGER:
+        return 3;
+    case KAFKA_RESOURCE_METRICS:
+        return 4;
+    case KAFKA_RESOURCE_GROUP:
+        return 5;
+    default:
+        return 0;
+    }
+}
+
+/* A resource that is named twice is refused, because the order of its changes is undefined. */
+static bool doubles_refuse(struct kafka_settings *state, struct core *core)
+{
+    struct map seen[6]; /* by type; those of no known type together */
+    bool ok = true;
+    for (size_t i = 0; i < COUNT_OF(seen); i++)
+        map_init(&seen[i], core_random(core));
+    for (size_t i = 0; i < state->count && ok; i++) {
+        struct kafka_settings_resource *one = &state->ones[i];
+        void *before = NULL;
+        ok = map_put(&seen[type_slot(one->type)], one->name, one, &before);
+        if (!before)
+            continue;
+        kafka_settings_refuse(one, KAFKA_INVALID_REQUEST,
+                              "Each resource must appear at most once.");
+        kafka_settings_refuse(before, KAFKA_INVALID_REQUEST,
+                              "Each resource must appear at most once.");
+    }
+    for (size_t i = 0; i < COUNT_OF(seen); i++)
+        map_deinit(&seen[i]);
+    return ok;
+}
+
 struct kafka_settings *kafka_settings_read(struct kafka_request *request, const void *asked)
 {
     const struct kafka_alter_configs_request *plain = asked;
@@ -98,7 +140,10 @@ struct kafka_settings *kafka_settings_read(struct kafka_request *request, const 
             return NULL;
         changes_check(&ones[i]);
     }
-    return settings;
+    if (doubles_refuse(settings, request->core))
+        return settings;
+    kafka_request_reject_memory(request);
+    return NULL;
 }
 
 /* --- the response ----------------------------------------------------------------------------- */

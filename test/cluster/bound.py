@@ -14,7 +14,7 @@ from lib import batch
 SETTING = "nats.subjects"
 TOPIC, BROKER = 2, 4
 SET, DELETE, APPEND, SUBTRACT = range(4)
-UNKNOWN_TOPIC, TOPIC_EXISTS, INVALID_CONFIG = 3, 36, 40
+UNKNOWN_TOPIC, TOPIC_EXISTS, INVALID_CONFIG, INVALID_REQUEST = 3, 36, 40, 42
 
 
 def new_topic(name, subjects, leader=2):
@@ -147,8 +147,8 @@ class BoundTest(placed.Case):
         self.assertEqual((self.described("AGED"), limits()),
                          ("aged", (3600_000, -1, "3600000", "-1")))
         self.assertEqual(json.loads(self.described("AGED", "nats.stream"))["name"], "AGED")
-        self.assertEqual(change(retention_ms="90000", compression_type="gzip"), 0)
-        self.assertEqual(change(retention_bytes="50000"), 0)
+        self.assertEqual(change(retention_ms="90000", retention_bytes="50000"), 0)
+        self.assertEqual(change(compression_type="gzip"), 0)
         changed = (90_000, 50_000, "90000", "50000")
         self.assertEqual((limits(), self.described("AGED", "compression.type")), (changed, "gzip"))
         self.assertEqual(self.setting("AGED", "retention.ms"), "-1")  # for the log itself
@@ -174,6 +174,38 @@ class BoundTest(placed.Case):
         client.must("STREAM.MSG.DELETE.AGED", {"seq": 1})
         client.must("STREAM.LEADER.STEPDOWN.AGED")
         self.assertEqual(client.settled("AGED")["state"]["messages"], 1)
+
+    def test_a_refused_change_leaves_the_retention_of_a_stream(self):
+        client = self.client()
+        client.create("KEPT", subjects=["kept"], num_replicas=3)
+        second = {"name": "retention.ms", "value": "1000"}
+        twice = [{"resource_type": TOPIC, "resource_name": "KEPT", "configs": [second]}] * 2
+        answer = placed.kafka(self.cluster[1], "IncrementalAlterConfigs", resources=twice)
+        self.assertEqual({each["error_code"] for each in answer["responses"]}, {INVALID_REQUEST})
+        for configs in ([second, {"name": "leat.durability", "value": "fsync"}],
+                        [{"name": "retention.ms", "value": "99"}],
+                        [{"name": "cleanup.policy", "config_operation": DELETE, "value": None}]):
+            with self.subTest(configs):
+                self.assertEqual(self.alter("KEPT", *configs), INVALID_CONFIG)
+        self.assertEqual(client.must("STREAM.INFO.KEPT")["config"]["max_age"], 0)
+
+    def test_a_running_reader_applies_new_subjects_to_its_next_record(self):
+        self.bind("renamed", "first.*")
+        for leaves, (old, new) in enumerate((("first", "second"), ("second", "third"))):
+            clients = [self.client(node) for node in self.cluster]
+            olds = [client.subscribe(f"{old}.a") for client in clients]
+            for client in clients:
+                client.settle()
+            self.assertEqual(self.change("renamed", SET, f"{new}.*"), 0)
+            news = [client.subscribe(f"{new}.a") for client in clients]
+            for client, sid in zip(clients, olds):
+                if leaves:
+                    client.unsubscribe(sid)
+                client.settle()
+            self.produce("renamed", f"{new}.a".encode(), new.encode())
+            for client, sid in zip(clients, news):
+                self.assertEqual(client.next(sid).data, new.encode())
+                client.unsubscribe(sid)
 
     def test_the_setting_is_changed_like_any_other(self):
         self.bind("changed", "c.1")

@@ -281,7 +281,8 @@ class StreamSettingsTest(Case):
     settings = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
                 "super.users=User:root;User:alice;User:ANONYMOUS\n")
     options = {"config": """accounts {
-        SHOP { jetstream: { max_file: 1MB }, users: [ { user: alice, password: a } ] }
+        SHOP { jetstream: { max_file: 1MB, disk_max_stream_bytes: 9000 }
+               users: [ { user: alice, password: a } ] }
     }
     authorization { users: [ { user: root, password: r } ] }
     kafka { anonymous: true, users { gus: g } }
@@ -302,8 +303,8 @@ class StreamSettingsTest(Case):
         for client in clients:
             client.must("STREAM.CREATE.S", {"name": "S"})
         self.assertEqual([self.set_size("alice", 5000), self.set_size("alice", 1 << 30),
-                          self.set_size("gus", 6000)],
-                         [0, INVALID_CONFIG, TOPIC_AUTHORIZATION_FAILED])
+                          self.set_size("alice", 9001), self.set_size("gus", 6000)],
+                         [0, INVALID_CONFIG, INVALID_CONFIG, TOPIC_AUTHORIZATION_FAILED])
         self.assertEqual([each.must("STREAM.INFO.S")["config"]["max_bytes"] for each in clients],
                          [5000, -1])
 
