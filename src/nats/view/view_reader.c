@@ -17,6 +17,7 @@
 #define LOCATE_NS_MAX UINT64_C(2000000000) /* so long a subscriber waits for a leader */
 
 static void reader_next(struct nats_core *home, struct nats_reader *reader);
+static void reader_renew(struct nats_core *home, struct nats_reader *reader);
 static void reader_tell_start(struct nats_core *home, struct nats_reader *reader);
 
 static bool is_matched(struct nats_core *home, const struct nats_reader *reader)
@@ -29,7 +30,10 @@ static bool is_matched(struct nats_core *home, const struct nats_reader *reader)
 
 bool nats_view_reader_is_wanted(struct nats_core *home, const struct nats_reader *reader)
 {
-    return is_matched(home, reader) || nats_bound_is_wanted(home, reader->topic);
+    /* The subjects may have changed since the reader began to wait. */
+    const struct broker_topic *now =
+        broker_topic_find_id(home->core, BROKER_SCOPE_BOTH, &reader->topic->id);
+    return is_matched(home, reader) || nats_bound_is_wanted(home, now ? now : reader->topic);
 }
 
 /* NULL: another broker of the cluster leads it. */
@@ -213,11 +217,13 @@ static void reader_got(struct broker_call *call)
         return;
     }
     reader->is_refused = false;
+    bool was_gone = reader->is_gone, was_local = partition_of(reader) != NULL;
+    reader_renew(home, reader);
     enum nats_live_result result =
-        reader->is_gone ? NATS_LIVE_NOBODY : nats_view_send_batches(home, reader);
+        was_gone ? NATS_LIVE_NOBODY : nats_view_send_batches(home, reader);
     broker_read_release(&reader->read);
     reader->is_ending |= result == NATS_LIVE_NOBODY;
-    if (result == NATS_LIVE_MORE)
+    if (result == NATS_LIVE_MORE && was_local == (partition_of(reader) != NULL))
         reader_read(home, reader);
     else if (result == NATS_LIVE_PAUSE)
         reader_pause(home, reader);
