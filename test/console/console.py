@@ -200,15 +200,22 @@ class Console(unittest.TestCase):
                               capture_output=True, text=True, timeout=TASKS_S, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
 
+    def browse(self, url, tasks):
+        done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER)],
+                              env=os.environ | {"LEAT_TASKS": tasks},
+                              capture_output=True, text=True, timeout=TASKS_S, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
+
+    def test_dates(self):
+        server, url = serve(self)
+        fill_times(server, url)
+        self.browse(url, "dates")
+
     def test_stored_bytes(self):
         """Resend, Hex, Download and Copy use the stored bytes, and no integer is rounded."""
         server, url = serve(self)
         sent = fill_odd(server, url)
-        fill_times(server, url)
-        done = subprocess.run(["node", FOLDER / "tasks.mjs", url, str(leatd.SLOWER)],
-                              env=os.environ | {"LEAT_TASKS": "storedBytes,largeIntegers,dates"},
-                              capture_output=True, text=True, timeout=TASKS_S, check=False)
-        self.assertEqual((done.returncode, done.stdout), (0, "fine\n"), done.stderr)
+        self.browse(url, "storedBytes,largeIntegers")
         consumer = confluent_kafka.Consumer({"bootstrap.servers": server.address, "group.id": "g"})
         self.addCleanup(consumer.close)
         consumer.assign([confluent_kafka.TopicPartition("odd", 4, 1)])
