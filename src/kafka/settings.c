@@ -99,7 +99,7 @@ static size_t type_slot(int8_t type)
 /* A resource that is named twice is refused, because the order of its changes is undefined. */
 static bool doubles_refuse(struct kafka_settings *state, struct core *core)
 {
-    struct map seen[6]; /* by type; those of no known type together */
+    struct map seen[6]; /* by type; unknown types share one */
     bool ok = true;
     for (size_t i = 0; i < COUNT_OF(seen); i++)
         map_init(&seen[i], core_random(core));
