@@ -21,7 +21,6 @@ endforeach()
 
 # The programs of the suites with one of these labels, so that a run builds no others.
 add_custom_target(programs_quick)
-add_custom_target(programs_ci)
 add_custom_target(programs_asan)
 
 # Replaces each @TARGET in the list with the target's file, and adds the target to `programs`.
