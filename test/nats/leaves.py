@@ -11,6 +11,7 @@ from lib import leaves
 from lib import nkey
 from lib import pki
 from lib import routes
+from lib import sites
 from lib.leaves import api
 from lib.leaves import ask
 from lib.leaves import domain
@@ -534,6 +535,36 @@ class Clusters(leaves.Case):
                               listens=True)
         middle.write(f"remotes: [{two.remote()}]", listens=True).start()
         until(lambda: "Loop detected" in one.log() + two.log() + middle.log(), "the loop stays")
+
+
+class LateInterest(leaves.Case):
+    def test_a_pull_request_may_reach_the_leader_before_the_subscription_of_its_hub(self):
+        site = sites.Cluster("site", None, "")
+        self.addCleanup(site.close)
+        site.start()
+        clients = [self.client(node) for node in site.trio.running()]
+        api(clients[0], "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
+        api(clients[0], "$JS.API.CONSUMER.DURABLE.CREATE.S.c",
+            {"stream_name": "S", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+        links = [self.leaf(port, name="hub", cluster="H", is_hub=True) for port in site.leaf_ports]
+        group = "_leat_leaf_trio"
+
+        def pull(first):
+            reply = f"late.{next(routes.serial)}"
+            api(clients[first], "s")
+            links[first].wait_interest(f"$JS.site.API.> {group}")
+            got = links[first].say(
+                f"LS+ {reply}", f"LMSG $JS.site.API.CONSUMER.MSG.NEXT.S.c + {reply} {group} 1\r\n1")
+            for other in {0, 1, 2} - {first}:
+                meet(clients[first], clients[other])  # the request has arrived there
+            got += [frame for link in links for frame in link.say(f"LS+ {reply}")]
+            api(clients[first], "s")  # the leader has served the request, or has dropped it
+            got += [frame for link in links for frame in link.frames()]
+            return any(line.startswith(f"LMSG {reply} ") for line, _ in got)
+
+        # The leader waits only briefly, which a busy machine can exceed.
+        for first in range(3):
+            until(lambda first=first: pull(first), f"no delivery for the request on link {first}")
 
 
 if __name__ == "__main__":

@@ -162,9 +162,10 @@ static void receive(struct bus_endpoint *endpoint, const struct bus_peer *from,
     struct jetstream_address_item item = {.from = from->node_id, .message = addressed->message};
     if (!jetstream_frame_read(addressed->envelope, &item.frame) || from->node_id == BUS_NODE_NONE)
         return;
-    if (!jetstream_frame_suits(&item.frame, item.message.subject))
-        return;
-    jetstream_target_send(address, jetstream_target_get(address, &item.frame.topic_id), &item);
+    if (item.frame.trace >= JETSTREAM_FRAME_OUTCOME)
+        jetstream_trace_return(address, &item);
+    else if (jetstream_frame_suits(&item.frame, item.message.subject))
+        jetstream_target_send(address, jetstream_target_get(address, &item.frame.topic_id), &item);
     addressed->message.is_full = item.message.is_full;
 }
 
@@ -282,6 +283,7 @@ static void core_open(struct jetstream_address **cores, struct jetstream *js, bo
     jetstream_target_open(address);
     jetstream_handoff_open(address);
     jetstream_unanswered_open(address);
+    jetstream_trace_open(address);
     peers->ops->listen(peers, &address->peer_listener);
     peers->ops->endpoint_open(peers, &address->endpoint);
     peers->ops->endpoint_open(peers, &address->refusals);
@@ -333,6 +335,7 @@ static void core_drain(struct jetstream *home, void (*done)(void *arg), void *ar
 {
     struct jetstream_address *address = jetstream_address_of(home);
     address->is_draining = true;
+    jetstream_trace_drain(address);
     if (address->batch_count == 0) {
         done(arg);
         return;
@@ -356,6 +359,7 @@ static void core_close(struct jetstream_address *address)
     jetstream_unanswered_close(address);
     jetstream_handoff_close(address);
     jetstream_target_close(address);
+    jetstream_trace_close(address);
     jetstream_subscribe_close(address);
 }
 

@@ -3,32 +3,52 @@
 //
 // Integers are big-endian. An envelope is:
 //   u8 kind, u8 hops, u16 wait in ms, i32 leader epoch, 16 bytes of topic id
-// A later release may append more.
+// Unless they are all zero, these follow:
+//   u8 1 if the reply goes to a hub, u8 part in a trace, u64 id of the trace
+// A later release may append more. Release 0.4 ignores the part in a trace, so a message that must
+// not be stored has the kind 128, which that release drops.
 #include "jetstream/address/frame.h"
 
 #include "lib/base/slice_prefix.h"
 #include "lib/base/subject.h"
 
+#define PLAIN_SIZE       24
+#define KIND_UNSTORED    128
 #define ACK_LONG_TOKENS  11 /* minimum count with a domain and an account before the stream */
 #define FLOW_LONG_TOKENS 7
 #define DIRECT_GET       "DIRECT.GET."
 
 struct slice jetstream_frame_write(const struct jetstream_frame *frame,
-                                   uint8_t memory[JETSTREAM_FRAME_SIZE])
+                                   uint8_t memory[JETSTREAM_FRAME_SIZE_MAX])
 {
-    memory[0] = (uint8_t)frame->kind;
+    memory[0] = frame->trace >= JETSTREAM_FRAME_ONLY ? KIND_UNSTORED : (uint8_t)frame->kind;
     memory[1] = frame->hops;
     be16_put(memory + 2, frame->wait_ms);
     be32_put(memory + 4, (uint32_t)frame->leader_epoch);
     memcpy(memory + 8, frame->topic_id.bytes, sizeof(frame->topic_id.bytes));
-    return slice_make(memory, JETSTREAM_FRAME_SIZE);
+    if (!frame->is_reply_at_hub && !frame->trace)
+        return slice_make(memory, PLAIN_SIZE);
+    memory[24] = frame->is_reply_at_hub;
+    memory[25] = (uint8_t)frame->trace;
+    be64_put(memory + 26, frame->trace_id);
+    return slice_make(memory, JETSTREAM_FRAME_SIZE_MAX);
 }
 
 bool jetstream_frame_read(struct slice envelope, struct jetstream_frame *out)
 {
-    if (envelope.size < JETSTREAM_FRAME_SIZE || envelope.data[0] > JETSTREAM_FRAME_FLOW)
+    if (envelope.size < PLAIN_SIZE)
         return false;
-    out->kind = (enum jetstream_frame_kind)envelope.data[0];
+    bool is_long = envelope.size >= JETSTREAM_FRAME_SIZE_MAX;
+    uint8_t kind = envelope.data[0];
+    uint8_t is_at_hub = is_long ? envelope.data[24] : 0, trace = is_long ? envelope.data[25] : 0;
+    if (is_at_hub > 1 || trace > JETSTREAM_FRAME_OUTCOME_WITHOUT_INTEREST ||
+        (trace ? kind != (trace == JETSTREAM_FRAME_TRACED ? JETSTREAM_FRAME_PUBLISH : KIND_UNSTORED)
+               : kind > JETSTREAM_FRAME_FLOW))
+        return false;
+    out->kind = trace ? JETSTREAM_FRAME_PUBLISH : (enum jetstream_frame_kind)kind;
+    out->trace = (enum jetstream_frame_trace)trace;
+    out->trace_id = is_long ? be64_get(envelope.data + 26) : 0;
+    out->is_reply_at_hub = is_at_hub;
     out->hops = envelope.data[1];
     out->wait_ms = be16_get(envelope.data + 2);
     out->leader_epoch = (int32_t)be32_get(envelope.data + 4);

@@ -4,7 +4,7 @@
 
 #include "lib/base/uuid.h"
 
-#define JETSTREAM_FRAME_SIZE     24
+#define JETSTREAM_FRAME_SIZE_MAX 34
 #define JETSTREAM_FRAME_API_ROOT "$JS.API."
 
 /* The values are part of the protocol between nodes. */
@@ -15,6 +15,15 @@ enum jetstream_frame_kind {
     JETSTREAM_FRAME_FLOW,
 };
 
+/* The part of a publish in a message trace. The values are part of the protocol between nodes. */
+enum jetstream_frame_trace {
+    JETSTREAM_FRAME_UNTRACED,
+    JETSTREAM_FRAME_TRACED,
+    JETSTREAM_FRAME_ONLY,    /* traced, and not to be stored */
+    JETSTREAM_FRAME_OUTCOME, /* no publish, but the leader's report on one */
+    JETSTREAM_FRAME_OUTCOME_WITHOUT_INTEREST,
+};
+
 /* The envelope of a message for a leader. */
 struct jetstream_frame {
     enum jetstream_frame_kind kind;
@@ -22,10 +31,13 @@ struct jetstream_frame {
     uint16_t wait_ms;     /* how long it may still be held */
     int32_t leader_epoch; /* as the sender knows it */
     struct uuid topic_id; /* zero for the meta leader */
+    bool is_reply_at_hub; /* the subscriber of the reply subject is behind a leaf link */
+    enum jetstream_frame_trace trace;
+    uint64_t trace_id;
 };
 
 struct slice jetstream_frame_write(const struct jetstream_frame *frame,
-                                   uint8_t memory[JETSTREAM_FRAME_SIZE]);
+                                   uint8_t memory[JETSTREAM_FRAME_SIZE_MAX]);
 NODISCARD bool jetstream_frame_read(struct slice envelope, struct jetstream_frame *out);
 
 /* The destination of a request, an acknowledgement or a flow control response. */

@@ -55,6 +55,8 @@ void jetstream_handoff_no_responders(struct bus *bus, const struct bus_message *
 static bool deliver(struct jetstream *home, struct jetstream_stream *stream,
                     struct jetstream_address_item *item)
 {
+    if (item->frame.trace)
+        return jetstream_trace_publish(jetstream_address_of(home), stream, item);
     if (item->frame.kind == JETSTREAM_FRAME_PUBLISH)
         return stream && jetstream_replica_publish(stream, &item->message);
     struct jetstream_account *account =
@@ -111,6 +113,8 @@ static void batch_run(struct jetstream_handoff_batch *batch)
             serve_locally(address, &item->message);
         else if (entry->action == JETSTREAM_HANDOFF_SEND)
             entry->is_returned = !jetstream_target_forward(address, item);
+        else if (entry->action == JETSTREAM_HANDOFF_OUTCOME)
+            jetstream_trace_finish(address, item);
         else if (entry->action == JETSTREAM_HANDOFF_REFUSE || !deliver(home, stream, item))
             jetstream_handoff_no_responders(home->bus, &item->message);
         batch->met_full |= item->message.is_full;
@@ -211,7 +215,7 @@ static unsigned core_for(const struct jetstream_address *address,
 {
     if (action < JETSTREAM_HANDOFF_FRONT)
         return core_id(jetstream_node_home(address->js, &item->frame.topic_id)->core);
-    if (action == JETSTREAM_HANDOFF_SEND)
+    if (action == JETSTREAM_HANDOFF_SEND || action == JETSTREAM_HANDOFF_OUTCOME)
         return item->core;
     return action == JETSTREAM_HANDOFF_REFUSE ? core_id(address->core) : 0;
 }

@@ -70,6 +70,14 @@ struct jetstream_unanswered {
     bool is_pinging;
 };
 
+/* The traces of this core's clients that wait for a stream's leader. */
+struct jetstream_traces {
+    struct map by_id;
+    struct list all; /* oldest first */
+    struct core_timer timer;
+    uint64_t count;
+};
+
 /* Each core has one. */
 struct jetstream_address {
     struct jetstream *js;             /* the front on core 0, and the home on the other cores */
@@ -94,6 +102,7 @@ struct jetstream_address {
     struct core_timer retry_timer;
 
     struct jetstream_unanswered unanswered;
+    struct jetstream_traces traces;
     struct list batches; /* not sent yet */
     size_t batch_count;  /* that have not returned */
     struct core_task handoff_task;
@@ -175,10 +184,11 @@ enum jetstream_handoff_action {
     JETSTREAM_HANDOFF_PROBE,  /* sets the target's is_here if the replica leads */
     JETSTREAM_HANDOFF_NOTICE, /* passes a notice of lib/bus/refusal.h to its consumer */
     /* These go to core 0. */
-    JETSTREAM_HANDOFF_FRONT,  /* addresses the message again there */
-    JETSTREAM_HANDOFF_LOCAL,  /* passes a request to this node's own API */
-    JETSTREAM_HANDOFF_SEND,   /* goes to the core of the route to item->to */
-    JETSTREAM_HANDOFF_REFUSE, /* stays on this core, and responds with status 503 */
+    JETSTREAM_HANDOFF_FRONT,   /* addresses the message again there */
+    JETSTREAM_HANDOFF_LOCAL,   /* passes a request to this node's own API */
+    JETSTREAM_HANDOFF_SEND,    /* goes to the core of the route to item->to */
+    JETSTREAM_HANDOFF_REFUSE,  /* stays on this core, and responds with status 503 */
+    JETSTREAM_HANDOFF_OUTCOME, /* goes to item->core, where its trace waits */
 };
 
 void jetstream_handoff_open(struct jetstream_address *address);
@@ -208,3 +218,24 @@ void jetstream_unanswered_add(struct jetstream_address *address,
 void jetstream_unanswered_move(struct jetstream_address *address, const struct bus_peer *peer);
 /* The route to the node has closed, or with BUS_NODE_NONE, a leader has changed. */
 void jetstream_unanswered_changed(struct jetstream_address *address, int32_t lost_node);
+
+/* --- trace.c --- */
+
+void jetstream_trace_open(struct jetstream_address *address);
+/* Ends the waiting traces without their outcome. */
+void jetstream_trace_drain(struct jetstream_address *address);
+void jetstream_trace_close(struct jetstream_address *address);
+/* Takes over the trace of a publish, and puts its id into the frame. Returns false if out of memory
+ * or if the server stops. */
+bool jetstream_trace_wait(struct jetstream_target *target, struct jetstream_address_item *item);
+/* Like jetstream_replica_publish() for a traced item. The stream may be NULL. */
+bool jetstream_trace_publish(struct jetstream_address *address, struct jetstream_stream *stream,
+                             struct jetstream_address_item *item);
+/* Reports that a traced item has reached no stream. */
+void jetstream_trace_refuse(const struct jetstream_address *address,
+                            const struct jetstream_address_item *item);
+/* Passes an outcome to the core of its trace, where the next function gets it. */
+void jetstream_trace_return(struct jetstream_address *address,
+                            struct jetstream_address_item *outcome);
+void jetstream_trace_finish(struct jetstream_address *address,
+                            const struct jetstream_address_item *outcome);

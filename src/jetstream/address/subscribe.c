@@ -48,7 +48,8 @@ const struct map *jetstream_subscribe_streams(const struct jetstream_address *ad
     return &found->streams;
 }
 
-static void submit(struct jetstream_address *address, struct jetstream_target *target,
+/* Returns false if the message is declined, which happens only to a traced publish. */
+static bool submit(struct jetstream_address *address, struct jetstream_target *target,
                    enum jetstream_frame_kind kind, struct bus_message *message)
 {
     struct jetstream_address_item item = {
@@ -56,8 +57,15 @@ static void submit(struct jetstream_address *address, struct jetstream_target *t
         .from = BUS_NODE_NONE,
         .message = *message,
     };
+    if (message->trace && !jetstream_trace_wait(target, &item))
+        return false;
+    message->trace = NULL;
+    struct bus *bus = address->js->bus;
+    item.frame.is_reply_at_hub = message->is_from_hub && item.message.reply.data &&
+                                 bus->ops->has_interest(bus, message->account, message->reply);
     jetstream_target_send(address, target, &item);
     message->is_full = item.message.is_full;
+    return true;
 }
 
 static enum err subscribe(struct jetstream_address *address, struct slice filter,
@@ -84,20 +92,12 @@ static bool receive_publish(struct bus_service *service, struct bus_message *mes
 {
     const struct jetstream_target_service *own =
         CONTAINER_OF(service, struct jetstream_target_service, service);
-    struct bus_trace *trace = message->trace;
-    bool is_traced_only = trace && trace->is_only;
     /* The leader checks the creator too, but too late for the consumer that sends the message. */
     if ((jetstream_state_is_core_0(own->target->address) &&
          has_local_stream(own->account, message->subject)) ||
         !jetstream_creator_may_capture(own->account, own->target->entry->config, message->reply))
         return false;
-    message->trace = NULL;
-    if (trace)
-        trace->done(trace, &(struct bus_store_result){.stream = own->target->entry->name,
-                                                      .subject = message->subject});
-    if (!is_traced_only)
-        submit(own->target->address, own->target, JETSTREAM_FRAME_PUBLISH, message);
-    return true;
+    return submit(own->target->address, own->target, JETSTREAM_FRAME_PUBLISH, message);
 }
 
 static enum err subscribe_subjects(struct jetstream_target *target,

@@ -43,6 +43,7 @@
 #define HELD_SIZE_MAX  ((size_t)64 << 20)
 #define HELD_FULL_SIZE ((size_t)8 << 20) /* publishers pause above it */
 #define MIRROR_WAIT_MS 500
+#define HUB_WAIT_MS    500
 #define RETRY_NS       (20 * NS_PER_MS)
 /* No election takes this long, so a target that has been lost for longer holds nothing. */
 #define OUTAGE_NS (10000 * NS_PER_MS)
@@ -164,7 +165,10 @@ static void refuse(struct jetstream_address *address, struct jetstream_address_i
     struct jetstream_account *account = jetstream_subscribe_account(address, item->message.account);
     if (account && send_to_mirror(address, account, item))
         return;
-    if (item->frame.kind == JETSTREAM_FRAME_PUBLISH && !item->message.reply.data)
+    if (item->frame.trace)
+        jetstream_trace_refuse(address, item);
+    if (item->frame.kind == JETSTREAM_FRAME_PUBLISH && !item->message.reply.data &&
+        item->frame.trace != JETSTREAM_FRAME_ONLY)
         metric_add(&js->dropped, 1);
     if (jetstream_hop_failure(item->frame.kind, false) == JETSTREAM_HOP_UNAVAILABLE && account)
         js->upcalls->api_enqueue(account, &item->message, true);
@@ -176,7 +180,7 @@ static void refuse(struct jetstream_address *address, struct jetstream_address_i
 static bool write_to_route(struct jetstream_address *address, const struct bus_peer *peer,
                            struct jetstream_address_item *item, bool is_handed_over)
 {
-    uint8_t memory[JETSTREAM_FRAME_SIZE];
+    uint8_t memory[JETSTREAM_FRAME_SIZE_MAX];
     struct jetstream_frame frame = item->frame;
     frame.hops++;
     struct bus_addressed addressed = {.endpoint = SLICE_LITERAL(JETSTREAM_ADDRESS_ENDPOINT),
@@ -302,12 +306,25 @@ static bool send_to_stream(struct jetstream_target *target, struct jetstream_add
     }
 }
 
+/* Whether the hub's subscription to the reply subject has yet to arrive on this node's own link.
+ * The response would be lost without it. */
+static bool awaits_hub(const struct jetstream_address *address,
+                       const struct jetstream_address_item *item)
+{
+    struct bus *bus = address->js->bus;
+    return item->frame.is_reply_at_hub && item->from != BUS_NODE_NONE && item->message.reply.data &&
+           item->frame.wait_ms > JETSTREAM_ADDRESS_WAIT_MS - HUB_WAIT_MS &&
+           !bus->ops->has_interest(bus, item->message.account, item->message.reply);
+}
+
 static bool try_send(struct jetstream_target *target, struct jetstream_address_item *item)
 {
     const struct list *first = list_first(&target->held);
     /* Invariant 1: held messages leave first, in their order. */
     CHECK(!first || item == &LIST_ENTRY(first, const struct held, node)->item);
     item->frame.topic_id = target->topic_id;
+    if (awaits_hub(target->address, item))
+        return false;
     bool is_for_meta = target == &target->address->meta;
     /* Core 0 has the meta leader's state, and tracks imported pull requests. The other imported
      * messages go the same way, to keep their order. */

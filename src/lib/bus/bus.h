@@ -52,6 +52,9 @@ struct bus_message {
     /* It comes from another account. Core 0 tracks imported pull requests, so these must pass core
      * 0 before they are answered. */
     bool is_imported;
+    /* It comes from the hub of a leaf link. The hub announces the subscription to its reply subject
+     * on each node's own link, so another node may learn of that only after the message. */
+    bool is_from_hub;
     bool is_full; /* out: the service is congested; the publisher should pause briefly */
     const struct bus_origin *origin; /* NULL unless it is set; only for handles_trace */
     /* NULL if the message is not traced. A service that takes over the trace sets this to NULL

@@ -44,6 +44,7 @@ static void message_set(struct bus_message *out, const struct nats_message *mess
         .payload = message->payload,
         .is_forwarded = message->is_forwarded,
         .is_imported = message->via & (NATS_VIA_IMPORT | NATS_VIA_SERVICE_IMPORT),
+        .is_from_hub = message->via & NATS_VIA_HUB,
         .origin = message->origin.is_set ? &message->origin : NULL,
         .sender = nats_bus_sender(message->publisher),
     };
