@@ -74,12 +74,26 @@ enum err jetstream_source_consumer_describe(const struct jetstream_source *sourc
     return ERR_OK;
 }
 
+/* A copy whose creator may not read the origin must not keep the consumer from serving others. In
+ * another account, the export is the permission. */
+static bool may_read(const struct jetstream_source *source)
+{
+    const struct jetstream_stream *origin = source->origin;
+    struct slice run_as = source->stream ? source->stream->config->run_as : source->run_as;
+    return run_as.size == 0 || source->account != origin->account ||
+           broker_run_as_may_read(origin->js->core, run_as, origin->account->name,
+                                  origin->topic->name);
+}
+
 enum err jetstream_source_consumer_next(struct jetstream_source *source, uint64_t *seq)
 {
     struct jetstream_dispatcher *dispatcher = dispatcher_of(source);
     enum err err = check(source, dispatcher);
     if (err)
         return err;
+    /* In a cluster, the copy's poll may have been waiting here since before it lost the right. */
+    if (!may_read(source))
+        return ERR_ACCESS;
     struct jetstream_consumer *consumer = dispatcher->consumer;
     if (!jetstream_stream_is_available(source->origin))
         return ERR_AGAIN;
@@ -110,17 +124,6 @@ void jetstream_source_consumer_wake(const struct jetstream_source *source)
     struct jetstream_dispatcher *dispatcher = dispatcher_of(source);
     if (dispatcher)
         jetstream_dispatcher_wake(dispatcher);
-}
-
-/* A copy whose creator may not read the origin must not keep the consumer from serving others. In
- * another account, the export is the permission. */
-static bool may_read(const struct jetstream_source *source)
-{
-    const struct jetstream_stream *origin = source->origin;
-    struct slice run_as = source->stream ? source->stream->config->run_as : source->run_as;
-    return run_as.size == 0 || source->account != origin->account ||
-           broker_run_as_may_read(origin->js->core, run_as, origin->account->name,
-                                  origin->topic->name);
 }
 
 /* If several streams name the consumer, the slowest one decides what is acknowledged. */
