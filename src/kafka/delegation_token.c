@@ -19,7 +19,7 @@
 
 /* Anonymous clients cannot use these APIs. Nor can clients that authenticated with a token, because
  * they could extend their access forever. */
-int16_t kafka_delegation_token_check_login(const struct kafka_request *request)
+static int16_t check_login(const struct kafka_request *request)
 {
     enum security_login login = kafka_conn_principal(request->conn)->login;
     if (login == SECURITY_LOGIN_NONE || login == SECURITY_LOGIN_DELEGATION_TOKEN)
@@ -84,36 +84,40 @@ static void create_done(struct broker_call *call)
     create_answer(state, kafka_error_of(call->err));
 }
 
-bool kafka_delegation_token_may_create(struct kafka_request *request, struct slice owner)
-{
-    return owner.size == 0 || slice_equal(owner, kafka_conn_principal(request->conn)->name) ||
-           allows_user(request, SECURITY_ACL_CREATE_TOKENS, owner);
-}
-
 /* Validates the request, with the same order of checks as Kafka. */
-static int16_t create_validate(struct create_state *state,
-                               const struct kafka_create_delegation_token_request *asked)
+static int16_t create_validate(struct kafka_request *request,
+                               const struct kafka_create_delegation_token_request *asked,
+                               bool is_on)
 {
-    struct kafka_request *request = state->request;
-    const struct users_token_create *create = &state->create;
-    int16_t code = kafka_delegation_token_check_login(request);
+    struct slice caller = kafka_conn_principal(request->conn)->name;
+    struct slice owner =
+        asked->owner_principal_name.size > 0 ? asked->owner_principal_name : caller;
+    int16_t code = check_login(request);
     if (code)
         return code;
     if (asked->owner_principal_name.size > 0 &&
         !slice_equal_text(asked->owner_principal_type, USER))
         return KAFKA_INVALID_PRINCIPAL_TYPE;
-    if (!kafka_delegation_token_may_create(request, asked->owner_principal_name))
+    if (!slice_equal(owner, caller) && !allows_user(request, SECURITY_ACL_CREATE_TOKENS, owner))
         return KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
     for (size_t i = 0; i < asked->renewers_count; i++)
         if (!slice_equal_text(asked->renewers[i].principal_type, USER))
             return KAFKA_INVALID_PRINCIPAL_TYPE;
-    if (!users_token_is_on(request->core))
+    if (!is_on)
         return KAFKA_DELEGATION_TOKEN_AUTH_DISABLED;
-    bool is_fine = security_principal_name_is_valid(state->response.principal_name) &&
-                   create->renewer_count <= USERS_TOKEN_RENEWERS_MAX;
-    for (size_t i = 0; i < create->renewer_count && is_fine; i++)
+    bool is_fine = security_principal_name_is_valid(owner) &&
+                   asked->renewers_count <= USERS_TOKEN_RENEWERS_MAX;
+    for (size_t i = 0; i < asked->renewers_count && is_fine; i++)
         is_fine = security_principal_name_is_valid(asked->renewers[i].principal_name);
     return is_fine ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
+}
+
+/* The controller decides whether tokens are enabled. */
+bool kafka_delegation_token_may_forward(struct kafka_request *request, const void *asked)
+{
+    return request->frame.api->key == KAFKA_API_CREATE_DELEGATION_TOKEN
+               ? !create_validate(request, asked, true)
+               : !check_login(request);
 }
 
 void kafka_create_delegation_token_handle(struct kafka_request *request)
@@ -154,7 +158,7 @@ void kafka_create_delegation_token_handle(struct kafka_request *request)
     response->token_requester_principal_name = broker_account_id_plain(caller);
     response->token_id = response->hmac = SLICE_LITERAL("");
     response->issue_timestamp_ms = response->expiry_timestamp_ms = response->max_timestamp_ms = -1;
-    int16_t code = create_validate(state, &asked);
+    int16_t code = create_validate(request, &asked, users_token_is_on(request->core));
     if (code)
         create_answer(state, code);
     else
@@ -204,7 +208,7 @@ static void change_done(struct broker_call *call)
 
 static void change(struct kafka_request *request, const struct users_token_change *wanted)
 {
-    int16_t code = kafka_delegation_token_check_login(request);
+    int16_t code = check_login(request);
     if (!code && !users_token_is_on(request->core))
         code = KAFKA_DELEGATION_TOKEN_AUTH_DISABLED;
     if (code) {
@@ -333,7 +337,7 @@ void kafka_describe_delegation_token_handle(struct kafka_request *request)
     if (!kafka_request_decode(request, &kafka_describe_delegation_token_request_codec, &asked))
         return;
     kafka_describe_delegation_token_response_init(&response);
-    response.error_code = kafka_delegation_token_check_login(request);
+    response.error_code = check_login(request);
     if (!response.error_code && !users_token_is_on(request->core))
         response.error_code = KAFKA_DELEGATION_TOKEN_AUTH_DISABLED;
     map_init(&owners, core_random(request->core));

@@ -4,7 +4,6 @@
 
 #include "kafka/request.h"
 
-/* Returns an error code for a client that has not logged in, or has logged in with a token. */
-int16_t kafka_delegation_token_check_login(const struct kafka_request *request);
-/* Whether the client may create a token for the owner. An empty owner is the client's user. */
-bool kafka_delegation_token_may_create(struct kafka_request *request, struct slice owner);
+/* Whether the decoded request to create, renew or expire a token passes this node's checks of the
+ * client's login, its rights and the input. If not, the API's handler refuses it. */
+bool kafka_delegation_token_may_forward(struct kafka_request *request, const void *asked);

@@ -27,7 +27,6 @@
 #include "lib/wire/kafka_alter_client_quotas.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_codecs.h"
-#include "lib/wire/kafka_create_delegation_token.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_init_producer_id.h"
 #include "lib/wire/kafka_metadata.h"
@@ -430,11 +429,8 @@ static void route_tokens(struct kafka_request *request, int16_t code)
     struct route *route = route_decode(request);
     if (!route)
         return;
-    const struct kafka_create_delegation_token_request *create = route->asked;
-    bool is_refused = kafka_delegation_token_check_login(request) ||
-                      (request->frame.api->key == KAFKA_API_CREATE_DELEGATION_TOKEN &&
-                       !kafka_delegation_token_may_create(request, create->owner_principal_name));
-    route_table(request, is_refused ? route_lead : route_forward);
+    bool may_forward = kafka_delegation_token_may_forward(request, route->asked);
+    route_table(request, may_forward ? route_forward : route_lead);
 }
 
 /* The controller does not know the users of accounts and of the configuration, and would replace

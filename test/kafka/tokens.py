@@ -152,11 +152,19 @@ class TokensTest(case.ServerCase):
         self.assertEqual(expire(bob, 0)["error_code"], 0)
         self.assertEqual(self.with_token(token)[1]["error_code"], NOT_AUTHENTICATED)
         self.assertEqual(renew(bob, -1)["error_code"], EXPIRED)
-        other = self.create(bob)  # removes the expired token
-        self.assertEqual(renew(bob, -1)["error_code"], NOT_FOUND)
+        other = self.create(bob)
         answer = bob.ask("ExpireDelegationToken", hmac=other["hmac"], expiry_time_period_ms=-1)
-        self.assertEqual((answer["error_code"], answer["expiry_timestamp_ms"]), (0, -1))
+        self.assertEqual(answer["error_code"], 0)
+        self.assertIn(answer["expiry_timestamp_ms"],
+                      range(other["issue_timestamp_ms"], other["expiry_timestamp_ms"]))
         self.assertEqual(self.with_token(other)[1]["error_code"], NOT_AUTHENTICATED)
+
+    def test_the_next_change_removes_an_expired_token(self):
+        alice = self.user("alice")
+        hmac = self.create(alice)["hmac"]
+        alice.ask("ExpireDelegationToken", hmac=hmac, expiry_time_period_ms=0)
+        self.create(alice)
+        self.assertEqual(alice.ask("RenewDelegationToken", hmac=hmac)["error_code"], NOT_FOUND)
 
     def test_a_session_ends_with_its_token(self):
         alice = self.user("alice")
@@ -252,7 +260,7 @@ class AccountsTest(case.ServerCase):
         for stranger in bob, root:
             self.assertEqual(self.tokens(stranger), {})
             answer = stranger.ask("RenewDelegationToken", hmac=token["hmac"])
-            self.assertEqual(answer["error_code"], OWNER_MISMATCH)
+            self.assertEqual(answer["error_code"], NOT_FOUND)
         self.assertEqual(carl.ask("ExpireDelegationToken", hmac=token["hmac"],
                                   expiry_time_period_ms=-1)["error_code"], 0)
         self.assertEqual(self.with_token(token)[1]["error_code"], NOT_AUTHENTICATED)

@@ -224,20 +224,26 @@ static const struct users_token *find_hmac(const struct core *core, struct slice
     return found ? &found->token : NULL;
 }
 
+/* Returns the part of a stored name that names its account. */
+static struct slice account_of(struct slice user)
+{
+    return slice_make(user.data, user.size - broker_account_id_plain(user).size);
+}
+
 static enum err change_prepare(struct broker_table_change *change, struct broker_call *call)
 {
     struct users_token_change *wanted = CONTAINER_OF(call, struct users_token_change, call);
     struct core *core = broker_table_change_core(change);
     int64_t now_ms = core_wall_ms(core), period_ms = wanted->period_ms;
     const struct users_token *found = find_hmac(core, wanted->hmac);
-    if (!found)
+    if (!found || !slice_equal(account_of(found->owner), account_of(wanted->user)))
         return ERR_NOT_FOUND;
     if (has_expired(found, now_ms))
         return ERR_TIMEOUT;
     if (!users_token_belongs(found, wanted->user))
         return ERR_ACCESS;
     enum err err = prune(change, now_ms);
-    wanted->out_expires_ms = period_ms;
+    wanted->out_expires_ms = now_ms;
     if (err)
         return err;
     if (!wanted->is_renewal && period_ms < 0)

@@ -55,14 +55,14 @@ struct users_token_create {
 };
 void users_token_create(struct core *core, struct users_token_create *create);
 
-/* Changes a token's expiry time. ERR_NOT_FOUND: no token has this HMAC; ERR_TIMEOUT: it has
- * expired; ERR_ACCESS: the user is neither its owner nor a renewer. */
+/* Changes a token's expiry time. ERR_NOT_FOUND: no token of the user's account has this HMAC;
+ * ERR_TIMEOUT: it has expired; ERR_ACCESS: the user is neither its owner nor a renewer. */
 struct users_token_change {
     struct broker_call call;
     struct slice hmac;
     struct slice user;
     int64_t period_ms;      /* from now; for a renewal, 0 or less means the configured period */
     bool is_renewal;        /* otherwise an expiry, which is immediate if the period is negative */
-    int64_t out_expires_ms; /* after an immediate expiry, this is the negative period_ms */
+    int64_t out_expires_ms; /* after an immediate expiry, the present time */
 };
 void users_token_change(struct core *core, struct users_token_change *change);

@@ -116,7 +116,7 @@ static void owners_and_renewers_change_the_end(void **state)
     assert_int_equal(look_for(f, 1, next.out_id).count, 1);
     call = (struct users_token_change){.user = SLICE_LITERAL("carol"), .period_ms = -1};
     assert_int_equal(change(f, &next.out, &call), ERR_OK);
-    assert_int_equal(call.out_expires_ms, -1);
+    assert_in_range(call.out_expires_ms, next.out.issued_ms, next.out.expires_ms - 1);
     assert_int_equal(look_for(f, 1, next.out_id).count, 0);
     fixture_free(f);
 }
