@@ -12,7 +12,7 @@
 #include "lib/wire/kafka_list_offsets.h"
 
 #define NEW_LEADER_PAUSE_MS 100
-#define TOUCH_COUNT         10
+#define TOUCH_COUNT         50
 #define TOUCH_PAUSE_MS      100
 
 enum cli_exit cli_topics_fetch(struct cli *cli, const struct slice *names, size_t count,
