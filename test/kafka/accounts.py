@@ -24,7 +24,10 @@ USERS = {"ann": "SHOP", "bob": "BANK", "eve": "IDLE", "root": None}
 # Server-generated fields, which differ between otherwise equal responses.
 VARYING = {"member_id", "topic_id", "producer_id", "producer_epoch", "session_id",
            "client_instance_id", "subscription_id", "partition_size", "usable_bytes",
-           "last_fetch_timestamp", "last_caught_up_timestamp"}
+           "last_fetch_timestamp", "last_caught_up_timestamp", "finalized_features_epoch"}
+GROWING = {"high_watermark", "log_end_offset"}  # of the controllers' log
+# In a cluster, these cover all accounts for its administrators.
+PLACEMENT = ("ElectLeaders", "AlterPartitionReassignments")
 NAMES = ("topic", "missing", "group", "consumers", "sharers", "streamers", "left", "txn")
 
 
@@ -67,7 +70,8 @@ def stored(name, value):
 def mask(answer, of):
     """Returns the response with the request's names and the server-generated fields masked."""
     if isinstance(answer, dict):
-        return {key: None if key in VARYING else mask(value, of) for key, value in answer.items()}
+        varying = VARYING | GROWING if {"current_voters", "replica_id"} & set(answer) else VARYING
+        return {key: None if key in varying else mask(value, of) for key, value in answer.items()}
     if isinstance(answer, list):
         return [mask(each, of) for each in answer]
     for name in NAMES if isinstance(answer, str) else ():
@@ -227,7 +231,8 @@ class AccountsTest(case.ServerCase):
             for user, change in (("bob", lambda name, value: value), ("root", stored)):
                 ghost = Copy(w, lambda name, value, change=change: change(name, "no-" + value),
                              is_there=False)
-                if row.api.startswith("Sasl"):
+                if row.api.startswith("Sasl") or (
+                        leatd.BROKER_COUNT > 1 and user == "root" and row.api in PLACEMENT):
                     continue
                 with self.subTest(row=number, api=row.api, user=user), self.login(user) as client:
                     self.compare(row, client, Copy(w, change, is_there=True), ghost)
@@ -235,7 +240,6 @@ class AccountsTest(case.ServerCase):
             self.assertEqual(topic["topic_id"], w.topic_id, row.api)
 
     def test_a_share_session_does_not_confirm_a_foreign_id(self):
-        """Unlike test_nobody_can_tell, this also runs in a cluster."""
         ann = self.login("ann")
         for row in rights.ROWS:
             if row.api != "ShareFetch":
