@@ -31,7 +31,7 @@ struct jetstream_frame {
     uint16_t wait_ms;     /* how long it may still be held */
     int32_t leader_epoch; /* as the sender knows it */
     struct uuid topic_id; /* zero for the meta leader */
-    bool is_reply_at_hub; /* the subscriber of the reply subject is behind a leaf link */
+    bool is_reply_at_hub; /* the reply subject has its subscriber at a leaf link's hub */
     enum jetstream_frame_trace trace;
     uint64_t trace_id;
 };
