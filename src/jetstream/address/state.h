@@ -100,6 +100,7 @@ struct jetstream_address {
     struct list busy;   /* struct jetstream_target that hold messages */
     size_t held_size;   /* bytes */
     struct core_timer retry_timer;
+    uint64_t hub_awaited_from_ns; /* until then, no request waits for the interest of a hub */
 
     struct jetstream_unanswered unanswered;
     struct jetstream_traces traces;

@@ -44,6 +44,7 @@
 #define HELD_FULL_SIZE ((size_t)8 << 20) /* publishers pause above it */
 #define MIRROR_WAIT_MS 500
 #define HUB_WAIT_MS    500
+#define HUB_PAUSE_NS   (10 * NS_PER_S)
 #define RETRY_NS       (20 * NS_PER_MS)
 /* No election takes this long, so a target that has been lost for longer holds nothing. */
 #define OUTAGE_NS (10000 * NS_PER_MS)
@@ -307,14 +308,19 @@ static bool send_to_stream(struct jetstream_target *target, struct jetstream_add
 }
 
 /* Whether the hub's subscription to the reply subject has yet to arrive on this node's own link.
- * The response would be lost without it. */
-static bool awaits_hub(const struct jetstream_address *address,
-                       const struct jetstream_address_item *item)
+ * The response would be lost without it. After a wait in vain, the link is probably down, so the
+ * next requests do not delay the stream's other clients. */
+static bool awaits_hub(struct jetstream_address *address, const struct jetstream_address_item *item)
 {
     struct bus *bus = address->js->bus;
-    return item->frame.is_reply_at_hub && item->from != BUS_NODE_NONE && item->message.reply.data &&
-           item->frame.wait_ms > JETSTREAM_ADDRESS_WAIT_MS - HUB_WAIT_MS &&
-           !bus->ops->has_interest(bus, item->message.account, item->message.reply);
+    if (!item->frame.is_reply_at_hub || item->from == BUS_NODE_NONE || !item->message.reply.data ||
+        core_now_ns(address->core) < address->hub_awaited_from_ns ||
+        bus->ops->has_interest(bus, item->message.account, item->message.reply))
+        return false;
+    if (item->frame.wait_ms > JETSTREAM_ADDRESS_WAIT_MS - HUB_WAIT_MS)
+        return true;
+    address->hub_awaited_from_ns = core_now_ns(address->core) + HUB_PAUSE_NS;
+    return false;
 }
 
 static bool try_send(struct jetstream_target *target, struct jetstream_address_item *item)

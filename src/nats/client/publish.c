@@ -238,7 +238,7 @@ static bool publish_mapped(struct nats_conn *conn, const struct wire_nats_reques
             nats_trace_map(home->trace, mapped.subject);
         /* A leaf node has chosen this node for the source, without knowing the target's groups. */
         uint16_t via = conn->via;
-        conn->via = 0;
+        conn->via &= NATS_VIA_SPOKE_LINK;
         if (!(via & NATS_VIA_UNCHOSEN))
             publish_as(conn, &mapped, buf);
         conn->via = via;

@@ -366,7 +366,8 @@ static bool enter(struct nats_core *home, struct nats_message *copied,
     const struct nats_import_route *next =
         chain.depth < NATS_ACCOUNT_INTEREST_DEPTH_MAX ? route->to->import_routes : NULL;
     /* A leaf node has chosen this node for the service, without knowing its subscribers. */
-    copied->via = (copied->via & ~(NATS_VIA_LEAF | NATS_VIA_HUB)) | NATS_VIA_SERVICE_IMPORT;
+    copied->via &= (uint16_t) ~(NATS_VIA_LEAF | NATS_VIA_HUB | NATS_VIA_SPOKE_LINK);
+    copied->via |= NATS_VIA_SERVICE_IMPORT;
     copied->is_forwarded = nats_account_import_is_requested(home, next, nats_conn_address(copied));
     bool is_taken = nats_publish_spread(home, copied);
     chain = (struct chain){route, chain.depth + 1, chain.last ? chain.is_shared : route->is_shared};

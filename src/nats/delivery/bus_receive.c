@@ -44,7 +44,7 @@ static void message_set(struct bus_message *out, const struct nats_message *mess
         .payload = message->payload,
         .is_forwarded = message->is_forwarded,
         .is_imported = message->via & (NATS_VIA_IMPORT | NATS_VIA_SERVICE_IMPORT),
-        .is_from_hub = message->via & NATS_VIA_HUB,
+        .is_from_hub = message->via & NATS_VIA_SPOKE_LINK,
         .origin = message->origin.is_set ? &message->origin : NULL,
         .sender = nats_bus_sender(message->publisher),
     };
@@ -132,6 +132,7 @@ bool nats_bus_receive_direct(struct bus_service *service, struct nats_conn *conn
     received.payload = payload;
     received.is_forwarded = false;
     received.is_imported = false;
+    received.is_from_hub = conn->via & NATS_VIA_SPOKE_LINK;
     received.is_full = false;
     received.origin = NULL;
     received.trace = NULL;

@@ -165,6 +165,7 @@ enum nats_via {
     NATS_VIA_LEAF = 256,          /* only the queue groups in nats_core.named_groups get it */
     NATS_VIA_HUB = 512,           /* the hub sends it to each node, so no peer gets it */
     NATS_VIA_UNCHOSEN = 1024,     /* and has chosen another node for what any node can take */
+    NATS_VIA_SPOKE_LINK = 2048, /* it comes from a hub; unlike the last two, a mapping keeps this */
 };
 
 /* A message on its way to subscribers of one core. */

@@ -14,7 +14,7 @@ bool nats_leaf_rules_begin(struct nats_leaf *leaf)
     struct nats_conn *conn = &leaf->client.conn;
     const struct nats_peers *peers = conn->home->peers;
     struct text text = {0};
-    conn->via = NATS_VIA_LEAF | (leaf->is_spoke ? NATS_VIA_HUB : 0);
+    conn->via = NATS_VIA_LEAF | (leaf->is_spoke ? NATS_VIA_HUB | NATS_VIA_SPOKE_LINK : 0);
     /* No cluster has a blank in its name. */
     if (leaf->cluster.data)
         text_add(&text, leaf->cluster);
