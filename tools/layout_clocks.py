@@ -258,8 +258,9 @@ class Flows:
                 if isinstance(order, ast.Lt | ast.LtE | ast.Gt | ast.GtE):
                     yield from self.bounds(scope, left, type(order), right)
         elif not isinstance(node, ast.Lambda):
+            is_negated = isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not)
             for child in ast.iter_child_nodes(node):
-                yield from self.tested(scope, child)
+                yield from (is_upper or is_negated for is_upper in self.tested(scope, child))
 
 
 def is_variable(node: ast.expr) -> bool:

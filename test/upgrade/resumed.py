@@ -89,6 +89,7 @@ class Sample:
 
 class OperatorsTest(Sample, unittest.TestCase):
     kind = "operators"
+    QUERY_COUNT = 25  # in the samples
     maxDiff = None
 
     def prepare(self):
@@ -107,7 +108,7 @@ class OperatorsTest(Sample, unittest.TestCase):
         server = self.server.start()
         operators.settle(server)
         written = {name: operators.rows_of(server, name) for name in self.statements()}
-        self.assertTrue(written)
+        self.assertEqual(len(written), self.QUERY_COUNT)
         later = [*operators.ROUNDS[2], operators.CLOSING]
         operators.feed(server, later)
         for name, rows in written.items():
