@@ -14,6 +14,7 @@ from lib import api
 from lib import case
 
 STATE, OFFSETS = "__share_group_state", "__consumer_offsets"
+DISCONNECTED = "unexpected error"  # as the Java client reports it
 
 
 class Reader:
@@ -42,6 +43,12 @@ class Reader:
             (part["partition"], offset) for event in self.events("offsets_acknowledged")
             if event["success"] for part in event["partitions"] for offset in part["offsets"])
 
+    def unanswered(self):
+        """Returns the offsets of the acknowledgements that lost their connection."""
+        return {(part["partition"], offset) for event in self.events("offsets_acknowledged")
+                if DISCONNECTED in event.get("error", "")
+                for part in event["partitions"] for offset in part["offsets"]}
+
     def stop(self):
         self.process.terminate()
         self.process.wait(START_S)
@@ -56,7 +63,7 @@ class SharesTest(WithCluster):
         self.member = self.member(member="broker", node=14, extra=self.settings)
         self.wait_state(self.member, "running")
         self.servers = f"127.0.0.1:{self.kafka.ports['broker']},127.0.0.1:{self.member.port}"
-        self.written = 0
+        self.written, self.has_killed = 0, False
 
     def ask(self, name, version, **fields):
         """Sends a request to Kafka's broker, which is always running."""
@@ -97,11 +104,15 @@ class SharesTest(WithCluster):
         self.assertEqual(producer.flush(START_S), 0)
 
     def read_all(self, *readers):
-        """Checks that each record is acknowledged exactly once."""
+        """Checks that each record is acknowledged exactly once. A killed leader may have stored an
+        acknowledgement without confirming it."""
         def seen():
             return sum((reader.acknowledged() for reader in readers), collections.Counter())
-        case.eventually(lambda: len(seen()) >= self.written, START_S, 0.5,
-                        lambda: f"{len(seen())} of {self.written}")
+
+        def done():
+            return set(seen()).union(*(each.unanswered() for each in readers if self.has_killed))
+        case.eventually(lambda: len(done()) >= self.written, START_S, 0.5,
+                        lambda: f"{len(done())} of {self.written}")
         found = seen()
         self.assertEqual([each for each, times in found.items() if times > 1], [])
 
@@ -123,6 +134,7 @@ class SharesTest(WithCluster):
         self.move([14, 1], STATE, OFFSETS)
         self.write()
         self.member.kill()              # and Kafka loads the member's
+        self.has_killed = True
         self.write()
         self.read_all(reader, other)
         self.member.start()
