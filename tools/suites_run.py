@@ -102,7 +102,8 @@ def passes(suite: suites.Suite) -> bool:
 
 def chosen(listed: list[suites.Suite], names: list[str]) -> list[suites.Suite]:
     if unknown := set(names) - {suite.name for suite in listed}:
-        sys.exit(f"dev: {suites.TABLE} has no suite {min(unknown)} for this command")
+        sys.exit(f"dev: {suites.TABLE} has no suite {min(unknown)} for this command; "
+                 "./dev suites lists the long ones")
     return [suite for suite in listed if suite.name in names or not names]
 
 
@@ -167,10 +168,10 @@ def stages() -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev", description=__doc__)
-    commands = parser.add_subparsers(dest="command", required=True)
+    commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     command = commands.add_parser("rotate", help="run the long suites whose last pass is oldest")
     command.add_argument("minutes", type=float)
-    command.add_argument("names", nargs="*", help="only these suites")
+    command.add_argument("names", nargs="*", default=[], help="only these suites")
     command = commands.add_parser("cost", help="run suites one at a time, and record their cost")
     command.add_argument("names", nargs="+")
     reports = {"suites": show, "overdue": overdue, "stages": stages}
