@@ -125,6 +125,8 @@ def digest(client, name, first, last):
         answer = client.api(f"STREAM.MSG.GET.{name}", {"seq": seq})
         if message := answer.get("message"):
             seen.update(repr(sorted(message.items())).encode())
+        else:  # a stream without a leader must not look like one without this message
+            assert answer["error"]["err_code"] == 10037, answer
     return seen.hexdigest()
 
 
