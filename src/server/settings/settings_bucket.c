@@ -112,7 +112,7 @@ enum err server_settings_bucket(struct server_settings *settings, const struct c
 
 static void fill(const char **field, const struct conf_source *source, const char *variable)
 {
-    const char *value = *field ? NULL : source->env(source->arg, variable);
+    const char *value = *field || !source->env ? NULL : source->env(source->arg, variable);
     if (value && *value)
         *field = value;
 }
