@@ -111,10 +111,10 @@ class MemoryBound(unittest.TestCase):
         self.fill(with_id, 200)
         # The buffers of the requests are free again, which may leave room for more ids.
         for i in range(10**6, 10**6 + 10_000):
-            if "memory limit" in self.page("healthz"):
+            if "memory limit" in (warning := self.health().get("warning", "")):
                 break
             client.request("s.a", b"x", [("Nats-Msg-Id", f"{i:0800}")])
-        self.assertIn("memory limit", self.health()["warning"])
+        self.assertIn("memory limit", warning)
         client.must("STREAM.UPDATE.S", {**config, "duplicate_window": 2 * 10**9})
         self.assertTrue(case.eventually(lambda: used() < MEMORY_BYTES / 3, TIMEOUT_S, 0.1))
         self.assertEqual(self.health(), {"status": "ok"})

@@ -229,6 +229,7 @@ class Cluster(Site):
         cluster.controller.place = lambda count, factor: [[1, 2, 3][:factor]] * count
         cluster.create_topic("spread", [[1, 2]])
         cluster.lead(2, "spread")
+        cluster.create_topic("led", [[1, 2]])  # /clusterz has followers only where node 1 leads
         trio.until(lambda: self.server.get("/api/v1/cluster/repair").get("hold") == "")
         return self
 
