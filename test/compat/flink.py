@@ -84,11 +84,10 @@ QUERIES = {
     "last_payment": ranked(*FIRST, "PARTITION BY order_id ORDER BY id DESC", 1),
 }
 # The ids 1, 2 and 4 come at 1, 12 and 9 s. With a delay of 2 s, the last one is late. Each query
-# has Leat's and Flink's sums of ids, by the second at which the window starts.
+# has its sums of ids, by the second at which the window starts, and Leat's count of dead letters.
 LATE = {
-    "late_tumbling": (late_sum(window("TUMBLE", "late", 10)), {0: 1, 10: 2}, {0: 1, 10: 2}),
-    "late_hopping": (late_sum(window("HOP", "late", 5, 10)), {-5: 1, 0: 1, 5: 2, 10: 2},
-                     {-5: 1, 0: 1, 5: 6, 10: 2}),
+    "late_tumbling": (late_sum(window("TUMBLE", "late", 10)), {0: 1, 10: 2}, 1),
+    "late_hopping": (late_sum(window("HOP", "late", 5, 10)), {-5: 1, 0: 1, 5: 6, 10: 2}, 0),
 }
 
 
@@ -164,14 +163,13 @@ class FlinkTest(streaming.StreamingCase):
                 self.create_view(name, select)
                 self.assert_view(name, flink[name])
                 print(f"{name}: the same {flink[name].total()} rows")
-        for name, (select, *sums) in LATE.items():
+        for name, (select, sums, dead_letters) in LATE.items():
             with self.subTest(name):
-                mine, other = (collections.Counter((START_MS + 1000 * second, ids)
-                                                   for second, ids in each.items())
-                               for each in sums)
-                self.assertEqual(flink[name], other)
+                rows = collections.Counter((START_MS + 1000 * second, ids)
+                                           for second, ids in sums.items())
+                self.assertEqual(flink[name], rows)
                 self.create_view(name, select)
-                self.assert_view(name, mine, dead_letters=1)
+                self.assert_view(name, rows, dead_letters)
 
 
 if __name__ == "__main__":
