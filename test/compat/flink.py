@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Leat differs from Flink on purpose in these points:
-# - A late record counts nowhere and becomes a dead letter. Flink drops it from the windows that
-#   have closed, and adds it to later hopping windows. LATE has the rows of both.
+# - A record that is late for all its windows becomes a dead letter. Flink drops it.
 # - A window closes when the watermark reaches its end. In Flink it closes one millisecond earlier.
 #   No time here falls on that millisecond.
 # - Times are integers. The records therefore have the field ms, from which Flink computes its ts.
@@ -20,6 +19,7 @@ import re
 import subprocess
 import unittest
 
+from lib import case
 from lib import seed
 from lib import streaming
 
@@ -148,12 +148,23 @@ class FlinkTest(streaming.StreamingCase):
             found[name][tuple(map(value_of, text.split(", ")))] += 1 if kind[0] == "+" else -1
         return {name: +found[name] for name in queries}
 
+    def close_first_windows(self, records):
+        """A HOP window takes late records until the end of the step that closes it."""
+        self.send("late", records)
+        for name, (select, _, _) in LATE.items():
+            self.create_view(name, select)
+            closed = f"SELECT ids FROM {name} WHERE window_start = {START_MS}"
+            case.eventually(lambda closed=closed: self.rows(closed), 30 * case.SLOWER, 0.05)
+
     def test_same_rows(self):
         for topic, records in generate(random.Random(seed.SEED)).items():
             self.make_topic(1 if topic == "late" else PARTITIONS, {"retention.ms": "-1"}, topic)
-            self.send(topic, [(index, {**each, "ms": each["ts"]}) for index, each in records])
             self.rows(f"CREATE SOURCE {topic} ({COLUMNS[topic].format(text='TEXT')}, ts INTEGER, "
                       "WATERMARK FOR ts AS ts - INTERVAL '2' SECOND)")
+            records = [(index, {**each, "ms": each["ts"]}) for index, each in records]
+            if topic == "late":
+                self.close_first_windows(records[:2])
+            self.send(topic, records[2:] if topic == "late" else records)
         texts = {name: (text, text) if isinstance(text, str) else text
                  for name, text in QUERIES.items()}
         flink = self.run_flink({**{name: pair[1] for name, pair in texts.items()},
@@ -163,12 +174,11 @@ class FlinkTest(streaming.StreamingCase):
                 self.create_view(name, select)
                 self.assert_view(name, flink[name])
                 print(f"{name}: the same {flink[name].total()} rows")
-        for name, (select, sums, dead_letters) in LATE.items():
+        for name, (_, sums, dead_letters) in LATE.items():
             with self.subTest(name):
                 rows = collections.Counter((START_MS + 1000 * second, ids)
                                            for second, ids in sums.items())
                 self.assertEqual(flink[name], rows)
-                self.create_view(name, select)
                 self.assert_view(name, rows, dead_letters)
 
 
