@@ -1,6 +1,7 @@
 """Replicated streams across changes of their leader: no response is ever undone."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import functools
 import pathlib
 import shutil
 import struct
@@ -47,9 +48,15 @@ class Case(placed.Case):
             "durable_name": name, "ack_policy": "explicit", **config}})
 
     def fill(self, client, messages):
+        """Like a client, repeats the messages that get status 503, which has no body."""
+        def send(left):
+            answers = client.burst(left)
+            self.assertEqual([answer for answer in answers if b"error" in answer], [])
+            left[:] = [message for message, answer in zip(left, answers) if not answer]
+            return not left
+
         for start in range(0, len(messages), 2000):
-            for answer in client.burst(messages[start:start + 2000]):
-                self.assertNotIn(b"error", answer)
+            trio.until(functools.partial(send, list(messages[start:start + 2000])))
 
     def state(self, client, name):
         return client.must(f"STREAM.INFO.{name}",

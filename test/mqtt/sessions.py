@@ -31,6 +31,13 @@ class SessionsCase(unittest.TestCase):
         self.assertEqual(connection.connack.reason, 0)
         return connection
 
+    def wait_loaded(self):
+        """A connection is refused if the server needs too long to read the sessions' log."""
+        def is_accepted():
+            with contextlib.closing(device.Device(self.port, "probe")) as probe:
+                return probe.connack.reason == 0
+        case.eventually(is_accepted, 60 * case.SLOWER)
+
     def leat(self, *words):
         return command.run(self.server.address, "mqtt", *words, "--http",
                            f"127.0.0.1:{self.http_port}")
@@ -91,6 +98,7 @@ class RestartTest(SessionsCase):
         self.publish_many(topics, payload)
         self.publish_many(["replaced"] * 1200, payload, retain=True)
         self.server.restart(kill=True)
+        self.wait_loaded()
         packets = self.connect("slow").take(len(topics))
         self.assertEqual([each.topic for each in packets], topics)
         self.assertEqual({each.payload for each in packets}, {payload})

@@ -204,6 +204,9 @@ class RoutesTest(Http, sql.SqlCase):
             for i in range(60):
                 client.publish("flood", b"%0500000d" % i)
                 client.flush()
+        # A slow server would otherwise find that the reader keeps up.
+        case.eventually(lambda: b'"flood"' not in self.start("GET", "/connz?subs=1").read(),
+                        TIMEOUT_S, 0.1)
         *messages, last = events
         self.assertEqual(last,
                          {"event": "error", "data": {"error": "The client reads too slowly."}})
