@@ -6,6 +6,7 @@ import unittest
 
 from lib import batch
 from lib import case
+from lib import leatd
 from lib import sql
 
 THREADS = 3
@@ -56,7 +57,9 @@ class CancelTest(sql.SqlCase):
         topic = self.make_topic(1)
         self.assertEqual(self.raw().produce(topic, 0, batch.build([(None, b"v", ())], 1))[0], 0)
         # Comparisons of aggregates neither allocate nor read, so nothing interrupts them.
-        _, response = self.begin(long_row("(max(x)=min(x))", 25))
+        # ThreadSanitizer slows them down, and would need minutes to plan 25 for each column.
+        count = 2 if leatd.SANITIZER == "thread" else 25
+        _, response = self.begin(long_row("(max(x)=min(x))", count))
         self.await_work(0.4)
         self.assertEqual(self.server.stop(), 0)
         self.assertIn("stopped", self.server.tail())
