@@ -356,6 +356,9 @@ static void task_admin(struct talk *talk)
     create_topic(talk, client, 2);
     describe(client, talk->topic, "retention.ms", "604800000");
     grow(talk, client, 5);
+    /* In a cluster, the other brokers learn of a change after the response. */
+    for (int ms = 0; ms < DEADLINE_MS && partition_count(talk, client) != 5; ms += 10)
+        rd_kafka_poll(client, 10);
     if (partition_count(talk, client) != 5)
         fail("%d partitions instead of 5", partition_count(talk, client));
     rd_kafka_queue_t *queue = rd_kafka_queue_new(client);

@@ -10,6 +10,7 @@ import confluent_kafka
 
 from lib import batch
 from lib import case
+from lib import leatd
 from lib import raw
 
 DEADLINE_S = 60 * case.SLOWER
@@ -205,7 +206,9 @@ class LogTest(TransactionsCase):
         answer.take("i")
         answer.string()
         answer.take("i")
-        self.assertEqual(answer.take("ihqq"), (0, 0, 3, 3))
+        # A leader ends the transaction when the marker is durable, before its followers have it.
+        ends = (2, 3) if leatd.BROKER_COUNT > 1 else (3,)
+        self.assertIn(answer.take("ihqq"), [(0, 0, end, end) for end in ends])
         self.assertEqual(answer.array(lambda: answer.take("qq")), [(producer.id, 0)])
 
     def test_an_aborted_transaction_is_told_wherever_it_is_met(self):
