@@ -92,8 +92,11 @@ class Soak:
 
     def flip(self, node):
         self.cluster.stop(node)
-        path = self.random.choice(sorted(
-            each for each in node.data.glob("logs/*/*.log") if each.stat().st_size))
+        paths = sorted(each for each in node.data.glob("logs/*/*.log") if each.stat().st_size)
+        if not paths:
+            self.say(f"{node} has copied nothing since it was wiped, so no bit is flipped")
+            return
+        path = self.random.choice(paths)
         data = bytearray(path.read_bytes())
         data[self.random.randrange(len(data))] ^= 1 << self.random.randrange(8)
         path.write_bytes(data)
