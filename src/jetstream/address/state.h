@@ -226,8 +226,8 @@ void jetstream_trace_open(struct jetstream_address *address);
 /* Ends the waiting traces without their outcome. */
 void jetstream_trace_drain(struct jetstream_address *address);
 void jetstream_trace_close(struct jetstream_address *address);
-/* Takes over the trace of a publish, and puts its id into the frame. Returns false if out of memory
- * or if the server stops. */
+/* Takes over the trace of a publish, and puts its id into the frame. If memory is short or the
+ * server stops, the trace ends at once. Returns false if nothing then remains to be sent. */
 bool jetstream_trace_wait(struct jetstream_target *target, struct jetstream_address_item *item);
 /* Like jetstream_replica_publish() for a traced item. The stream may be NULL. */
 bool jetstream_trace_publish(struct jetstream_address *address, struct jetstream_stream *stream,

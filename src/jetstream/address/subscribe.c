@@ -48,8 +48,7 @@ const struct map *jetstream_subscribe_streams(const struct jetstream_address *ad
     return &found->streams;
 }
 
-/* Returns false if the message is declined, which happens only to a traced publish. */
-static bool submit(struct jetstream_address *address, struct jetstream_target *target,
+static void submit(struct jetstream_address *address, struct jetstream_target *target,
                    enum jetstream_frame_kind kind, struct bus_message *message)
 {
     struct jetstream_address_item item = {
@@ -57,15 +56,14 @@ static bool submit(struct jetstream_address *address, struct jetstream_target *t
         .from = BUS_NODE_NONE,
         .message = *message,
     };
-    if (message->trace && !jetstream_trace_wait(target, &item))
-        return false;
     message->trace = NULL;
+    if (item.message.trace && !jetstream_trace_wait(target, &item))
+        return;
     struct bus *bus = address->js->bus;
     item.frame.is_reply_at_hub = message->is_from_hub && item.message.reply.data &&
                                  bus->ops->has_interest(bus, message->account, message->reply);
     jetstream_target_send(address, target, &item);
     message->is_full = item.message.is_full;
-    return true;
 }
 
 static enum err subscribe(struct jetstream_address *address, struct slice filter,
@@ -97,7 +95,8 @@ static bool receive_publish(struct bus_service *service, struct bus_message *mes
          has_local_stream(own->account, message->subject)) ||
         !jetstream_creator_may_capture(own->account, own->target->entry->config, message->reply))
         return false;
-    return submit(own->target->address, own->target, JETSTREAM_FRAME_PUBLISH, message);
+    submit(own->target->address, own->target, JETSTREAM_FRAME_PUBLISH, message);
+    return true;
 }
 
 static enum err subscribe_subjects(struct jetstream_target *target,

@@ -67,6 +67,19 @@ static void expire(struct core *core, struct core_timer *timer)
     give_up(CONTAINER_OF(timer, struct jetstream_address, traces.timer), core_now_ns(core));
 }
 
+/* A trace that cannot wait must not cost its message. */
+static bool end_early(struct bus_message *message, struct slice stream)
+{
+    struct bus_trace *trace = message->trace;
+    bool is_only = trace->is_only;
+    message->trace = NULL;
+    trace->done(trace, &(struct bus_store_result){
+                           .stream = stream,
+                           .subject = message->subject,
+                           .reason = SLICE_LITERAL("the server cannot wait for the outcome")});
+    return !is_only;
+}
+
 bool jetstream_trace_wait(struct jetstream_target *target, struct jetstream_address_item *item)
 {
     struct jetstream_address *address = target->address;
@@ -76,12 +89,12 @@ bool jetstream_trace_wait(struct jetstream_target *target, struct jetstream_addr
     size_t size = sizeof(struct waiting) + stream.size + message->subject.size;
     uint64_t id = ++traces->count << CORE_BITS | core_id(address->core);
     if (address->is_draining || !budget_charge_passing(address->js->budget, size))
-        return false;
+        return end_early(message, stream);
     struct waiting *waiting = malloc(size);
     if (!waiting || !map_put_u64(&traces->by_id, id, waiting, NULL)) {
         budget_release(address->js->budget, size);
         free(waiting);
-        return false;
+        return end_early(message, stream);
     }
     *waiting = (struct waiting){
         .id = id,
@@ -186,6 +199,8 @@ bool jetstream_trace_publish(struct jetstream_address *address, struct jetstream
                              struct jetstream_address_item *item)
 {
     struct substitute *substitute = stream ? malloc(sizeof(*substitute)) : NULL;
+    if (stream && !substitute && item->frame.trace != JETSTREAM_FRAME_ONLY)
+        return jetstream_replica_publish(stream, &item->message); /* the trace times out */
     if (substitute) {
         *substitute = substitute_of(address, item);
         item->message.trace = &substitute->trace;
