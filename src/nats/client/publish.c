@@ -14,6 +14,7 @@
 #include "nats/delivery/foreign.h"
 #include "nats/delivery/mapping.h"
 #include "nats/delivery/queue.h"
+#include "nats/delivery/refusal.h"
 #include "nats/delivery/trace.h"
 #include "nats/report/sys_requests.h"
 #include "nats/view/view.h"
@@ -166,8 +167,11 @@ void nats_publish_admitted(struct nats_conn *conn, const struct wire_nats_reques
                            struct buf *buf)
 {
     struct nats_core *home = conn->home;
-    if (slice_has_prefix_text(request->subject, "$JS.API."))
+    if (slice_has_prefix_text(request->subject, "$JS.API.")) {
         nats_audit_request(conn, request->subject);
+        if (nats_refusal_is_certain(conn, request->subject, request->reply))
+            return;
+    }
     bool is_traced_only = home->trace && nats_trace_is_only(home->trace);
     if (!is_traced_only && slice_has_prefix_text(request->subject, "$SYS.REQ.") &&
         nats_sys_requests_handle(conn, request))

@@ -5,6 +5,7 @@
 // counts every message that it sends there, and takes a message back if it gets a notice.
 #include "nats/delivery/refusal.h"
 
+#include "lib/base/slice_prefix.h"
 #include "lib/bus/refusal.h"
 #include "nats/delivery/account_interest.h"
 #include "nats/delivery/account_reply.h"
@@ -12,7 +13,8 @@
 #include "nats/delivery/peers.h"
 #include "nats/delivery/view.h"
 
-#define ACK_PREFIX "$JS.ACK."
+#define ACK_PREFIX  "$JS.ACK."
+#define PULL_PREFIX "$JS.API.CONSUMER.MSG.NEXT."
 
 /* Returns NULL if the account is unknown or memory is short. */
 static const struct interest_match *match_of(struct nats_core *home, uint32_t account,
@@ -91,4 +93,20 @@ bool nats_refusal_is_final(struct nats_core *home, uint32_t place, uint32_t acco
     const struct interest_match *match = match_of(home, account, subject);
     return match && match->plain_count == 0 && match->group_count == 0 &&
            (match->core_count == 0 || (match->core_count == 1 && match->cores[0] == place));
+}
+
+bool nats_refusal_is_certain(const struct nats_conn *conn, struct slice subject, struct slice reply)
+{
+    if (!conn->is_filtered || !reply.data || !slice_has_prefix_text(subject, PULL_PREFIX) ||
+        security_permissions_deliver(conn->principal->permissions, reply, SLICE_NULL) ||
+        is_imported(conn->home, conn->account, reply))
+        return false;
+    const struct interest_match *match = match_of(conn->home, conn->account, reply);
+    if (!match || match->plain_count == 0 || match->group_count + match->core_count > 0)
+        return false;
+    for (uint32_t i = 0; i < match->plain_count; i++)
+        if (match->plain[i] &&
+            CONTAINER_OF(match->plain[i], struct nats_sub, interest)->conn != conn)
+            return false;
+    return true;
 }

@@ -17,3 +17,9 @@ bool nats_refusal_find_core(struct nats_core *home, const struct nats_message *m
                             uint32_t *out_core);
 /* Passes the notice about such a delivery back to the core from which it came. */
 void nats_refusal_return(struct nats_core *home, const struct nats_message *message, uint32_t to);
+
+/* Returns whether this is a pull request whose reply subject only the requester subscribes to,
+ * although its permissions deny that subject. A consumer on another core or node would learn that
+ * too late to take back deliveries that alternate with those for other requests. */
+bool nats_refusal_is_certain(const struct nats_conn *conn, struct slice subject,
+                             struct slice reply);
