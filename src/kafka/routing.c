@@ -27,6 +27,7 @@
 #include "lib/wire/kafka_alter_client_quotas.h"
 #include "lib/wire/kafka_alter_user_scram_credentials.h"
 #include "lib/wire/kafka_codecs.h"
+#include "lib/wire/kafka_describe_acls.h"
 #include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_init_producer_id.h"
 #include "lib/wire/kafka_metadata.h"
@@ -462,9 +463,21 @@ static void route_users(struct kafka_request *request, int16_t code)
     route_table(request, route_global_users);
 }
 
-static void route_table_relay(struct kafka_request *request, int16_t code)
+/* The controller closes the connection at a filter with UNKNOWN (0), instead of responding. */
+static void route_global_acls(struct kafka_request *request, int16_t code)
 {
-    route_table(request, route_relay);
+    struct route *route = route_decode(request);
+    if (!route)
+        return;
+    const struct kafka_describe_acls_request *asked = route->asked;
+    bool is_valid = asked->resource_type_filter > 0 && asked->pattern_type_filter > 0 &&
+                    asked->operation > 0 && asked->permission_type > 0;
+    (is_valid ? route_relay : route_lead)(request, code);
+}
+
+static void route_acls(struct kafka_request *request, int16_t code)
+{
+    route_table(request, route_global_acls);
 }
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -477,7 +490,7 @@ static void route_table_relay(struct kafka_request *request, int16_t code)
 #define route_OFFSETS      route_offsets
 #define route_LEAD         route_lead
 #define route_TABLE_CHANGE route_table_change
-#define route_TABLE_RELAY  route_table_relay
+#define route_ACLS         route_acls
 #define route_QUOTAS       route_quotas
 #define route_TOKENS       route_tokens
 #define route_USERS        route_users

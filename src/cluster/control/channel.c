@@ -39,6 +39,7 @@ struct cluster_channel {
     struct cluster_request outgoing; /* the pending request; done is NULL if idle */
     int32_t correlation_id;
     int16_t version; /* version of the request in flight */
+    bool was_dropped;
     struct core_timer timer;
     struct core_task task; /* starts the request */
     struct cluster_traffic traffic;
@@ -281,6 +282,7 @@ static void on_close(struct conn *conn, enum conn_close_reason reason)
     if (!channel)
         return;
     channel->conn = NULL;
+    channel->was_dropped = channel->outgoing.done && channel->versions.api_keys && !channel->sasl;
     fail(channel,
          reason == CONN_CLOSED_SHUTDOWN ? "this server is stopping" : "the connection was closed");
 }
@@ -376,6 +378,7 @@ void cluster_channel_send(struct cluster_channel *channel, const struct cluster_
         disconnect(channel);
     channel->address = *address;
     channel->outgoing = *outgoing;
+    channel->was_dropped = false;
     core_timer_set(channel->core, &channel->timer,
                    core_now_ns(channel->core) + outgoing->timeout_ms * NS_PER_MS);
     core_task_post(channel->core, &channel->task);
@@ -389,6 +392,11 @@ void cluster_channel_abort(struct cluster_channel *channel, const char *why)
 int64_t cluster_channel_epoch(const struct cluster_channel *channel)
 {
     return channel->address.epoch;
+}
+
+bool cluster_channel_was_dropped(const struct cluster_channel *channel)
+{
+    return channel->was_dropped;
 }
 
 bool cluster_channel_is_busy(const struct cluster_channel *channel)

@@ -40,5 +40,7 @@ void cluster_channel_send(struct cluster_channel *channel, const struct cluster_
 void cluster_channel_abort(struct cluster_channel *channel, const char *why);
 /* Returns the broker epoch of the node that was last contacted. */
 int64_t cluster_channel_epoch(const struct cluster_channel *channel);
+/* Returns whether the last request was sent, and the peer then closed the connection. */
+bool cluster_channel_was_dropped(const struct cluster_channel *channel);
 bool cluster_channel_is_busy(const struct cluster_channel *channel);
 struct cluster_traffic cluster_channel_traffic(const struct cluster_channel *channel);

@@ -11,8 +11,12 @@
 #define CONTROLLER_TIMEOUT_MS 30000
 #define RETRY_MS              50
 #define CHECK_MS              200 /* interval for detecting a controller change during a request */
-#define BUCKET_COUNT          64
-#define LEAVING               "this node is leaving the cluster"
+/* A controller closes the connection at a request that it cannot parse, which would block the queue
+ * until its deadline. A stale connection and a controller's failure account for one attempt each.
+ */
+#define DROPS_MAX    3
+#define BUCKET_COUNT 64
+#define LEAVING      "this node is leaving the cluster"
 
 struct queue {
     struct queue *next; /* in the bucket */
@@ -127,14 +131,16 @@ static void queue_free(struct queue *queue)
 static void controller_done(void *arg, const void *response, const char *why)
 {
     struct queue *queue = arg;
-    const struct cluster_client_request *request = request_first(queue);
+    struct cluster_client_request *request = request_first(queue);
+    request->drops = cluster_channel_was_dropped(queue->channel) ? request->drops + 1 : 0;
     if (!response)
         diag_set(&queue->why, "%s", why);
-    if (!response || (request->code && request->code(response) == KAFKA_NOT_CONTROLLER)) {
+    if (response ? request->code && request->code(response) == KAFKA_NOT_CONTROLLER
+                 : request->drops < DROPS_MAX) {
         schedule(queue, RETRY_MS);
         return;
     }
-    request_finish(queue, response, NULL);
+    request_finish(queue, response, why);
     schedule(queue, 0);
 }
 
@@ -180,6 +186,7 @@ static void controller_run(struct core *core, struct core_timer *timer)
 static void controller_push(struct queue *queue, struct cluster_client_request *request)
 {
     request->until_ns = core_now_ns(queue->client->core) + CONTROLLER_TIMEOUT_MS * NS_PER_MS;
+    request->drops = 0;
     list_push_back(&queue->waiting, &request->node);
     if (!cluster_channel_is_busy(queue->channel))
         schedule(queue, 0);

@@ -25,6 +25,7 @@ struct cluster_client_request {
     /* private */
     struct list node;
     uint64_t until_ns;
+    unsigned drops; /* consecutive attempts at which the controller closed the connection */
 };
 
 /* A type of batch. Its operations are queued by an embedded list node. */
@@ -58,8 +59,9 @@ void cluster_client_free(struct cluster_client *client);
 /* Call after a metadata change: fails the requests in flight to brokers that have restarted. */
 void cluster_client_renew(struct cluster_client *client);
 
-/* Queues a request for the active controller, and retries it for 30 s. The request may be delivered
- * twice if a controller fails before it responds. done is never called synchronously. */
+/* Queues a request for the active controller, and retries it for 30 s, unless the controller keeps
+ * closing the connection when it gets the request. The request may be delivered twice if a
+ * controller fails before it responds. done is never called synchronously. */
 void cluster_client_send_controller(struct cluster_client *client,
                                     struct cluster_client_request *request);
 /* Likewise, in a queue that administrative requests do not delay: for changes of the ISR and of the

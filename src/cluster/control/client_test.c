@@ -17,6 +17,7 @@
 #define BROKER 2
 #define PORT   9092
 #define SILENT (-1) /* a request with this broker_id gets no response */
+#define BROKEN (-2) /* and at one with this, the node closes the connection */
 
 /* One host runs the client and a node that is both controller and broker. The node responds to
  * AllocateProducerIds with the request's broker_id as producer_id_len. */
@@ -88,7 +89,9 @@ static struct conn_taken on_input(struct conn *conn, struct buf_range range)
         .error_code = world->requests++ < world->refusals ? KAFKA_NOT_CONTROLLER : 0,
         .producer_id_len = (int32_t)be32_get(frame.body.data),
     };
-    if (response.producer_id_len != SILENT)
+    if (response.producer_id_len == BROKEN)
+        conn_abort(conn, CONN_CLOSED_BY_US);
+    else if (response.producer_id_len != SILENT)
         respond(conn, &frame, &kafka_allocate_producer_ids_response_codec, &response);
     return (struct conn_taken){4 + size, 0};
 }
@@ -319,6 +322,17 @@ static void test_a_controller_request_is_retried_until_its_deadline(void **state
     assert_string_equal(job.why.text, "no controller is active");
 }
 
+static void test_a_request_that_the_controller_drops_does_not_block_the_queue(void **state)
+{
+    struct world *world = *state;
+    struct job broken, behind;
+    cluster_client_send_controller(world->client, &job_init(&broken, world, BROKEN)->pending);
+    cluster_client_send_controller(world->client, &job_init(&behind, world, 1)->pending);
+    run(world, 500);
+    assert_true(world->requests == 4 && broken.order == 1 && behind.result == 1);
+    assert_string_equal(broken.why.text, "the connection was closed");
+}
+
 static void test_an_isr_change_does_not_wait_for_administrative_requests(void **state)
 {
     struct world *world = *state;
@@ -360,6 +374,7 @@ int main(void)
         TEST(test_operations_are_gathered_until_none_is_added),
         TEST(test_an_unknown_or_restarted_broker_fails_the_request),
         TEST(test_a_controller_request_is_retried_until_its_deadline),
+        TEST(test_a_request_that_the_controller_drops_does_not_block_the_queue),
         TEST(test_an_isr_change_does_not_wait_for_administrative_requests),
         TEST(test_leaving_fails_everything_once),
     };
