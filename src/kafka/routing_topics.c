@@ -5,6 +5,7 @@
 #include "broker/mask.h"
 #include "broker/query_names.h"
 #include "broker/tier.h"
+#include "broker/topic_name.h"
 #include "kafka/account.h"
 #include "kafka/authorizer.h"
 #include "kafka/configs.h"
@@ -18,11 +19,22 @@
 
 /* --- authorization ---------------------------------------------------------------------------- */
 
+/* Kafka's controller would delete the state in these topics, or change the partition of its keys.
+ * The topics of continuous queries stay deletable, in case a client has created them wrongly. */
+static bool is_protected(enum security_acl_operation operation, struct slice name)
+{
+    return (operation == SECURITY_ACL_DELETE || operation == SECURITY_ACL_ALTER) &&
+           (broker_query_names_has(name) ? broker_query_names_is_private(name)
+                                         : broker_topic_name_is_internal(name));
+}
+
 /* The controller authorizes a client of $G, but not one of another account. Both are checked
  * here, so that the audit log can name the right that a refused request lacked. */
 static bool allows(const struct kafka_request *request, enum security_acl_operation operation,
                    struct slice name)
 {
+    if (is_protected(operation, name))
+        return false;
     if (broker_query_names_has(name))
         return broker_authorizer_is_enabled(request->core)
                    ? kafka_authorizer_allows_cluster(request, SECURITY_ACL_CLUSTER_ACTION)

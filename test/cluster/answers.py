@@ -191,7 +191,14 @@ class Requests:
         found = self.ask("root", "InitProducerId", 4, producer_id=5, producer_epoch=-1)
         self.assertEqual(found["error_code"], INVALID_REQUEST)
 
-    def test_an_internal_topic_that_exists_cannot_be_created_again(self):
+    def test_an_acl_filter_with_an_unknown_element_is_invalid(self):
+        every = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1,
+                 "permission_type": 1}
+        for field in every:
+            found = self.ask("root", "DescribeAcls", **every | {field: 0})
+            self.assertEqual(found["error_code"], INVALID_REQUEST, field)
+
+    def test_an_internal_topic_that_exists_cannot_be_created_deleted_or_grown(self):
         def code():
             self.ask("root", "FindCoordinator", coordinator_keys=["first"])
             self.ask("root", "JoinGroup", group_id="first", session_timeout_ms=30000,
@@ -199,6 +206,11 @@ class Requests:
             return self.ask("root", "CreateTopics", validate_only=True,
                             topics=[new_topic("__consumer_offsets")])["topics"][0]["error_code"]
         case.eventually_equal(code, 36, trio.WAIT_S, 0.1)
+        for name in ["__consumer_offsets"] + ["__leat_metadata"] * (len(self.nodes) > 1):
+            found = self.ask("root", "DeleteTopics", 5, topic_names=[name])["responses"]
+            found += self.ask("root", "CreatePartitions", topics=[
+                {"name": name, "count": 60, "assignments": None}])["results"]
+            self.assertEqual([each["error_code"] for each in found], [DENIED] * 2, name)
 
     def test_a_fetch_past_the_end_of_its_last_epoch_gets_the_diverging_epoch(self):
         self.create("root", new_topic("diverged"))

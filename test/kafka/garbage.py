@@ -282,7 +282,8 @@ class GarbageTest(case.ServerCase):
         client = self.raw()
         reader = client.call(raw.INIT_PRODUCER_ID, 1, raw.string(name) + struct.pack(">i", 1000))
         reader.take("i")
-        _, producer = reader.take("hq")
+        code, producer = reader.take("hq")
+        self.assertEqual(code, 0)
         many = 10000
 
         def listed(states, producers):
