@@ -27,7 +27,8 @@ page.on('request', (request) => {
 })
 export const faults = []
 page.on('pageerror', (error) => faults.push(error.message))
-page.on('console', (message) => message.type() === 'error' && faults.push(message.text()))
+page.on('console', (message) => message.type() === 'error' &&
+  faults.push(`${message.text()}: ${message.location().url}`))
 
 /** The browser logs each refused request; those with these statuses are expected. */
 export const forgive = (...statuses) => faults.splice(0, Infinity,

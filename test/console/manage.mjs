@@ -1,7 +1,7 @@
 // Runs administrative tasks in Chromium: manage.mjs URL SLOWER [SCREENSHOT DIRECTORY].
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
-import { button, forgive, go, isFounded, look, page, run, see, url } from './browser.mjs'
+import { button, faults, forgive, go, isFounded, look, page, run, see, url } from './browser.mjs'
 
 const dialog = page.getByRole('dialog').last()
 const link = (name) => page.getByRole('link', { name, exact: true })
@@ -171,7 +171,10 @@ async function streams() {
   await row('KEPT 0 it has copied all messages').waitFor()
   await row(/^FAR at \$JS\.site\.API unknown no leaf node connection .* Next: check/).waitFor()
   await look('stream-origins')
+  assert.deepEqual(faults, [])
   await act('Delete stream…', { Type: 'COPY' }, 'Delete COPY')
+  await link('KEPT').waitFor()
+  forgive(400) // The page may poll its stream while a cluster deletes it.
 }
 
 async function subscribe() {
