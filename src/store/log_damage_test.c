@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "store/log_fixture.h"
 
+#include <errno.h>
+
 #include "store/journal/journal_state.h"
 #include "store/log/log.h"
 
@@ -123,7 +125,51 @@ static void short_file(void **state)
     log_fixture_free(f);
 }
 
-/* A file that cannot be read is like one that is damaged; a file that is gone as well. */
+/* With a flipped length in the third batch, the error also meets the search for the next one. */
+static void a_failed_read_skips_nothing(void **state)
+{
+    uint32_t sizes[BATCH_COUNT];
+    char path[256];
+    struct log_fixture *f = filled(sizes);
+    path_of(path, sizeof(path));
+    unsigned failures = 0;
+    for (unsigned is_flipped = 0; is_flipped < 2u - (f->crypt != NULL); is_flipped++) {
+        if (is_flipped)
+            assert_int_equal(os_fake_flip(f->fake, path, sizes[0] + sizes[1] + 8, 6), 0);
+        for (unsigned turn = 0; turn < 32 * BATCH_COUNT; turn++) {
+            struct log_fixture_read r;
+            struct damage d = {.f = f};
+            int64_t offset = turn % BATCH_COUNT * RECORDS;
+            assert_int_equal(log_fixture_open(f), ERR_OK);
+            os_fake_fault_add(f->fake, &(struct os_fake_fault){.kind = OS_FAKE_READ,
+                                                               .path_part = "0.log",
+                                                               .skip = turn / BATCH_COUNT,
+                                                               .count = 1,
+                                                               .error = EIO});
+            r.read = (struct store_read){.offset = offset,
+                                         .offset_limit = INT64_MAX,
+                                         .size_max = 100000,
+                                         .want_memory = true,
+                                         .done = log_fixture_read_done};
+            r.is_done = false;
+            assert_int_equal(store_log_read(f->logs[0], &r.read), ERR_AGAIN);
+            for (unsigned i = 0; i < 100 && !r.is_done; i++)
+                log_fixture_turns(f, 1);
+            store_read_release(&r.read);
+            os_fake_fault_clear(f->fake);
+            failures += r.read.result == ERR_IO;
+            assert_true(r.read.result != ERR_IO || r.read.offset_next == offset);
+            assert_int_equal(read_through(f, 0), ((1u << BATCH_COUNT) - 1) & ~(is_flipped << 2));
+            store_damage_each(f->store, damage_found, &d);
+            assert_true(is_flipped ? d.first == 2 * RECORDS && d.next == 3 * RECORDS : !d.count);
+            log_fixture_close(f);
+        }
+    }
+    assert_true(failures >= BATCH_COUNT);
+    log_fixture_free(f);
+}
+
+/* A file that cannot be read does not disturb other logs; a file that is gone is damage. */
 static void gone_file(void **state)
 {
     uint32_t sizes[BATCH_COUNT];
@@ -304,6 +350,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(flips),
         cmocka_unit_test(short_file),
+        cmocka_unit_test(a_failed_read_skips_nothing),
         cmocka_unit_test(gone_file),
         cmocka_unit_test(journal_flips),
         cmocka_unit_test(journal_batch_flips),

@@ -112,7 +112,7 @@ static enum err segment_read(struct rebuild *rebuild, struct store_log *log, int
         const uint8_t *bytes = NULL;
         err = read_file_header(window, &scope, &step, &header);
         ssize_t got = err == ERR_OK ? read_file_get(window, step.position, header.size, &bytes) : 0;
-        if (got < 0 && got != -EIO)
+        if (got < 0)
             return err_from_errno((int)-got);
         if (err == ERR_OK && (got < (ssize_t)header.size ||
                               !read_file_check(&scope, slice_make(bytes, header.size))))

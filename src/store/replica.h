@@ -14,7 +14,7 @@
  * retention neither remove them nor remove older records because of them. The value is not stored.
  * Without this call, a log has no such bound. */
 void store_replica_high_watermark_set(struct store_log *log, int64_t offset);
-/* Calls fn for each damaged range of any log, in addition to the store_damage_watch() callback. */
+/* Like store_damage_watch(), beside it. An empty range is an offset at which a read has failed. */
 void store_replica_damage_watch(struct store *store, store_damage_fn fn, void *arg);
 /* Clears the recorded damage of a log whose records were replaced, so that new damage at the same
  * offsets is reported. Core 0 only. */

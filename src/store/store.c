@@ -295,7 +295,12 @@ static enum err store_fill(struct store *store, struct diag *diag)
     if (err != ERR_OK)
         return err;
     err = recover_replay(store, &replay, diag);
-    if (err == ERR_TRUNCATED)
+    if (err == ERR_IO)
+        diag_set(diag,
+                 "cannot replay the journals in %s: %s. Start again when the disk works. If a read "
+                 "fails permanently, start once with --recover journal, which loses those records",
+                 store->dir, err_text(err));
+    if (err == ERR_TRUNCATED || err == ERR_IO)
         return err;
     if (err == ERR_OK)
         err = journals_open(store, &replay);

@@ -141,6 +141,13 @@ static inline void fault_on_disk(struct member *member, enum fault kind)
         return;
     }
     os_fake_fault_clear(host->fake);
+    if (dice(host->world, 3) == 0) {
+        os_fake_fault_add(host->fake, &(struct os_fake_fault){.kind = OS_FAKE_READ,
+                                                              .skip = dice(host->world, 10),
+                                                              .count = 1 + dice(host->world, 30),
+                                                              .error = EIO});
+        return;
+    }
     os_fake_fault_add(host->fake, &(struct os_fake_fault){
                                       .kind = dice(host->world, 2) ? OS_FAKE_WRITE : OS_FAKE_SYNC,
                                       .skip = dice(host->world, 30),

@@ -167,7 +167,10 @@ static void damaged_add(struct cluster_marks *marks, struct cluster_replica *rep
 void cluster_marks_damage_add(struct cluster_replica *replica, struct cluster_span span)
 {
     struct cluster_span known = cluster_marks_damage(replica);
-    if (known.next > known.first)
+    bool is_unreadable = span.next == span.first, is_known = known.next > known.first;
+    replica->mark.is_unreadable = is_unreadable && (!is_known || replica->mark.is_unreadable);
+    span.next += is_unreadable;
+    if (is_known)
         span = (struct cluster_span){MIN(span.first, known.first), MAX(span.next, known.next)};
     replica->mark.damage = span;
     replica->mark.is_damage_found = true;

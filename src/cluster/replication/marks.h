@@ -21,6 +21,7 @@ struct cluster_mark {
     struct cluster_span copied; /* the damage of which core 0 has been told */
     bool is_truncated; /* a repair has truncated the log, and the replica has not caught up yet */
     bool is_damage_found;    /* found by this process, not only by an earlier run */
+    bool is_unreadable;      /* the damage is only a failed read, and may go away */
     bool is_damage_reported; /* the damage has been reported in the server's log */
     struct list unsaved_node;
     struct list damaged_node;

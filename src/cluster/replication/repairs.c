@@ -23,6 +23,7 @@
 #define REST_MS           10000 /* doubles with each failure */
 #define REST_MS_MAX       (UINT64_C(256) * REST_MS)
 #define HOPELESS_FAILURES 2
+#define RECHECK_MS        2000
 
 struct cluster_repairs {
     struct cluster_repairs_options options;
@@ -216,8 +217,12 @@ static void check_done(struct store_read *read)
 {
     struct check *check = CONTAINER_OF(read, struct check, read);
     struct cluster_replica *replica = check->replica;
-    if (read->result == ERR_OK && read->size > 0 && !replica->mark.is_damage_found)
+    if (read->result == ERR_OK && read->size > 0 &&
+        (!replica->mark.is_damage_found || replica->mark.is_unreadable))
         cluster_marks_damage_clear(replica);
+    /* No reader may skip an unreadable record, so any other replica is a better leader. */
+    replica->repair.is_needed |= read->result == ERR_IO && replica->isr;
+    replica->repair.recheck_ns = now_ns(replica) + RECHECK_MS * NS_PER_MS;
     replica->mark.is_damage_found = true;
     store_read_release(read);
     free(check);
@@ -225,7 +230,7 @@ static void check_done(struct store_read *read)
 }
 
 /* Reads the first damaged offset again if only an earlier run has seen the damage, since the file
- * may have been restored. */
+ * may have been restored, or if a read has failed, since the disk may work again. */
 static void check_begin(struct cluster_replica *replica)
 {
     struct check *check = calloc(1, sizeof(*check));
@@ -320,7 +325,9 @@ static void replica_check(struct cluster_repairs *repairs, struct cluster_replic
                           const struct status *status)
 {
     struct cluster_repair *repair = &replica->repair;
-    if (is_damaged(replica) && !replica->mark.is_damage_found) {
+    bool is_due = replica->mark.is_unreadable && repair->step == CLUSTER_REPAIR_NONE &&
+                  replica->in_flight == 0 && now_ns(replica) >= repair->recheck_ns;
+    if (is_damaged(replica) && (!replica->mark.is_damage_found || is_due)) {
         if (replica->in_flight == 0)
             check_begin(replica);
         return;

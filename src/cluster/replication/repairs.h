@@ -24,6 +24,7 @@ struct cluster_repair {
     int64_t offset;       /* the offset that the probe has reached */
     uint64_t deadline_ns; /* deadline for the replica's removal from the ISR */
     uint64_t rest_ns;     /* no attempt begins before this time */
+    uint64_t recheck_ns;  /* when an unreadable offset is read again */
     unsigned failures;    /* consecutive probes that the leader could not serve */
     bool is_needed;       /* this node leads, and a reader waits for the damaged records */
     bool is_out; /* The replica must not be elected: log_dirs.c reports its directory as LOST. */

@@ -88,7 +88,7 @@ void jetstream_consumer_explain(struct jetstream_consumer *consumer, int64_t now
         text_add_text(out, "messages are replayed at their original rate");
         break;
     case JETSTREAM_HOLD_MEMORY:
-        text_add_text(out, "the memory budget is exhausted");
+        text_add_text(out, "the memory budget is exhausted, or the disk cannot be read");
         break;
     }
 }
@@ -106,7 +106,8 @@ const char *jetstream_consumer_remedy(struct jetstream_consumer *consumer, int64
         [JETSTREAM_HOLD_UNACKED] =
             "check the clients: they are stuck processing these messages or do not acknowledge "
             "them; raise max_ack_pending to allow more at a time",
-        [JETSTREAM_HOLD_MEMORY] = "give leatd more memory (--memory), or close connections",
+        [JETSTREAM_HOLD_MEMORY] = "check the log for disk errors; otherwise give leatd more memory "
+                                  "(--memory), or close connections",
     };
     size_t hold = now_ns < consumer->pause_until_ns ? JETSTREAM_HOLD_PAUSED : consumer->hold;
     return hold < COUNT_OF(fixes) ? fixes[hold] : NULL;

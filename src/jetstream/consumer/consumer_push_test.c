@@ -339,7 +339,7 @@ static void memory_is_asked_for_again(void **state)
     size_t size_max = f.budget.size_max;
     f.budget.size_max = budget_used(&f.budget);
     assert_string_equal(fixture_run(&f), "");
-    assert_string_equal(why(&f), "the memory budget is exhausted");
+    assert_string_equal(why(&f), "the memory budget is exhausted, or the disk cannot be read");
     f.budget.size_max = size_max;
     assert_string_equal(fixture_wait(&f, 100 * MS), "a 1\na 2\na 3");
     fixture_close(&f);

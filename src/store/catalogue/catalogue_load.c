@@ -185,6 +185,9 @@ static enum err file_load(struct load *load, const struct catalogue_pair_name *n
         err = name->is_snapshot ? snapshot_scan(load) : changes_scan(load);
     if (err == ERR_OK)
         err = flaw_note(load);
+    if (err == ERR_CORRUPT && (load->pair.sides[CATALOGUE_ORIGINAL].scan.has_failed ||
+                               load->pair.sides[CATALOGUE_COPY].scan.has_failed))
+        err = ERR_IO;
     if (err == ERR_CORRUPT)
         err = corrupt(load);
     else if (err != ERR_OK)

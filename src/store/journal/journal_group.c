@@ -170,6 +170,7 @@ static void read_range(struct journal_scan *scan, uint8_t *out, size_t size, uin
             continue;
         }
         size_t step = got > 0 ? (size_t)got : MIN(size, (size_t)JOURNAL_GROUP_BLOCK);
+        scan->has_failed |= got < 0;
         if (got <= 0)
             memset(out, 0, step);
         out += step;

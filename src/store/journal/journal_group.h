@@ -113,6 +113,7 @@ struct journal_scan {
     uint64_t mark;            /* greatest durable sequence seen */
     struct journal_head head; /* the file's; valid when has_head */
     bool has_head;
+    bool has_failed; /* a read has failed, and zeros took the place of its bytes */
 };
 
 /* Starts with the file's head, when it is good and names this number. Keeps the buffer. */

@@ -240,6 +240,7 @@ static enum err survey(struct replay *replay)
         piece_note(found, &scan);
     }
     free(scan.buffer);
+    replay->scan.has_failed |= scan.has_failed;
     replay->is_surveyed = err == ERR_OK;
     return err;
 }
@@ -451,6 +452,8 @@ enum err journal_replay(const struct journal_folder *folder, journal_found_fn fn
         err = piece_scan(&replay, &replay.pieces[replay.piece_at]);
     if (replay.number_count > 0)
         result.piece_next = replay.numbers[replay.number_count - 1] + 1;
+    if (err == ERR_OK && replay.scan.has_failed && !folder->is_loss_accepted)
+        err = ERR_IO; /* the next start may be able to read it */
     if (err == ERR_OK)
         missing_find(&replay);
     bool is_refused = result.missing_count > 0 && !folder->is_loss_accepted;

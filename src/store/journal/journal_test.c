@@ -562,9 +562,11 @@ static void unreadable_blocks(void **state)
         fixture_core_open(f);
         assert_int_equal(os_fake_read_error(f->fake, path, at, 4096, EIO), 0);
         uint64_t count = 0;
-        assert_int_equal(journal_replay(&(struct journal_folder){.os = f->os, .path = "/journal"},
-                                        count_entry, &count, &f->result),
-                         ERR_OK);
+        struct journal_folder folder = {.os = f->os, .path = "/journal"};
+        assert_int_equal(journal_replay(&folder, count_entry, &count, &f->result), ERR_IO);
+        folder.is_loss_accepted = true;
+        count = 0;
+        assert_int_equal(journal_replay(&folder, count_entry, &count, &f->result), ERR_OK);
         assert_true(count >= 9);
         /* the end of what was written is where nobody can say whether there was more */
         assert_true(f->result.damage_count <= 1);

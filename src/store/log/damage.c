@@ -6,6 +6,8 @@
 
 #include "store/log/log.h"
 
+#define UNREADABLE_QUIET_NS (10 * NS_PER_S) /* between two log lines of a core */
+
 static void damage_log(const struct store_damage *damage)
 {
     const struct store *store = damage->store;
@@ -24,6 +26,13 @@ static void damage_log(const struct store_damage *damage)
  * logs are claimed. */
 static void damage_keep(struct store *store, struct store_damage *take_damage)
 {
+    if (take_damage->first == take_damage->next) { /* unreadable */
+        if (store->replica_damage_fn)
+            store->replica_damage_fn(store->replica_damage_arg, take_damage->key,
+                                     take_damage->first, take_damage->next);
+        free(take_damage);
+        return;
+    }
     list_for_each (node, &store->damages) {
         const struct store_damage *known = LIST_ENTRY(node, struct store_damage, node);
         if (memcmp(&known->key, &take_damage->key, sizeof(known->key)) == 0 &&
@@ -72,6 +81,19 @@ void store_damage_add(struct store *store, struct core *core, const struct store
         damage_keep(store, damage);
     else
         core_send(core, 0, &damage->message);
+}
+
+void store_damage_unreadable(struct store_log *log, const char *path, int64_t offset)
+{
+    struct log_core *home = log->home;
+    uint64_t now_ns = core_now_ns(home->core);
+    store_damage_add(log->store, home->core, &log->key, offset, offset);
+    if (now_ns < home->unreadable_quiet_ns)
+        return;
+    home->unreadable_quiet_ns = now_ns + UNREADABLE_QUIET_NS;
+    log_error(log->store->logger, "store",
+              "the disk cannot read records, readers wait for them file=%s offset=%lld", path,
+              (long long)offset);
 }
 
 void store_damage_watch(struct store *store, store_damage_fn fn, void *arg)

@@ -143,6 +143,7 @@ struct log_core {
     unsigned checkpoint_count;
     struct checkpoint_group group;
     struct scrub scrub;
+    uint64_t unreadable_quiet_ns; /* no failed read is logged before this time */
     unsigned open_count;
     struct core_task flush_task;
     struct core_task finish_task;

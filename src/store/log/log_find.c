@@ -114,6 +114,8 @@ static enum err find_in_segment(struct find_job *job)
         ssize_t got = 0;
         if (header.max_timestamp_ms >= job->timestamp_ms)
             got = read_file_get(&job->window, job->step.position, header.size, &bytes);
+        if (got < 0)
+            return err_from_errno((int)-got);
         if (got == (ssize_t)header.size) {
             err = find_in_batch(job, slice_make(bytes, header.size));
             if (err != ERR_NOT_FOUND)

@@ -34,6 +34,7 @@ struct log_opening {
     uint32_t found_capacity;
     bool is_unfinished; /* names that a cleaning left behind are there */
     bool want_name;
+    bool is_unreadable; /* the last block; all other steps have succeeded */
 };
 
 static void opening_free(struct log_opening *opening)
@@ -217,6 +218,7 @@ static enum err block_read(struct log_opening *opening)
         return ERR_OK;
     enum err err = read_all(opening->job.os, segment->file->file.fd, opening->block, rest,
                             opening->place.size - rest);
+    opening->is_unreadable = err == ERR_IO;
     return err == ERR_TRUNCATED ? ERR_OK : err;
 }
 
@@ -297,19 +299,25 @@ static void opened(struct store_log *log)
         log_wake_undo(log);
 }
 
-static void wake_failed(struct store_log *log, enum err err)
+/* A failed read has changed nothing, so the log stays online unless a write waits for it. */
+static void wake_failed(struct store_log *log, enum err err, bool is_unreadable)
 {
+    bool has_writes = !list_empty(&log->commit.queue) || log->checkpoint.state == LOG_CP_CUT;
     log->state = LOG_CLOSED;
     compact_cancel(log);
     if (log_failure_is_news(log->home, err))
         log_error(log->store->logger, "store", "a log cannot be opened log=%s error=%s",
                   log_name(&log->key).text, err_name(err));
     read_fail_all(log, err);
-    if (!err_is_passing(err)) {
+    if (is_unreadable && !has_writes) {
+        char path[LOG_PATH_SIZE];
+        segment_path(log, log->place.segment_base, ".log", path);
+        store_damage_unreadable(log, path, MAX(log->start, log->place.segment_base));
+    } else if (!err_is_passing(err)) {
         log_offline(log, "its files cannot be opened");
         return;
     }
-    if (list_empty(&log->commit.queue) && log->checkpoint.state != LOG_CP_CUT)
+    if (!has_writes)
         return; /* who reads it wakes it again */
     /* the flush comes again later */
     if (!log->commit.is_dirty)
@@ -330,7 +338,7 @@ static void wake_done(struct core *core, struct core_work *work)
         segments_take(opening);
         opened(log);
     } else {
-        wake_failed(log, opening->job.is_sync_failed ? ERR_OFFLINE : err);
+        wake_failed(log, opening->job.is_sync_failed ? ERR_OFFLINE : err, opening->is_unreadable);
     }
     opening_free(opening);
     log_settle_check(log);
@@ -367,7 +375,7 @@ void log_wake(struct store_log *log)
     if (!job || !block_make(log)) {
         if (job)
             segment_job_free(job);
-        wake_failed(log, ERR_NO_MEMORY);
+        wake_failed(log, ERR_NO_MEMORY, false);
         return;
     }
     if (log->waking.is_new && !log->waking.is_listed) {

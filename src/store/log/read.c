@@ -1,6 +1,5 @@
 // Reading a log: from memory when it is there, else from the segments by a job on a helper.
 // SPDX-License-Identifier: Apache-2.0
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -296,14 +295,15 @@ static enum err seek(struct read_job *job, struct batch_header *header)
     }
 }
 
-static ssize_t buffer_fill(struct read_job *job, uint32_t size)
+/* Fails only if the first batch, of first_size bytes, cannot be read. */
+static ssize_t buffer_fill(struct read_job *job, uint32_t size, uint32_t first_size)
 {
     uint32_t have = 0;
     struct os *os = job->window.os;
     while (have < size) {
         ssize_t got = os->ops->pread(os, job->window.fd, job->buffer->data + have, size - have,
                                      (uint64_t)job->position + have);
-        if (got < 0 && have == 0)
+        if (got < 0 && have < first_size)
             return got;
         if (got <= 0)
             break;
@@ -354,13 +354,12 @@ static enum err read_batches(struct read_job *job, const struct batch_header *he
     uint32_t size = MIN(job->buffer->capacity, job->scope.limit - job->position);
     /* The header after the last batch that fits shows whether more follow. */
     uint64_t needed = (uint64_t)MAX(header->size, job->size_max) + BATCH_HEADER_SIZE;
-    ssize_t have = buffer_fill(job, (uint32_t)MIN(size, needed));
-    if (have >= 0)
-        gather(job, (uint32_t)have);
+    ssize_t have = buffer_fill(job, (uint32_t)MIN(size, needed), header->size);
+    if (have < 0)
+        return err_from_errno((int)-have);
+    gather(job, (uint32_t)have);
     if (job->size > 0)
         return ERR_OK;
-    if (have < 0 && have != -EIO)
-        return err_from_errno((int)-have);
     /* it claimed offsets that were not its own: those wanted may come behind it */
     enum err err = pass_damage(job);
     return err == ERR_OK ? ERR_AGAIN : err;
@@ -434,6 +433,8 @@ static void job_results(struct read_job *job)
     if (job->damage_first >= 0 && (segment || log->tier.depth == 0))
         store_damage_add(log->store, log->home->core, &log->key, job->damage_first,
                          job->damage_next);
+    if (job->err == ERR_IO && segment)
+        store_damage_unreadable(log, job->path, job->offset);
     if (!segment || !job->file)
         return;
     atomic_fetch_add(&job->file->file.refs, 1);

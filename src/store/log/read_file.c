@@ -51,19 +51,13 @@ static ssize_t window_fill(struct read_window *window, uint64_t position, uint32
 ssize_t read_file_get(struct read_window *window, uint64_t position, uint32_t size,
                       const uint8_t **out)
 {
-    if (position < window->at || position + size > window->at + window->size) {
-        ssize_t error = window_fill(window, position, size);
-        if (error < 0)
-            return error;
-    }
+    if (!window->error && (position < window->at || position + size > window->at + window->size))
+        window->error = (int)window_fill(window, position, size);
+    if (window->error)
+        return window->error;
     uint64_t left = window->at + window->size - position;
     *out = window->data + (position - window->at);
     return (ssize_t)MIN((uint64_t)size, left);
-}
-
-static enum err err_of(ssize_t error)
-{
-    return error == -EIO ? ERR_CORRUPT : err_from_errno((int)-error);
 }
 
 enum err read_file_header(struct read_window *window, const struct read_scope *scope,
@@ -74,7 +68,7 @@ enum err read_file_header(struct read_window *window, const struct read_scope *s
         return ERR_NOT_FOUND;
     ssize_t size = read_file_get(window, step->position, BATCH_HEADER_SIZE, &bytes);
     if (size < 0)
-        return err_of(size);
+        return err_from_errno((int)-size);
     if (batch_header_read(slice_make(bytes, (size_t)size), out) != ERR_OK ||
         out->size > scope->limit - step->position || out->base_offset < scope->base ||
         batch_last_offset(out) >= scope->offset_end ||
@@ -162,10 +156,6 @@ enum err read_file_resync(struct read_window *window, const struct read_scope *s
         const uint8_t *bytes;
         struct read_step here = {position, -1};
         ssize_t got = read_file_get(window, position, BATCH_HEADER_SIZE, &bytes);
-        if (got == -EIO) { /* the medium does not give this block */
-            position |= LOG_BLOCK_SIZE - 1;
-            continue;
-        }
         if (got < BATCH_HEADER_SIZE)
             break;
         if (bytes[16] != 2 || (least >= 0 && (int64_t)be64_get(bytes) < least))
@@ -175,6 +165,8 @@ enum err read_file_resync(struct read_window *window, const struct read_scope *s
         *step = here;
         return ERR_OK;
     }
+    if (window->error)
+        return err_from_errno(-window->error);
     *step = (struct read_step){scope->limit, scope->offset_end};
     return ERR_NOT_FOUND;
 }

@@ -12,6 +12,7 @@ struct read_window {
     uint32_t capacity;
     uint64_t at;
     uint32_t size;
+    int error; /* of the first failed read, with which all later ones fail: it proves no damage */
 };
 
 /* What is known of a segment, for the walk. */
@@ -44,7 +45,7 @@ bool read_file_check(const struct read_scope *scope, struct slice batch);
 void read_file_blame(struct read_window *window, const struct read_scope *scope,
                      const struct read_step *before, struct read_step *step);
 /* From a damaged place to the next batch that is certainly good; moves step there. NOT_FOUND: there
- * is none below the limit; step is at the limit then. */
+ * is none below the limit; step is at the limit then. Others: the file cannot be read. */
 NODISCARD enum err read_file_resync(struct read_window *window, const struct read_scope *scope,
                                     struct read_step *step);
 /* The index of [0, to): from its files when they fit, else by a walk. */

@@ -193,6 +193,8 @@ static enum err replay_marker(struct rewind *rewind, struct walk *walk,
     struct transactions_marker marker;
     const uint8_t *bytes;
     ssize_t size = read_file_get(&walk->window, walk->step.position, walk->header.size, &bytes);
+    if (size < 0)
+        return err_from_errno((int)-size);
     if (size < (ssize_t)walk->header.size ||
         transactions_marker_read(slice_make(bytes, walk->header.size), &walk->header, &marker) !=
             ERR_OK)

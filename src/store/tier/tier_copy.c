@@ -68,7 +68,7 @@ static enum err batch_take(struct copy *copy, struct tier_block *block)
     if (err)
         return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
     ssize_t got = read_file_get(&copy->window, copy->step.position, header.size, &bytes);
-    if (got < 0 && got != -EIO)
+    if (got < 0)
         return err_from_errno((int)-got);
     if (got != (ssize_t)header.size || batch_last_offset(&header) >= copy->object.end ||
         !read_file_check(&copy->segment, slice_make(bytes, header.size)))
