@@ -13,6 +13,7 @@ from lib import leatd
 from mqtt import device
 
 TOPIC_AUTHORIZATION_FAILED = 29
+QUOTA_EXCEEDED = 0x97
 
 
 class SessionsCase(unittest.TestCase):
@@ -114,6 +115,37 @@ class RestartTest(SessionsCase):
 
 
 class LimitsTest(SessionsCase):
+    def test_the_queues_of_offline_sessions_lock_nobody_out(self):
+        self.serve(memory="32mib")
+        for index in range(400):
+            self.connect(f"display-{index}").subscribe("prices/#", 1).leave()
+        accepted = 0
+        for is_restarted in False, True:
+            sender = self.connect("sender")  # a known session after the restart
+            while True:
+                for index in range(50):
+                    sender.send_message("prices/1", b"21.5", 1, index + 1)
+                reasons = [sender.expect(device.PUBACK).reason for _ in range(50)]
+                accepted += reasons.count(0)
+                if QUOTA_EXCEEDED in reasons:
+                    break
+            sender.leave()
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/healthz") as page:
+                self.assertEqual(page.status, 200)
+            with api.Client(self.server.port) as kafka:
+                self.assertEqual(kafka.api_versions()[0], 0)
+            self.assertEqual(self.table("list")[0]["queued"], accepted)
+            if not is_restarted:
+                self.server.restart(kill=True)
+                case.eventually(lambda: self.leat("list").code == 0, 60 * case.SLOWER)
+        self.assertEqual(len(self.connect("display-0").take(accepted)), accepted)
+        for index in range(1, 60):
+            request = urllib.request.Request(
+                f"http://127.0.0.1:{self.http_port}/api/v1/mqtt/sessions/delete"
+                f"?client=display-{index}", b"", {"Content-Type": "application/json"})
+            urllib.request.urlopen(request).close()
+        self.assertEqual(self.connect("new").publish("prices/1", b"22"), 0)
+
     def test_a_closing_connection_acknowledges_nothing(self):
         self.serve()
         self.connect("reader").subscribe("t/+", 1).leave()

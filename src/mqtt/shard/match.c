@@ -219,7 +219,8 @@ enum wire_mqtt_reason mqtt_match_subscribe(struct mqtt_shard *shard, struct mqtt
         shard->stats.refused++;
         return WIRE_MQTT_QUOTA;
     }
-    if ((is_new || count > 0) && !mqtt_shard_admits(shard))
+    if ((is_new || count > 0) &&
+        !(mqtt_shard_admits(shard) && mqtt_shard_admits_entries(shard, count)))
         return WIRE_MQTT_QUOTA;
     struct mqtt_subscription *subscription = mqtt_match_set(shard, client, request);
     if (subscription)
@@ -284,13 +285,13 @@ static void receivers_queue(struct mqtt_shard *shard, const struct interest_matc
     }
 }
 
-/* A will is not refused, because its client cannot repeat it. */
+/* A client cannot repeat its will, which may therefore use the margin of a full budget. */
 static enum wire_mqtt_reason admit(struct mqtt_shard *shard, const struct mqtt_account *account,
-                                   const struct mqtt_item *item)
+                                   const struct mqtt_item *item, size_t receivers)
 {
     size_t size = mqtt_item_weight(item);
     if (item->kind == MQTT_ITEM_WILL)
-        return WIRE_MQTT_OK;
+        return mqtt_shard_admits_entries(shard, receivers) ? WIRE_MQTT_OK : WIRE_MQTT_QUOTA;
     if (size > MQTT_SHARD_MESSAGE_SIZE_MAX)
         return WIRE_MQTT_TOO_LARGE;
     if (account->message_bytes + size >
@@ -298,7 +299,9 @@ static enum wire_mqtt_reason admit(struct mqtt_shard *shard, const struct mqtt_a
         shard->stats.refused++;
         return WIRE_MQTT_QUOTA;
     }
-    return mqtt_shard_admits(shard) ? WIRE_MQTT_OK : WIRE_MQTT_QUOTA;
+    return mqtt_shard_admits(shard) && mqtt_shard_admits_entries(shard, receivers)
+               ? WIRE_MQTT_OK
+               : WIRE_MQTT_QUOTA;
 }
 
 enum wire_mqtt_reason mqtt_match_publish(struct mqtt_shard *shard, struct mqtt_account *account,
@@ -315,7 +318,7 @@ enum wire_mqtt_reason mqtt_match_publish(struct mqtt_shard *shard, struct mqtt_a
     for (uint32_t i = 0; i < match->plain_count && !is_wanted; i++)
         is_wanted = receiver_at(match, i, publisher) != NULL;
     if (is_wanted || (is_retained && item->payload.size > 0)) {
-        enum wire_mqtt_reason reason = admit(shard, account, item);
+        enum wire_mqtt_reason reason = admit(shard, account, item, match->plain_count);
         if (reason != WIRE_MQTT_OK)
             return reason;
         struct mqtt_item record = *item;

@@ -34,12 +34,27 @@ static bool queue_resize(struct mqtt_shard *shard, struct mqtt_queue *queue, uin
     return true;
 }
 
+void mqtt_queue_fit(struct mqtt_shard *shard, struct mqtt_queue *queue)
+{
+    if (queue->capacity > queue->count)
+        queue_resize(shard, queue, queue->count);
+}
+
+/* Equal queues all grow at the same message, which is admitted only once. Near the limit, their
+ * steps are therefore so small that together they fit into the budget's spare part. */
+static uint32_t growth_of(const struct mqtt_shard *shard, const struct mqtt_queue *queue)
+{
+    const struct budget *budget = shard->options.budget;
+    bool is_ample = budget_total(budget) + queue->count * sizeof(*queue->at) < budget->size_max / 2;
+    return queue->count / (is_ample ? 2 : 64) + 2;
+}
+
 void mqtt_queue_append(struct mqtt_shard *shard, struct mqtt_client *client,
                        const struct mqtt_entry *entry)
 {
     struct mqtt_queue *queue = &client->queue;
     bool is_full = !queue->memory || queue->at + queue->count == queue->memory + queue->capacity;
-    if (is_full && !queue_resize(shard, queue, queue->count + queue->count / 2 + 2))
+    if (is_full && !queue_resize(shard, queue, queue->count + growth_of(shard, queue)))
         return;
     queue->at[queue->count++] = *entry;
     queue->copy_count += (entry->flags & MQTT_ITEM_IS_COPY) != 0;

@@ -7,6 +7,8 @@
 
 #define TIMERS_PER_RUN 1024
 /* Stored numbers and times are below this, so that sums of them cannot overflow. */
+/* The first allocation of a queue, and an entry's record. */
+#define ENTRY_COST   (2 * sizeof(struct mqtt_entry) + BUDGET_MALLOC_SIZE + 32)
 #define NUMBER_LIMIT ((uint64_t)1 << 62)
 
 /* --- memory ----------------------------------------------------------------------------------- */
@@ -40,6 +42,15 @@ void mqtt_shard_index(struct mqtt_shard *shard, struct map *map, uint64_t key, v
 bool mqtt_shard_admits(struct mqtt_shard *shard)
 {
     bool admits = budget_admits(shard->options.budget);
+    shard->stats.refused += !admits;
+    return admits;
+}
+
+bool mqtt_shard_admits_entries(struct mqtt_shard *shard, size_t count)
+{
+    bool admits = budget_charge(shard->options.budget, count * ENTRY_COST);
+    if (admits)
+        budget_release(shard->options.budget, count * ENTRY_COST);
     shard->stats.refused += !admits;
     return admits;
 }
@@ -244,6 +255,7 @@ static void clients_activate(struct mqtt_shard *shard)
 {
     list_for_each (node, &shard->clients) {
         struct mqtt_client *client = LIST_ENTRY(node, struct mqtt_client, age);
+        mqtt_queue_fit(shard, &client->queue); /* or else the load could outgrow the budget */
         if (client->flags & MQTT_ITEM_IS_GROUP) {
             mqtt_match_open_group(shard, client);
         } else {

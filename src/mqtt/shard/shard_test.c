@@ -290,6 +290,51 @@ static void test_lack_of_room_refuses_messages_and_keeps_the_queues(void **state
     fixture_deinit(&f);
 }
 
+static void join_many(struct fixture *f, uint64_t token, struct slice will)
+{
+    ASK(f, .kind = MQTT_ITEM_CONNECT, .token = token, .name = slice_make(&token, sizeof(token)),
+        .window = 1, .expiry_s = NEVER, .payload = will);
+}
+
+/* The last half of the spare part is for the clients that read and delete. */
+static void test_all_queues_together_stay_within_the_budget(void **state)
+{
+    static const uint64_t counts[] = {40, 70, 300, 1000, 1700};
+    for (size_t i = 0; i < COUNT_OF(counts); i++) {
+        struct fixture f;
+        struct text will = {0};
+        uint64_t accepted = 0;
+        fixture_init(&f, 1000, LARGE);
+        f.budget.size_max = 2 << 20;
+        f.budget.spare_size = f.budget.size_max / 8;
+        size_t limit = f.budget.size_max - f.budget.spare_size / 2;
+        mqtt_item_write(
+            &will,
+            &(struct mqtt_item){.kind = MQTT_ITEM_WILL, .flags = 1, .topic = SLICE_LITERAL("t")});
+        for (uint64_t token = 1; token <= 50; token++)
+            join_many(&f, token, text_slice(&will));
+        for (uint64_t token = 51; token <= 50 + counts[i]; token++) {
+            join_many(&f, token, SLICE_NULL);
+            subscribe(&f, token, "t", 1);
+            leave(&f, token);
+        }
+        for (; publish(&f, "t", 1, "x"), reason_of(&f, 0) == WIRE_MQTT_OK; accepted++)
+            assert_in_range(budget_used(&f.budget), 0, limit);
+        assert_true(accepted > 0 && budget_total(&f.budget) > f.budget.size_max / 4 * 3);
+        assert_int_equal(mqtt_shard_stats(f.shard)->queued, accepted * counts[i]);
+        for (uint64_t token = 1; token <= 50; token++)
+            leave(&f, token);
+        uint64_t queued = mqtt_shard_stats(f.shard)->queued;
+        assert_in_range(budget_used(&f.budget), 0, limit);
+        fixture_load(&f);
+        assert_int_equal(mqtt_shard_stats(f.shard)->queued, queued);
+        publish(&f, "t", 1, "x");
+        assert_in_range(budget_used(&f.budget), 0, limit);
+        text_deinit(&will);
+        fixture_deinit(&f);
+    }
+}
+
 static void test_an_unwanted_message_is_written_only_without_the_lease(void **state)
 {
     struct fixture f;
@@ -432,6 +477,7 @@ int main(void)
         cmocka_unit_test(test_a_full_queue_drops_its_oldest_waiting_message),
         cmocka_unit_test(test_an_identifier_in_flight_is_not_used_again),
         cmocka_unit_test(test_lack_of_room_refuses_messages_and_keeps_the_queues),
+        cmocka_unit_test(test_all_queues_together_stay_within_the_budget),
         cmocka_unit_test(test_an_unwanted_message_is_written_only_without_the_lease),
         cmocka_unit_test(test_a_group_waits_for_members_and_takes_messages_back),
         cmocka_unit_test(test_a_group_does_not_overfill_the_queue_of_a_member),

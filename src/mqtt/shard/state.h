@@ -208,6 +208,8 @@ struct mqtt_account *mqtt_shard_account(struct mqtt_shard *shard, struct slice n
 struct mqtt_front *mqtt_shard_front(struct mqtt_shard *shard, uint64_t id);
 /* Whether clients may add state. Counts a refusal. */
 bool mqtt_shard_admits(struct mqtt_shard *shard);
+/* Whether one request may add this many entries to queues. Counts a refusal. */
+bool mqtt_shard_admits_entries(struct mqtt_shard *shard, size_t count);
 
 /* --- chunk.c --- */
 void mqtt_chunk_init(struct mqtt_chunk *chunk);
@@ -298,6 +300,8 @@ enum wire_mqtt_reason mqtt_match_publish(struct mqtt_shard *shard, struct mqtt_a
                                          const struct mqtt_item *item);
 
 /* --- queue.c --- */
+/* Frees the unused capacity of a queue. */
+void mqtt_queue_fit(struct mqtt_shard *shard, struct mqtt_queue *queue);
 /* Appends an entry as it is, and takes a reference to its message. */
 void mqtt_queue_append(struct mqtt_shard *shard, struct mqtt_client *client,
                        const struct mqtt_entry *entry);
