@@ -156,6 +156,30 @@ class FaultsTest(Case):
         with self.assertRaisesRegex(leatd.ServerError, "needs another key"):
             self.node("--recover", "bucket").start()
 
+    def test_a_key_can_be_added_but_not_changed_or_removed(self):
+        server, key = self.node(), self.folder / "bucket.key"
+        log, plain = self.begin(server), server.config
+        self.more += f'\nkey_file: "{key}"'
+        sealed = f"http: 127.0.0.1:{server.http_port}\n{self.bucket.config(more=self.more)}"
+        key.write_text("the first key" * 4)
+        for server.config in plain, sealed:
+            server.restart()
+            log.fill(2)
+            log.wait_tiered()
+        server.kill()
+        key.write_text("another key" * 4)
+        for server.config, message in (plain, "is not set"), (sealed, "names another one"):
+            with self.assertRaisesRegex(leatd.ServerError, message):
+                server.start()
+        server.args = ["--recover", "bucket-key"]
+        self.wait_warning(server.start(), "some objects need another key")
+        self.assertEqual(server.stop(), 0)
+        key.write_text("the first key" * 4)
+        self.assertEqual(server.start().stop(), 0)
+        server.args = []
+        server.start()
+        log.check()
+
     def test_a_copy_that_is_not_listed_is_repeated_with_pauses(self):
         server = self.node()
         self.bucket.list = lambda *_: bucket.Bucket.list(self.bucket, {"prefix": "nothing"})

@@ -185,7 +185,8 @@ struct server_settings {
     } encryption;
     struct {
         bool is_on;
-        bool recovers; /* --recover bucket */
+        bool recovers;    /* --recover bucket */
+        bool accepts_key; /* --recover bucket-key */
         struct conf_place place;
         struct s3_options s3; /* without os and transport */
         const char *key_file; /* NULL: objects are stored in clear */

@@ -114,10 +114,13 @@ static enum err set_recover(struct server_settings_load *load, struct slice valu
         }
     if (slice_equal_text(value, "bucket"))
         load->settings->bucket.recovers = true;
+    else if (slice_equal_text(value, "bucket-key"))
+        load->settings->bucket.accepts_key = true;
     else if (slice_equal_text(value, "controller"))
         load->settings->cluster.own.recovers = true;
     else
-        return complain(load, "the value must be journal, logs, catalogue, controller or bucket");
+        return complain(
+            load, "the value must be journal, logs, catalogue, controller, bucket or bucket-key");
     return ERR_OK;
 }
 
@@ -433,7 +436,8 @@ const char *server_settings_help(void)
            "without the records that were in logs/\n                     catalogue: keeps the "
            "records, in topics named recovered-ID\n                     controller: uses a copy of "
            "another node's cluster metadata\n                     bucket: restores the tiered "
-           "topics from the bucket\n      --decrypt      convert the encrypted data "
+           "topics from the bucket\n                     bucket-key: accepts another "
+           "bucket.key_file\n      --decrypt      convert the encrypted data "
            "directory to a plain one, and exit\n  -v, --version      print the version and "
            "exit\n  -h, --help         print this help and exit\n\nADDR is address:port, "
            "[v6]:port, :port for every interface, or just a port.\nSIZE takes units: k = 1000, kib "

@@ -19,6 +19,7 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
         bucket->core = reactor_core(options->reactor, 0);
         bucket->options.s3.os = core_os(bucket->core);
         bucket_probe_init(bucket);
+        bucket_key_load(bucket);
         err = bucket_topics_open(bucket);
     }
     if (!err && options->restores)
@@ -28,9 +29,17 @@ enum err bucket_open(const struct bucket_options *options, struct bucket **out, 
     if (!err)
         err = tier_pool_open(&bucket->options.s3, &bucket->pool);
     if (!err)
-        err = tier_open(&(struct tier_options){options->store, bucket->pool, options->secret,
-                                               broker_tier_is_halted},
+        err = tier_open(&(struct tier_options){.store = options->store,
+                                               .pool = bucket->pool,
+                                               .secret = options->secret,
+                                               .is_key_new = bucket->recorded_key_id < 0 ||
+                                                             options->accepts_key,
+                                               .key_used = bucket_key_record,
+                                               .arg = bucket,
+                                               .is_halted = broker_tier_is_halted},
                         &bucket->tier);
+    if (!err)
+        err = bucket_key_check(bucket, diag);
     if (!err) {
         bucket->options.restores &= !options->maps;
         tier_pause(bucket->tier, bucket->options.restores);
@@ -59,6 +68,8 @@ void bucket_start(struct bucket *bucket)
 {
     broker_tier_bucket_set(broker_of(bucket->core), bucket_feature(bucket));
     tier_owner_set(bucket->tier, broker_cluster_id(broker_of(bucket->core)));
+    if (bucket->options.accepts_key)
+        bucket_key_record(bucket);
     bucket_topics_start(bucket);
 }
 

@@ -41,6 +41,7 @@ struct bucket {
     struct tier_pool *pool;
     struct tier *tier;
     char feature[32];
+    int64_t recorded_key_id; /* by an earlier run; -1: none is recorded */
     struct bucket_probe probe;
     struct bucket_topics topics;
     struct bucket_restore *restore; /* NULL unless the server was started to restore */
@@ -58,6 +59,12 @@ struct bucket_key {
     char text[sizeof(BUCKET_TOPICS_DIR) + UUID_TEXT_SIZE + sizeof(".sealed")];
 };
 struct bucket_key bucket_topics_key(const struct uuid *id, bool is_sealed);
+
+/* --- key.c --- */
+void bucket_key_load(struct bucket *bucket);
+NODISCARD enum err bucket_key_check(const struct bucket *bucket, struct diag *diag);
+/* The argument is the bucket. */
+void bucket_key_record(void *arg);
 
 /* --- restore.c --- */
 NODISCARD enum err bucket_restore_open(struct bucket *bucket);

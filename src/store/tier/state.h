@@ -31,6 +31,11 @@ struct tier {
     struct tier_key key;
     char owner[UUID_TEXT_SIZE + 1];
     _Atomic bool is_paused;
+    bool is_key_new;
+    _Atomic bool is_key_used;
+    struct core_message key_message;
+    void (*key_used)(void *arg);
+    void *arg;
     bool (*is_halted)(struct core *core, struct diag *out_why);
     size_t cache_size_max;
     _Atomic size_t cache_size; /* of the blocks of all cores */
@@ -63,6 +68,7 @@ struct tier_log {
     uint64_t retry_ns; /* no step begins before this time */
     uint64_t survey_ns;
     int64_t copied;
+    int64_t compared; /* a replica's records below it are the same as in the objects */
     int64_t seen_end;
     uint64_t grown_ns;   /* when seen_end last changed */
     uint64_t pending_ns; /* since when the active segment has records without a copy; 0: none */
@@ -143,6 +149,10 @@ void tier_step_end(struct tier_log *state, const char *problem);
 void tier_step_finish(struct tier_work *take_work);
 /* A store_done_fn that ends a step. Its argument is the state, with one reference. */
 void tier_step_stored(void *arg, enum err err);
+
+/* --- tier_compare.c --- */
+/* Continues the step in progress: advances state->compared toward `to`, or reports why not. */
+void tier_compare_start(struct tier_log *state, int64_t to);
 
 /* --- tier_copy.c, tier_tidy.c --- */
 /* Each returns whether it has begun a step. The log is open. */

@@ -408,6 +408,9 @@ enum err tier_open(const struct tier_options *options, struct tier **out)
     tier->store = store;
     tier->pool = options->pool;
     tier->is_halted = options->is_halted;
+    tier->is_key_new = options->is_key_new;
+    tier->key_used = options->key_used;
+    tier->arg = options->arg;
     tier->core_count = store->core_count;
     for (unsigned i = 0; i < tier->core_count; i++) {
         struct tier_core *home = &tier->cores[i];

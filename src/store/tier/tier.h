@@ -13,6 +13,10 @@ struct tier_options {
     struct store *store;
     struct tier_pool *pool;
     struct slice secret; /* encrypts the objects; null: they are not encrypted */
+    bool is_key_new;     /* earlier objects may have another key, so each log looks for them */
+    /* Called once on core 0, when tiering first works with the key. May be NULL. */
+    void (*key_used)(void *arg);
+    void *arg;
     /* Whether replicas must not change the bucket or remove segments now. Any core. May be NULL. */
     bool (*is_halted)(struct core *core, struct diag *out_why);
 };

@@ -213,21 +213,10 @@ struct restore {
 static enum err last_compare(void *arg, const struct tier_piece *piece)
 {
     struct restore *restore = arg;
-    const struct tier_scope *scope = &restore->work.scope;
-    struct text bytes = {0};
-    struct tier_index index;
-    struct tier_block block;
     struct batch_header header;
-    enum err err = tier_walk_index(scope, &piece->object, &bytes, &index);
-    if (!err) {
-        block = tier_object_block_at(&index, tier_object_block_find(&index, piece->first));
-        err = tier_walk_block(scope, &piece->object, &block, &bytes);
-    }
-    for (struct slice rest = text_slice(&bytes); !err && !batch_header_read(rest, &header);
-         rest = slice_make(rest.data + header.size, rest.size - header.size))
-        restore->is_match |=
-            header.base_offset == restore->last.base_offset && header.crc == restore->last.crc;
-    text_deinit(&bytes);
+    enum err err = tier_walk_batch(&restore->work.scope, &piece->object, piece->first, &header);
+    restore->is_match =
+        !err && header.base_offset == restore->last.base_offset && header.crc == restore->last.crc;
     return err;
 }
 

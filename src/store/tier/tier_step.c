@@ -18,9 +18,21 @@ bool tier_step_is_halted(const struct tier_log *state)
            tier->is_halted(state->home->core, &why);
 }
 
+static void key_arrives(struct core *core, struct core_message *message)
+{
+    const struct tier *tier = CONTAINER_OF(message, struct tier, key_message);
+    if (!tier_pool_is_stopped(tier->pool))
+        tier->key_used(tier->arg);
+}
+
 void tier_step_begin(struct tier_log *state)
 {
+    struct tier *tier = state->home->tier;
     CHECK(!state->is_busy);
+    if (tier->key_used && !atomic_exchange(&tier->is_key_used, true)) {
+        tier->key_message.run = key_arrives;
+        core_send(state->home->core, 0, &tier->key_message);
+    }
     state->is_busy = true;
     state->home->busy_count++;
 }
@@ -74,7 +86,8 @@ struct survey {
     struct tier_work work;
     int64_t claimed; /* -1 for a replica, whose epochs identify its objects */
     bool is_first;
-    int64_t copied; /* out */
+    int64_t copied;     /* out */
+    bool has_other_key; /* out */
 };
 
 static enum err unclaimed_check(const struct survey *survey, int32_t epoch, int64_t offset)
@@ -102,6 +115,14 @@ static enum err start_found(void *arg, struct tier_start start)
     return start.offset > known ? unclaimed_check(survey, start.epoch, known) : ERR_OK;
 }
 
+static enum err key_found(void *arg, const struct tier_piece *whole)
+{
+    struct survey *survey = arg;
+    survey->has_other_key =
+        whole->object.key_id != 0 && whole->object.key_id != survey->work.scope.key->id;
+    return survey->has_other_key ? TIER_WALK_STOP : ERR_OK;
+}
+
 static enum err survey_run(struct tier_work *work)
 {
     struct survey *survey = CONTAINER_OF(work, struct survey, work);
@@ -112,6 +133,8 @@ static enum err survey_run(struct tier_work *work)
                        : tier_walk_objects(&work->scope, survey->claimed, unclaimed_found, survey);
     if (!err && survey->claimed >= 0 && survey->is_first)
         err = tier_walk_starts(&work->scope, start_found, survey);
+    if (!err && survey->is_first && work->tier->is_key_new && work->scope.first < work->scope.start)
+        err = tier_walk_objects(&work->scope, work->scope.first, key_found, survey);
     if (!err)
         err = tier_walk(&walk);
     survey->copied = walk.cursor;
@@ -125,10 +148,22 @@ static void survey_done(struct tier_work *work)
     struct store_log *log = state->log;
     int64_t start = log->start, known = state->copied;
     state->is_surveyed = !work->job.err;
+    if (CONTAINER_OF(work, struct survey, work)->has_other_key)
+        tier_log_report(state, TIER_DUTY_READ,
+                        "some objects need another key than bucket.key_file");
     if (!work->job.err) {
         state->copied = CONTAINER_OF(work, struct survey, work)->copied;
         if (log->state == LOG_OPEN && log->config->remote && !tier_step_is_halted(state))
             start = log_retain_local_wanted(log, state->copied);
+    }
+    if (start > MAX(state->compared, log->start) && tier_state_is_replica(log)) {
+        int64_t confirmed = log_retain_local_wanted(log, state->compared);
+        if (confirmed <= log->start) {
+            tier_work_free(work);
+            tier_compare_start(state, start);
+            return;
+        }
+        start = confirmed;
     }
     if (start <= log->start) {
         state->survey_ns =

@@ -488,6 +488,39 @@ static void an_unclean_election_selects_the_objects_by_epoch(void **state)
     bucket_reset();
 }
 
+/* The second replica is the first one after a restore: the same epoch, but other records. */
+static void a_replica_keeps_records_that_differ_from_the_objects(void **state)
+{
+    for (int is_leader = 0; is_leader < 2; is_leader++) {
+        struct node before = replica_new(1, true), after = replica_new(2, false);
+        struct tier_status status;
+        replica_fill(&after, 14, 0);
+        replica_fill(&before, 40, 0);
+        node_free(&before);
+        store_remote_lead_set(after.log, is_leader);
+        while (store_log_end(after.log) < 50) {
+            const struct log_fixture_batch batch = batch_of(store_log_end(after.log) / 2, 1);
+            (void)log_fixture_put(after.f, 0, &batch);
+        }
+        store_replica_high_watermark_set(after.log, 50);
+        pass(&after, 60);
+        tier_status(after.tier, &status);
+        assert_int_equal(store_remote_local_start(after.log), 10);
+        assert_non_null(strstr(status.problem.text, "/00000000000000000020-"));
+        store_remote_lead_set(after.log, true);
+        for (int round = 0; round < 2; round++) { /* the operator removes the named object */
+            for (size_t i = 0; i < bucket.count; i++)
+                if (strstr(status.problem.text, bucket.objects[i].key))
+                    object_remove(i);
+            pass(&after, 60);
+            tier_status(after.tier, &status);
+        }
+        assert_true(store_remote_local_start(after.log) == 40 && status.failing_count == 0);
+        node_free(&after);
+        bucket_reset();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +529,7 @@ int main(void)
         cmocka_unit_test(local_damage_costs_only_its_batch),
         cmocka_unit_test(a_new_follower_knows_the_producers_in_the_bucket),
         cmocka_unit_test(an_unclean_election_selects_the_objects_by_epoch),
+        cmocka_unit_test(a_replica_keeps_records_that_differ_from_the_objects),
         cmocka_unit_test(a_failure_of_each_request_loses_nothing),
         cmocka_unit_test(a_power_cut_at_each_write_loses_nothing),
     };

@@ -213,6 +213,24 @@ enum err tier_walk_block(const struct tier_scope *scope, const struct tier_objec
     return err;
 }
 
+enum err tier_walk_batch(const struct tier_scope *scope, const struct tier_object *object,
+                         int64_t offset, struct batch_header *out)
+{
+    struct text bytes = {0};
+    struct tier_index index;
+    enum err err = tier_walk_index(scope, object, &bytes, &index);
+    if (!err) {
+        struct tier_block block =
+            tier_object_block_at(&index, tier_object_block_find(&index, offset));
+        err = tier_walk_block(scope, object, &block, &bytes);
+    }
+    struct slice rest = text_slice(&bytes);
+    while (!err && !(err = batch_header_read(rest, out)) && batch_last_offset(out) < offset)
+        rest = rest_of(rest, out->size);
+    text_deinit(&bytes);
+    return err;
+}
+
 enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
                          struct epochs *out_epochs, struct text *out_producers)
 {

@@ -62,6 +62,9 @@ NODISCARD enum err tier_walk_index(const struct tier_scope *scope, const struct 
                                    struct text *out, struct tier_index *out_index);
 NODISCARD enum err tier_walk_block(const struct tier_scope *scope, const struct tier_object *object,
                                    const struct tier_block *block, struct text *out);
+/* Returns the header of the batch with the offset, which the object must have. */
+NODISCARD enum err tier_walk_batch(const struct tier_scope *scope, const struct tier_object *object,
+                                   int64_t offset, struct batch_header *out);
 NODISCARD enum err tier_walk_state(const struct tier_scope *scope, const struct tier_object *object,
                                    struct epochs *out_epochs, struct text *out_producers);
 
