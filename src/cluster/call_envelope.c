@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cluster/call_envelope.h"
 
+#include "lib/wire/kafka_apis.h"
 #include "lib/wire/kafka_error.h"
 #include "lib/wire/kafka_request_header.h"
 #include "lib/wire/kafka_response_header.h"
@@ -16,7 +17,8 @@ struct slice cluster_call_write(const struct kafka_codec *codec, const void *mes
     };
     struct wire_writer w;
     wire_writer_init_growing(&w);
-    kafka_request_header_encode(&header, 2, &w);
+    kafka_request_header_encode(
+        &header, kafka_api_request_header_version(kafka_api_find(codec->key), version), &w);
     codec->encode(message, version, &w);
     struct slice bytes = SLICE_NULL;
     if (w.error == ERR_OK)
@@ -67,7 +69,8 @@ void *cluster_call_unwrap(const struct kafka_envelope_response *envelope,
     if (!response || envelope->error_code != KAFKA_NONE)
         return NULL;
     wire_reader_init(&r, envelope->response_data, arena);
-    kafka_response_header_read(&r, 1, &header);
+    kafka_response_header_read(
+        &r, kafka_api_response_header_version(kafka_api_find(codec->key), version), &header);
     codec->read(&r, version, response);
     return r.error == ERR_OK ? response : NULL;
 }

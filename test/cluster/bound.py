@@ -175,6 +175,17 @@ class BoundTest(placed.Case):
         client.must("STREAM.LEADER.STEPDOWN.AGED")
         self.assertEqual(client.settled("AGED")["state"]["messages"], 1)
 
+    def test_the_first_version_of_a_request_changes_a_stream_and_another_topic(self):
+        client = self.client()
+        client.create("OLD", subjects=["old"], num_replicas=3)
+        self.bind("beside", "beside.*")
+        answer = placed.kafka(self.cluster[1], "IncrementalAlterConfigs", version=0, resources=[
+            {"resource_type": TOPIC, "resource_name": name,
+             "configs": [{"name": "retention.ms", "value": str(10**13)}]}
+            for name in ("OLD", "beside")])
+        self.assertEqual({each["resource_name"]: each["error_code"]
+                          for each in answer["responses"]}, {"OLD": 0, "beside": 0})
+
     def test_a_refused_change_leaves_the_retention_of_a_stream(self):
         client = self.client()
         client.create("KEPT", subjects=["kept"], num_replicas=3)
