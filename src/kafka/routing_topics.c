@@ -94,6 +94,19 @@ int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const 
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
+/* Other settings could destroy the state in a private topic. Kafka's tool for reassignments sets
+ * the throttles. */
+static bool changes_private(const struct kafka_settings_resource *one)
+{
+    bool is_throttle = !one->alter.replace_all;
+    for (size_t i = 0; i < one->alter.change_count; i++)
+        is_throttle &=
+            slice_equal_text(one->alter.changes[i].name, "leader.replication.throttled.replicas") ||
+            slice_equal_text(one->alter.changes[i].name, "follower.replication.throttled.replicas");
+    return !is_throttle && one->type == KAFKA_RESOURCE_TOPIC &&
+           broker_query_names_is_private(one->name);
+}
+
 int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *settings)
 {
     bool is_allowed = true, changes_mask = false;
@@ -106,7 +119,8 @@ int16_t kafka_routing_topics_settings_refusal(const struct kafka_settings *setti
         return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     for (size_t i = 0; i < settings->count; i++)
         is_allowed &=
-            allows_resource(settings->request, settings->ones[i].type, settings->ones[i].name);
+            allows_resource(settings->request, settings->ones[i].type, settings->ones[i].name) &&
+            !changes_private(&settings->ones[i]);
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 

@@ -211,6 +211,8 @@ class Requests:
             found += self.ask("root", "CreatePartitions", topics=[
                 {"name": name, "count": 60, "assignments": None}])["results"]
             self.assertEqual([each["error_code"] for each in found], [DENIED] * 2, name)
+        for name in ("__leat_metadata", "__mqtt") * (len(self.nodes) > 1):
+            self.assertEqual(self.alter(TOPIC, name, ("retention.ms", "1000")), DENIED)
 
     def test_a_fetch_past_the_end_of_its_last_epoch_gets_the_diverging_epoch(self):
         self.create("root", new_topic("diverged"))
