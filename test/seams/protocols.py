@@ -129,6 +129,12 @@ class ProtocolsTest(contexts.ContextCase):
         self.assertIn("reserved", answer["error"]["description"])
         self.site.http("POST", "/subjects/a/versions", {"schema": '"int"'})
 
+    def test_a_huge_retention_becomes_the_longest_age_of_a_stream(self):
+        self.site.add_stream("ancient")
+        self.assertEqual(self.site.kafka.alter_topic("ancient", "retention.ms", str(10**13))[0], 0)
+        self.assertEqual(self.site.nats.must("STREAM.INFO.ancient")["config"]["max_age"],
+                         (2**63 - 1) // 10**6 * 10**6)
+
     def test_topics_with_state_refuse_retention(self):
         self.site.add_stream("grouped")
         self.site.nats.must("CONSUMER.CREATE.grouped.c", {

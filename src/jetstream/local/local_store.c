@@ -323,6 +323,7 @@ static struct jetstream_stream_config *config_of(const struct broker_topic *topi
     if (!config)
         return NULL;
     int64_t age_ms = MAX(topic->config->retention_ms, INT64_C(0));
+    age_ms = MIN(age_ms, INT64_MAX / NS_PER_MS_SIGNED);
     if (!broker_topic_name_is_hidden(topic->name) &&
         !jetstream_reserved_merge(config, topic->binding)) {
         jetstream_stream_config_free(config);
