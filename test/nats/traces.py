@@ -84,8 +84,13 @@ kafka { anonymous: true }
         self.addCleanup(self.ann.forget_streams)
         stored = {"type": "js", "stream": "S", "subject": "s.a"}
         self.assertEqual(self.trace("s.a", ONLY)[1:], [stored])
-        self.assertEqual(self.trace("s.a")[1:], [stored])
-        self.assertEqual(self.trace("s.a")[1:], [{**stored, "error": "maximum messages exceeded"}])
+        known = ("Nats-Msg-Id", "1")
+        self.assertEqual(self.trace("s.a", known)[1:], [stored])
+        for more in (), (ONLY,):
+            self.assertEqual(self.trace("s.a", *more)[1:],
+                             [{**stored, "error": "maximum messages exceeded"}])
+            self.assertEqual(self.trace("s.a", known, *more)[1:],
+                             [{**stored, "error": "msgid is duplicate"}])
         self.assertEqual(self.ann.must("STREAM.INFO.S")["state"]["messages"], 1)
 
     def test_refusals_have_their_reason(self):

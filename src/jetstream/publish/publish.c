@@ -87,6 +87,35 @@ static void send_batch(struct jetstream_pending *pending)
     pending->batch = NULL;
 }
 
+static void report_duplicate(const struct jetstream_stream *stream,
+                             struct jetstream_publish *publish)
+{
+    struct jetstream_api_error api_error;
+    if (!publish->trace)
+        return;
+    jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED,
+                               "msgid is duplicate");
+    jetstream_publish_inbox_report(stream, publish, &api_error);
+}
+
+/* A counter's value may not be in memory, and a batch's messages depend on each other. */
+void jetstream_publish_rehearse(struct jetstream_stream *stream, struct jetstream_publish *publish)
+{
+    struct jetstream_api_error api_error;
+    struct jetstream_batch_item item = {.header_size = 0};
+    item_set(&item, publish);
+    if (is_ready(stream) && !stream->config->allow_counter && !item.is_fast && !is_atomic(&item)) {
+        jetstream_batch_find_original(stream, &item);
+        if (!jetstream_publish_check(stream, &item, &(struct jetstream_preceding){0}, &api_error))
+            jetstream_publish_inbox_report(stream, publish, &api_error);
+        else if (item.is_duplicate)
+            report_duplicate(stream, publish);
+        jetstream_batch_release(&item);
+        core_task_post(stream->js->core, &stream->publishing->task); /* settles the check's claim */
+    }
+    jetstream_publish_inbox_report(stream, publish, NULL);
+}
+
 /* Checks the message and adds it to the pending batch. */
 static void add(struct jetstream_stream *stream, size_t at, struct jetstream_batch_item *item,
                 struct jetstream_pending *pending, const struct jetstream_preceding *preceding)
@@ -114,6 +143,8 @@ static void add(struct jetstream_stream *stream, size_t at, struct jetstream_bat
     enum err err = batch ? jetstream_batch_add(batch, item) : ERR_NO_MEMORY;
     if (err)
         jetstream_batch_fail(stream, item, err);
+    else if (item->is_duplicate)
+        report_duplicate(stream, &stream->publishing->inbox[at]);
     if (err || item->is_duplicate)
         return;
     bool lacks_value = stream->config->allow_counter &&

@@ -224,7 +224,7 @@ bool jetstream_publish_take(struct jetstream_stream *stream, struct bus_message 
     }
     message->trace = NULL;
     if (publish.trace && publish.trace->is_only) {
-        jetstream_publish_inbox_report(stream, &publish, NULL);
+        jetstream_publish_rehearse(stream, &publish);
         jetstream_publish_inbox_release(&publish);
         return true;
     }

@@ -29,3 +29,6 @@ static inline void jetstream_publish_inbox_report(const struct jetstream_stream 
                         .lacks_interest = !jetstream_limits_keeps(stream, publish->subject),
                     });
 }
+
+/* Reports what the stream would now do with a traced message, which it does not store. */
+void jetstream_publish_rehearse(struct jetstream_stream *stream, struct jetstream_publish *publish);
