@@ -121,7 +121,7 @@ class Transactions(TransactionsCase):
 
     def test_offsets_go_with_the_transaction(self):
         topic = self.make_topic(2)
-        producer, consumer = self.producer(topic), self.consumer()
+        producer, consumer = self.producer(topic), self.consumer(**{"group.id": topic})
 
         def commit(offset, end):
             producer.begin_transaction()
@@ -137,6 +137,8 @@ class Transactions(TransactionsCase):
         self.assertEqual(commit(6, producer.abort_transaction), 5)
         self.assertEqual(commit(7, producer.commit_transaction), 7)
         self.server.restart(kill=True)
+        # The first consumer may have found an interim coordinator, and committed() does not retry.
+        consumer = self.consumer(**{"group.id": topic})
         self.assertEqual(consumer.committed([confluent_kafka.TopicPartition(topic, 0)],
                                             DEADLINE_S)[0].offset, 7)
 
