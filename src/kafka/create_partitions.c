@@ -84,6 +84,8 @@ static void growth_start(struct kafka_request *request,
     grow->out->error_code = request->refusal; /* routing.c may have refused the whole request */
     if (request->refusal == KAFKA_POLICY_VIOLATION)
         diag_set(&diag, KAFKA_ROUTING_STREAM_REFUSAL);
+    if (request->refusal == KAFKA_INVALID_PARTITIONS)
+        diag_set(&diag, "One request cannot add more than 10000 partitions.");
     if (!grow->out->error_code)
         grow->out->error_code = kafka_authorizer_topic(request, SECURITY_ACL_ALTER, asked->name);
     if (!grow->out->error_code)

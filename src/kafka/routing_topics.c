@@ -17,6 +17,8 @@
 #include "lib/wire/kafka_delete_topics.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
 
+#define GROWTH_MAX 10000 /* Kafka's limit on the records of one operation */
+
 /* --- authorization ---------------------------------------------------------------------------- */
 
 /* Kafka's controller would delete the state in these topics, or change the partition of its keys.
@@ -79,6 +81,23 @@ static int16_t deletion_refusal(const struct kafka_request *request,
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
+static size_t partitions_of(const struct broker_topic *topic)
+{
+    return topic ? topic->partition_count : 0;
+}
+
+/* The controller builds all new partitions in memory before it applies its own limit. */
+static bool grows_too_much(const struct kafka_request *request,
+                           const struct kafka_create_partitions_request *asked)
+{
+    int64_t count = 0;
+    for (size_t i = 0; i < asked->topics_count; i++) {
+        size_t has = partitions_of(kafka_topic_find(request, asked->topics[i].name));
+        count += MAX(asked->topics[i].count - (int64_t)has, INT64_C(0));
+    }
+    return count > GROWTH_MAX;
+}
+
 int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const void *asked)
 {
     const struct kafka_create_topics_request *create = asked;
@@ -91,6 +110,8 @@ int16_t kafka_routing_topics_refusal(const struct kafka_request *request, const 
         is_allowed &= allows(request, SECURITY_ACL_CREATE, create->topics[i].name);
     for (size_t i = 0; key == KAFKA_API_CREATE_PARTITIONS && i < grow->topics_count; i++)
         is_allowed &= allows(request, SECURITY_ACL_ALTER, grow->topics[i].name);
+    if (is_allowed && key == KAFKA_API_CREATE_PARTITIONS && grows_too_much(request, grow))
+        return KAFKA_INVALID_PARTITIONS;
     return is_allowed ? KAFKA_NONE : KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
@@ -240,11 +261,6 @@ static bool deletion_prepare(struct kafka_request *request,
     for (size_t i = 0; asked->topics && i < asked->topic_names_count; i++)
         asked->topics[asked->topics_count++].name = asked->topic_names[i];
     return asked->topics != NULL;
-}
-
-static size_t partitions_of(const struct broker_topic *topic)
-{
-    return topic ? topic->partition_count : 0;
 }
 
 /* Returns the number of partitions that the request would create or delete. */

@@ -21,7 +21,7 @@ UNKNOWN_TOPIC, NOT_LEADER, DENIED, UNSUPPORTED, NO_LOG_DIR, UNKNOWN_ID = 3, 6, 2
 GROUP_DENIED, INVALID_CONFIG, INVALID_REQUEST = 30, 40, 42
 TOPIC, GROUP, READ, WRITE, CREATE, DESCRIBE = 2, 3, 3, 4, 5, 8
 STATIC, DEFAULT = 4, 5  # sources of a setting
-INVALID_TOPIC, NOT_TOLD = 17, -2**31
+INVALID_TOPIC, INVALID_PARTITIONS, NOT_TOLD = 17, 37, -2**31
 AUDIT = "__audit_log"
 CONFIG = """accounts { SHOP { users: [ { user: alice, password: a } ] } }
 kafka { users { root: r, eve: e }, anonymous: true }
@@ -190,6 +190,13 @@ class Requests:
         self.assertEqual((found["error_code"], found["node_id"]), (INVALID_REQUEST, -1))
         found = self.ask("root", "InitProducerId", 4, producer_id=5, producer_epoch=-1)
         self.assertEqual(found["error_code"], INVALID_REQUEST)
+
+    def test_a_huge_number_of_partitions_is_refused(self):
+        self.create("root", new_topic("growing"))
+        (found,) = self.ask("root", "CreatePartitions", topics=[
+            {"name": "growing", "count": 2**31 - 1, "assignments": None}])["results"]
+        self.assertEqual(found["error_code"], INVALID_PARTITIONS)
+        self.assertIn("10000", found["error_message"])
 
     def test_an_acl_filter_with_an_unknown_element_is_invalid(self):
         every = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1,
