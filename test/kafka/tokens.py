@@ -152,6 +152,7 @@ class TokensTest(case.ServerCase):
         self.assertEqual(expire(bob, 0)["error_code"], 0)
         self.assertEqual(self.with_token(token)[1]["error_code"], NOT_AUTHENTICATED)
         self.assertEqual(renew(bob, -1)["error_code"], EXPIRED)
+        self.assertEqual(expire(bob, -1)["error_code"], 0)
         other = self.create(bob)
         answer = bob.ask("ExpireDelegationToken", hmac=other["hmac"], expiry_time_period_ms=-1)
         self.assertEqual(answer["error_code"], 0)

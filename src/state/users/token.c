@@ -238,15 +238,16 @@ static enum err change_prepare(struct broker_table_change *change, struct broker
     const struct users_token *found = find_hmac(core, wanted->hmac);
     if (!found || !slice_equal(account_of(found->owner), account_of(wanted->user)))
         return ERR_NOT_FOUND;
-    if (has_expired(found, now_ms))
+    bool is_removal = !wanted->is_renewal && period_ms < 0;
+    if (has_expired(found, now_ms) && !is_removal)
         return ERR_TIMEOUT;
     if (!users_token_belongs(found, wanted->user))
         return ERR_ACCESS;
     enum err err = prune(change, now_ms);
     wanted->out_expires_ms = now_ms;
-    if (err)
+    if (err || has_expired(found, now_ms))
         return err;
-    if (!wanted->is_renewal && period_ms < 0)
+    if (is_removal)
         return broker_table_change_remove(change, found->id);
     struct users_token token = *found, out;
     int64_t usual_ms = broker_settings_now(core)->delegation_token_expiry_time_ms;
