@@ -135,6 +135,17 @@ class ProtocolsTest(contexts.ContextCase):
         self.assertEqual(self.site.nats.must("STREAM.INFO.ancient")["config"]["max_age"],
                          (2**63 - 1) // 10**6 * 10**6)
 
+    def test_a_retention_limits_the_duplicate_window_but_not_a_sealed_stream(self):
+        nats = self.site.nats
+        for name in "brief", "sealed":
+            self.site.add_stream(name)
+            config = nats.must(f"STREAM.INFO.{name}")["config"]
+            nats.must(f"STREAM.UPDATE.{name}", config | {"sealed": name == "sealed"})
+            self.site.kafka.alter_topic(name, "retention.ms", "1000")
+            config = nats.must(f"STREAM.INFO.{name}")["config"]
+            self.assertEqual(config["max_age"], 10**9 * (name == "brief"))
+            nats.must(f"STREAM.UPDATE.{name}", config)
+
     def test_topics_with_state_refuse_retention(self):
         self.site.add_stream("grouped")
         self.site.nats.must("CONSUMER.CREATE.grouped.c", {

@@ -322,7 +322,7 @@ static struct jetstream_stream_config *config_of(const struct broker_topic *topi
         jetstream_stream_config_restore(slice_make(stream_config->text, stream_config->size));
     if (!config)
         return NULL;
-    int64_t age_ms = MAX(topic->config->retention_ms, INT64_C(0));
+    int64_t age_ms = config->sealed ? 0 : MAX(topic->config->retention_ms, INT64_C(0));
     age_ms = MIN(age_ms, INT64_MAX / NS_PER_MS_SIGNED);
     if (!broker_topic_name_is_hidden(topic->name) &&
         !jetstream_reserved_merge(config, topic->binding)) {
@@ -331,6 +331,8 @@ static struct jetstream_stream_config *config_of(const struct broker_topic *topi
     }
     if (config->max_age_ns / NS_PER_MS_SIGNED != age_ms)
         config->max_age_ns = age_ms * NS_PER_MS_SIGNED;
+    if (config->max_age_ns > 0)
+        config->duplicate_window_ns = MIN(config->duplicate_window_ns, config->max_age_ns);
     config->max_bytes = topic->config->retention_bytes;
     return config;
 }
