@@ -102,6 +102,22 @@ class TieringTest(Case):
         super().setUp()
         self.create("orders", tiered.SETTINGS | {"min.insync.replicas": "1"})
 
+    def test_a_node_that_has_tiered_with_a_key_needs_it(self):
+        key, plain = self.members[1].folder / "bucket.key", self.bucket.config()
+        key.write_text("k" * 44)
+        for number, node in self.members.items():
+            self.kill(number)
+            node.config = node.config.replace(plain, self.bucket.config(more=f'key_file: "{key}"'))
+            node.start()
+            self.until(lambda: len(self.partition().isr) == 2, self.partition)
+        self.lead(1)
+        self.log.fill(2)
+        self.log.wait_tiered()
+        self.kill(1)
+        key.write_text("o" * 44)
+        with self.assertRaisesRegex(leatd.ServerError, "names another one"):
+            self.members[1].start()
+
     def test_a_leader_fails_during_a_copy(self):
         self.log.fill(2)
         local = self.log.wait_tiered()

@@ -22,12 +22,13 @@ void bucket_key_load(struct bucket *bucket)
     store_fact_each(bucket->options.store, fact_found, bucket);
 }
 
-/* A first key may be added, and any key will do while no topic is tiered. */
+/* A first key may be added, and any key will do while no topic is tiered. A node of a cluster does
+ * not know its topics yet. */
 enum err bucket_key_check(const struct bucket *bucket, struct diag *diag)
 {
     uint32_t id = tier_key(bucket->tier)->id;
     if (bucket->recorded_key_id <= 0 || bucket->recorded_key_id == id ||
-        bucket->topics.by_id.count == 0 || bucket->options.accepts_key)
+        (bucket->topics.by_id.count == 0 && !bucket->options.maps) || bucket->options.accepts_key)
         return ERR_OK;
     diag_set(diag,
              "the tiered topics of this data directory are encrypted with a key, but "

@@ -17,6 +17,7 @@ struct sample {
     int64_t offset;
     int64_t base_offset;
     uint32_t crc;
+    bool is_empty;
 };
 
 struct compare {
@@ -49,6 +50,7 @@ static enum err object_found(void *arg, const struct tier_piece *whole)
         return err;
     sample.base_offset = header.base_offset;
     sample.crc = header.crc;
+    sample.is_empty = header.record_count == 0;
     text_add(&compare->samples, slice_make(&sample, sizeof(sample)));
     return compare->samples.failed ? ERR_NO_MEMORY : ERR_OK;
 }
@@ -68,22 +70,29 @@ static struct sample sample_at(const struct compare *compare)
     return sample;
 }
 
+/* A read shortens an empty batch to its own offset. */
+static bool is_same(const struct sample *sample, const struct store_read *read)
+{
+    struct batch_header header;
+    if (read->chunk_count == 0 || batch_header_read(buf_range_slice(read->chunks->bytes), &header))
+        return false;
+    return sample->is_empty
+               ? header.record_count == 0
+               : header.base_offset == sample->base_offset && header.crc == sample->crc;
+}
+
 /* If the local batch is damaged, the object is all that remains of it. */
 static void probe_take(struct compare *compare)
 {
     struct store_read *read = &compare->probe;
     struct tier_job *job = &compare->work.job;
     const struct sample sample = sample_at(compare);
-    struct batch_header header;
     if (read->result && read->result != ERR_CORRUPT) {
         job->err = read->result;
         compare->to = compare->from;
         diag_set(&job->diag, "cannot read offset %" PRId64 " from the disk: %s", sample.offset,
                  err_text(job->err));
-    } else if (!read->result && sample.first < compare->to &&
-               (read->chunk_count == 0 ||
-                batch_header_read(buf_range_slice(read->chunks->bytes), &header) ||
-                header.base_offset != sample.base_offset || header.crc != sample.crc)) {
+    } else if (!read->result && sample.first < compare->to && !is_same(&sample, read)) {
         job->err = ERR_FENCED;
         compare->to = sample.first;
         diag_set(&job->diag,
