@@ -32,7 +32,10 @@ static struct cluster_throttle *throttle_of(const struct broker_read *read)
 static void read_finish(struct core *core, struct broker_read *read, enum err err)
 {
     struct broker_usage *usage = &read->call.partition->usage;
-    if (err == ERR_CORRUPT)
+    /* A follower would take a storage error for the loss of the records. */
+    if (err == ERR_IO && read->replica && read->replica != &broker_cluster_self)
+        err = ERR_MOVED;
+    else if (err == ERR_CORRUPT)
         err = damage_judge(read);
     usage->reads++;
     usage->reads_failed += err != ERR_OK && err != ERR_LOADING;

@@ -275,7 +275,7 @@ static enum err catalogue_discard(struct store *store, struct diag *diag)
     char path[LOG_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/catalogue", store->dir);
     enum err err = catalogue_open(store->cores[0].core, path, &catalogue, &why);
-    if (err == ERR_CORRUPT)
+    if (err == ERR_CORRUPT || err == ERR_IO)
         return catalogue_set_aside(store, path, diag);
     if (err == ERR_OK)
         catalogue_close(catalogue);

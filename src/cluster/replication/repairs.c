@@ -170,6 +170,9 @@ static void work_end(struct cluster_replica *replica)
 static void truncate_done(void *arg, enum err err)
 {
     struct cluster_replica *replica = arg;
+    /* A truncation reads the batches that it removes, unless it empties the log. */
+    if (err == ERR_IO && replica->log)
+        cluster_marks_distrust(replica);
     if (err)
         cluster_repairs_give_up(replica, false);
     else
@@ -223,6 +226,7 @@ static void check_done(struct store_read *read)
     /* No reader may skip an unreadable record, so any other replica is a better leader. */
     replica->repair.is_needed |= read->result == ERR_IO && replica->isr;
     replica->repair.recheck_ns = now_ns(replica) + RECHECK_MS * NS_PER_MS;
+    replica->mark.is_unreadable |= read->result == ERR_IO && !replica->mark.is_damage_found;
     replica->mark.is_damage_found = true;
     store_read_release(read);
     free(check);

@@ -21,6 +21,7 @@ struct load {
     uint64_t good_size; /* bytes of the current file that have been applied */
     uint64_t entry_count;
     enum err err;
+    bool has_failed; /* a read, so that a loss is not certain */
 };
 
 static void number_add(struct load *load, struct numbers *numbers, uint64_t number)
@@ -185,9 +186,8 @@ static enum err file_load(struct load *load, const struct catalogue_pair_name *n
         err = name->is_snapshot ? snapshot_scan(load) : changes_scan(load);
     if (err == ERR_OK)
         err = flaw_note(load);
-    if (err == ERR_CORRUPT && (load->pair.sides[CATALOGUE_ORIGINAL].scan.has_failed ||
-                               load->pair.sides[CATALOGUE_COPY].scan.has_failed))
-        err = ERR_IO;
+    load->has_failed |= load->pair.sides[CATALOGUE_ORIGINAL].scan.has_failed ||
+                        load->pair.sides[CATALOGUE_COPY].scan.has_failed;
     if (err == ERR_CORRUPT)
         err = corrupt(load);
     else if (err != ERR_OK)
@@ -269,7 +269,13 @@ static enum err load_best(struct load *load, struct diag *diag)
             log_warn(logger, "store", "catalogue recovered without its newest snapshot");
     }
     load->diag = NULL;
-    return err;
+    if (err != ERR_CORRUPT || !load->has_failed)
+        return err;
+    diag_set(diag,
+             "the disk cannot read the catalogue in %s. Start again when the disk works, and use "
+             "--recover catalogue only if the error is permanent",
+             load->catalogue->dir);
+    return ERR_IO;
 }
 
 enum err catalogue_load(struct catalogue *catalogue, struct diag *diag)

@@ -303,6 +303,10 @@ static ssize_t buffer_fill(struct read_job *job, uint32_t size, uint32_t first_s
     while (have < size) {
         ssize_t got = os->ops->pread(os, job->window.fd, job->buffer->data + have, size - have,
                                      (uint64_t)job->position + have);
+        if (got < 0 && have < first_size && size > first_size) {
+            size = first_size; /* the read of an encrypted file fails as a whole */
+            continue;
+        }
         if (got < 0 && have < first_size)
             return got;
         if (got <= 0)
