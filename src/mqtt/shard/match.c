@@ -285,13 +285,13 @@ static void receivers_queue(struct mqtt_shard *shard, const struct interest_matc
     }
 }
 
-/* A client cannot repeat its will, which may therefore use the margin of a full budget. */
+/* A will is not refused, because its client cannot repeat it. */
 static enum wire_mqtt_reason admit(struct mqtt_shard *shard, const struct mqtt_account *account,
                                    const struct mqtt_item *item, size_t receivers)
 {
     size_t size = mqtt_item_weight(item);
     if (item->kind == MQTT_ITEM_WILL)
-        return mqtt_shard_admits_entries(shard, receivers) ? WIRE_MQTT_OK : WIRE_MQTT_QUOTA;
+        return WIRE_MQTT_OK;
     if (size > MQTT_SHARD_MESSAGE_SIZE_MAX)
         return WIRE_MQTT_TOO_LARGE;
     if (account->message_bytes + size >
@@ -332,7 +332,10 @@ enum wire_mqtt_reason mqtt_match_publish(struct mqtt_shard *shard, struct mqtt_a
                 (uint64_t)shard->now_ms + (uint32_t)item->expiry_s * UINT64_C(1000) + 1;
         if (!(message = mqtt_body_store(shard, &record)))
             return WIRE_MQTT_QUOTA;
-        receivers_queue(shard, match, publisher, message, is_retained);
+        /* The entries of a will may use the margin of a full budget, but no more. */
+        if (is_wanted &&
+            (item->kind != MQTT_ITEM_WILL || mqtt_shard_admits_entries(shard, match->plain_count)))
+            receivers_queue(shard, match, publisher, message, is_retained);
     }
     if (is_retained)
         mqtt_retained_set(shard, account, item->topic, item->payload.size > 0 ? message : NULL,
