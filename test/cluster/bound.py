@@ -185,6 +185,8 @@ class BoundTest(placed.Case):
             for name in ("OLD", "beside")])
         self.assertEqual({each["resource_name"]: each["error_code"]
                           for each in answer["responses"]}, {"OLD": 0, "beside": 0})
+        self.cluster.barrier()
+        self.assertEqual(self.described("beside", "retention.ms"), str(10**13))
 
     def test_a_refused_change_leaves_the_retention_of_a_stream(self):
         client = self.client()

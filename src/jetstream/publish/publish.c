@@ -20,6 +20,7 @@
 #include "lib/base/units.h"
 
 #define IDS_WAIT_NS_MIN UINT64_C(1000000000)
+#define DENIED          "the publisher may not write to the stream"
 #define REFUSALS_MAX    1024 /* rejections that wait for one batch */
 #define RECORD_MORE     256  /* bytes that a record and its batch need beyond the message */
 
@@ -104,7 +105,11 @@ void jetstream_publish_rehearse(struct jetstream_stream *stream, struct jetstrea
     struct jetstream_api_error api_error;
     struct jetstream_batch_item item = {.header_size = 0};
     item_set(&item, publish);
-    if (is_ready(stream) && !stream->config->allow_counter && !item.is_fast && !is_atomic(&item)) {
+    if (publish->is_denied) {
+        jetstream_api_error_format(&api_error, JETSTREAM_ERROR_STREAM_STORE_FAILED, DENIED);
+        jetstream_publish_inbox_report(stream, publish, &api_error);
+    } else if (is_ready(stream) && !stream->config->allow_counter && !item.is_fast &&
+               !is_atomic(&item)) {
         jetstream_batch_find_original(stream, &item);
         if (!jetstream_publish_check(stream, &item, &(struct jetstream_preceding){0}, &api_error))
             jetstream_publish_inbox_report(stream, publish, &api_error);
@@ -196,7 +201,7 @@ static bool take(struct jetstream_stream *stream, size_t at, struct jetstream_ba
             return false;
     }
     if (stream->publishing->inbox[at].is_denied) {
-        deny(stream, at, "the publisher may not write to the stream");
+        deny(stream, at, DENIED);
         return true;
     }
     if (stream->store->admits_conditional && is_conditional(stream, item) &&
