@@ -70,6 +70,8 @@ def stored(name, value):
 def mask(answer, of):
     """Returns the response with the request's names and the server-generated fields masked."""
     if isinstance(answer, dict):
+        if "log_dir" in answer:  # The replicas are in the order of a hash table, which may grow.
+            answer = answer | {"topics": sorted(answer["topics"], key=lambda each: each["name"])}
         varying = VARYING | GROWING if {"current_voters", "replica_id"} & set(answer) else VARYING
         return {key: None if key in varying else mask(value, of) for key, value in answer.items()}
     if isinstance(answer, list):

@@ -269,9 +269,14 @@ static void task_idempotent(struct talk *talk)
 static void expect_range(struct talk *talk, rd_kafka_t *client, int64_t low, int64_t high)
 {
     int64_t got_low, got_high;
-    expect(
-        rd_kafka_query_watermark_offsets(client, talk->topic, 0, &got_low, &got_high, DEADLINE_MS),
-        "watermarks");
+    rd_kafka_resp_err_t err;
+    /* In a cluster, a broker may not know a new topic yet, and this function does not retry. */
+    for (int ms = 0; (err = rd_kafka_query_watermark_offsets(client, talk->topic, 0, &got_low,
+                                                             &got_high, DEADLINE_MS)) &&
+                     ms < DEADLINE_MS;
+         ms += 10)
+        rd_kafka_poll(client, 10);
+    expect(err, "watermarks");
     if (got_low != low || got_high != high)
         fail("from %lld to %lld", (long long)got_low, (long long)got_high);
 }
