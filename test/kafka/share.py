@@ -242,6 +242,7 @@ class ShareTest(case.ServerCase):
 
     def test_restarts_of_the_server_are_no_failed_deliveries(self):
         """What readers hold then is not given up, however often that happens."""
+        self.set_lock(LONG_LOCK_MS)
         self.begin()
         self.produce(2)
         for turn in range(2 * DELIVERIES):
