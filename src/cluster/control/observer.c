@@ -137,7 +137,7 @@ static enum err held_add(struct cluster_observer *observer, const struct batch_h
                          struct slice batch)
 {
     size_t size = sizeof(struct held) + header->size;
-    if (!budget_charge(observer->budget, size))
+    if (!budget_charge_passing(observer->budget, size))
         return ERR_NO_MEMORY;
     struct held *held = malloc(size);
     if (!held) {

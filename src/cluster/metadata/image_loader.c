@@ -49,7 +49,7 @@ void cluster_image_loader_deinit(struct cluster_image_loader *loader)
 static enum err waiting_add(struct cluster_image_loader *loader, struct slice value)
 {
     size_t size = sizeof(struct waiting) + value.size;
-    if (!budget_charge(loader->budget, size))
+    if (!budget_charge_passing(loader->budget, size))
         return ERR_NO_MEMORY;
     struct waiting *record = malloc(size);
     if (!record) {

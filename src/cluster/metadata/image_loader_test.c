@@ -254,6 +254,17 @@ static void test_a_snapshot_must_be_whole(void **state)
                      ERR_CORRUPT);
 }
 
+static void test_a_full_budget_still_admits_records(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->budget.spare_size = fixture->budget.size_max / 8;
+    size_t size = fixture->budget.size_max - fixture->budget.spare_size / 2;
+    budget_charge_always(&fixture->budget, size);
+    enum err err = LOADER(&begin, &topic_a, &end);
+    budget_release(&fixture->budget, size);
+    assert_true(err == ERR_OK && topic_count(fixture) == 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -264,6 +275,7 @@ int main(void)
         TEST(test_changed_topics_are_told_until_they_are_many),
         TEST(test_changes_of_unknown_things_are_refused),
         TEST(test_a_snapshot_must_be_whole),
+        TEST(test_a_full_budget_still_admits_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
