@@ -183,7 +183,7 @@ enum err cluster_image_put_bytes(struct cluster_image *image, struct slice value
 {
     struct slice key = wire_writer_output(&image->key);
     size_t size = sizeof(struct cluster_entry) + key.size + value.size;
-    /* A full node must go on reading the metadata, or it never learns of a deletion. */
+    /* A full node must continue to read the metadata, or it never learns of a deletion. */
     if (image->key.error != ERR_OK || !budget_charge_passing(image->budget, size))
         return ERR_NO_MEMORY;
     struct cluster_entry *entry = malloc(size);

@@ -53,7 +53,7 @@ ssize_t read_file_get(struct read_window *window, uint64_t position, uint32_t si
 {
     if (!window->error && (position < window->at || position + size > window->at + window->size))
         window->error = (int)window_fill(window, position, size);
-    if (window->error)
+    if (window->error < 0)
         return window->error;
     uint64_t left = window->at + window->size - position;
     *out = window->data + (position - window->at);
