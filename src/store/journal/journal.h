@@ -141,7 +141,7 @@ struct journal_folder {
     struct logger *logger;
     const char *path;
     const struct manifest *manifest; /* of the runs before; NULL: nothing is known */
-    bool is_loss_accepted;           /* of pieces, and of what cannot be read */
+    bool is_loss_accepted;           /* of pieces, and of unreadable blocks */
     bool is_look;                    /* another replay follows: nothing is deleted */
 };
 struct journal_replay_result {

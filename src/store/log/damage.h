@@ -16,7 +16,7 @@ struct store_damage {
 /* core: the caller's, NULL before the reactor runs. */
 void store_damage_add(struct store *store, struct core *core, const struct store_log_key *key,
                       int64_t first, int64_t next);
-/* Reports a failed read, which is no damage: readers wait, and a replica is fetched again. */
+/* Reports a failed read. It is not damage: readers wait, and a replica is fetched again. */
 void store_damage_unreadable(struct store_log *log, const char *path, int64_t offset);
 /* Reports the damage that the start found in the claimed logs, and forgets that of the others. */
 void damage_claimed(struct store *store);

@@ -12,7 +12,7 @@ struct read_window {
     uint32_t capacity;
     uint64_t at;
     uint32_t size;
-    int error; /* of the first failed read, with which all later ones fail: it proves no damage */
+    int error; /* of the first failed read, with which all later ones fail too */
 };
 
 /* What is known of a segment, for the walk. */
