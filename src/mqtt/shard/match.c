@@ -285,6 +285,18 @@ static void receivers_queue(struct mqtt_shard *shard, const struct interest_matc
     }
 }
 
+/* Messages are refused somewhat before the budget is full. Their writes and the last growth of the
+ * queues would otherwise take the margin that a returning client needs for its subscriptions. */
+static bool has_headroom(struct mqtt_shard *shard)
+{
+    const struct budget *budget = shard->options.budget;
+    if (budget_total(budget) + budget->spare_size / 2 < budget->size_max - budget->spare_size)
+        return true;
+    budget_refused(budget);
+    shard->stats.refused++;
+    return false;
+}
+
 /* A will is not refused, because its client cannot repeat it. */
 static enum wire_mqtt_reason admit(struct mqtt_shard *shard, const struct mqtt_account *account,
                                    const struct mqtt_item *item, size_t receivers)
@@ -299,9 +311,8 @@ static enum wire_mqtt_reason admit(struct mqtt_shard *shard, const struct mqtt_a
         shard->stats.refused++;
         return WIRE_MQTT_QUOTA;
     }
-    return mqtt_shard_admits(shard) && mqtt_shard_admits_entries(shard, receivers)
-               ? WIRE_MQTT_OK
-               : WIRE_MQTT_QUOTA;
+    return has_headroom(shard) && mqtt_shard_admits_entries(shard, receivers) ? WIRE_MQTT_OK
+                                                                              : WIRE_MQTT_QUOTA;
 }
 
 enum wire_mqtt_reason mqtt_match_publish(struct mqtt_shard *shard, struct mqtt_account *account,
