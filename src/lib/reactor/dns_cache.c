@@ -96,6 +96,7 @@ bool dns_cache_resolve(struct core *core, const char *host, struct dns_cache_wai
         core_task_post(core, &name->task);
     } else if (!name->is_busy) {
         name->is_busy = true;
+        core_task_cancel(&name->task); /* it would read the result that the worker writes */
         name->work = (struct core_work){.run = look_up_run, .done = look_up_done};
         core_work_submit(core, CORE_LANE_DNS, &name->work);
     }
