@@ -105,6 +105,8 @@ class TieringTest(Case):
     def test_a_node_that_has_tiered_with_a_key_needs_it(self):
         key, plain = self.members[1].folder / "bucket.key", self.bucket.config()
         key.write_text("k" * 44)
+        self.until(lambda: len(self.partition().isr) == 2, self.partition)
+        self.log.fill(1)  # An empty leader would be unavailable while the keys differ.
         for number, node in self.members.items():
             self.kill(number)
             node.config = node.config.replace(plain, self.bucket.config(more=f'key_file: "{key}"'))
