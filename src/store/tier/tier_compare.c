@@ -81,18 +81,18 @@ static bool is_same(const struct sample *sample, const struct store_read *read)
                : header.base_offset == sample->base_offset && header.crc == sample->crc;
 }
 
-/* If the local batch is damaged, the object is all that remains of it. */
+/* A damaged local batch proves nothing about the records before it, which therefore stay. */
 static void probe_take(struct compare *compare)
 {
     struct store_read *read = &compare->probe;
     struct tier_job *job = &compare->work.job;
     const struct sample sample = sample_at(compare);
-    if (read->result && read->result != ERR_CORRUPT) {
+    if (read->result) {
         job->err = read->result;
         compare->to = compare->from;
         diag_set(&job->diag, "cannot read offset %" PRId64 " from the disk: %s", sample.offset,
                  err_text(job->err));
-    } else if (!read->result && sample.first < compare->to && !is_same(&sample, read)) {
+    } else if (sample.first < compare->to && !is_same(&sample, read)) {
         job->err = ERR_FENCED;
         compare->to = sample.first;
         diag_set(&job->diag,

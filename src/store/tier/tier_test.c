@@ -521,6 +521,28 @@ static void a_replica_keeps_records_that_differ_from_the_objects(void **state)
     }
 }
 
+static void a_replica_keeps_a_segment_that_damage_hides_from_the_comparison(void **state)
+{
+    struct node leader = replica_new(1, true), follower = replica_new(2, false);
+    struct tier_status status;
+    char path[LOG_PATH_SIZE];
+    replica_fill(&follower, 20, 0);
+    segment_path(follower.log, 0, ".log", path);
+    log_fixture_drain(follower.f);
+    node_close(&follower);
+    assert_int_equal(os_fake_flip(follower.f->fake, path, 13000, 1), 0); /* in the last batch */
+    replica_fill(&leader, 20, 0);
+    node_open(&follower);
+    store_replica_high_watermark_set(follower.log, 20);
+    pass(&follower, 60);
+    tier_status(follower.tier, &status);
+    assert_int_equal(store_remote_local_start(follower.log), 0);
+    assert_non_null(strstr(status.problem.text, "cannot read offset 9"));
+    node_free(&leader);
+    node_free(&follower);
+    bucket_reset();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -530,6 +552,7 @@ int main(void)
         cmocka_unit_test(a_new_follower_knows_the_producers_in_the_bucket),
         cmocka_unit_test(an_unclean_election_selects_the_objects_by_epoch),
         cmocka_unit_test(a_replica_keeps_records_that_differ_from_the_objects),
+        cmocka_unit_test(a_replica_keeps_a_segment_that_damage_hides_from_the_comparison),
         cmocka_unit_test(a_failure_of_each_request_loses_nothing),
         cmocka_unit_test(a_power_cut_at_each_write_loses_nothing),
     };
