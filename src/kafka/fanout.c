@@ -49,10 +49,13 @@ void kafka_fanout_start(struct kafka_request *request)
 
 enum err kafka_fanout_charge(struct kafka_fanout_part *part)
 {
-    if (kafka_request_charge(part->request, 2 * part->arena->size_total))
-        return ERR_OK;
-    arena_deinit(part->arena);
-    return ERR_NO_MEMORY;
+    size_t size = part->arena->size_total;
+    if (!kafka_request_charge(part->request, 2 * size)) {
+        arena_deinit(part->arena);
+        return ERR_NO_MEMORY;
+    }
+    part->request->arena_charged += size; /* so that the encoded copy is not charged again */
+    return ERR_OK;
 }
 
 void kafka_fanout_end(struct kafka_fanout_part *part)

@@ -81,8 +81,8 @@ void group_turn_void(struct group_entry *entry, enum err err)
 bool group_turn_is_ready(struct group_entry *entry)
 {
     struct group_turn *turn = &entry->turn;
-    if (turn->is_void && !turn->is_sent)
-        turn_restore(entry);
+    if (turn->is_void && !turn->is_sent) /* the first failure has been logged */
+        turn->is_void = group_load_entry(entry) != ERR_OK;
     return !turn->is_void;
 }
 
