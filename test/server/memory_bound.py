@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`memory` bounds the resident memory for each kind of state, and a full server stays usable."""
 # SPDX-License-Identifier: Apache-2.0
+import collections
 import hashlib
 import itertools
 import json
@@ -18,6 +19,7 @@ from lib import raw
 MEMORY_BYTES = 48 << 20
 RESIDENT_BYTES_MAX = MEMORY_BYTES * 1.25
 OFFSET_COMMIT, OFFSET_FETCH = 8, 9
+LOAD_IN_PROGRESS = 14
 HOUR_NS = 3600 * 10**9
 TIMEOUT_S = 60 * case.SLOWER
 REFUSALS = (10023, 10049)  # insufficient resources; the stream was not created
@@ -210,17 +212,20 @@ class MemoryBound(unittest.TestCase):
                 break
         self.assertGreater(len(accepted), 3000)
 
-        def has_offset(client, i):
+        def fetch(client, i):
+            """Returns the offset and the error code, or None while the coordinator loads."""
             answer = client.call(OFFSET_FETCH, 1, name(i) + raw.array(
                 [raw.string("t") + raw.array([struct.pack(">i", 0)])]))
-            return answer.data.endswith(struct.pack(">q", 7) + raw.string("") + bytes(2))
+            offset, _, code = struct.unpack(">qhh", answer.data[-12:])
+            return None if code == LOAD_IN_PROGRESS else (offset, code)
 
         def count(_):
             # The sample is large enough to load every partition of the offsets topic.
             with raw.Client(self.server.port, TIMEOUT_S) as client:
-                return sum(has_offset(client, i) for i in accepted[-500:])
+                return collections.Counter(case.eventually(lambda i=i: fetch(client, i), TIMEOUT_S)
+                                           for i in accepted[-500:])
 
-        self.check(count, 500)
+        self.check(count, {(7, 0): 500})
 
     def test_subscriptions(self):
         client = self.client()
