@@ -1,5 +1,6 @@
 // Appends: the topic's rules on the caller's core, then in order into the log.
 // SPDX-License-Identifier: Apache-2.0
+#include "broker/cluster.h"
 #include "broker/hook.h"
 #include "broker/leader_state.h"
 #include "broker/state.h"
@@ -109,7 +110,7 @@ static enum err append_refusal(struct core *core, const struct broker_topic *top
     if (broker_core(core)->draining)
         return ERR_CLOSED;
     if (!partition)
-        return ERR_NOT_FOUND;
+        return broker_cluster_has_left(core) ? ERR_CLOSED : ERR_NOT_FOUND;
     if (topic->internal && !rules_of(append)->is_privileged) {
         diag_set(&append->call.diag, "only the server writes to internal topics");
         return ERR_ACCESS;

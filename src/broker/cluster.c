@@ -37,6 +37,11 @@ bool broker_cluster_is_known(const struct core *core)
     return !broker_cluster_is_on(core) || broker_core(core)->is_cluster_known;
 }
 
+bool broker_cluster_has_left(const struct core *core)
+{
+    return broker_core(core)->has_left_cluster;
+}
+
 const char *broker_cluster_account_error(const struct core *core)
 {
     if (atomic_load_explicit(&broker_of(core)->has_other_brokers, memory_order_relaxed))
@@ -380,10 +385,11 @@ static bool changed_update(struct core *core, const struct cluster_image *image)
     return true;
 }
 
-/* Runs on each core after the topics have been applied there. */
+/* Runs on each core after the topics have appeared there, and before they vanish. */
 static void known_apply(struct core *core, void *arg)
 {
     broker_core(core)->is_cluster_known = arg != NULL;
+    broker_core(core)->has_left_cluster = arg == NULL;
 }
 
 static bool known_publish(struct core *core, bool is_known)
@@ -425,10 +431,10 @@ bool broker_cluster_update(struct core *core, const struct cluster_image *image)
         broker_tier_update(core, image);
     }
     broker->cluster_changes.is_beginning = !broker_core(core)->is_cluster_known;
-    bool is_fine =
-        (!image || broker_cluster_settings_update(core, &broker->cluster_defaults, image)) &&
-        changed_update(core, image) && led_update(core, image) &&
-        known_publish(core, image != NULL);
+    bool is_fine = (image ? broker_cluster_settings_update(core, &broker->cluster_defaults, image)
+                          : known_publish(core, false)) &&
+                   changed_update(core, image) && led_update(core, image) &&
+                   known_publish(core, image != NULL);
     broker->cluster_changes.is_beginning = false;
     return is_fine;
 }

@@ -337,10 +337,14 @@ static void id_done(struct broker_call *call)
 static void sender_delete(struct broker_sender *sender)
 {
     struct list *node;
-    if (sender->batch)
-        batch_end(sender, ERR_NOT_FOUND, 0, "");
+    bool has_left = broker_cluster_has_left(core_of(sender));
+    enum err err = has_left ? ERR_CLOSED : ERR_NOT_FOUND;
+    if (has_left && sender->may_be_written)
+        batch_abandon(sender);
+    else if (sender->batch)
+        batch_end(sender, err, 0, "");
     while ((node = list_pop_front(&sender->waiting)))
-        append_finish(sender, append_of(node), ERR_NOT_FOUND, "");
+        append_finish(sender, append_of(node), err, "");
     core_timer_cancel(core_of(sender), &sender->timer);
     (void)map_remove(&sender->broker->senders, slice_make(sender->key, sizeof(sender->key)));
     free(sender);

@@ -381,6 +381,7 @@ struct broker_core {
     struct topic_view topics;  /* this node's own */
     struct topic_view cluster; /* its cluster's; none without one */
     bool is_cluster_known;     /* cluster.c: its topics are there */
+    bool has_left_cluster;     /* cluster.c: they were there */
     struct broker_streams streams;
     struct list leaders;                      /* of broker_leader.node */
     struct cluster_defaults replica_defaults; /* from this core's excerpt of the metadata */

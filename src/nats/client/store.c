@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "broker/cluster.h"
 #include "nats/delivery/account_copy.h"
 #include "nats/delivery/account_import.h"
 #include "nats/delivery/account_state.h"
@@ -50,7 +51,8 @@ enum nats_store nats_store_find(struct nats_conn *conn, struct slice subject)
     for (uint32_t i = 0; i < match->core_count; i++)
         if (match->cores[i] == 0 && atomic_load(&conn->home->nats->front_stream_count) > 0)
             return NATS_STORE_ON_CORE_0;
-    return NATS_STORE_NONE;
+    /* A node that has left its cluster no longer knows the bindings either. */
+    return broker_cluster_has_left(conn->home->core) ? NATS_STORE_TOPIC : NATS_STORE_NONE;
 }
 
 static struct nats_message message_of(struct nats_conn *conn,
@@ -100,7 +102,9 @@ static void give_streams(struct nats_core *home, struct nats_message *message)
         const struct nats_sub *stream = stream_of(match->plain[i]);
         is_taken |= stream && nats_bus_receive(home, stream, message);
     }
-    if (!is_taken)
+    if (!is_taken && broker_cluster_has_left(home->core))
+        fail(home, message);
+    else if (!is_taken)
         answer(home, message, NULL);
 }
 
