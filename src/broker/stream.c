@@ -303,6 +303,12 @@ int32_t broker_stream_epoch(const struct broker_stream *stream)
     return term_of(stream)->replicas[0]->leader_epoch;
 }
 
+bool broker_stream_is_following(const struct broker_stream *stream)
+{
+    const struct cluster_replica *side = term_of(stream)->replicas[BROKER_STREAM_SIDE];
+    return !stream->is_leader && side->leader >= 0 && side->leader_end >= 0;
+}
+
 void broker_stream_copy_again(struct broker_stream *stream)
 {
     for (size_t i = 0; i < BROKER_STREAM_LOG_COUNT; i++)

@@ -95,7 +95,7 @@ class Case(placed.Case):
         (topic,) = (each["id"] for each in report["topics"] if each["name"] == name)
         return next(each for each in report["copies"] if each["topic"] == topic)
 
-    def restart_with_cut(self, node, name, position, change):
+    def stop_with_cut(self, node, name, position, change):
         """Adds `change` to one byte of the last cut in the node's side log."""
         node = self.cluster[node]
         side = self.copy(self.cluster.leader(name), name)["side"]
@@ -108,6 +108,9 @@ class Case(placed.Case):
         data[data.rindex(next(last.records())[2]) + position] += change
         struct.pack_into(">I", data, 17, batch.crc32c(data[21:]))
         segment.write_bytes(b"".join(each.data for each in earlier) + data)
+
+    def restart_with_cut(self, node, *args):
+        self.stop_with_cut(node, *args)
         self.cluster.start_node(node)
 
     def assert_no_repairs(self):
@@ -500,6 +503,20 @@ class FaultTest(Case):
         self.assertEqual(self.state(client, "ONE")["consumer_count"], 0)
         self.cluster.restart(node)
         self.assertEqual(self.reach("ONE").store("ONE.a"), 1)
+
+    def test_a_difference_counts_only_while_there_is_a_leader(self):
+        """After a kill, the cuts that explain a removal may not be known to be committed."""
+        self.start()
+        self.fill(self.create("ODD"), [("ODD.a", "v", ())] * 3)
+        self.client().must("STREAM.MSG.DELETE.ODD", {"seq": 2})
+        self.cluster.lead(1, "ODD")
+        self.stop_with_cut(2, "ODD", 15, 1)
+        self.cluster.freeze(1, fence=False)
+        node = self.cluster.start_node(2, wait=False)
+        trio.until(lambda: node.get("/varz")["uptime"] not in [f"{i}s" for i in range(8)])
+        self.assert_no_repairs()
+        self.cluster.thaw(1)
+        trio.until(lambda: "records are damaged" in pathlib.Path(node.log).read_text("utf-8"))
 
     def test_a_replica_that_differs_or_cannot_read_its_cuts_does_not_serve(self):
         self.start()

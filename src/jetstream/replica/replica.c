@@ -470,9 +470,14 @@ static void report_found(struct jetstream_slot *slot)
 void jetstream_replica_followed(struct jetstream_stream *stream)
 {
     struct jetstream_slot *slot = stream->replica->slot;
-    const struct jetstream_follow *follow = &stream->replica->follow;
+    struct jetstream_follow *follow = &stream->replica->follow;
     bool is_final = jetstream_follow_is_final(stream);
     bool differs = (follow->difference || follow->has_gap) && !follow->is_unsupported;
+    /* Only a leader can tell this replica that the later cuts are committed. */
+    bool has_leader = broker_stream_is_following(slot->term);
+    if (!has_leader || !follow->had_leader)
+        follow->differs_ns = core_now_ns(stream->js->core);
+    follow->had_leader = has_leader;
     uint64_t age_ns = core_now_ns(stream->js->core) - follow->differs_ns;
     report_found(slot);
     if (!differs && stream->replica->number > 0)
