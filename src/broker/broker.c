@@ -504,6 +504,11 @@ void broker_space_measure(struct broker *broker)
     atomic_store_explicit(&broker->space_free_bytes, space.free_bytes, memory_order_relaxed);
 }
 
+uint32_t broker_stalled_s(struct core *core)
+{
+    return store_stalled_s(broker_of(core)->store);
+}
+
 void broker_space(struct core *core, uint64_t *out_total_bytes, uint64_t *out_free_bytes)
 {
     struct broker *broker = broker_of(core);

@@ -528,3 +528,4 @@ void broker_producer_id_get(struct core *core, struct broker_producer_id *call);
 /* Disk space of the data folder as last measured; a value older than one second triggers a new
  * measurement in the background. 0: data_dir is unknown. */
 void broker_space(struct core *core, uint64_t *out_total_bytes, uint64_t *out_free_bytes);
+uint32_t broker_stalled_s(struct core *core); /* see store_stalled_s() */

@@ -51,6 +51,7 @@ struct checkup {
     bool lacks_http;   /* the HTTP port has failed, which has been reported */
     int32_t *silent;   /* the brokers in the metadata that do not respond */
     size_t silent_count;
+    struct kafka_metadata_response topics; /* empty if the request has failed */
 };
 
 /* One line of the result; fix may be NULL. */
@@ -212,9 +213,25 @@ static const struct {
     {"__audit_log", "readers skip the lost audit events; a backup may still have them"},
 };
 
-static const char *damage_remedy(struct cli *cli, struct slice topic, int32_t partition,
+/* In a cluster, a partition that the metadata does not show may have other replicas too. */
+static bool may_have_other_replicas(const struct checkup *c, struct slice name, int32_t partition)
+{
+    for (size_t t = 0; t < c->topics.topics_count; t++) {
+        const struct kafka_metadata_response_topic *topic = &c->topics.topics[t];
+        for (size_t p = 0; p < topic->partitions_count && slice_equal(topic->name, name); p++)
+            if (topic->partitions[p].partition_index == partition)
+                return topic->partitions[p].replica_nodes_count > 1;
+    }
+    return c->is_member || c->has_voters || c->cli->cluster->node_count > 1;
+}
+
+static const char *damage_remedy(const struct checkup *c, struct slice topic, int32_t partition,
                                  int64_t next)
 {
+    struct cli *cli = c->cli;
+    if (may_have_other_replicas(c, topic, partition))
+        return "the node copies them from another replica when enough are in sync, so start all "
+               "nodes and delete nothing (docs/reference/cluster.md, \"Damaged replicas\")";
     for (size_t i = 0; i < COUNT_OF(STATE_REMEDIES); i++)
         if (slice_equal_text(topic, STATE_REMEDIES[i].topic))
             return STATE_REMEDIES[i].remedy;
@@ -244,7 +261,7 @@ static void check_damage(struct checkup *c,
                              "from offset %" PRId64 " to %" PRId64,
                              name, found->partition_index, found->damage_first,
                              found->damage_next - 1),
-                   damage_remedy(cli, topic->name, found->partition_index, found->damage_next));
+                   damage_remedy(c, topic->name, found->partition_index, found->damage_next));
         }
     }
     if (count > NAMED_MAX)
@@ -277,6 +294,10 @@ static void check_disks(struct checkup *c, int32_t node)
         if (folder->error_code) {
             text_add_format(&what, "has failed: %s", cli_error_of(folder->error_code)->what);
             text_add_text(&fix, "check the server's log and the kernel log (dmesg)");
+        } else if (folder->stalled_s > 0) {
+            text_add_format(&what, "has not responded for %d s", folder->stalled_s);
+            text_add_text(&fix, "check the kernel log (dmesg), and the connection to a network "
+                                "volume");
         } else {
             level = cli_advice_disk(folder->total_bytes, folder->usable_bytes, &what, &fix);
         }
@@ -335,6 +356,7 @@ static void check_partitions(struct checkup *c)
                "run leat doctor again, with a longer --timeout or at another node");
         return;
     }
+    c->topics = topics;
     size_t offline = 0, thin = 0, stranded = 0;
     const struct cli_place *first = NULL;
     bool is_replicated = c->has_voters || cli->cluster->node_count > 1;

@@ -43,6 +43,7 @@ static void dir_answer(struct kafka_request *request,
         dir->usable_bytes = (int64_t)MIN(free_bytes, (uint64_t)INT64_MAX);
         dir->full_in_ms = broker_forecast_full_in_ms(request->core);
     }
+    dir->stalled_s = request->account ? 0 : (int32_t)broker_stalled_s(request->core);
     kafka_describe_log_dirs_response_init(&response);
     response.results = dir;
     response.results_count = 1;

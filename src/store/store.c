@@ -11,6 +11,7 @@
 
 #include "lib/base/endian.h"
 #include "lib/base/text.h"
+#include "lib/base/units.h"
 #include "store/backup.h"
 #include "store/data_dir.h"
 #include "store/disk/sync_dir.h"
@@ -22,7 +23,7 @@
 
 static void store_rest_check(struct log_core *home);
 
-/* --- a full disk --- */
+/* --- a full or stalled disk --- */
 
 struct space_work {
     struct core_work work;
@@ -59,10 +60,37 @@ static void space_done(struct core *core, struct core_work *work)
     store_rest_check(&store->cores[0]);
 }
 
+/* It counts its own calls instead of time, so that a pause of the process is not a stall. */
+static void stall_check(struct store *store)
+{
+    _Static_assert(LOG_SPACE_CHECK_NS == NS_PER_S, "a call is a second");
+    uint32_t longest_s = 0;
+    for (unsigned i = 0; i < store->core_count; i++) {
+        struct log_core *home = &store->cores[i];
+        uint64_t group = journal_group_in_flight(home->journal);
+        home->watched_s = group && group == home->watched_group ? home->watched_s + 1 : 0;
+        home->watched_group = group;
+        longest_s = MAX(longest_s, home->watched_s);
+    }
+    uint32_t stalled_s = longest_s >= STORE_STALL_S ? longest_s : 0;
+    uint32_t before_s = atomic_exchange(&store->stalled_s, stalled_s);
+    if (stalled_s && !before_s)
+        log_error(store->logger, "store", "the disk does not respond: a write has waited for %u s",
+                  stalled_s);
+    else if (before_s && !stalled_s)
+        log_warn(store->logger, "store", "the disk responds again after %u s", before_s);
+}
+
+uint32_t store_stalled_s(const struct store *store)
+{
+    return atomic_load(&((struct store *)store)->stalled_s);
+}
+
 static void space_tick(struct core *core, struct core_timer *timer)
 {
     struct store *store = CONTAINER_OF(timer, struct store, space_timer);
     core_timer_set(core, timer, core_now_ns(core) + LOG_SPACE_CHECK_NS);
+    stall_check(store);
     if (store->space->in_flight || store->is_closing)
         return;
     store->space->in_flight = true;

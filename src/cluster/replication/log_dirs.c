@@ -3,6 +3,7 @@
 //
 // A replica in the LOST directory can neither lead nor be in sync, but its broker stays live:
 // reads, deletions and retention continue, and partitions that no other replica can lead stay here.
+// A disk that does not respond is treated like a full one.
 // The same request corrects assignments to a directory that this node had before its disk was
 // replaced. A damaged replica is reported as LOST while repairs.c works on it, and so is a leader
 // that hands over.
@@ -28,10 +29,10 @@ struct cluster_log_dirs {
     struct kafka_assign_replicas_to_dirs_request request;
     struct kafka_assign_replicas_to_dirs_request_directory directories[2]; /* LOST, then ours */
     struct kafka_elect_leaders_request election;
-    struct arena arena;   /* for the request in flight */
-    uint64_t out_changes; /* cluster_marks.out_changes at the last check */
-    size_t yielding;      /* of the replicas that the request reports as LOST */
-    bool is_full;
+    struct arena arena;       /* for the request in flight */
+    uint64_t out_changes;     /* cluster_marks.out_changes at the last check */
+    size_t yielding;          /* of the replicas that the request reports as LOST */
+    const char *disk_problem; /* why the disk takes no records, or NULL */
     bool is_pending;
     bool has_moved;  /* the last check reassigned replicas; elections may still be needed */
     bool must_check; /* the metadata or the disk state has changed */
@@ -136,7 +137,7 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
     bool is_in_repair = (replica && replica->repair.is_out) || (side && side->repair.is_out);
     bool yields = replica && replica->yields;
     if (uuid_equal(now, &lost)) {
-        if (is_in_repair || yields || (log_dirs->is_full && partition->leader >= 0))
+        if (is_in_repair || yields || (log_dirs->disk_problem && partition->leader >= 0))
             return NULL;
         if (replica)
             replica->repair.is_returning = true;
@@ -145,7 +146,7 @@ directory_wanted(struct cluster_log_dirs *log_dirs, const struct kafka_partition
         return &log_dirs->directories[1];
     }
     log_dirs->yielding += yields;
-    if (is_in_repair || yields || (log_dirs->is_full && can_leave(log_dirs, partition)))
+    if (is_in_repair || yields || (log_dirs->disk_problem && can_leave(log_dirs, partition)))
         return &log_dirs->directories[0];
     return is_former(log_dirs, now) && !awaits_survivor(log_dirs, partition)
                ? &log_dirs->directories[1]
@@ -297,7 +298,7 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
     if (leaving > log_dirs->yielding)
         log_warn(core_logger(log_dirs->options.home->core), "cluster",
                  "%s: handing %zu partition%s over to other brokers",
-                 log_dirs->is_full ? "the disk is full" : "replicas are damaged", leaving,
+                 log_dirs->disk_problem ? log_dirs->disk_problem : "replicas are damaged", leaving,
                  leaving == 1 ? "" : "s");
     if (coming > 0)
         log_info(core_logger(log_dirs->options.home->core), "cluster",
@@ -322,10 +323,13 @@ static void assign(struct cluster_log_dirs *log_dirs, const struct cluster_image
 
 static void disk_check(struct cluster_log_dirs *log_dirs)
 {
-    bool is_full = cluster_replication_is_disk_full(log_dirs->options.home);
-    log_dirs->must_check |= is_full != log_dirs->is_full;
-    log_dirs->is_full = is_full;
-    uint64_t changes = cluster_replicas_marks(log_dirs->options.home->replicas)->out_changes;
+    const struct cluster_home *home = log_dirs->options.home;
+    const char *problem = cluster_replicas_are_stalled(home->replicas) ? "the disk does not respond"
+                          : cluster_replication_is_disk_full(home)     ? "the disk is full"
+                                                                       : NULL;
+    log_dirs->must_check |= !problem != !log_dirs->disk_problem;
+    log_dirs->disk_problem = problem;
+    uint64_t changes = cluster_replicas_marks(home->replicas)->out_changes;
     log_dirs->must_check |= changes != log_dirs->out_changes;
     log_dirs->out_changes = changes;
 }

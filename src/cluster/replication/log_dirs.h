@@ -1,4 +1,4 @@
-// Gives up partitions while this node's disk is full, and rejoins when space is available.
+// Gives up partitions while this node's disk is full or does not respond, and rejoins afterwards.
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 

@@ -230,6 +230,11 @@ bool cluster_replicas_lack_space(const struct cluster_replicas *replicas)
     return store_lacks_space(replicas->store);
 }
 
+bool cluster_replicas_are_stalled(const struct cluster_replicas *replicas)
+{
+    return store_stalled_s(replicas->store) > 0;
+}
+
 /* --- removing a replica ----------------------------------------------------------------------- */
 
 static void entry_deleted(void *arg, enum err err)

@@ -137,6 +137,7 @@ int64_t cluster_replicas_epoch(const struct cluster_replicas *replicas);
 bool cluster_replicas_epoch_store(struct cluster_replicas *replicas, int64_t epoch);
 /* Whether the disk is too full to accept records. */
 bool cluster_replicas_lack_space(const struct cluster_replicas *replicas);
+bool cluster_replicas_are_stalled(const struct cluster_replicas *replicas); /* by their disk */
 /* Returns the bytes of all replicas that have become strays since startup, on any core. */
 uint64_t cluster_replicas_strayed(const struct cluster_replicas *replicas);
 /* Returns NULL if there is no such replica. */

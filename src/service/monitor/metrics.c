@@ -143,6 +143,9 @@ static void add_resources(const struct monitor_pages *pages, struct text *out)
     exposition_gauge(out, "leat_disk_full",
                      "Whether the disk is full, so that writes are refused: 1 or 0.",
                      store_lacks_space(pages->options.store));
+    exposition_gauge(out, "leat_disk_stalled_seconds",
+                     "Time for which a write has been waiting for the disk; 0 below 5 seconds.",
+                     store_stalled_s(pages->options.store));
     int64_t full_in_ms = broker_forecast_full_in_ms(reactor_core(reactor, 0));
     exposition_family(out, "leat_disk_full_in_seconds", "gauge",
                       "Forecast of the time until the disk is full; +Inf if none is foreseen.");

@@ -357,6 +357,8 @@ static const char *complaint(const struct monitor_pages *pages)
         return "the server is starting: creating the topics of the configuration";
     if (store_lacks_space(pages->options.store))
         return "the disk is full, so writes are refused";
+    if (store_stalled_s(pages->options.store) > 0)
+        return "the disk does not respond, so writes wait";
     const struct broker_topic *topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, SLICE_NULL);
     for (; topic; topic = broker_topic_after(core, BROKER_SCOPE_LOCAL, topic->name))
         for (uint32_t i = 0; i < topic->partition_count; i++)

@@ -216,6 +216,7 @@ static void commit_submit(struct journal *journal)
     commit->work.run = journal_commit_run;
     commit->work.done = commit_done;
     journal->in_flight = true;
+    metric_add(&journal->turns, 1);
     journal->submitted_ns = core_now_ns(journal->options.core);
     core_work_submit(journal->options.core, CORE_LANE_SYNC, &commit->work);
 }
@@ -490,6 +491,12 @@ const struct disk_speed *journal_speed(const struct journal *journal)
     return &journal->speed;
 }
 
+uint64_t journal_group_in_flight(const struct journal *journal)
+{
+    uint64_t turns = metric_get(&journal->turns);
+    return turns % 2 ? turns : 0;
+}
+
 const struct histogram *journal_commit_times(const struct journal *journal)
 {
     return &journal->commit_ns;
@@ -550,6 +557,7 @@ static void commit_done(struct core *core, struct core_work *work)
     struct journal_commit *commit = CONTAINER_OF(work, struct journal_commit, work);
     struct journal *journal = CONTAINER_OF(commit, struct journal, commit);
     journal->in_flight = false;
+    metric_add(&journal->turns, 1);
     disk_speed_add(&journal->speed, &commit->written);
     commit->written = (struct disk_speed){0};
     commit_result(core, journal);

@@ -87,6 +87,8 @@ NODISCARD enum err journal_add(struct journal *journal, struct journal_entry *en
 bool journal_is_offline(const struct journal *journal);
 /* It has no room on the disk. Any core. */
 bool journal_is_full(const struct journal *journal);
+/* Returns a number that identifies the group in flight, or 0 if there is none. Any core. */
+uint64_t journal_group_in_flight(const struct journal *journal);
 /* How long groups took until they were durable, in ns. Any core. */
 const struct histogram *journal_commit_times(const struct journal *journal);
 /* Bytes of the group in flight, or else of the last one: what one commit brings. */

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "lib/base/metrics.h"
 #include "store/journal/journal.h"
 #include "store/journal/journal_group.h"
 
@@ -110,7 +111,8 @@ struct journal {
     size_t queue_count;
     uint64_t pending_bytes; /* queued or in flight */
     struct journal_commit commit;
-    uint64_t submitted_ns; /* the group in flight */
+    uint64_t submitted_ns;       /* the group in flight */
+    struct metric_counter turns; /* starts and ends of groups; odd while one is in flight */
     struct disk_speed speed;
     struct histogram commit_ns; /* from there until it was durable */
     bool in_flight;

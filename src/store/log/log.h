@@ -143,6 +143,8 @@ struct log_core {
     unsigned checkpoint_count;
     struct checkpoint_group group;
     struct scrub scrub;
+    uint64_t watched_group;       /* core 0 only: the journal's group in flight at the last check */
+    uint32_t watched_s;           /* likewise: for how long that has been the same */
     uint64_t unreadable_quiet_ns; /* no failed read is logged before this time */
     unsigned open_count;
     struct core_task flush_task;
@@ -218,6 +220,7 @@ struct store {
     struct core_timer space_timer;
     struct space_work *space;
     _Atomic bool is_full;
+    _Atomic uint32_t stalled_s;   /* see store_stalled_s() */
     _Atomic unsigned short_count; /* segments that lack bytes */
     bool has_journal_loss;        /* loss.h */
     bool is_claimed;
