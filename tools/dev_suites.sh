@@ -316,15 +316,18 @@ run_fuzz() {
     provide fuzz
     build asan
     found=
+    failed=
     for program in "$root"/build/asan/src/*/*_fuzz "$root"/build/asan/src/*/*/*_fuzz; do
         [ -x "$program" ] || continue
         target=$(basename "$program")
         [ -z "$only" ] || [ "$only" = "$target" ] || [ "$only" = "${target%_fuzz}" ] || continue
         found=yes
         echo "== $target: $seconds s"
-        LEAT_SEED=${LEAT_SEED:-0} "$root/tools/fuzz_one.sh" "$program" "$seconds"
+        LEAT_SEED=${LEAT_SEED:-0} "$root/tools/fuzz_one.sh" "$program" "$seconds" ||
+            failed="$failed $target"
     done
     [ -n "$found" ] || die "fuzz: no target${only:+ called $only}"
+    [ -z "$failed" ] || die "fuzz: these targets have failed:$failed"
 }
 
 # tools/suites.py checks that the table has a row for each of these commands.
