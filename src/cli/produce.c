@@ -49,6 +49,7 @@ struct producing {
     struct cli_template report;
     bool reports;
     bool null_values;
+    int64_t unanswered; /* records; the client's queue also has its errors */
     int64_t done;
     int64_t failed;
     enum cli_exit result;
@@ -102,6 +103,7 @@ static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, voi
     (void)client;
     struct producing *p = opaque;
     p->moved_ms = cli_now_ms();
+    p->unanswered--;
     if (message->err) {
         note_failure(p, message->err, message->partition);
         return;
@@ -295,8 +297,7 @@ static void serve(struct producing *p, int wait_ms)
 {
     rd_kafka_poll(p->client, wait_ms);
     show_progress(p, false);
-    if (rd_kafka_outq_len(p->client) > 0 &&
-        cli_now_ms() - p->moved_ms > MAX(p->cli->timeout_ms, 1000))
+    if (p->unanswered > 0 && cli_now_ms() - p->moved_ms > MAX(p->cli->timeout_ms, 1000))
         (void)rd_kafka_purge(p->client, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
 }
 
@@ -316,7 +317,7 @@ static enum cli_exit send_record(struct producing *p, const struct cli_record *r
     int32_t partition = p->given.partition >= 0 ? p->given.partition : record->partition;
     rd_kafka_headers_t *headers = headers_of(p, record);
     rd_kafka_resp_err_t err;
-    if (rd_kafka_outq_len(p->client) == 0)
+    if (p->unanswered == 0)
         p->moved_ms = cli_now_ms();
     do {
         err = rd_kafka_producev(
@@ -326,6 +327,7 @@ static enum cli_exit send_record(struct producing *p, const struct cli_record *r
             RD_KAFKA_V_VALUE((void *)value.data, value.size),
             RD_KAFKA_V_TIMESTAMP(record->timestamp_ms < 0 ? 0 : record->timestamp_ms),
             RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_END);
+        p->unanswered += !err;
         serve(p, err == RD_KAFKA_RESP_ERR__QUEUE_FULL ? 100 : 0);
     } while (err == RD_KAFKA_RESP_ERR__QUEUE_FULL && !cli_client_stop_requested());
     if (err) {

@@ -143,6 +143,14 @@ class RecordsTest(command.CommandCase):
         self.assertIn(f"Created topic {name}.", self.leat_both("produce", name, "first").err)
         self.assertEqual(self.leat("consume", name, "-e"), "first\n")
 
+    def test_dead_bootstrap_addresses_do_not_fail_a_record(self):
+        name = self.make_topic(1)
+        dead = [f"127.0.0.1:{leatd.free_port()}" for _ in range(2)]
+        addresses = f"{dead[0]},{self.server.address},{dead[1]}"
+        for _ in range(15):  # It was a race with the error of the dead address.
+            done = command.run(addresses, "produce", name, "x")
+            self.assertEqual(done.code, command.OK, done)
+
     def test_keys_headers_and_formats(self):
         name = self.make_topic(1)
         report = self.leat("produce", name, "-f", "%k\\t%v\\n", "-H", "from=test", "-z", "zstd",
