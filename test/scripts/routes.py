@@ -54,7 +54,7 @@ class Http:
                 if time.monotonic() > deadline:  # Heartbeats prevent a timeout of the socket.
                     raise TimeoutError(path)
                 name, _, value = line.decode().rstrip("\n").partition(": ")
-                if value:
+                if name:
                     event[name] = json.loads(value) if name == "data" else value
                 elif event:
                     yield event
@@ -66,9 +66,11 @@ def until_id(events, count):
     """Returns the next rows, and the id that follows them."""
     rows = []
     for event in events:
+        rows += [event["data"]] if "data" in event else []
+        # Some clients ignore the id of an event without data.
+        assert "data" in event or (event["event"] == "progress" and "data:" in event), event
         if "id" in event and len(rows) >= count:
             return rows, event["id"]
-        rows += [event["data"]] if "data" in event else []
     raise AssertionError(f"The stream has ended after {rows}.")
 
 
