@@ -179,8 +179,8 @@ void mqtt_conn_throttle(struct mqtt_conn *conn)
     struct nats_conn *client = &conn->client.conn;
     if (!nats_conn_is_open(client))
         return;
-    if (conn->pending_count > MQTT_RECEIVE_MAX || mqtt_session_is_full(conn->session) ||
-        mqtt_quota_is_exceeded(conn))
+    if (conn->pending_count > MQTT_RECEIVE_MAX || conn->delayed_size >= MQTT_DELAYED_SIZE ||
+        mqtt_session_is_full(conn->session) || mqtt_quota_is_exceeded(conn))
         nats_conn_wait(client, NATS_WAIT_PROTOCOL);
     else
         nats_conn_resume(client, NATS_WAIT_PROTOCOL);
@@ -352,6 +352,7 @@ static void opened(struct conn *socket, void *arg)
     conn->mqtt = arg;
     conn->packet_size_max = UINT32_MAX;
     list_init(&conn->pendings);
+    list_init(&conn->delayed);
     core_task_init(&conn->move_task, move_run);
     conn->is_unwelcome = !nats_conn_open(
         &conn->client, socket, is_websocket ? NATS_KIND_MQTT_WS : NATS_KIND_MQTT, &protocol);
@@ -378,6 +379,7 @@ static void closed(struct conn *socket, enum conn_close_reason reason)
     struct mqtt_conn *conn = conn_state(socket);
     if (!conn)
         return;
+    mqtt_live_close(conn, !conn->mqtt->is_closed);
     if (conn->session)
         mqtt_session_close(conn->session, NULL);
     core_task_cancel(&conn->move_task);

@@ -67,7 +67,9 @@ void mqtt_connect_write_error(struct mqtt_conn *conn)
 static void write_connack(struct mqtt_conn *conn, bool is_present)
 {
     const struct nats_conn *client = &conn->client.conn;
-    uint8_t bytes[ASSIGNED_ID_SIZE + 32] = {WIRE_MQTT_CONNACK << 4, 2, is_present}, *at = bytes + 5;
+    uint8_t bytes[ASSIGNED_ID_SIZE + 32] = {WIRE_MQTT_CONNACK << 4, 2,
+                                            is_present && !conn->is_oldest};
+    uint8_t *at = bytes + 5;
     if (conn->version == WIRE_MQTT_V3) {
         mqtt_conn_send(conn, bytes, bytes + 4);
         return;
@@ -84,7 +86,10 @@ static void write_connack(struct mqtt_conn *conn, bool is_present)
         at = wire_mqtt_put_text(at, WIRE_MQTT_ASSIGNED_ID, client->connect.name);
     bytes[1] = (uint8_t)(at - bytes - 2);
     bytes[4] = (uint8_t)(at - bytes - 5);
-    mqtt_conn_send(conn, bytes, at);
+    if ((size_t)(at - bytes) > conn->packet_size_max)
+        mqtt_conn_fail(conn, WIRE_MQTT_TOO_LARGE, "CONNACK exceeds the client's packet size");
+    else
+        mqtt_conn_send(conn, bytes, at);
 }
 
 /* --- the keep alive --------------------------------------------------------------------------- */
@@ -112,6 +117,8 @@ static void connected(void *owner, bool is_present)
         return;
     nats_announce_flush(client->home); /* the subscriptions of a resumed session */
     write_connack(conn, is_present);
+    if (!nats_conn_is_open(client))
+        return;
     conn->phase = MQTT_PHASE_CONNECTED;
     mqtt_connect_check_alive(client);
     nats_conn_resume(client, NATS_WAIT_PROTOCOL);
@@ -123,7 +130,9 @@ static void done(void *owner, const struct mqtt_session_result *result)
     struct mqtt_pending *pending = (struct mqtt_pending *)(uintptr_t)result->tag;
     if (!mqtt_state_is_open(conn))
         return;
-    if (pending && (pending->type == WIRE_MQTT_SUBACK || pending->type == WIRE_MQTT_UNSUBACK))
+    if (result->tag == MQTT_RETAINED_TAG)
+        mqtt_live_release(conn);
+    else if (pending && (pending->type == WIRE_MQTT_SUBACK || pending->type == WIRE_MQTT_UNSUBACK))
         mqtt_subscribe_done(pending, result);
     else if (pending)
         mqtt_publish_done(pending, result);
@@ -231,7 +240,9 @@ static void log_in(struct mqtt_conn *conn, const struct wire_mqtt_connect *conne
         .headers = true,
         .name = connect->client_id,
         .lang = SLICE_LITERAL("mqtt"),
-        .version = slice_text(conn->version == WIRE_MQTT_V5 ? "5.0" : "3.1.1"),
+        .version = slice_text(conn->version == WIRE_MQTT_V5 ? "5.0"
+                              : conn->is_oldest             ? "3.1"
+                                                            : "3.1.1"),
         .user = connect->user,
         .pass = connect->password,
         .auth_token = config->token.data || config->callout ? connect->password : SLICE_NULL,
@@ -255,6 +266,8 @@ void mqtt_connect_handle(struct mqtt_conn *conn, const struct wire_mqtt_connect 
     int64_t keep_alive_max_s = client->config->mqtt.keep_alive_max_s;
     conn->packet_size_max = connect->packet_size_max;
     conn->alias_max = (uint8_t)MIN(connect->alias_max, (uint16_t)MQTT_ALIASES_MAX);
+    conn->is_bridge = connect->is_bridge;
+    conn->is_oldest = connect->is_oldest;
     conn->has_session_expiry = connect->session_expiry_s > 0;
     conn->has_assigned_id = connect->client_id.size == 0;
     conn->has_assigned_keep_alive =

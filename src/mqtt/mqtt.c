@@ -86,6 +86,7 @@ void mqtt_close(struct mqtt *mqtt)
 {
     if (!mqtt)
         return;
+    mqtt->is_closed = true;
     mqtt_service_close(mqtt->service);
     for (unsigned i = 0; i < mqtt->core_count; i++) {
         struct mqtt_core *here = &mqtt->cores[i];

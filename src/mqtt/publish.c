@@ -71,12 +71,16 @@ static void forward(const struct publishing *publishing, const struct wire_nats_
     if (publishing->pending && publishing->conn->version == WIRE_MQTT_V5)
         publishing->pending->is_wanted |=
             nats_account_interest_exists(client->home, client->account, subject);
+    /* The sessions have a message with QoS 2 by now. */
+    bool is_delayed = publishing->original->is_retained && publishing->original->qos < 2;
+    if (publishing->pending)
+        publishing->pending->is_delayed = is_delayed;
     if (!store(publishing, where))
         nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
-    else if (request && where == NATS_STORE_NONE)
-        nats_publish_admitted(client, request, buf);
+    else if (request && publishing->original->qos == 2)
+        mqtt_live_spread(client, where, request, buf);
     else if (request)
-        nats_store_spread(client, where, request, buf);
+        mqtt_live_publish(publishing->conn, where, request, buf, is_delayed);
 }
 
 static void forward_second_step(struct mqtt_pending *pending,
@@ -120,6 +124,8 @@ static bool is_in_flight(const struct mqtt_pending *pending)
 void mqtt_publish_done(struct mqtt_pending *pending, const struct mqtt_session_result *result)
 {
     enum wire_mqtt_reason reason = result->reason;
+    if (pending->is_delayed)
+        mqtt_live_release(pending->conn);
     if (pending->type == WIRE_MQTT_PUBREC && reason < WIRE_MQTT_UNSPECIFIED &&
         (result->novelty == MQTT_SESSION_NEW ||
          (result->novelty == MQTT_SESSION_UNCERTAIN && !is_in_flight(pending))))
@@ -177,8 +183,10 @@ static void route(struct publishing *publishing, const struct wire_mqtt_publish 
     if (is_admitted && client->has_requests)
         nats_queue_answer(client, request.subject);
     if (is_admitted && (pending || message->is_retained))
-        mqtt_session_publish(conn->session, message, publish->id, (uintptr_t)pending);
-    if (is_admitted && !pending && !message->is_retained && !request.reply.data)
+        mqtt_session_publish(conn->session, message, publish->id,
+                             pending ? (uintptr_t)pending : MQTT_RETAINED_TAG);
+    if (is_admitted && !pending && !message->is_retained && !request.reply.data &&
+        list_empty(&conn->delayed))
         nats_publish_admitted(client, &request, buf); /* the store can take the same message */
     else if (is_admitted && message->qos < 2)
         forward(publishing, &request, buf);
@@ -209,6 +217,23 @@ static bool resolve_alias(struct mqtt_conn *conn, struct wire_mqtt_publish *publ
     return topic->data != NULL;
 }
 
+/* Properties grow when they become headers. A client that keeps the size in CONNACK has broken no
+ * rule, and keeps its connection. */
+static bool was_announced(const struct mqtt_conn *conn, const struct wire_mqtt_message *message)
+{
+    return conn->version == WIRE_MQTT_V5 &&
+           message->properties.size + message->payload.size <= mqtt_message_packet_size_max(conn);
+}
+
+static void refuse_size(const struct publishing *publishing)
+{
+    metric_add(&publishing->conn->client.conn.home->counters.dropped, 1);
+    if (!publishing->pending)
+        return;
+    publishing->pending->is_denied = true;
+    mqtt_pending_finish(publishing->pending, WIRE_MQTT_QUOTA);
+}
+
 void mqtt_publish_handle(struct mqtt_conn *conn, struct wire_mqtt_publish *publish)
 {
     struct nats_conn *client = &conn->client.conn;
@@ -218,13 +243,15 @@ void mqtt_publish_handle(struct mqtt_conn *conn, struct wire_mqtt_publish *publi
         return;
     enum wire_mqtt_reason reason =
         mqtt_message_convert(mqtt_state_core(conn), client, message, &publishing.message);
+    bool is_too_large = reason == WIRE_MQTT_OK && mqtt_message_size(&publishing.message, message) >
+                                                      conn->client.limits.payload_max;
     if (reason == WIRE_MQTT_QUOTA)
         nats_conn_end(client, NATS_REASON_OUT_OF_MEMORY);
     else if (reason != WIRE_MQTT_OK)
         mqtt_conn_fail(
             conn, reason,
             "the topic or response topic is empty, too long, reserved or has a wildcard");
-    else if (mqtt_message_size(&publishing.message, message) > conn->client.limits.payload_max)
+    else if (is_too_large && !was_announced(conn, message))
         mqtt_conn_fail(conn, WIRE_MQTT_TOO_LARGE, "the message exceeds max_payload");
     else if (message->qos == 2 && client->config->mqtt.rejects_qos2)
         mqtt_conn_fail(conn, WIRE_MQTT_BAD_QOS, "reject_qos2_publish is set");
@@ -239,7 +266,10 @@ void mqtt_publish_handle(struct mqtt_conn *conn, struct wire_mqtt_publish *publi
     client->in_bytes += message->payload.size;
     metric_add(&client->home->counters.in_messages, 1);
     metric_add(&client->home->counters.in_bytes, message->payload.size);
-    route(&publishing, publish);
-    if (message->qos > 0 || message->is_retained)
+    if (is_too_large)
+        refuse_size(&publishing);
+    else
+        route(&publishing, publish);
+    if (message->qos > 0 || !list_empty(&conn->delayed))
         mqtt_conn_throttle(conn);
 }

@@ -29,7 +29,9 @@ void mqtt_receipt_cancel(struct mqtt_pending *pending)
     pending->token = 0;
 }
 
-static void finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason, struct slice why)
+/* is_final: a repetition would be refused too. */
+static void finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason, struct slice why,
+                   bool is_final)
 {
     const struct nats_conn *client = &pending->conn->client.conn;
     struct slice id = client->connect.name;
@@ -40,7 +42,10 @@ static void finish(struct mqtt_pending *pending, enum wire_mqtt_reason reason, s
                  (int)MIN(id.size, (size_t)256), (const char *)id.data);
     pending->conn->has_logged_refusal |= reason != WIRE_MQTT_OK;
     mqtt_receipt_cancel(pending);
-    mqtt_pending_finish(pending, reason);
+    /* A 3.1.1 client would repeat this message forever, and send no later one. */
+    bool is_given_up = is_final && pending->conn->version == WIRE_MQTT_V3;
+    metric_add(&client->home->counters.dropped, is_given_up);
+    mqtt_pending_finish(pending, is_given_up ? WIRE_MQTT_OK : reason);
 }
 
 static void finish_refused(struct mqtt_pending *pending, struct slice answer)
@@ -62,7 +67,8 @@ static void finish_refused(struct mqtt_pending *pending, struct slice answer)
            : is_full                    ? WIRE_MQTT_QUOTA
            : code == 400 || code == 404 ? WIRE_MQTT_REFUSED
                                         : WIRE_MQTT_UNSPECIFIED,
-           why.size > 0 ? why : SLICE_LITERAL("the stream or topic is not available"));
+           why.size > 0 ? why : SLICE_LITERAL("the stream or topic is not available"),
+           code == 400 && !is_full);
     arena_deinit(&arena);
 }
 
@@ -80,7 +86,7 @@ static bool receive(struct bus_service *service, struct bus_message *message)
         return false;
     pending->is_wanted |= answer.size > 0;
     if (answer.size == 0 || slice_has_prefix_text(answer, "{\"stream\":"))
-        finish(pending, WIRE_MQTT_OK, SLICE_NULL);
+        finish(pending, WIRE_MQTT_OK, SLICE_NULL, false);
     else
         finish_refused(pending, answer);
     return true;
@@ -96,7 +102,8 @@ static void expire(struct core *core, struct core_timer *timer)
             core_timer_set(core, timer, pending->deadline_ns);
             return;
         }
-        finish(pending, WIRE_MQTT_UNSPECIFIED, SLICE_LITERAL("the stream or topic did not answer"));
+        finish(pending, WIRE_MQTT_UNSPECIFIED, SLICE_LITERAL("the stream or topic did not answer"),
+               false);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "lib/wire/mqtt.h"
 #include "mqtt/session/session.h"
 #include "nats/client/client.h"
+#include "nats/client/store.h"
 
 #define MQTT_RESERVED "$MQTT." /* the subjects that MQTT clients cannot use */
 
@@ -12,6 +13,8 @@ enum mqtt_limit {
     MQTT_RECEIVE_MAX = 1024, /* a client's messages with QoS 1 or 2 that are not acknowledged */
     MQTT_ALIASES_MAX = 64,   /* in each direction */
     MQTT_CONNECT_SIZE_MAX = 256 << 10,
+    MQTT_DELAYED_SIZE = 256 << 10, /* of mqtt_conn.delayed, from which input pauses */
+    MQTT_RETAINED_TAG = 1,         /* of a retained message with QoS 0, which has no pending */
     MQTT_RECEIPT_TIMEOUT_MS = 30000,
     MQTT_RECEIPT_SIZE_MAX = 128,  /* of its reply subject */
     MQTT_OWN_LINES_SIZE_MAX = 64, /* of the header lines that the server adds to a message */
@@ -41,6 +44,7 @@ struct mqtt {
     uint64_t cluster_hash;
     unsigned core_next; /* core 0: for the next connection */
     unsigned core_count;
+    bool is_closed; /* only the end of connections is still to come */
     struct mqtt_core cores[];
 };
 
@@ -61,6 +65,8 @@ struct mqtt_conn {
     struct mqtt_session *session;
     struct list pendings;         /* struct mqtt_pending, in the order of the requests */
     struct mqtt_pending *fencing; /* the SUBSCRIBE that waits for the other cores, or NULL */
+    struct list delayed;          /* a retained message and its successors; see live.c */
+    size_t delayed_size;
     struct core_task move_task;
     uint8_t *connect; /* the packet, during the login */
     struct mqtt_aliases *aliases_in, *aliases_out;
@@ -79,6 +85,8 @@ struct mqtt_conn {
     uint8_t phase;     /* enum mqtt_phase */
     uint8_t error;     /* enum wire_mqtt_reason, with which it ends; 0: it follows from the cause */
     bool is_unwelcome; /* it exceeds max_connections, which CONNACK will say */
+    bool is_bridge;    /* its subscriptions have No Local and Retain As Published */
+    bool is_oldest;    /* it speaks 3.1, whose CONNACK has no flags */
     bool has_assigned_id;
     bool has_assigned_keep_alive;
     bool has_session_expiry;
@@ -103,6 +111,7 @@ struct mqtt_pending {
     bool is_wanted;  /* a subscriber, a stream or a topic has the message */
     bool has_ticket; /* it has QoS 2, and goes to a topic */
     bool is_denied;  /* the message has gone nowhere */
+    bool is_delayed; /* its result calls mqtt_live_release() */
     union {
         struct wire_mqtt_message message; /* PUBREC; it points into bytes */
         struct {                          /* SUBACK and UNSUBACK; bytes begins with the reasons */
@@ -214,6 +223,19 @@ bool mqtt_message_is_marked(const struct mqtt *mqtt, struct slice account, struc
 void mqtt_publish_handle(struct mqtt_conn *conn, struct wire_mqtt_publish *publish);
 void mqtt_publish_release(struct mqtt_conn *conn, uint16_t id);
 void mqtt_publish_done(struct mqtt_pending *pending, const struct mqtt_session_result *result);
+
+/* live.c */
+/* Gives an admitted message to the NATS subscriptions at once. */
+void mqtt_live_spread(struct nats_conn *client, enum nats_store where,
+                      const struct wire_nats_request *request, struct buf *buf);
+/* The same after those that wait. With awaits_session, the message itself waits for a call of
+ * mqtt_live_release(), which follows the sessions' result for it. */
+void mqtt_live_publish(struct mqtt_conn *conn, enum nats_store where,
+                       const struct wire_nats_request *request, struct buf *buf,
+                       bool awaits_session);
+void mqtt_live_release(struct mqtt_conn *conn);
+/* Passes on or drops the messages that still wait. */
+void mqtt_live_close(struct mqtt_conn *conn, bool is_sent);
 
 /* subscribe.c */
 /* The options of a subscription are the low byte of its tag, and its identifier is the rest. */

@@ -96,6 +96,16 @@ void mqtt_subscribe_restored(void *owner, const struct mqtt_session_filter *filt
                        "the session has more subscriptions than are allowed");
 }
 
+/* A bridge must not get its own messages back, and passes the retain flag on. Version 5 has options
+ * for that. */
+static uint8_t options_of(const struct mqtt_conn *conn, const struct mqtt_session_filter *filter)
+{
+    bool is_implied = conn->is_bridge && conn->version == WIRE_MQTT_V3 &&
+                      !slice_has_prefix_text(filter->filter, "$share/");
+    return filter->options |
+           (is_implied ? WIRE_MQTT_OPTION_NO_LOCAL | WIRE_MQTT_OPTION_KEEP_RETAIN : 0);
+}
+
 /* Takes the next filter that was accepted, with its granted QoS. *index is then behind it. */
 static bool next_accepted(const struct mqtt_pending *pending, struct wire_mqtt_filters *filters,
                           size_t *index, struct mqtt_session_filter *out)
@@ -103,7 +113,8 @@ static bool next_accepted(const struct mqtt_pending *pending, struct wire_mqtt_f
     while (wire_mqtt_filter_next(filters, &out->filter, &out->options)) {
         uint8_t granted = pending->bytes[(*index)++];
         out->id = filters->subscription_id;
-        out->options = (uint8_t)((out->options & ~WIRE_MQTT_OPTION_QOS) | granted);
+        out->options =
+            (uint8_t)((options_of(pending->conn, out) & ~WIRE_MQTT_OPTION_QOS) | granted);
         if (granted < WIRE_MQTT_UNSPECIFIED)
             return true;
     }
@@ -169,7 +180,7 @@ static uint8_t subscribe(struct mqtt_conn *conn, struct mqtt_session_filter filt
     const struct nats_sub *old = find(conn, filter.filter, false);
     /* Until the session has the higher QoS, the NATS subscription must deliver its messages. */
     uint8_t qos_now = old ? MIN(qos, (uint8_t)(old->tag & WIRE_MQTT_OPTION_QOS)) : qos;
-    filter.options = (uint8_t)((filter.options & ~WIRE_MQTT_OPTION_QOS) | qos_now);
+    filter.options = (uint8_t)((options_of(conn, &filter) & ~WIRE_MQTT_OPTION_QOS) | qos_now);
     enum wire_mqtt_reason reason = old ? WIRE_MQTT_OK : add_live(conn, &filter);
     if (old)
         set_options(conn, &filter);

@@ -89,11 +89,12 @@ class Client(device.Device):
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def log_in(self, name="", user=None, password=None, will=None, keep_alive_s=0, clean=True,
-               **properties):
+               level=None, **properties):
         """Returns CONNACK. The password is the user's name by default; `will` is a topic."""
         flags = 2 * clean | (12 if will else 0) | (192 if user else 0)
         self.send(device.CONNECT, b"".join((
-            string("MQTT"), struct.pack(">BBH", self.version, flags, keep_alive_s),
+            string("MQIsdp" if level in (3, 131) else "MQTT"),
+            struct.pack(">BBH", level or self.version, flags, keep_alive_s),
             self.properties(encode(properties)), string(name),
             self.properties() + string(will) + string("gone") if will else b"",
             string(user) + string(password or user) if user else b"")))

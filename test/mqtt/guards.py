@@ -9,6 +9,7 @@ import unittest
 
 from lib import case
 from lib import leatd
+from lib import nkey
 from mqtt import client
 from mqtt import device
 
@@ -71,6 +72,22 @@ class AccountsTest(client.Case):
         self.connect(version=4, user="guest", will="open/end").close()
         self.assertEqual(watcher.next().topic, "open/end")
         owner.publish("open/secret", b"", retain=True)
+
+    def test_a_shared_message_goes_on_to_a_member_that_may_receive_it(self):
+        owner = self.connect(user="a")
+        guests = [self.connect(user="guest").subscribe("$share/g/open/+", 1) for _ in range(2)]
+        member = self.connect("member", user="a", session_expiry=600)
+        member.subscribe("$share/g/open/+", 1)
+        for _ in range(20):
+            owner.publish("open/secret")
+        self.assertEqual([each.topic for each in member.take(20)], ["open/secret"] * 20)
+        member.sync()
+        member.leave()
+        owner.publish("open/secret", b"later")
+        self.assertEqual(self.connect("member", user="a", clean=False).next().payload, b"later")
+        for guest in guests:
+            guest.sync()  # fails if a message has come
+            guest.leave()
 
     def test_a_response_is_permitted_once(self):
         lamp, asker = self.connect(user="lamp").subscribe("lamp", 1), self.connect(user="a")
@@ -232,6 +249,28 @@ class OperatorTest(client.Case):
 
     def test_only_a_bearer_jwt_is_a_password(self):
         self.assertEqual([self.log_in("a-bearer"), self.log_in("a-plain")], [0, client.BAD_LOGIN])
+
+
+class ExpiryTest(client.Case):
+    OPERATOR, ACCOUNT, USER = (nkey.Key(kind, 1) for kind in "OAU")
+
+    @classmethod
+    def setUpClass(cls):
+        limits = {"subs": -1, "conn": -1, "payload": -1, "data": -1}
+        cls.config = (f"operator: {cls.OPERATOR.token(cls.OPERATOR, 'operator', {})}\n"
+                      f"resolver: MEMORY\nresolver_preload {{ {cls.ACCOUNT.public}: "
+                      f"{cls.OPERATOR.token(cls.ACCOUNT, 'account', {'limits': limits})} }}")
+        super().setUpClass()
+
+    def token(self, **options):
+        return self.ACCOUNT.token(self.USER, "user", {
+            "bearer_token": True, "subs": -1, "payload": -1, "data": -1}, **options)
+
+    def test_the_will_follows_the_expiry_of_a_jwt(self):
+        watcher = self.connect(user="any", password=self.token()).subscribe("gone", 1)
+        self.connect(user="any", password=self.token(exp=int(time.time()) + 2 * case.SLOWER),
+                     will="gone")
+        self.assertEqual(watcher.next().topic, "gone")
 
 
 class BlockTest(client.Case):

@@ -183,6 +183,53 @@ class MessagesTest(client.Case):
         sender.post("s", b"x" * 4090, 1)
         self.assertEqual(sender.ending(), client.TOO_LARGE)
 
+    def test_properties_that_grow_beyond_max_payload_keep_the_connection(self):
+        sender = self.connect()
+        size = sender.connack.properties["size"] - 1020
+        self.assertEqual(sender.publish("s", b"x" * size, correlation=bytes(1000)), client.QUOTA)
+        self.assertEqual(sender.publish("s"), client.NO_SUBSCRIBERS)
+        self.assertEqual(self.dial().log_in(size=32).reason, client.TOO_LARGE)
+
+    def test_version_3_1_and_bridges(self):
+        self.connect("oldest", 4, level=3, clean=False).subscribe("oldest", 1).leave()
+        self.connect().publish("oldest")
+        self.assertEqual(self.connect("oldest", 4, level=3, clean=False).next().topic, "oldest")
+        self.connect(level=133)
+        for level, qos in (131, 0), (132, 1):
+            topic = f"bridge{level}"
+            bridge = self.connect(topic, 4, level=level).subscribe(topic, qos)
+            bridge.publish(topic, b"own")
+            self.connect().publish(topic, b"other", retain=True)
+            self.assertEqual(bridge.next()[-3:], (True, topic, b"other"))
+            self.connect().publish(topic, b"", retain=True)
+
+    def test_a_retained_message_goes_out_when_stored_and_is_not_overtaken(self):
+        reader, sender = self.connect().subscribe("order", 0), self.connect()
+        for number in range(100):
+            sender.post("order", b"%d" % number, retain=number % 3 == 0)
+        sender.post("order", b"", retain=True)
+        sender.leave()
+        self.assertEqual([each.payload for each in reader.take(101)],
+                         [b"%d" % number for number in range(100)] + [b""])
+
+    def test_a_new_subscriber_misses_no_retained_message(self):
+        sender, readers = self.connect(), [self.connect() for _ in range(20)]
+        topics = {f"race/{number}" for number in range(2000)}
+        for number, topic in enumerate(topics):
+            sender.post(topic, retain=True)
+            if number % 100 == 50:
+                readers[number // 100].send(device.SUBSCRIBE, b"\0\1\0" + string("race/+") + b"\0", 2)
+        for reader in readers:
+            reader.expect(device.SUBACK)
+        sender.post("race/end")
+        for reader in readers:
+            self.assertEqual(topics - set(iter(lambda each=reader: each.next().topic, "race/end")),
+                             set())
+            reader.leave()
+        for topic in topics:
+            sender.post(topic, b"", retain=True)
+        sender.sync()
+
     def test_connect(self):
         properties = self.connect().connack.properties
         self.assertRegex(properties.pop("assigned_id"), r"^auto-\w{32}$")

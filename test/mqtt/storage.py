@@ -97,11 +97,23 @@ class StorageTest(client.Case):
         for topic, reason in ("FULL/a", client.QUOTA), ("small/a", client.REFUSED):
             for qos in 1, 2:
                 self.assertEqual(sender.publish(topic, b"x" * 300, qos), reason)
-                old = self.connect(version=4)
-                old.post(topic, b"x" * 300, qos)
-                self.assertIsNone(old.ending())
+        for qos in 1, 2:
+            old = self.connect(version=4)
+            old.post("FULL/a", qos=qos)
+            self.assertIsNone(old.ending())
         self.expect_log("message not stored: maximum messages exceeded")
         self.assertEqual(sender.publish("small/a", qos=2), 0)
+
+    def test_a_message_that_can_never_be_stored_does_not_silence_an_old_device(self):
+        self.bind("tiny", "-c", "max.message.bytes=200")
+        nats = self.stream("TINY", max_msg_size=200)
+        old = self.connect("stubborn", version=4)
+        for topic in "tiny/a", "TINY/a":
+            for qos in 1, 2:
+                self.assertEqual([old.publish(topic, b"x" * size, qos) for size in (300, 1)], [0, 0])
+        self.assertEqual(self.records("tiny"), ["tiny.a x"] * 2)
+        self.assertEqual(stream_state(nats, "TINY")["messages"], 2)
+        self.expect_log("client=stubborn")
 
     def test_a_response_topic_gets_no_puback(self):
         self.stream("ASK")

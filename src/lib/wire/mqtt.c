@@ -242,16 +242,22 @@ static void take_connect_properties(struct reader *r, struct wire_mqtt_connect *
         fail(r, WIRE_MQTT_PROTOCOL_ERROR, "the authentication data has no method");
 }
 
+#define LEVEL_OLDEST 3u
+#define LEVEL_BRIDGE 0x80u
+
 static void take_connect(struct reader *r, struct wire_mqtt_connect *out)
 {
     struct slice name = take_binary(r);
-    uint32_t level = take_number(r, 1);
+    uint32_t byte = take_number(r, 1), level = byte & ~LEVEL_BRIDGE;
     bool is_current = slice_equal_text(name, "MQTT");
     if (!is_current && !slice_equal_text(name, "MQIsdp"))
         fail(r, WIRE_MQTT_MALFORMED, "the protocol name is not MQTT");
-    else if (!is_current || (level != WIRE_MQTT_V3 && level != WIRE_MQTT_V5))
-        fail(r, WIRE_MQTT_BAD_VERSION, "the protocol version is neither 3.1.1 nor 5");
-    *out = (struct wire_mqtt_connect){.version = r->why ? 0 : (uint8_t)level};
+    else if (is_current ? level != WIRE_MQTT_V3 && level != WIRE_MQTT_V5 : level != LEVEL_OLDEST)
+        fail(r, WIRE_MQTT_BAD_VERSION, "the protocol version is not 3.1, 3.1.1 or 5");
+    level = is_current ? level : WIRE_MQTT_V3;
+    *out = (struct wire_mqtt_connect){.version = r->why ? 0 : (uint8_t)level,
+                                      .is_oldest = !is_current,
+                                      .is_bridge = byte & LEVEL_BRIDGE};
     r->version = out->version;
     uint32_t flags = take_number(r, 1);
     if ((flags & CONNECT_RESERVED) || (flags & CONNECT_WILL_QOS) == CONNECT_WILL_QOS ||

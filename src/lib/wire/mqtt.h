@@ -148,6 +148,8 @@ struct wire_mqtt_connect {
     uint16_t keep_alive_s;
     uint8_t version;
     bool is_clean;
+    bool is_oldest; /* 3.1, for which version is that of 3.1.1 */
+    bool is_bridge; /* another broker, by Mosquitto's convention */
     bool has_auth_method;
     bool wants_problems; /* reason strings are welcome in every packet */
 };

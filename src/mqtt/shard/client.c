@@ -11,6 +11,7 @@ struct mqtt_client *mqtt_client_new(struct mqtt_shard *shard, uint64_t number)
         return NULL;
     client->number = number;
     list_init(&client->subscriptions);
+    list_init(&client->members);
     list_init(&client->incoming);
     list_init(&client->attached);
     list_init(&client->ready);

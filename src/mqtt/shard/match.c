@@ -84,6 +84,7 @@ static struct mqtt_subscription *subscription_new(struct mqtt_shard *shard,
     memcpy(subscription->key, &client->number, sizeof(uint64_t));
     slice_put(subscription->key + sizeof(uint64_t), filter);
     list_init(&subscription->member);
+    list_init(&subscription->ring);
     list_push_back(&client->subscriptions, &subscription->node);
     client->filter_size += (uint32_t)filter.size + FILTER_OVERHEAD;
     shard->stats.subscriptions++;
@@ -149,6 +150,7 @@ void mqtt_match_activate(struct mqtt_shard *shard, struct mqtt_subscription *sub
     if (!shared_filter(filter).data) {
         interest_enter(shard, subscription, filter);
     } else if ((subscription->group = group_of(shard, client, filter))) {
+        list_push_back(&subscription->group->members, &subscription->ring);
         subscription->group->member_count++;
         list_remove(&subscription->node);
         list_push_front(&client->subscriptions, &subscription->node);
@@ -169,6 +171,7 @@ static void deactivate(struct mqtt_shard *shard, struct mqtt_subscription *subsc
     }
     if (!group)
         return;
+    list_remove(&subscription->ring);
     subscription->group = NULL;
     list_remove(&subscription->member);
     list_remove(&subscription->node);
@@ -266,8 +269,10 @@ static void receivers_queue(struct mqtt_shard *shard, const struct interest_matc
         if (subscription->client->flags & MQTT_ITEM_IS_GROUP)
             mqtt_queue_share(shard, subscription->client, message, keeps);
         else if (subscription->client->flags & MQTT_ITEM_IS_V3)
-            mqtt_queue_add(shard, subscription->client,
-                           (struct mqtt_entry){.message = message, .flags = (uint8_t)qos});
+            mqtt_queue_add(
+                shard, subscription->client,
+                (struct mqtt_entry){.message = message,
+                                    .flags = (uint8_t)(qos | (keeps ? MQTT_ITEM_RETAIN : 0))});
         else
             merge(subscription, qos, keeps);
     }

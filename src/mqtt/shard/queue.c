@@ -267,13 +267,14 @@ static const struct mqtt_subscription *member_next(struct mqtt_client *group)
 }
 
 static void member_give(struct mqtt_shard *shard, const struct mqtt_subscription *member,
-                        struct mqtt_message *message, bool is_retained)
+                        struct mqtt_message *message, bool is_retained, uint32_t skips)
 {
     bool keeps = is_retained && member->options & WIRE_MQTT_OPTION_KEEP_RETAIN;
     mqtt_queue_add(shard, member->client,
                    (struct mqtt_entry){.message = message,
                                        .subscription_id = member->id,
                                        .group = (uint32_t)member->group->number,
+                                       .skips = skips,
                                        .flags = keeps ? 1 | MQTT_ITEM_RETAIN : 1});
 }
 
@@ -290,7 +291,7 @@ void mqtt_queue_share(struct mqtt_shard *shard, struct mqtt_client *group,
 {
     const struct mqtt_subscription *member = group->queue.count == 0 ? member_next(group) : NULL;
     if (member)
-        member_give(shard, member, message, is_retained);
+        member_give(shard, member, message, is_retained, 0);
     else
         group_add(shard, group, message, is_retained);
 }
@@ -302,14 +303,32 @@ static struct mqtt_subscription *membership_at(const struct mqtt_client *client,
     return member && member->group ? member : NULL;
 }
 
-static struct mqtt_client *origin_of(const struct mqtt_client *client,
-                                     const struct mqtt_entry *entry)
+/* Returns the subscription through which a group has given the entry, or NULL. */
+static const struct mqtt_subscription *origin_of(const struct mqtt_client *client,
+                                                 const struct mqtt_entry *entry)
 {
     const struct mqtt_subscription *member = membership_at(client, client->subscriptions.next);
     for (; entry->group && member; member = membership_at(client, member->node.next))
         if ((uint32_t)member->group->number == entry->group)
-            return member->group;
+            return member;
     return NULL;
+}
+
+/* Offers a message that a member cannot take to the members after it: in the first round to those
+ * that are connected, and in the second to the others. */
+static void pass_on(struct mqtt_shard *shard, const struct mqtt_subscription *member,
+                    struct mqtt_entry entry)
+{
+    const struct list *members = &member->group->members;
+    uint32_t count = member->group->member_count;
+    while (++entry.skips < 2 * count) {
+        struct list *next = member->ring.next == members ? members->next : member->ring.next;
+        member = LIST_ENTRY(next, struct mqtt_subscription, ring);
+        if ((member->client->token != 0) == (entry.skips < count)) {
+            member_give(shard, member, entry.message, entry.flags & MQTT_ITEM_RETAIN, entry.skips);
+            return;
+        }
+    }
 }
 
 void mqtt_queue_take_back(struct mqtt_shard *shard, struct mqtt_client *client, bool is_all)
@@ -317,7 +336,8 @@ void mqtt_queue_take_back(struct mqtt_shard *shard, struct mqtt_client *client, 
     const struct mqtt_queue *queue = &client->queue;
     for (uint32_t i = 0; i < queue->count && (is_all || i <= queue->sent_count);) {
         const struct mqtt_entry *entry = &queue->at[i];
-        struct mqtt_client *group = origin_of(client, entry);
+        const struct mqtt_subscription *member = origin_of(client, entry);
+        struct mqtt_client *group = member ? member->group : NULL;
         if (group)
             group_add(shard, group, entry->message, entry->flags & MQTT_ITEM_RETAIN);
         if (group && !is_all)
@@ -333,7 +353,8 @@ static bool group_step(struct mqtt_shard *shard, struct mqtt_client *group)
     const struct mqtt_subscription *member = group->queue.count > 0 ? member_next(group) : NULL;
     if (!member)
         return false;
-    member_give(shard, member, group->queue.at->message, group->queue.at->flags & MQTT_ITEM_RETAIN);
+    member_give(shard, member, group->queue.at->message, group->queue.at->flags & MQTT_ITEM_RETAIN,
+                0);
     entry_remove(shard, group, 0);
     mqtt_client_schedule(shard, group);
     return true;
@@ -388,6 +409,11 @@ void mqtt_queue_acknowledge(struct mqtt_shard *shard, struct mqtt_client *client
         client->time_ms = shard->now_ms;
     if (qos_of(entry) == 2 && !(entry->flags & MQTT_ITEM_IS_RELEASED))
         cursor_changed(shard, client, true);
+    /* For QoS 1, PUBCOMP means that the front has skipped the message. */
+    const struct mqtt_subscription *member =
+        request->flags == WIRE_MQTT_PUBCOMP ? origin_of(client, entry) : NULL;
+    if (member)
+        pass_on(shard, member, *entry);
     if (request->flags != WIRE_MQTT_PUBREC) {
         entry_remove(shard, client, index);
         mqtt_queue_wake(shard, client);

@@ -41,6 +41,7 @@ struct mqtt_entry {
     struct mqtt_message *message; /* a reference */
     uint32_t subscription_id;
     uint32_t group; /* the low bits of the number of the group from which it came; 0: none */
+    uint32_t skips; /* by members that could not take it; not stored */
     uint16_t id;
     uint8_t flags;
 };
@@ -72,6 +73,7 @@ struct mqtt_client {
     struct slice will; /* its WILL item, owned; null: none */
     struct mqtt_queue queue;
     struct list subscriptions; /* the members of groups come first */
+    struct list members;       /* of a group, by mqtt_subscription.ring */
     struct list incoming;
     struct list age;      /* in shard.clients or shard.stale_clients */
     struct list attached; /* in its front; for a group, the members that may have room */
@@ -100,6 +102,7 @@ struct mqtt_subscription {
     struct mqtt_client *group; /* of which it is a member, or NULL */
     struct list node;
     struct list member;
+    struct list ring; /* in the members of its group */
     uint32_t id;
     uint32_t filter_size;
     uint32_t size; /* of the allocation */

@@ -21,6 +21,7 @@
 #include "nats/resolver/resolver.h"
 
 #define CREATORS_MAX    100000
+#define EXPIRY_GRACE_MS 60000
 #define TOKEN_ARENA_MAX ((size_t)16 << 20)
 
 struct creator {
@@ -277,14 +278,14 @@ static void fetch_account(struct nats_core *home, const struct nats_auth_result 
 static const struct security_principal *authorize_token(struct nats_core *home,
                                                         const struct security_principal *creator,
                                                         const struct broker_run_as *run_as,
-                                                        struct slice value)
+                                                        struct slice value, int64_t age_ms)
 {
     char address[INET6_ADDRSTRLEN] = "";
     memcpy(address, run_as->address.data, MIN(run_as->address.size, sizeof(address) - 1));
     struct nats_credentials given = {
         .jwt = slice_make(value.data + 1, value.size - 1),
         .address = slice_make(address, strlen(address) + 1),
-        .now_ms = core_wall_ms(home->core),
+        .now_ms = core_wall_ms(home->core) - age_ms,
         .os = core_os(home->core),
         .zones = &home->zones,
     };
@@ -305,6 +306,7 @@ struct query {
     struct broker_run_as run_as;
     struct slice token;   /* in the form of the table's values; null: that of the table applies */
     struct slice adopted; /* stored name of a topic that becomes a stream, or null */
+    int64_t age_ms;       /* a token is checked as it was this long ago */
 };
 
 /* The owner of a stream must be allowed to read, write and delete its topic. */
@@ -375,7 +377,8 @@ static int64_t authorize(const struct query *query)
     if (value.data && (config->has_operator || config->callout)) {
         const struct security_principal creator = {
             .login = SECURITY_LOGIN_CALLOUT, .account = query->account, .name = run_as->name};
-        return authorize_principal(authorize_token(home, &creator, run_as, value), query);
+        return authorize_principal(authorize_token(home, &creator, run_as, value, query->age_ms),
+                                   query);
     }
     if (slice_equal(run_as->name, security_principal_anonymous.name) &&
         nats_config_leaf_has_anonymous(config, query->account))
@@ -427,7 +430,12 @@ struct slice nats_creator_check_portable(struct nats_core *home, struct slice ac
         return SLICE_NULL;
     if (portable.size > identity.size + 4)
         query.token = slice_make(identity.data + identity.size, portable.size - identity.size - 4);
-    return authorize(&query) > core_wall_ms(home->core) ? identity : SLICE_NULL;
+    /* The expiry of a token ends a connection, and that is what makes its will due. */
+    for (; query.age_ms <= (query.token.data ? EXPIRY_GRACE_MS : 0);
+         query.age_ms += EXPIRY_GRACE_MS)
+        if (authorize(&query) > core_wall_ms(home->core) - query.age_ms)
+            return identity;
+    return SLICE_NULL;
 }
 
 bool nats_creator_may_adopt(struct nats_core *home, struct slice account, struct slice run_as,
