@@ -268,6 +268,25 @@ static bool may_copy(struct jetstream_request *request, const struct jetstream_s
     return false;
 }
 
+/* If this stream has returned to an earlier state, the source continues with the first message that
+ * it cannot have seen, and not after its position. */
+static void start_correct(const struct jetstream_request *request,
+                          const struct jetstream_stream *stream,
+                          struct jetstream_consumer_config *config)
+{
+    struct jetstream_source_seen seen;
+    struct slice value;
+    if (!config->is_sourcing || config->deliver != JETSTREAM_DELIVER_BY_START_SEQUENCE ||
+        request->header.size == 0 ||
+        !wire_nats_headers_find(request->header, JETSTREAM_SOURCE_SEEN_HEADER, &value) ||
+        !jetstream_source_position_parse_seen(value, &seen))
+        return;
+    uint64_t seq = jetstream_index_at_time(stream->index, seen.time_ms + 1);
+    seq = seq > 0 ? seq : stream->next_seq;
+    if (seq <= seen.seq)
+        config->start_seq = MIN(config->start_seq, seq);
+}
+
 static void create(struct jetstream_request *request, struct jetstream_consumer_subject *subject)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, subject->stream);
@@ -309,6 +328,7 @@ static void create(struct jetstream_request *request, struct jetstream_consumer_
         jetstream_consumer_config_free(config);
         return;
     }
+    start_correct(request, stream, config);
     struct jetstream_dispatcher *dispatcher = jetstream_dispatcher_find(stream, config->name);
     if (dispatcher && jetstream_consumer_is_lost(dispatcher->consumer) &&
         jetstream_mask_may_use(stream, dispatcher->consumer, request->run_as)) {

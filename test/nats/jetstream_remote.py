@@ -3,6 +3,7 @@
 import json
 import pathlib
 import random
+import shutil
 import subprocess
 import unittest
 
@@ -65,6 +66,42 @@ class RemoteTest(Case):
                      self.a_recreated_origin, self.more_than_a_window, self.an_outage):
             with self.subTest(part.__name__):
                 part()
+
+    def test_an_origin_that_returns_to_an_earlier_state(self):
+        origins = {"Q": "workqueue", "L": "limits", "SHORT": "limits", "M": "workqueue"}
+        for name, retention in origins.items():
+            self.create(self.hub, name, retention=retention)
+            link = sites.origin(self.hub, name)
+            self.create(self.edge, f"{name}C",
+                        **{"mirror": link} if name == "M" else {"sources": [link]})
+
+        def publish(texts, expected):
+            for name in origins:
+                self.publish(self.client(self.hub), name, texts)
+                self.wait_texts(self.client(self.edge), f"{name}C", expected)
+        data, saved = (pathlib.Path(self.hub.node.folder, name) for name in ("data", "saved"))
+        publish("ab", "ab")
+        self.hub.end(None, is_kill=False)
+        shutil.copytree(data, saved)
+        self.hub.start()
+        publish("cde", "abcde")
+        self.proxy.cut()
+        self.why(self.near, "QC", "no_link")
+        self.hub.end(None, is_kill=False)
+        shutil.rmtree(data)
+        saved.rename(data)
+        self.hub.start()
+        self.edge.end(random.Random(1), is_kill=False)
+        self.edge.start()
+        near, far = self.client(self.edge), self.client(self.hub)
+        for name in origins:
+            self.publish(far, name, "v" if name == "SHORT" else "vwxyz")
+        self.proxy.heal()
+        for name, texts in ("Q", "vwxyz"), ("L", "vwxyz"), ("SHORT", "v"):
+            self.wait_texts(near, f"{name}C", "abcde" + texts)
+        copies.wait_for(far, "Q", messages=0)
+        self.why(near, "MC", "origin_recreated")
+        self.assertLessEqual(set("vwxyz"), set(copies.contents(far, "M").values()))
 
     def filters_and_headers(self):
         self.create(self.hub, "F", subjects=["f.*"])
@@ -146,6 +183,19 @@ class RemoteTest(Case):
 
 class ClusterTest(RemoteTest):
     kinds = "LC"
+
+
+class LimitTest(Case):
+    def test_a_message_above_max_payload_is_named_as_the_cause(self):
+        self.join("LL", edge_config="max_payload: 4096\n")
+        near, far = self.client(self.edge), self.client(self.hub)
+        self.create(self.hub, "O")
+        self.publish(far, "O", ["a", "b" * 5000, "c"])
+        self.create(self.edge, "S", sources=[sites.origin(self.hub, "O")])
+        self.assertIn("max_payload", self.why(near, "S", "undeliverable")["fix"])
+        sites.ask(far, "STREAM.MSG.DELETE.O", {"seq": 2})
+        self.wait_texts(near, "S", "ac")
+        self.why(near, "S", "current")
 
 
 class NatsServerTest(Case):

@@ -112,8 +112,10 @@ static enum err begin_mirror(struct jetstream_source *source,
         jetstream_source_position_get(stream, SLICE_LITERAL(JETSTREAM_SOURCE_POSITION_MIRROR));
     if (!position)
         return ERR_NO_MEMORY;
-    if (is_new(start, position->identity))
+    if (is_new(start, position->identity)) {
         position->seq = position->kept_seq = stream->next_seq - 1;
+        position->seen = (struct jetstream_source_seen){0};
+    }
     if (memcmp(position->identity, start->identity, sizeof(start->identity)) != 0) {
         memcpy(position->identity, start->identity, sizeof(start->identity));
         stream->sources->positions_version++;
@@ -148,6 +150,7 @@ static enum err begin(struct jetstream_source *source)
         source->is_recreated = true;
         position->seq = 0;
         position->copy_count = 0;
+        position->seen = (struct jetstream_source_seen){0};
     }
     memcpy(position->identity, start.identity, sizeof(start.identity));
     if (position->seq == 0)

@@ -73,7 +73,12 @@ static void disconnect(struct jetstream_remote_session *session)
 static void fail(struct jetstream_remote_session *session, enum jetstream_remote_trouble trouble)
 {
     struct core *core = session->js->core;
+    /* The origin may return from a backup, and this server may crash meanwhile. */
+    if (session->phase == JETSTREAM_REMOTE_RECEIVING && session->failures == 0)
+        jetstream_remote_receive_store(session);
     disconnect(session);
+    session->gaps += trouble == JETSTREAM_REMOTE_GAP ||
+                     (trouble == JETSTREAM_REMOTE_SILENT && session->pending > 0);
     if (trouble == JETSTREAM_REMOTE_BEHIND)
         jetstream_remote_receive_clear(session);
     jetstream_remote_explain_set(session, trouble);
@@ -214,6 +219,8 @@ static void ask(struct jetstream_remote_session *session)
     session->has_asked_identity = !session->is_recreated && is_known(position->identity);
     if (session->has_asked_identity)
         request.identity = slice_make(position->identity, JETSTREAM_IDENTITY_SIZE);
+    if (!session->is_recreated && !source->is_mirror)
+        request.seen = position->seen;
     session->phase = JETSTREAM_REMOTE_ASKING;
     core_timer_set(core, &session->timer, core_now_ns(core) + patience_ns(session));
     enum jetstream_remote_trouble trouble = request_send(session, &request);
@@ -533,9 +540,16 @@ static struct jetstream_remote_session *session_of(struct jetstream_source *sour
 static enum err source_start(struct jetstream_source *source, struct jetstream_source_start *out)
 {
     struct jetstream_remote_session *session = session_of(source);
-    const struct jetstream_source_position *position = position_of(source);
+    struct jetstream_source_position *position = position_of(source);
     if (!session || !position)
         return ERR_NO_MEMORY;
+    session->position = position;
+    if (source->is_mirror) { /* its copies have their origin's time */
+        struct jetstream_index_state state;
+        jetstream_index_state(source->stream->index, &state);
+        position->seen =
+            (struct jetstream_source_seen){state.last_ms ? state.last_seq : 0, state.last_ms};
+    }
     /* A failed append can take the position below the buffer. */
     if (session->has_start && copied_seq(source, position) < session->buffer.base_seq) {
         disconnect(session);
@@ -559,7 +573,7 @@ static enum err source_next(struct jetstream_source *source, uint64_t *out_seq,
     if (session->has_start && !session->is_started)
         return ERR_FENCED; /* the source compares the identities */
     const struct jetstream_remote_message *message =
-        session->has_start ? jetstream_remote_receive_next(session, source->next_seq) : NULL;
+        session->has_start ? jetstream_remote_receive_next(session) : NULL;
     if (session->ending == JETSTREAM_REMOTE_BEHIND)
         fail(session, session->ending);
     if (!message) {

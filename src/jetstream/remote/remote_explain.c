@@ -4,6 +4,8 @@
 
 #include "jetstream/remote/state.h"
 
+#define LOST_GAPS 2
+
 static const struct row {
     const char *code;
     const char *why;
@@ -35,12 +37,17 @@ static const struct row {
          "permit the subjects below external.api, or update the stream as another user"},
     [JETSTREAM_REMOTE_BEHIND] =
         {"origin_recreated",
-         "the origin was created again, and has messages below the mirror's last sequence",
+         "the origin was created again or restored, and has other messages below the mirror's "
+         "last sequence",
          "reset the consumer beyond them, or create the mirror again"},
     [JETSTREAM_REMOTE_NO_MEMORY] = {"no_memory", "there is no memory for the origin's deliveries",
                                     "raise the setting memory"},
     [JETSTREAM_REMOTE_STALLED] = {"stalled", "flow control responses do not reach the origin",
                                   "permit $JS.FC.> on the link, or import it"},
+    [JETSTREAM_REMOTE_LOST] = {"undeliverable",
+                               "the origin responds, but its next message does not arrive",
+                               "see the origin's log: the message may exceed max_payload of this "
+                               "server, or the link may be too slow or deny the deliver subject"},
 };
 
 static void set_error(const struct jetstream_source *source, enum jetstream_remote_trouble trouble,
@@ -91,6 +98,8 @@ void jetstream_remote_explain_set(struct jetstream_remote_session *session,
     struct logger *logger = core_logger(session->js->core);
     struct slice stream = source->stream->name, origin = source->config->name;
     struct jetstream_source_cause cause;
+    if (session->gaps >= LOST_GAPS && (!trouble || trouble == JETSTREAM_REMOTE_GAP))
+        trouble = JETSTREAM_REMOTE_LOST;
     uint32_t bit = UINT32_C(1) << trouble;
     session->trouble = trouble;
     /* Each trouble is logged once until the source has worked again. */

@@ -6,6 +6,7 @@
 
 #include "jetstream/remote/remote_request.h"
 #include "jetstream/remote/state.h"
+#include "jetstream/stream/stream.h"
 #include "lib/base/subject.h"
 #include "lib/wire/nats_headers.h"
 
@@ -123,7 +124,7 @@ static void take_heartbeat(struct jetstream_remote_session *session, struct slic
         session->ending = JETSTREAM_REMOTE_GAP;
         return;
     }
-    session->silences = session->failures = 0;
+    session->silences = session->failures = session->gaps = 0;
     if (wire_nats_headers_find(header, "Nats-Consumer-Stalled", &value) &&
         is_own_flow(session, value)) {
         take_flow(session, value);
@@ -162,13 +163,66 @@ bool jetstream_remote_receive(struct bus_service *service, struct bus_message *m
 
 /* --- the source's side ------------------------------------------------------------------------ */
 
+static void stored(void *arg, enum err err)
+{
+}
+
+void jetstream_remote_receive_store(struct jetstream_remote_session *session)
+{
+    struct jetstream_stream *stream = session->source->stream;
+    if (stream->store->store_positions && stream->stage == JETSTREAM_STAGE_OPEN)
+        stream->store->store_positions(stream, stored, NULL);
+}
+
+/* Whether a message below the source's position is not the one that the source has copied. */
+static bool is_other(const struct jetstream_remote_session *session,
+                     const struct jetstream_remote_message *message)
+{
+    const struct jetstream_source_seen *seen = &session->position->seen;
+    return message->seq <= seen->seq && message->time_ms > seen->time_ms &&
+           message->seq > session->source->skipped_seq;
+}
+
+/* A source continues with the message. A mirror cannot, because its sequence is taken. */
+static void go_back(struct jetstream_remote_session *session,
+                    const struct jetstream_remote_message *message)
+{
+    struct jetstream_source *source = session->source;
+    struct jetstream_source_position *position = session->position;
+    struct slice stream = source->stream->name, origin = source->config->name;
+    log_warn(core_logger(session->js->core), "jetstream",
+             "the origin has returned to an earlier state, and uses its sequences from %" PRIu64
+             " again; %s stream=%.*s origin=%.*s",
+             message->seq,
+             source->is_mirror ? "the mirror keeps its earlier messages, and skips the new ones"
+                               : "copying the new messages",
+             (int)stream.size, (const char *)stream.data, (int)origin.size,
+             (const char *)origin.data);
+    position->seen = (struct jetstream_source_seen){message->seq, message->time_ms};
+    source->stream->sources->positions_version++;
+    if (source->is_mirror) {
+        position->seq = position->kept_seq = source->skipped_seq = source->stream->next_seq - 1;
+    } else {
+        position->seq = position->kept_seq = message->seq - 1;
+        position->copy_count = 0;
+        source->next_seq = message->seq;
+        session->buffer.base_seq = MIN(session->buffer.base_seq, position->seq);
+    }
+    jetstream_remote_receive_store(session);
+}
+
 const struct jetstream_remote_message *
-jetstream_remote_receive_next(struct jetstream_remote_session *session, uint64_t seq)
+jetstream_remote_receive_next(struct jetstream_remote_session *session)
 {
     struct jetstream_remote_buffer *buffer = &session->buffer;
+    struct jetstream_source_seen *seen = &session->position->seen;
     struct jetstream_remote_message *message;
     CHECK(session->is_started); /* invariant 4 */
-    while ((message = first_of(&buffer->waiting)) && message->seq < seq) {
+    while ((message = first_of(&buffer->waiting)) && message->seq < session->source->next_seq) {
+        if (is_other(session, message)) {
+            go_back(session, message);
+            continue;
+        }
         if (session->has_flow_acks && message->seq <= session->source->skipped_seq) {
             session->ending = JETSTREAM_REMOTE_BEHIND;
             return NULL;
@@ -177,8 +231,10 @@ jetstream_remote_receive_next(struct jetstream_remote_session *session, uint64_t
         list_push_back(&buffer->passed, &message->node);
         buffer->waiting_count--;
     }
-    if (message)
-        session->failures = 0;
+    if (message) {
+        session->failures = session->gaps = 0;
+        *seen = (struct jetstream_source_seen){message->seq, MAX(seen->time_ms, message->time_ms)};
+    }
     session->source->lag = session->pending + buffer->waiting_count;
     return message;
 }

@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "jetstream/remote/remote_request.h"
 
+#include <inttypes.h>
+
 #include "jetstream/gocompat/json.h"
 #include "lib/base/base62.h"
 #include "lib/base/slice_prefix.h"
@@ -101,6 +103,9 @@ size_t jetstream_remote_request_write(const struct jetstream_remote_request *req
         if (identity.data)
             text_add_format(out, "Nats-Stream-Identity: %.*s\r\n", (int)identity.size,
                             (const char *)identity.data);
+        if (request->seen.seq > 0)
+            text_add_format(out, JETSTREAM_SOURCE_SEEN_HEADER ": %" PRIu64 " %" PRId64 "\r\n",
+                            request->seen.seq, request->seen.time_ms);
         text_add_text(out, "\r\n");
     }
     size_t header_size = out->size - start;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "jetstream/source/source.h"
+#include "jetstream/source/source_position.h"
 
 /* Stands for the identity of an origin that reports none. */
 #define JETSTREAM_REMOTE_NO_IDENTITY "00000000"
@@ -13,8 +14,9 @@ struct jetstream_remote_request {
     struct slice deliver;
     uint64_t next_seq;     /* 0: the start of the configuration */
     struct slice identity; /* that the origin must have; null for any */
-    bool is_plain;         /* for an origin that does not know `sourcing` */
-    struct slice stream;   /* this and the next two name the destination, for the origin's owner */
+    struct jetstream_source_seen seen;
+    bool is_plain;       /* for an origin that does not know `sourcing` */
+    struct slice stream; /* this and the next two name the destination, for the origin's owner */
     struct slice account;
     struct slice domain;
 };

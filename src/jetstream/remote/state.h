@@ -25,6 +25,7 @@ enum jetstream_remote_trouble {
     JETSTREAM_REMOTE_BEHIND, /* the consumer has messages that a mirror skips */
     JETSTREAM_REMOTE_NO_MEMORY,
     JETSTREAM_REMOTE_STALLED, /* never ends a session */
+    JETSTREAM_REMOTE_LOST,    /* stands for GAP and FINE while the same gap keeps returning */
 };
 
 struct jetstream_remote_message {
@@ -63,6 +64,7 @@ struct jetstream_remote_session {
     enum jetstream_remote_trouble ending; /* found in a callback of the bus; the task ends it */
     struct text refusal;
     unsigned failures; /* consecutive requests and sessions without a new message or a heartbeat */
+    unsigned gaps;     /* sessions whose next message has not arrived; reset like failures */
     unsigned silences; /* since the last heartbeat; a large message may be on a slow link */
     uint32_t logged;   /* a bit for each trouble that the log has */
     struct core_task task;
@@ -81,6 +83,7 @@ struct jetstream_remote_session {
     struct text deletions; /* subjects that delete the consumers of earlier sources, one per line */
     bool is_plain;         /* the origin does not know `sourcing` */
     bool is_recreated;     /* the origin is not the stream of the position */
+    struct jetstream_source_position *position; /* once the source has started */
     struct bus_service responses;
     struct text response; /* until the task has read it */
     size_t response_header_size;
@@ -103,10 +106,12 @@ struct jetstream_remote_session {
 
 /* The receive callback of session->deliveries. */
 bool jetstream_remote_receive(struct bus_service *service, struct bus_message *message);
-/* Returns the first message from seq on, or NULL, and moves the earlier ones to `passed`. Sets
- * session->ending instead if an acknowledgement of these would lose them. */
+/* Returns the first message that the source lacks, or NULL, and moves the earlier ones to `passed`.
+ * Sets session->ending instead if an acknowledgement of these would lose them. */
 const struct jetstream_remote_message *
-jetstream_remote_receive_next(struct jetstream_remote_session *session, uint64_t seq);
+jetstream_remote_receive_next(struct jetstream_remote_session *session);
+/* Stores the positions of the source's stream, including what it has seen. */
+void jetstream_remote_receive_store(struct jetstream_remote_session *session);
 /* Makes the passed messages wait again. */
 void jetstream_remote_receive_rewind(struct jetstream_remote_session *session);
 /* Frees the messages whose copies are durable, and answers flow control for them. */

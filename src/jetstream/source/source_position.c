@@ -10,7 +10,10 @@
 #include "jetstream/stream/stream.h"
 #include "lib/base/base62.h"
 #include "lib/base/endian.h"
+#include "lib/base/slice_prefix.h"
 #include "lib/wire/nats_headers.h"
+
+#define SEEN_PREFIX "*seen " /* no key begins with it */
 
 static struct jetstream_source_position *position_at(struct list *node)
 {
@@ -130,6 +133,25 @@ void jetstream_source_position_recover(struct jetstream_stream *stream, uint64_t
 
 /* --- the stored record ------------------------------------------------------------------------ */
 
+bool jetstream_source_position_parse_seen(struct slice text, struct jetstream_source_seen *out)
+{
+    return text_parse_u64(next_word(&text, ' '), &out->seq) &&
+           text_parse_i64(next_word(&text, ' '), &out->time_ms) && out->time_ms < INT64_MAX;
+}
+
+/* Release 0.4 keeps such a line without its time, which is then ignored here. */
+static void seen_set(struct jetstream_stream *stream, struct slice key, struct slice line)
+{
+    struct jetstream_source_seen seen;
+    size_t size = strlen(SEEN_PREFIX);
+    struct jetstream_source_position *position =
+        jetstream_source_position_parse_seen(line, &seen)
+            ? jetstream_source_position_get(stream, slice_make(key.data + size, key.size - size))
+            : NULL;
+    if (position)
+        position->seen = seen;
+}
+
 void jetstream_source_position_read(struct jetstream_stream *stream, struct slice state)
 {
     uint64_t own_seq;
@@ -138,11 +160,13 @@ void jetstream_source_position_read(struct jetstream_stream *stream, struct slic
         return;
     stream->sources->positions_seq = own_seq;
     while (state.size > 0) {
-        struct slice key = next_word(&state, '\n');
+        struct slice line = next_word(&state, '\n'), key = line;
         uint64_t seq;
         bool is_good = text_parse_u64(next_word(&key, ' '), &seq);
         struct slice identity = next_word(&key, ' ');
-        if (is_good && key.size > 0)
+        if (slice_has_prefix_text(key, SEEN_PREFIX))
+            seen_set(stream, key, line);
+        else if (is_good && key.size > 0)
             set(stream, key, seq, identity);
     }
 }
@@ -180,6 +204,11 @@ static void add_position(const struct jetstream_source_position *position, uint6
     text_add_format(out, "%" PRIu64 " %.*s ", seq, is_known ? JETSTREAM_IDENTITY_SIZE : 1,
                     is_known ? position->identity : "-");
     text_add(out, slice_make(position->key, position->key_size));
+    if (position->seen.seq > 0) {
+        text_add_format(out, "\n%" PRIu64 " %" PRId64 " " SEEN_PREFIX, position->seen.seq,
+                        position->seen.time_ms);
+        text_add(out, slice_make(position->key, position->key_size));
+    }
     text_add_text(out, "\n");
 }
 

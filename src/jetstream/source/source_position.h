@@ -5,7 +5,7 @@
 // "<stream> <sequence> <filters> <targets> <subject> <identity>". Because these messages can be
 // removed, the positions are also kept in a record of the state store (state_store.h): one line
 // with the stream's last sequence that the record covers, then "<sequence> <identity> <key>" per
-// source.
+// source. A line "<sequence> <time> *seen <key>" has the field `seen`.
 #pragma once
 
 #include "jetstream/stream/state.h"
@@ -17,11 +17,20 @@
 #define JETSTREAM_IDENTITY_SIZE 8
 #define JETSTREAM_COPIES_MAX    32
 
+/* The newest message that a remote origin has delivered. An origin that has a later message up to
+ * this sequence has returned to an earlier state, and uses its sequences again. */
+struct jetstream_source_seen {
+    uint64_t seq; /* 0: not known */
+    int64_t time_ms;
+};
+#define JETSTREAM_SOURCE_SEEN_HEADER "Leat-Last-Seen" /* "<sequence> <time>", in a request */
+
 struct jetstream_source_position {
     struct list node;                       /* among the stream's positions */
     uint64_t seq;                           /* last origin sequence copied */
     uint64_t kept_seq;                      /* last origin sequence with a durable copy */
     char identity[JETSTREAM_IDENTITY_SIZE]; /* identifies the origin stream */
+    struct jetstream_source_seen seen;
     struct {
         uint64_t own_seq; /* once this local sequence is durable, */
         uint64_t seq;     /* so are the copies up to this origin sequence */
@@ -41,6 +50,8 @@ struct jetstream_source_position *jetstream_source_position_get(struct jetstream
 void jetstream_source_position_advance(struct jetstream_stream *stream,
                                        struct jetstream_source_position *position, uint64_t seq,
                                        uint64_t own_seq);
+/* Returns false unless the text is "<sequence> <time>". */
+bool jetstream_source_position_parse_seen(struct slice text, struct jetstream_source_seen *out);
 /* Called when the stream's durable sequence advances. */
 void jetstream_source_position_durable(struct jetstream_stream *stream);
 
