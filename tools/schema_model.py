@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 
@@ -220,6 +221,9 @@ class File:
         return field.struct
 
     def resolve(self, message: Message, struct: Struct) -> None:
+        for before, field in itertools.pairwise(struct.tagged_fields()):
+            if before.tag == field.tag:
+                raise SchemaError(f"{field.where}: tag {field.tag} twice")
         for field in struct.fields:
             if field.struct:
                 self.resolve(message, field.struct)

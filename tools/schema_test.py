@@ -38,6 +38,7 @@ class SchemaTest(unittest.TestCase):
         self.refused(HEAD + "  a\n", "no type")
         self.refused(HEAD + "  a int32 1-x\n", "not a version range")
         self.refused(HEAD + "  a []x\n    b int32\n  c []x\n    d int32\n", "struct x twice")
+        self.refused(HEAD + "  a int32 tag=0\n  b int32 tag=0\n", "tag 0 twice")
         self.refused(HEAD + "  a records tag=0\n", "cannot be tagged")
         self.refused(HEAD, "the file's name", name="other")
         self.refused("field int32\n", "expected")

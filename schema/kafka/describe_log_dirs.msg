@@ -60,8 +60,8 @@ response
     node_names           []node_name  2+  tag=10007
       node_id            int32
       name               string  is=none
-    # Likewise: for how long a write has been waiting for a disk that does not respond.
-    stalled_s            int32  2+  tag=10008
     # Likewise: the node that runs the active controller; -1 if there is none, and -2 if Leat does
     # not run the controllers.
     controller_node      int32  2+  tag=10008 default=-2
+    # Likewise: for how long a write has been waiting for a disk that does not respond.
+    stalled_s            int32  2+  tag=10009

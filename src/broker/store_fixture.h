@@ -418,6 +418,11 @@ void store_log_producer_each(const struct store_log *log, store_producer_fn fn, 
     }
 }
 
+uint32_t store_stalled_s(const struct store *store)
+{
+    return 0;
+}
+
 bool store_lacks_space(const struct store *store)
 {
     return atomic_load(&store->lacks_space);
