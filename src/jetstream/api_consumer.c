@@ -275,12 +275,15 @@ static void start_correct(const struct jetstream_request *request,
                           struct jetstream_consumer_config *config)
 {
     struct jetstream_source_seen seen;
+    struct jetstream_message last;
     struct slice value;
     if (!config->is_sourcing || config->deliver != JETSTREAM_DELIVER_BY_START_SEQUENCE ||
         request->header.size == 0 ||
         !wire_nats_headers_find(request->header, JETSTREAM_SOURCE_SEEN_HEADER, &value) ||
         !jetstream_source_position_parse_seen(value, &seen))
         return;
+    if (jetstream_index_get(stream->index, seen.seq, &last) && last.time_ms <= seen.time_ms)
+        return; /* earlier messages may still have later times */
     uint64_t seq = jetstream_index_at_time(stream->index, seen.time_ms + 1);
     seq = seq > 0 ? seq : stream->next_seq;
     if (seq <= seen.seq)

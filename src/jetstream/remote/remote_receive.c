@@ -179,6 +179,12 @@ static bool is_other(const struct jetstream_remote_session *session,
                      const struct jetstream_remote_message *message)
 {
     const struct jetstream_source_seen *seen = &session->position->seen;
+    struct jetstream_message own;
+    /* The times of an origin need not ascend. */
+    if (session->source->is_mirror &&
+        jetstream_index_get(session->source->stream->index, message->seq, &own) &&
+        own.time_ms >= message->time_ms)
+        return false;
     return message->seq <= seen->seq && message->time_ms > seen->time_ms &&
            message->seq > session->source->skipped_seq;
 }

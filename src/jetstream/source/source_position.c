@@ -102,6 +102,8 @@ static void set(struct jetstream_stream *stream, struct slice key, uint64_t seq,
         return;
     }
     position->seq = position->kept_seq = seq;
+    if (!slice_equal(identity, slice_make(position->identity, sizeof(position->identity))))
+        position->seen = (struct jetstream_source_seen){0};
     memset(position->identity, 0, sizeof(position->identity));
     if (identity.size == sizeof(position->identity))
         memcpy(position->identity, identity.data, identity.size);
