@@ -51,6 +51,7 @@ static void linger_ends(struct core *core, struct core_timer *timer)
 static void linger(struct mqtt_conn *conn, enum nats_reason cause)
 {
     struct core *core = conn->client.conn.home->core;
+    mqtt_live_close(conn, true); /* before the will */
     conn->client.conn.reason = cause;
     mqtt_connect_write_error(conn);
     mqtt_session_close(conn->session, NULL);

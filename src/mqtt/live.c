@@ -38,6 +38,8 @@ void mqtt_live_publish(struct mqtt_conn *conn, enum nats_store where,
         mqtt_live_spread(&conn->client.conn, where, request, buf);
         return;
     }
+    if (!mqtt_conn_charge(conn, sizeof(struct delayed)))
+        return;
     struct delayed *delayed = malloc(sizeof(*delayed));
     if (!delayed) {
         nats_conn_end(&conn->client.conn, NATS_REASON_OUT_OF_MEMORY);
@@ -58,6 +60,7 @@ static void take_first(struct mqtt_conn *conn, bool is_sent)
         mqtt_live_spread(&conn->client.conn, delayed->where, &delayed->request, delayed->buf);
     buf_unref(delayed->buf);
     free(delayed);
+    mqtt_conn_release(conn, sizeof(*delayed));
 }
 
 void mqtt_live_release(struct mqtt_conn *conn)

@@ -268,7 +268,7 @@ class ExpiryTest(client.Case):
 
     def test_the_will_follows_the_expiry_of_a_jwt(self):
         watcher = self.connect(user="any", password=self.token()).subscribe("gone", 1)
-        self.connect(user="any", password=self.token(exp=int(time.time()) + 2 * case.SLOWER),
+        self.connect(user="any", password=self.token(exp=int(time.time()) + 5 * case.SLOWER),
                      will="gone")
         self.assertEqual(watcher.next().topic, "gone")
 

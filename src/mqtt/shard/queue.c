@@ -314,21 +314,28 @@ static const struct mqtt_subscription *origin_of(const struct mqtt_client *clien
     return NULL;
 }
 
-/* Offers a message that a member cannot take to the members after it: in the first round to those
- * that are connected, and in the second to the others. */
-static void pass_on(struct mqtt_shard *shard, const struct mqtt_subscription *member,
+/* Offers a message that a member cannot take to the members after it: in the first round only to
+ * those that are connected. It must not push a member's own messages out of a full queue. */
+static void pass_on(struct mqtt_shard *shard, const struct mqtt_subscription *from,
                     struct mqtt_entry entry)
 {
-    const struct list *members = &member->group->members;
-    uint32_t count = member->group->member_count;
-    while (++entry.skips < 2 * count) {
-        struct list *next = member->ring.next == members ? members->next : member->ring.next;
+    const struct mqtt_client *group = from->group;
+    const struct mqtt_subscription *member = from;
+    bool has_met_full = false;
+    while (++entry.skips < 2 * group->member_count) {
+        struct list *next =
+            member->ring.next == &group->members ? group->members.next : member->ring.next;
         member = LIST_ENTRY(next, struct mqtt_subscription, ring);
-        if ((member->client->token != 0) == (entry.skips < count)) {
+        const struct mqtt_client *client = member->client;
+        if (member == from || (!client->token && entry.skips < group->member_count))
+            continue;
+        if (client->queue.count < client->queued_max) {
             member_give(shard, member, entry.message, entry.flags & MQTT_ITEM_RETAIN, entry.skips);
             return;
         }
+        has_met_full = true;
     }
+    shard->stats.dropped += has_met_full;
 }
 
 void mqtt_queue_take_back(struct mqtt_shard *shard, struct mqtt_client *client, bool is_all)
