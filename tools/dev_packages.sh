@@ -132,7 +132,8 @@ need_for_talk() {
     need_module confluent_kafka python3-confluent-kafka
     need_module cryptography python3-cryptography
     need_module paho.mqtt python3-paho-mqtt
-    need_command mosquitto_pub mosquitto-clients
+    need_file "/usr/lib/*/libdlt.so.2" libdlt2 # these two are for the unpacked Mosquitto
+    need_file "/usr/lib/*/libwrap.so.0" libwrap0
     need_module psycopg python3-psycopg
     need_command psql postgresql-client
     need_command node nodejs
