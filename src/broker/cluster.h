@@ -17,8 +17,8 @@ bool broker_cluster_is_on(const struct core *core);
 /* Whether the cluster's topics have been loaded, which takes a moment after startup. Always true
  * without a cluster. */
 bool broker_cluster_is_known(const struct core *core);
-/* A stopping node loses sight of the cluster's topics before its clients have gone. They must not
- * be told that a topic does not exist, or that nothing stores their messages. */
+/* A stopping node loses sight of the cluster's topics before its clients have gone. It must not
+ * report that a topic does not exist, or that nothing stores their messages. */
 bool broker_cluster_has_left(const struct core *core);
 
 /* Returns why a cluster member cannot serve topics to the clients of an account now, or NULL. */

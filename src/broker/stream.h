@@ -80,7 +80,7 @@ struct broker_stream_position broker_stream_position(const struct broker_stream 
                                                      enum broker_stream_log log);
 /* Returns the partition's current leader epoch. */
 int32_t broker_stream_epoch(const struct broker_stream *stream);
-/* Whether this node follows a leader, and has heard from one since its start. */
+/* Whether this node follows a leader, and has had a response from one since its start. */
 bool broker_stream_is_following(const struct broker_stream *stream);
 /* Declares this replica wrong. It gives up leadership, leaves the ISR, and copies both logs again
  * in a new term. As for damage, that waits until enough other replicas are in sync. */

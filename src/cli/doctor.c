@@ -14,6 +14,7 @@
 #include "cli/client/profiles.h"
 #include "cli/client/property.h"
 #include "cli/client/topics.h"
+#include "cli/damage.h"
 #include "cli/join_plan.h"
 #include "cli/mask.h"
 #include "cli/replicas.h"
@@ -189,64 +190,12 @@ static void check_down(struct checkup *c)
     }
 }
 
-#define COORDINATOR_REMEDY                                                                         \
-    "restore the data directory from a backup, or accept the loss of the group and "               \
-    "transaction state that was stored there"
-
-/* Topics that hold the server's state. A trim is refused there, or would delete intact state. */
-static const struct {
-    const char *topic;
-    const char *remedy;
-} STATE_REMEDIES[] = {
-    {"__consumer_offsets", COORDINATOR_REMEDY},
-    {"__transaction_state", COORDINATOR_REMEDY},
-    {"__share_group_state", COORDINATOR_REMEDY},
-    {"__jetstream",
-     "JetStream consumers may be missing, so interest and work-queue streams keep all messages; "
-     "the server's log lists these streams. For each, create the missing consumers, then run nats "
-     "req '$JS.API.STREAM.CONFIRM.NAME' '' (docs/jetstream.md)"},
-    {"_schemas", "the registry serves the intact schemas and does not reuse the lost ids; register "
-                 "each lost schema again with its former id in IMPORT mode (docs/schemas.md), or "
-                 "restore the data directory from a backup"},
-    {"__mqtt", "MQTT sessions, queued messages or retained messages may be missing; the others are "
-               "served, and a backup may still have the lost ones"},
-    {"__audit_log", "readers skip the lost audit events; a backup may still have them"},
-};
-
-/* In a cluster, a partition that the metadata does not show may have other replicas too. */
-static bool may_have_other_replicas(const struct checkup *c, struct slice name, int32_t partition)
-{
-    for (size_t t = 0; t < c->topics.topics_count; t++) {
-        const struct kafka_metadata_response_topic *topic = &c->topics.topics[t];
-        for (size_t p = 0; p < topic->partitions_count && slice_equal(topic->name, name); p++)
-            if (topic->partitions[p].partition_index == partition)
-                return topic->partitions[p].replica_nodes_count > 1;
-    }
-    return c->is_member || c->has_voters || c->cli->cluster->node_count > 1;
-}
-
-static const char *damage_remedy(const struct checkup *c, struct slice topic, int32_t partition,
-                                 int64_t next)
-{
-    struct cli *cli = c->cli;
-    if (may_have_other_replicas(c, topic, partition))
-        return "the node copies them from another replica when enough are in sync, so start all "
-               "nodes and delete nothing (docs/reference/cluster.md, \"Damaged replicas\")";
-    for (size_t i = 0; i < COUNT_OF(STATE_REMEDIES); i++)
-        if (slice_equal_text(topic, STATE_REMEDIES[i].topic))
-            return STATE_REMEDIES[i].remedy;
-    return cli_words(
-        cli,
-        "consumers skip these records; restore the data directory from a backup, or discard them "
-        "and all older records: leat topic trim %s --partition %d --before %" PRId64,
-        cli_string(cli, topic), partition, next);
-}
-
 /* A server of another make says nothing of it. */
 static void check_damage(struct checkup *c,
                          const struct kafka_describe_log_dirs_response_result *folder)
 {
     struct cli *cli = c->cli;
+    bool is_in_cluster = c->is_member || c->has_voters || cli->cluster->node_count > 1;
     size_t count = 0;
     for (size_t t = 0; t < folder->topics_count; t++) {
         const struct kafka_describe_log_dirs_response_topic *topic = &folder->topics[t];
@@ -261,7 +210,9 @@ static void check_damage(struct checkup *c,
                              "from offset %" PRId64 " to %" PRId64,
                              name, found->partition_index, found->damage_first,
                              found->damage_next - 1),
-                   damage_remedy(c, topic->name, found->partition_index, found->damage_next));
+                   cli_damage_remedy(cli, &(struct cli_damage){topic->name, found->partition_index,
+                                                               found->damage_next, &c->topics,
+                                                               is_in_cluster}));
         }
     }
     if (count > NAMED_MAX)

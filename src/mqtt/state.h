@@ -228,7 +228,7 @@ void mqtt_publish_done(struct mqtt_pending *pending, const struct mqtt_session_r
 /* Gives an admitted message to the NATS subscriptions at once. */
 void mqtt_live_spread(struct nats_conn *client, enum nats_store where,
                       const struct wire_nats_request *request, struct buf *buf);
-/* The same after those that wait. With awaits_session, the message itself waits for a call of
+/* The same after the waiting messages. With awaits_session, the message itself waits for a call of
  * mqtt_live_release(), which follows the sessions' result for it. */
 void mqtt_live_publish(struct mqtt_conn *conn, enum nats_store where,
                        const struct wire_nats_request *request, struct buf *buf,

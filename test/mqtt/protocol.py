@@ -218,7 +218,8 @@ class MessagesTest(client.Case):
         for number, topic in enumerate(topics):
             sender.post(topic, retain=True)
             if number % 100 == 50:
-                readers[number // 100].send(device.SUBSCRIBE, b"\0\1\0" + string("race/+") + b"\0", 2)
+                readers[number // 100].send(device.SUBSCRIBE,
+                                            b"\0\1\0" + string("race/+") + b"\0", 2)
         for reader in readers:
             reader.expect(device.SUBACK)
         sender.post("race/end")

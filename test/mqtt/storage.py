@@ -110,7 +110,8 @@ class StorageTest(client.Case):
         old = self.connect("stubborn", version=4)
         for topic in "tiny/a", "TINY/a":
             for qos in 1, 2:
-                self.assertEqual([old.publish(topic, b"x" * size, qos) for size in (300, 1)], [0, 0])
+                self.assertEqual([old.publish(topic, b"x" * size, qos) for size in (300, 1)],
+                                 [0, 0])
         self.assertEqual(self.records("tiny"), ["tiny.a x"] * 2)
         self.assertEqual(stream_state(nats, "TINY")["messages"], 2)
         self.expect_log("client=stubborn")

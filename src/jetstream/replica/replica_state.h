@@ -37,7 +37,7 @@ struct jetstream_follow {
     enum err err;        /* that of the last attempt */
     enum jetstream_difference difference;
     uint64_t differs_ns; /* since when */
-    bool had_leader;     /* when the difference was last judged */
+    bool had_leader;     /* at the last check of the difference */
 };
 
 /* Consumers whose lazy records join the next cut when the timer fires. */

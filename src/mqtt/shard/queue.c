@@ -315,7 +315,7 @@ static const struct mqtt_subscription *origin_of(const struct mqtt_client *clien
 }
 
 /* Offers a message that a member cannot take to the members after it: in the first round only to
- * those that are connected. It must not push a member's own messages out of a full queue. */
+ * connected members. It must not push a member's own messages out of a full queue. */
 static void pass_on(struct mqtt_shard *shard, const struct mqtt_subscription *from,
                     struct mqtt_entry entry)
 {
