@@ -1,8 +1,11 @@
 """The REST Proxy's produce routes, /api/v1/publish, and server-sent events."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import contextlib
 import http.client
 import json
+import select
+import socket
 import time
 import unittest
 import urllib.parse
@@ -214,6 +217,37 @@ class RoutesTest(Http, sql.SqlCase):
                          {"event": "error", "data": {"error": "The client reads too slowly."}})
         self.assertEqual([int(each["data"]["data"][-9:]) for each in messages],
                          list(range(len(messages))))
+
+
+class MemoryTest(Http, sql.SqlCase):
+    memory = "64m"
+
+    def test_large_requests_do_not_wait_for_each_others_memory(self):
+        with raw.Client(self.server.port) as client:
+            client.create_topic("large")
+        body = json.dumps({"records": [{"value": "x" * 100000}] * 90}).encode()
+        for framing, data in (
+                (b"Content-Length: %d" % len(body), body),
+                (b"Transfer-Encoding: chunked", b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body))):
+            head = (b"POST /topics/large HTTP/1.1\r\nHost: localhost\r\nContent-Type: %s\r\n"
+                    b"%s\r\n\r\n" % (JSON["Content-Type"].encode(), framing))
+            with self.subTest(framing), contextlib.ExitStack() as stack:
+                clients = [stack.enter_context(socket.create_connection(
+                    ("127.0.0.1", self.http_port), TIMEOUT_S)) for _ in range(10)]
+                request = memoryview(head + data)[:-1]
+                for at in range(0, len(request), 1 << 20):
+                    for client in clients:
+                        client.sendall(request[at:at + (1 << 20)])
+                # No request is complete, and the memory cannot hold them all.
+                self.assertTrue(select.select(clients, [], [], TIMEOUT_S)[0])
+                self.assertEqual(self.start("GET", "/healthz").status, 200)
+                for client in clients:
+                    client.sendall(data[-1:])
+                    self.assertIn(client.recv(12, socket.MSG_WAITALL)[9:], (b"200", b"503"))
+        # The memory has been released.
+        status, (answer,) = self.send("/topics/large", {"records": [{"value": "x" * 100000}] * 30},
+                                      JSON)
+        self.assertEqual((status, {each["error"] for each in answer["offsets"]}), (200, {None}))
 
 
 class GuardsTest(Http, masked.MaskedCase):

@@ -5,13 +5,13 @@
 #include "service/admin/state.h"
 
 #define ADMIN_IDLE_MS          60000
-#define ADMIN_FRAME_MS         10000
-#define ADMIN_FRAME_RATE_MIN   4096 /* bytes a second of a long body */
+#define ADMIN_HANDSHAKE_MS     10000
 #define ADMIN_OUTPUT_SIZE_MAX  ((size_t)16 << 20)
 #define ADMIN_CONNECTIONS_MAX  256
 #define ADMIN_UNKNOWN_SIZE_MAX ((size_t)64 << 10) /* of a request before authentication */
 
 #define BODY_TOO_LARGE "the request body exceeds the limit of this endpoint\n"
+#define NO_MEMORY      "the server has no memory for this request now; try again, or send less\n"
 
 /* --- which page ------------------------------------------------------------------------------- */
 
@@ -124,15 +124,14 @@ static struct admin_call *call_new(const struct admin_call *asked, struct buf *b
  * request stays unconsumed, and is parsed again afterwards. */
 static void probe(const struct admin_call *asked, struct buf *bytes)
 {
-    const struct admin_http_request *request = &asked->request;
     struct admin_call *call = call_new(asked, bytes, 0);
     if (!call)
         return;
     call->is_probe = true;
     call->request.keep_alive = false;
-    call->conn->refused_size =
-        request->head_size +
-        (request->has_chunks ? asked->page->body_size_max : request->body_size);
+    struct admin_conn *conn = call->conn;
+    admin_upload_init(&conn->upload, conn->conn, &asked->request, asked->page->body_size_max);
+    conn->refused_size = conn->upload.size_max;
     admin_call_start(call);
 }
 
@@ -186,34 +185,62 @@ static struct conn_taken begin(struct admin_conn *conn, struct buf_range range,
     return (struct conn_taken){.consumed = size};
 }
 
+static struct conn_taken parse(struct admin_conn *conn, struct buf_range range)
+{
+    struct admin_http_request request;
+    enum err err = admin_http_parse(buf_range_slice(range), &request);
+    if (err == ERR_AGAIN)
+        return (struct conn_taken){0, 0};
+    if (!err)
+        return begin(conn, range, &request);
+    if (err == ERR_TOO_LARGE)
+        admin_call_refuse(conn, 431, SLICE_LITERAL("the request header is too large\n"));
+    else if (err == ERR_UNSUPPORTED)
+        admin_call_refuse(conn, 501,
+                          SLICE_LITERAL("only chunked transfer encoding is supported\n"));
+    else
+        admin_call_refuse(conn, 400, SLICE_LITERAL("malformed HTTP request\n"));
+    return (struct conn_taken){.consumed = range.size};
+}
+
+/* Many clients read the response only after they have sent the whole request. */
+static struct conn_taken discard(struct admin_conn *conn, struct buf_range range)
+{
+    conn->refused_size -= MIN(conn->refused_size, (size_t)range.size);
+    if (conn->refused_size == 0)
+        conn_close(conn->conn);
+    return (struct conn_taken){.consumed = range.size};
+}
+
+/* Takes the next part of a large request whose sender is authenticated. */
+static struct conn_taken receive(struct admin_conn *conn, struct buf_range range)
+{
+    struct admin_upload *upload = &conn->upload;
+    size_t before = upload->bytes.size;
+    if (!admin_upload_add(upload, buf_range_slice(range))) {
+        conn->refused_size = upload->size_max - (upload->has_chunks ? 0 : before);
+        admin_upload_deinit(upload);
+        admin_call_refuse(conn, 503, SLICE_LITERAL(NO_MEMORY));
+        return discard(conn, range);
+    }
+    size_t end = parse(conn, upload->bytes).consumed;
+    if (end == 0)
+        return (struct conn_taken){.consumed = upload->bytes.size - before};
+    admin_upload_deinit(upload);
+    return (struct conn_taken){.consumed = end - before};
+}
+
 static struct conn_taken admin_conn_input(struct conn *conn, struct buf_range range)
 {
     struct admin_conn *state = conn_state(conn);
-    struct admin_http_request request;
     if (state->call) { /* it watches for the end of the client, who asks for more already */
         state->call->is_watched = false;
         conn_pause(conn);
         return (struct conn_taken){0, 0};
     }
-    if (state->refused_size > 0) {
-        state->refused_size -= MIN(state->refused_size, (size_t)range.size);
-        if (state->refused_size == 0)
-            conn_close(conn);
-        return (struct conn_taken){.consumed = range.size};
-    }
-    enum err err = admin_http_parse(buf_range_slice(range), &request);
-    if (err == ERR_AGAIN)
-        return (struct conn_taken){0, 0};
-    if (!err)
-        return begin(state, range, &request);
-    if (err == ERR_TOO_LARGE)
-        admin_call_refuse(state, 431, SLICE_LITERAL("the request header is too large\n"));
-    else if (err == ERR_UNSUPPORTED)
-        admin_call_refuse(state, 501,
-                          SLICE_LITERAL("only chunked transfer encoding is supported\n"));
-    else
-        admin_call_refuse(state, 400, SLICE_LITERAL("malformed HTTP request\n"));
-    return (struct conn_taken){.consumed = range.size};
+    if (state->refused_size > 0)
+        return discard(state, range);
+    return state->is_sender_known ? receive(state, range) : parse(state, range);
 }
 
 /* --- connections ------------------------------------------------------------------------------ */
@@ -232,7 +259,7 @@ static void admin_conn_opened(struct conn *conn, void *arg)
     if (!state->admin->tls)
         return;
     state->tls = security_tls_ref(state->admin->tls);
-    conn_secure(conn, security_tls_context(state->tls), ADMIN_FRAME_MS);
+    conn_secure(conn, security_tls_context(state->tls), ADMIN_HANDSHAKE_MS);
 }
 
 static void admin_conn_closed(struct conn *conn, enum conn_close_reason reason)
@@ -243,6 +270,7 @@ static void admin_conn_closed(struct conn *conn, enum conn_close_reason reason)
     if (!state)
         return;
     list_remove(&state->node);
+    admin_upload_deinit(&state->upload);
     security_tls_unref(state->tls);
     free(state);
 }
@@ -327,8 +355,8 @@ enum err admin_listen(struct admin *admin, const struct sockaddr_storage *addres
         .limits =
             {
                 .idle_timeout_ms = ADMIN_IDLE_MS,
-                .frame_timeout_ms = ADMIN_FRAME_MS,
-                .frame_rate_min = ADMIN_FRAME_RATE_MIN,
+                .frame_timeout_ms = ADMIN_UPLOAD_MS,
+                .frame_rate_min = ADMIN_UPLOAD_RATE_MIN,
                 .output_size_max = ADMIN_OUTPUT_SIZE_MAX,
                 .connections_max = ADMIN_CONNECTIONS_MAX,
                 .makes_room = true,

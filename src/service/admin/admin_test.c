@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "service/admin/admin.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -25,7 +26,7 @@ struct world {
     struct budget budget;
     struct reactor *reactor;
     struct admin *admin;
-    struct admin_page list[6];
+    struct admin_page list[7];
     struct admin_pages pages;
     struct admin_call *waiting; /* a call that has no response yet */
     struct sockaddr_storage address;
@@ -47,6 +48,17 @@ static void echo(void *arg, struct slice query, struct admin_call *call)
     text_add(&text, admin_principal(call)->name);
     admin_answer(call, 200, text_slice(&text));
     text_deinit(&text);
+}
+
+static void count_letters(void *arg, struct slice query, struct admin_call *call)
+{
+    char text[24];
+    size_t count = 0;
+    struct slice body = admin_body(call);
+    for (size_t i = 0; i < body.size; i++)
+        count += body.data[i] == 'x';
+    (void)snprintf(text, sizeof(text), "%zu", count);
+    admin_answer(call, 200, slice_text(text));
 }
 
 static void pieces(void *arg, struct slice query, struct admin_call *call)
@@ -121,6 +133,11 @@ static int setup(void **state)
     world->list[4] = (struct admin_page){.path = "/unruled", .fn = pieces};
     world->list[5] =
         (struct admin_page){.path = "/login", .fn = start_session, .rules = ADMIN_KNOWN};
+    world->list[6] = (struct admin_page){.path = "/size",
+                                         .fn = count_letters,
+                                         .methods = ADMIN_POST,
+                                         .rules = ADMIN_OPEN,
+                                         .body_size_max = 1000000};
     world->pages = (struct admin_pages){.pages = world->list, .count = COUNT_OF(world->list)};
     admin_add(world->admin, &world->pages);
     address->sin_family = AF_INET;
@@ -214,6 +231,32 @@ static void test_chunked_bodies(void **state)
     send_request(world, "bc\r\n0\r\n\r\n", "POST  abc ANONYMOUS");
     send_request(world, CHUNKED HEAD "0\r\n\r\nGET /echo/next HTTP/1.1\r\n" HEAD,
                  "GET /next  ANONYMOUS");
+}
+
+/* The next request arrives together with the end of a large one. */
+static void test_requests_follow_large_ones(void **state)
+{
+    static const char *const framings[][2] = {
+        {"POST /size HTTP/1.1\r\nContent-Length: 1000000\r\n" HEAD, ""},
+        {"POST /size HTTP/1.1\r\nTransfer-Encoding: chunked\r\n" HEAD "f4240\r\n",
+         "\r\n0\r\n\r\n"}};
+    struct world *world = *state;
+    char part[1000], last[128];
+    memset(part, 'x', sizeof(part));
+    for (size_t i = 0; i < 2 * COUNT_OF(framings); i++) {
+        send_request(world, framings[i / 2][0], "");
+        for (size_t sent = 1; sent < 1000000;) {
+            ssize_t done =
+                send(world->client, part, MIN(sizeof(part), 1000000 - sent), MSG_DONTWAIT);
+            assert_true(done > 0 || errno == EAGAIN);
+            sent += done > 0 ? (size_t)done : 0;
+            core_run_once(reactor_core(world->reactor, 0), 0);
+        }
+        (void)snprintf(last, sizeof(last), "x%sGET /echo/next HTTP/1.1\r\n" HEAD,
+                       framings[i / 2][1]);
+        assert_non_null(
+            strstr(send_request(world, last, "GET /next  ANONYMOUS"), "\r\n\r\n1000000HTTP/1.1"));
+    }
 }
 
 static void test_absolute_targets(void **state)
@@ -323,6 +366,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_bodies, setup, teardown),
         cmocka_unit_test_setup_teardown(test_chunked_bodies, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_requests_follow_large_ones, setup, teardown),
         cmocka_unit_test_setup_teardown(test_absolute_targets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pieces, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_page_without_a_rule_is_refused, setup, teardown),

@@ -140,7 +140,8 @@ void admin_call_refuse(struct admin_conn *conn, int status, struct slice message
     struct admin_http_head head = {.status = status, .content_type = "text/plain"};
     if (write_head(conn->conn, &head, message.size, false))
         (void)conn_write(conn->conn, message);
-    conn_close(conn->conn);
+    if (conn->refused_size == 0)
+        conn_close(conn->conn);
 }
 
 bool admin_call_preflight(const struct admin_call *call)

@@ -5,8 +5,8 @@
 #include "lib/base/err.h"
 #include "lib/http/response.h"
 
-/* All zero unless a chunked body is arriving. The bytes stay in the connection's input buffer until
- * the body is complete. */
+/* All zero unless a chunked body is arriving. The bytes stay in the input until the body is
+ * complete. */
 struct admin_chunks {
     struct http_response parser;
     size_t scanned;   /* input bytes parsed so far */

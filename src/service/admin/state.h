@@ -5,6 +5,7 @@
 #include "lib/base/map.h"
 #include "service/admin/admin.h"
 #include "service/admin/chunks.h"
+#include "service/admin/upload.h"
 
 struct admin {
     struct admin_options options;
@@ -23,7 +24,8 @@ struct admin_conn {
     struct security_tls *tls;   /* NULL without TLS */
     struct admin_call *call;    /* the request in flight, or NULL */
     struct admin_chunks chunks; /* chunked body being received */
-    size_t refused_size;        /* rest of a request whose probe failed; it is discarded */
+    struct admin_upload upload; /* large request being received */
+    size_t refused_size;        /* rest of a refused large request; it is discarded */
     bool is_sender_known;       /* the probe for the request being received has succeeded */
     bool is_leaving;
     bool sent_continue; /* "100 Continue" was sent */
@@ -52,7 +54,8 @@ struct admin_call {
     uint8_t query_bytes[]; /* query of an internal request, or a decoded chunked body */
 };
 
-/* Rejects a request before a call is created for it, then closes the connection. */
+/* Rejects a request before a call is created for it. The connection is closed when refused_size is
+ * 0. */
 void admin_call_refuse(struct admin_conn *conn, int status, struct slice message);
 /* Answers the OPTIONS request with which a browser asks whether it may send credentials to a shared
  * page, then closes the connection. Returns false, without a response, for any other request. */
