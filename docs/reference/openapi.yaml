@@ -516,7 +516,8 @@ paths:
         '200':
           description: >-
             The schema describes the data of each event, which is a row of SUBSCRIBE. An id follows
-            each group of rows. A stream that fails ends with an event of the type `error`.
+            each group of rows. A stream that fails ends with an event of the type `error`. With
+            `Accept: text/event-stream`, a temporary failure at the start is also such an event.
           content:
             text/event-stream:
               schema:
@@ -718,7 +719,8 @@ paths:
         '200':
           description: >-
             The schema describes the data of each event. The stream ends with an event of the type
-            `error` if the client is 8 MiB behind.
+            `error` if the client is 8 MiB behind. With `Accept: text/event-stream`, a temporary
+            failure at the start is also such an event.
           content:
             text/event-stream:
               schema:

@@ -21,6 +21,7 @@ from lib import sql
 
 TIMEOUT_S = 30 * case.SLOWER
 JSON = {"Content-Type": "application/vnd.kafka.json.v2+json"}
+EVENT_SOURCE = {"Accept": "text/event-stream"}
 BINARY = {"Content-Type": "application/vnd.kafka.binary.v2+json; charset=utf-8"}
 
 
@@ -217,6 +218,25 @@ class RoutesTest(Http, sql.SqlCase):
                          {"event": "error", "data": {"error": "The client reads too slowly."}})
         self.assertEqual([int(each["data"]["data"][-9:]) for each in messages],
                          list(range(len(messages))))
+
+
+class BrowserTest(Http, sql.SqlCase):
+    memory = "256m"
+
+    def test_a_temporary_failure_lets_an_event_source_reconnect(self):
+        with raw.Client(self.server.port) as client:
+            client.create_topic("busy")
+        for path, count, words in (
+                ("/api/v1/events?topic=busy", 128, "Too many subscriptions"),
+                ("/api/v1/events/nats?subject=a", 32, "too many open subscriptions")):
+            for _ in range(count):
+                self.assertEqual(self.start("GET", path).status, 200)
+            self.assertEqual(self.start("GET", path).status, 503)
+            (event,) = self.follow(path, EVENT_SOURCE)
+            self.assertEqual((set(event), event["event"]), ({"event", "data"}, "error"))
+            self.assertIn(words, event["data"]["error"]["message"])
+            self.assertEqual(self.start("GET", path.partition("?")[0], None, EVENT_SOURCE).status,
+                             400)
 
 
 class MemoryTest(Http, sql.SqlCase):

@@ -27,6 +27,7 @@ enum admin_rule {
     ADMIN_LOCAL = 4,   /* a caller without a login must be on this machine or a trusted network */
     ADMIN_OPEN = 8,    /* open to all clients; a page that is neither open nor known is refused */
     ADMIN_SHARED = 16, /* web pages of the allowed origins may read it */
+    ADMIN_EVENTS = 32, /* it sends server-sent events */
 };
 
 /* What requests to a page do, for the audit log: of answers with status 2xx it tells that something
@@ -112,6 +113,10 @@ void admin_admit(struct admin_call *call, const struct security_principal *take_
 const struct admin_http_request *admin_request(const struct admin_call *call);
 enum admin_method admin_method(const struct admin_call *call);
 struct slice admin_body(const struct admin_call *call);
+/* Whether a browser's EventSource asks for a page with ADMIN_EVENTS. It never reconnects after a
+ * status other than 200, so admin_answer() and admin_refuse() send it the statuses 408, 429 and 5xx
+ * as a stream with one error event. */
+bool admin_is_event_source(const struct admin_call *call);
 /* What follows the page's own path, from the slash on. */
 struct slice admin_rest(const struct admin_call *call);
 /* Anonymous for pages without ADMIN_KNOWN. */

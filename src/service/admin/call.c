@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "broker/staleness.h"
+#include "lib/http/head.h"
 #include "lib/json/json.h"
 #include "lib/security/certificate.h"
+#include "service/admin/events.h"
 #include "service/admin/state.h"
 
 const struct admin_http_request *admin_request(const struct admin_call *call)
@@ -21,6 +23,12 @@ enum admin_method admin_method(const struct admin_call *call)
 struct slice admin_body(const struct admin_call *call)
 {
     return call->body;
+}
+
+bool admin_is_event_source(const struct admin_call *call)
+{
+    return (call->page->rules & ADMIN_EVENTS) && !call->head_only &&
+           http_head_equal(admin_http_field(&call->request, "accept"), ADMIN_EVENTS_TYPE);
 }
 
 struct slice admin_rest(const struct admin_call *call)
@@ -198,8 +206,31 @@ void admin_answer_with(struct admin_call *call, const struct admin_http_head *he
     call_free(call);
 }
 
+static bool must_reconnect(const struct admin_call *call, int status)
+{
+    return (status == 408 || status == 429 || status >= 500) && admin_is_event_source(call);
+}
+
+static void answer_with_event(struct admin_call *call, struct slice message)
+{
+    const struct admin_http_head head = {.status = 200, .content_type = ADMIN_EVENTS_TYPE};
+    struct diag line;
+    struct text text = {0};
+    message.size -= message.size > 0 && message.data[message.size - 1] == '\n';
+    diag_set(&line, "%.*s", (int)message.size, (const char *)message.data);
+    text_add_text(&text, "event: error\ndata: ");
+    admin_call_add_error(&text, "error", line.text, SIZE_MAX);
+    text_add_text(&text, "\n");
+    admin_answer_with(call, &head, text.failed ? SLICE_NULL : text_slice(&text));
+    text_deinit(&text);
+}
+
 void admin_answer(struct admin_call *call, int status, struct slice body)
 {
+    if (must_reconnect(call, status)) {
+        answer_with_event(call, body);
+        return;
+    }
     struct admin_http_head head = {.status = status,
                                    .content_type = status == 200 ? call->page->content_type
                                                                  : "text/plain; charset=utf-8"};
@@ -326,6 +357,10 @@ void admin_call_add_error(struct text *out, const char *key, const char *message
 
 void admin_call_refuse_at(struct admin_call *call, int status, const char *message, size_t offset)
 {
+    if (must_reconnect(call, status)) {
+        answer_with_event(call, slice_text(message));
+        return;
+    }
     const struct admin_http_head head = {.status = status, .content_type = "application/json"};
     struct text text = {0};
     admin_call_add_error(&text, "error", message, offset);

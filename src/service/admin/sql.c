@@ -31,8 +31,17 @@ struct running_query {
 
 /* --- responses -------------------------------------------------------------------------------- */
 
-static int status_of(enum err err)
+/* The errors of a partition that cannot be read for a while. */
+static bool is_unavailable(enum err err)
 {
+    return err == ERR_LOADING || err == ERR_MOVED || err == ERR_FENCED ||
+           err == ERR_EPOCH_UNKNOWN || err == ERR_OFFLINE || err_is_passing(err);
+}
+
+static int status_of(const struct admin_call *call, enum err err)
+{
+    if (is_unavailable(err) && admin_is_event_source(call))
+        return 503;
     switch (err) {
     case ERR_ACCESS:
         return 403;
@@ -112,7 +121,8 @@ static void on_query_done(void *arg, const struct query_end *end)
                           &(struct admin_actor){"HTTP", call->principal, &call->peer},
                           end->message);
     if (end->err && !running_query->has_begun) {
-        admin_call_refuse_at(running_query->call, status_of(end->err), end->message, end->offset);
+        admin_call_refuse_at(running_query->call, status_of(call, end->err), end->message,
+                             end->offset);
     } else if (end->err && running_query->is_csv) {
         admin_end_failed(running_query->call, end->message); /* CSV cannot represent an error */
     } else if (end->err && !end->has_begun) {
@@ -349,7 +359,7 @@ void admin_sql_init(struct admin_sql *sql, struct query *query, struct continuou
               .content_type = ADMIN_EVENTS_TYPE,
               .fn = handle,
               .arg = sql,
-              .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+              .rules = ADMIN_KNOWN | ADMIN_LOCAL | ADMIN_EVENTS,
               .act = {.operation = "read", .resource = "topic", .name = "topic", .is_read = true}}},
     };
     sql->pages = (struct admin_pages){.pages = sql->page, .count = COUNT_OF(sql->page)};

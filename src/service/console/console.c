@@ -173,6 +173,7 @@ static void add_api_pages(struct console *console)
         bool is_change = act[0];
         bool is_for_scripts =
             all[i].fn == console_nats_publish || all[i].fn == console_nats_relay_subscribe;
+        bool has_events = all[i].fn == console_nats_relay_subscribe && !all[i].body_size_max;
         if ((!is_for_scripts && !console_is_available()) ||
             (is_change && console->options.is_read_only) ||
             (is_of_topics && console->options.is_member && !console->options.has_cluster))
@@ -183,7 +184,7 @@ static void add_api_pages(struct console *console)
             .fn = all[i].fn,
             .arg = console,
             .methods = is_change || all[i].body_size_max ? ADMIN_POST : ADMIN_GET,
-            .rules = ADMIN_KNOWN | ADMIN_LOCAL,
+            .rules = ADMIN_KNOWN | ADMIN_LOCAL | (has_events ? ADMIN_EVENTS : 0),
             .body_size_max =
                 is_change && !all[i].body_size_max ? CONSOLE_BODY_SIZE_MAX : all[i].body_size_max,
             .act = {.operation = act[0], .resource = act[1], .name = act[2], .more = act[3]},

@@ -179,6 +179,10 @@ static void take_error(struct console_relay *relay, struct slice line)
     size_t start = strlen("-ERR '");
     diag_set(&diag, "%.*s", (int)(MAX(line.size, start + 1) - start - 1), line.data + start);
     int status = strstr(diag.text, "Violation") ? 403 : 400;
+    bool is_full =
+        strstr(diag.text, "connections exceeded") || strstr(diag.text, "subscriptions exceeded");
+    if (is_full && admin_is_event_source(relay->call))
+        status = 503;
     console_relay_fail(relay, slice_has_prefix_text(line, "-ERR 'Maximum Payload") ? 413 : status,
                        diag.text);
 }
