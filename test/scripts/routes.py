@@ -189,6 +189,22 @@ class RoutesTest(Http, sql.SqlCase):
                       f"topic={self.topic()}&after=x%27"):
             self.assertEqual(self.start("GET", f"/api/v1/events?{query}").status, 400, query)
 
+    def test_events_of_thousands_of_partitions_resume(self):
+        topic = self.topic(4500)
+        path = f"/api/v1/events?topic={topic}"
+        _, position = until_id(self.follow(path), 0)
+        self.assertGreater(len(position), 8192)
+        self.v2(topic, [{"value": {"n": 1}, "partition": 4499}])
+        header = {"Last-Event-ID": position}
+        for query, headers in (("", header), (f"&after={position}", {}),
+                               (f"&after={position}", header)):
+            (row,), _ = until_id(self.follow(path + query, headers), 1)
+            self.assertEqual((row["_partition"], row["n"]), (4499, 1))
+        for target, headers in ((f"{path}&where={position}", {}), (path, {"Other": position}),
+                                (path, {"Last-Event-ID": "0" * 65536}), ("/varz", header),
+                                (f"/connz?after={position}", {})):
+            self.assertEqual(self.start("GET", target, None, headers).status, 431, target[:60])
+
     def test_events_of_a_subject_are_whole(self):
         events = self.follow("/api/v1/events/nats?subject=site.%3E")
         with jetstream.Client(self.server.nats_port) as client:

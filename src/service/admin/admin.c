@@ -10,6 +10,7 @@
 #define ADMIN_CONNECTIONS_MAX  256
 #define ADMIN_UNKNOWN_SIZE_MAX ((size_t)64 << 10) /* of a request before authentication */
 
+#define HEAD_TOO_LARGE "the request header is too large\n"
 #define BODY_TOO_LARGE "the request body exceeds the limit of this endpoint\n"
 #define NO_MEMORY      "the server has no memory for this request now; try again, or send less\n"
 
@@ -78,6 +79,11 @@ static int find_fault(const struct admin_call *call, const char **out_words)
 {
     const struct admin_page *page = call->page;
     unsigned methods = page && page->methods ? page->methods : ADMIN_GET;
+    /* The other pages decode their queries into buffers of this size. */
+    *out_words = HEAD_TOO_LARGE;
+    if (call->request.head_size > ADMIN_HTTP_HEAD_SIZE_MAX &&
+        !(page && (page->rules & ADMIN_EVENTS)))
+        return 431;
     *out_words = "404 page not found\n";
     if (!page && call->method == ADMIN_GET)
         return 404;
@@ -189,12 +195,14 @@ static struct conn_taken parse(struct admin_conn *conn, struct buf_range range)
 {
     struct admin_http_request request;
     enum err err = admin_http_parse(buf_range_slice(range), &request);
+    if (err == ERR_TOO_LARGE)
+        err = admin_http_parse_resume(buf_range_slice(range), &request);
     if (err == ERR_AGAIN)
         return (struct conn_taken){0, 0};
     if (!err)
         return begin(conn, range, &request);
     if (err == ERR_TOO_LARGE)
-        admin_call_refuse(conn, 431, SLICE_LITERAL("the request header is too large\n"));
+        admin_call_refuse(conn, 431, SLICE_LITERAL(HEAD_TOO_LARGE));
     else if (err == ERR_UNSUPPORTED)
         admin_call_refuse(conn, 501,
                           SLICE_LITERAL("only chunked transfer encoding is supported\n"));

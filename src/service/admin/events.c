@@ -9,7 +9,7 @@
 
 /* Returns null if the parameter is absent or malformed. */
 static struct slice parameter(const struct admin_http_request *request, const char *name,
-                              uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX], bool *is_malformed)
+                              uint8_t memory[ADMIN_HTTP_RESUME_SIZE_MAX], bool *is_malformed)
 {
     struct slice value;
     if (!admin_http_query(request->query, name, &value))
@@ -34,7 +34,7 @@ static void add_quoted(struct text *out, struct slice text, char quote)
 
 const char *admin_events_statement(const struct admin_http_request *request, struct text *out)
 {
-    uint8_t memory[ADMIN_HTTP_HEAD_SIZE_MAX];
+    uint8_t memory[ADMIN_HTTP_RESUME_SIZE_MAX];
     bool is_malformed = false;
     struct slice value = parameter(request, "topic", memory, &is_malformed);
     if (value.size == 0)

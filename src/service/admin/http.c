@@ -79,13 +79,13 @@ static enum err parse_line(const struct http_head *head, struct admin_http_reque
     return ERR_OK;
 }
 
-enum err admin_http_parse(struct slice input, struct admin_http_request *out)
+static enum err parse(struct slice input, size_t size_max, struct admin_http_request *out)
 {
     struct http_head head;
     struct http_head_field field;
     if (input.size > 0 && input.data[0] == 0x16)
         return ERR_INVALID; /* a TLS handshake, whose client would wait for an answer */
-    enum err err = http_head_parse(input, ADMIN_HTTP_HEAD_SIZE_MAX, &head);
+    enum err err = http_head_parse(input, size_max, &head);
     if (err)
         return err;
     *out = (struct admin_http_request){.head_size = head.size, .fields = head.fields};
@@ -97,6 +97,22 @@ enum err admin_http_parse(struct slice input, struct admin_http_request *out)
     if (!err && out->has_chunks && seen.framing.has_length)
         return ERR_INVALID;
     return err;
+}
+
+enum err admin_http_parse(struct slice input, struct admin_http_request *out)
+{
+    return parse(input, ADMIN_HTTP_HEAD_SIZE_MAX, out);
+}
+
+enum err admin_http_parse_resume(struct slice input, struct admin_http_request *out)
+{
+    struct slice after = SLICE_NULL;
+    enum err err = parse(input, ADMIN_HTTP_RESUME_SIZE_MAX, out);
+    if (err)
+        return err;
+    (void)admin_http_query(out->query, "after", &after);
+    size_t ids_size = after.size + admin_http_field(out, "last-event-id").size;
+    return out->head_size - ids_size > ADMIN_HTTP_HEAD_SIZE_MAX ? ERR_TOO_LARGE : ERR_OK;
 }
 
 struct slice admin_http_field(const struct admin_http_request *request, const char *name)

@@ -17,6 +17,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice input = slice_make(data, size);
     struct admin_http_request request;
     struct slice value;
+    if (admin_http_parse_resume(input, &request) == ERR_OK) {
+        CHECK(request.head_size <= size && request.head_size <= ADMIN_HTTP_RESUME_SIZE_MAX);
+        CHECK(!admin_http_query(request.query, "topic", &value) ||
+              value.size <= ADMIN_HTTP_HEAD_SIZE_MAX);
+    }
     if (admin_http_parse(input, &request) != ERR_OK)
         return 0;
     CHECK(request.head_size <= size && request.head_size <= ADMIN_HTTP_HEAD_SIZE_MAX);
