@@ -67,6 +67,7 @@ enum err server_http_open(struct server_http *http, struct reactor *reactor, str
         .session_ms = SESSION_MS,
         .trusted_networks = settings->console_networks,
         .allowed_origins = settings->monitoring_origins,
+        .event_origins = settings->event_origins,
     };
     enum err err = settings->has_http ? admin_open(&options, &http->admin) : ERR_OK;
     if (!err && (settings->has_http || settings->has_registry) && !settings->is_nats_server)

@@ -238,6 +238,31 @@ class RoutesTest(Http, sql.SqlCase):
 
 class BrowserTest(Http, sql.SqlCase):
     memory = "256m"
+    settings = 'console { event_origins: ["http://app:81"] }\nmonitoring { allowed_origins: "*" }'
+
+    def test_only_listed_origins_read_events(self):
+        def shared(method, path, origin):
+            response = self.start(method, path, None, {"Origin": origin} | EVENT_SOURCE)
+            self.assertIsNone(response.getheader("Access-Control-Allow-Credentials"))
+            return response.status, response.getheader("Access-Control-Allow-Origin")
+
+        with raw.Client(self.server.port) as client:
+            client.create_topic("shared")
+        for path in "/api/v1/events?topic=shared", "/api/v1/events/nats?subject=a":
+            for method, refusal in ("GET", 200), ("OPTIONS", 405):
+                self.assertEqual(shared(method, path, "http://app:81"), (200, "http://app:81"))
+                self.assertEqual(shared(method, path, "http://app"), (refusal, None))
+        self.assertEqual(shared("GET", "/api/v1/events", "http://app:81"), (400, "http://app:81"))
+        self.assertEqual(shared("GET", "/v3/clusters", "http://app:81"), (200, None))
+        for path in "/api/v1/sql", "/api/v1/subscribe?subject=a", "/api/v1/publish?topic=shared":
+            self.assertEqual(shared("POST", path, "http://app:81"), (403, None))
+            self.assertEqual(shared("OPTIONS", path, "http://app:81"), (405, None))
+        case.eventually(lambda: "console { event_origins }" in "".join(self.server.lines),
+                        TIMEOUT_S, 0.1)
+
+
+class LimitsTest(Http, sql.SqlCase):
+    memory = "256m"
 
     def test_a_temporary_failure_lets_an_event_source_reconnect(self):
         with raw.Client(self.server.port) as client:

@@ -261,6 +261,7 @@ struct server_settings {
     bool http_is_default; /* nobody named the address: when it is taken, there is no console */
     bool console_is_read_only;
     struct slice console_networks; /* trusted without a login, with commas between; null: none */
+    struct slice event_origins;    /* as in struct admin_options */
     bool http_has_kafka_names;     /* a client certificate names the same user as at a Kafka port */
     bool monitoring_asks_login;
     bool monitoring_verifies;        /* https is for clients with a certificate */

@@ -32,23 +32,40 @@ static enum err add_network(const struct conf_value *value, struct text *out, st
 }
 
 /* Appends an origin in the form in which browsers send it. */
-static enum err add_origin(const struct conf_value *value, struct text *out, struct diag *diag)
+static bool add_named_origin(const struct conf_value *value, struct text *out)
 {
     struct slice text = value->type == CONF_STRING ? value->text : SLICE_LITERAL("");
     struct http_url url;
-    text_add_text(out, out->size > 0 ? "," : "");
-    if (slice_equal_text(text, "*")) {
-        text_add(out, text);
-        return ERR_OK;
-    }
     if (memchr(text.data, ',', text.size) || memchr(text.data, '*', text.size) ||
         !http_url_parse(text, &url) || url.path.size > 1)
+        return false;
+    text_add_text(out, out->size > 0 ? "," : "");
+    text_add_text(out, url.is_secure ? "https://" : "http://");
+    http_url_add_host(&url, out);
+    return true;
+}
+
+static enum err add_origin(const struct conf_value *value, struct text *out, struct diag *diag)
+{
+    if (value->type == CONF_STRING && slice_equal_text(value->text, "*"))
+        text_add_text(out, out->size > 0 ? ",*" : "*");
+    else if (!add_named_origin(value, out))
         return conf_complain(diag, &value->place,
                              "'allowed_origins' must list origins such as "
                              "\"https://example.com:8443\", or \"*\" for all");
-    text_add_text(out, url.is_secure ? "https://" : "http://");
-    http_url_add_host(&url, out);
     return ERR_OK;
+}
+
+/* With "*", every site that a local user visits could read the records of a server without logins.
+ */
+static enum err add_event_origin(const struct conf_value *value, struct text *out,
+                                 struct diag *diag)
+{
+    if (add_named_origin(value, out))
+        return ERR_OK;
+    return conf_complain(diag, &value->place,
+                         "'event_origins' must list origins such as "
+                         "\"https://example.com:8443\", without wildcards");
 }
 
 static enum err read_list(const struct conf_value *value, const struct flag *flag,
@@ -142,6 +159,7 @@ enum err server_settings_console(struct server_settings *settings, const struct 
     const struct flag console[] = {
         {"read_only", .out = &settings->console_is_read_only},
         {"trusted_networks", .out_list = &settings->console_networks, .add = add_network},
+        {"event_origins", .out_list = &settings->event_origins, .add = add_event_origin},
         {.name = NULL}};
     const struct flag monitoring[] = {
         {"login", .out = &settings->monitoring_asks_login},

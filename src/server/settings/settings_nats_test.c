@@ -294,6 +294,7 @@ static void test_a_cluster_block_without_routes(void **state)
     assert_refused(SEED ", bogus: 1, seed: true }", "has no field 'bogus'");
     assert_refused("cluster { name: k, seed: true }", "it has no port");
     assert_refused("monitoring { allowed_origins: \"https://a/b\" }", "must list origins");
+    assert_refused("console { event_origins: \"*\" }", "without wildcards");
 }
 
 static void test_jetstream(void **state)

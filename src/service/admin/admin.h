@@ -27,7 +27,7 @@ enum admin_rule {
     ADMIN_LOCAL = 4,   /* a caller without a login must be on this machine or a trusted network */
     ADMIN_OPEN = 8,    /* open to all clients; a page that is neither open nor known is refused */
     ADMIN_SHARED = 16, /* web pages of the allowed origins may read it */
-    ADMIN_EVENTS = 32, /* it sends server-sent events */
+    ADMIN_EVENTS = 32, /* it sends server-sent events, which pages of the event origins may read */
 };
 
 /* What requests to a page do, for the audit log: of answers with status 2xx it tells that something
@@ -74,6 +74,7 @@ struct admin_options {
     int64_t session_ms;            /* lifetime of a login session */
     struct slice trusted_networks; /* for ADMIN_LOCAL: "10.0.0.0/8,fd00::/8"; null: none */
     struct slice allowed_origins; /* for ADMIN_SHARED: "https://a,http://b:81" or "*"; null: none */
+    struct slice event_origins;   /* the same for ADMIN_EVENTS */
 };
 
 NODISCARD enum err admin_open(const struct admin_options *options, struct admin **out);

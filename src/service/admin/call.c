@@ -158,7 +158,7 @@ bool admin_call_preflight(const struct admin_call *call)
         return false;
     const struct admin_http_head head = {
         .status = 200,
-        .fields = "Access-Control-Allow-Headers: Authorization, Content-Type\r\n"
+        .fields = "Access-Control-Allow-Headers: Authorization, Content-Type, Last-Event-ID\r\n"
                   "Access-Control-Max-Age: 600\r\n",
         .allowed_origin = admin_origin_share(call)};
     if (!head.allowed_origin.data)
@@ -243,7 +243,9 @@ void admin_begin(struct admin_call *call, const struct admin_http_head *head)
         return;
     call->is_chunked = !call->request.is_old;
     call->request.keep_alive &= call->is_chunked;
-    (void)write_head(call->conn->conn, head,
+    struct admin_http_head own = *head;
+    own.allowed_origin = admin_origin_share(call);
+    (void)write_head(call->conn->conn, &own,
                      call->is_chunked ? ADMIN_HTTP_CHUNKS : ADMIN_HTTP_TO_END, keeps_alive(call));
 }
 

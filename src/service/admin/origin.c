@@ -30,10 +30,13 @@ bool admin_origin_is_same(const struct admin_http_request *request)
 struct slice admin_origin_share(const struct admin_call *call)
 {
     struct admin *admin = call->admin;
-    if (!admin || !call->page || !(call->page->rules & ADMIN_SHARED))
+    unsigned rule = call->page ? call->page->rules & (ADMIN_SHARED | ADMIN_EVENTS) : 0;
+    if (!admin || !rule)
         return SLICE_NULL;
+    bool has_events = rule & ADMIN_EVENTS;
+    struct slice rest = has_events ? admin->options.event_origins : admin->options.allowed_origins;
     struct slice origin = admin_http_field(&call->request, "origin");
-    for (struct slice rest = admin->options.allowed_origins; rest.size > 0;) {
+    while (rest.size > 0) {
         const uint8_t *comma = memchr(rest.data, ',', rest.size);
         struct slice item = slice_make(rest.data, comma ? (size_t)(comma - rest.data) : rest.size);
         if (slice_equal_text(item, "*"))
@@ -44,12 +47,13 @@ struct slice admin_origin_share(const struct admin_call *call)
         size_t skipped = item.size + (comma != NULL);
         rest = slice_make(rest.data + skipped, rest.size - skipped);
     }
-    if (origin.data && !admin->has_warned_of_origin && !admin_origin_is_same(&call->request)) {
-        admin->has_warned_of_origin = true;
+    if (origin.data && !(admin->warned_rules & rule) && !admin_origin_is_same(&call->request)) {
+        admin->warned_rules |= rule;
         log_warn(core_logger(reactor_core(admin->options.reactor, 0)), "http",
                  "a web page of another origin has requested %s, and the browser withholds the "
-                 "response; if that page is yours, list it in monitoring { allowed_origins }",
-                 call->page->path);
+                 "response; if that page is yours, list it in %s",
+                 call->page->path,
+                 has_events ? "console { event_origins }" : "monitoring { allowed_origins }");
     }
     return SLICE_NULL;
 }

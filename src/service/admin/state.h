@@ -14,7 +14,7 @@ struct admin {
     struct map sessions; /* by token */
     struct list session_list;
     struct security_tls *tls; /* NULL without TLS */
-    bool has_warned_of_origin;
+    unsigned warned_rules;    /* the rules for which a refused origin has been logged */
 };
 
 struct admin_conn {
@@ -82,7 +82,7 @@ void admin_session_close(struct admin *admin);
 /* Returns false for a browser's cross-origin request, which must not change anything. */
 bool admin_origin_is_same(const struct admin_http_request *request);
 /* Returns the value of Access-Control-Allow-Origin for the response, or a null slice. The first
- * refusal is logged. */
+ * refusal for each setting is logged. */
 struct slice admin_origin_share(const struct admin_call *call);
 /* Returns true if the client is on this machine or in one of the networks, and the Host header is
  * one that DNS rebinding cannot produce. */
