@@ -170,6 +170,18 @@ class RoutesTest(Http, sql.SqlCase):
         self.assertEqual(self.rows(f'SELECT _timestamp, _headers FROM "{topic}" WHERE _offset = 0'),
                          [{"_timestamp": 1770318882500, "_headers": '{"h":"1","none":null}'}])
 
+    def test_an_unsupported_route_names_the_supported_ones(self):
+        status, (error,) = self.send(f"/v3/clusters/c/topics/{self.topic()}/records:batch",
+                                     {"entries": []})
+        self.assertEqual((status, error["error_code"]), (404, 404))
+        self.assertRegex(error["message"], "not supported.*/v3/clusters/ID/topics/TOPIC/records")
+
+    def test_json_keys_keep_their_spelling(self):
+        topic, keys = self.topic(), [b'"\\u00e9"', '"é"'.encode(), b"1.0", b"1.00"]
+        body = b'{"records": [%s]}' % b",".join(b'{"key": %s}' % key for key in keys)
+        self.assertEqual(self.send(f"/topics/{topic}", body, JSON)[0], 200)
+        self.assertEqual(self.stored(topic), {(0, i): (key, None) for i, key in enumerate(keys)})
+
     def test_events_of_a_topic_resume_after_their_id(self):
         topic = self.topic(2)
         self.v2(topic, [{"value": {"n": 1}}])

@@ -11,7 +11,9 @@
 #define V2_TYPE "application/vnd.kafka.v2+json"
 #define V3_TYPE "application/json"
 
-#define NO_ROUTE     "Only the routes that produce records are supported."
+#define NO_ROUTE                                                                                   \
+    "This route is not supported. To produce one or more records, send a POST request to "         \
+    "/topics/TOPIC, /topics/TOPIC/partitions/N or /v3/clusters/ID/topics/TOPIC/records."
 #define NO_PARTITION "The topic has no such partition."
 
 /* The memory of a record's part of the response, apart from the topic's name. */
