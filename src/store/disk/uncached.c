@@ -96,7 +96,7 @@ static enum err write_uncached(struct uncached *self, uint32_t to)
         ssize_t done = write_timed(self, &part);
         if (done == -EINTR)
             continue;
-        if (done < 0 && done != -EINVAL)
+        if (done < 0 && done != -EINVAL && done != -EOPNOTSUPP)
             return err_from_errno((int)-done);
         self->begin += done > 0 ? (uint32_t)done : 0;
         /* other sizes are asked for here, or it was short: the other way does it or tells why not

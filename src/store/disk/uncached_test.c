@@ -175,6 +175,16 @@ static void test_refused(void **state)
     os_fake_fault_clear(place->fake);
 }
 
+static void test_unsupported(void **state)
+{
+    struct place *place = *state;
+    struct os_fake_fault fault = {.kind = OS_FAKE_WRITE, .count = 1, .error = EOPNOTSUPP};
+    os_fake_fault_add(place->fake, &fault);
+    assert_int_equal(run_write(place, 0, 5 * BLOCK_SIZE, 999), ERR_OK);
+    os_fake_fault_clear(place->fake);
+    check_file(place, 0, 5 * BLOCK_SIZE);
+}
+
 static void test_short(void **state)
 {
     struct place *place = *state;
@@ -213,6 +223,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_whole_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_runs_meet, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unsupported, setup, teardown),
         cmocka_unit_test_setup_teardown(test_short, setup, teardown),
         cmocka_unit_test_setup_teardown(test_errors, setup, teardown),
     };
