@@ -516,7 +516,8 @@ paths:
         '200':
           description: >-
             The schema describes the data of each event, which is a row of SUBSCRIBE. An id follows
-            each group of rows. A stream that fails ends with an event of the type `error`. With
+            each group of rows, for an EventSource in an event of the type `progress`.
+            A stream that fails ends with an event of the type `error`. With
             `Accept: text/event-stream`, a temporary failure at the start is also such an event.
           content:
             text/event-stream:

@@ -70,9 +70,7 @@ def until_id(events, count):
     """Returns the next rows, and the id that follows them."""
     rows = []
     for event in events:
-        rows += [event["data"]] if "data" in event else []
-        # Some clients ignore the id of an event without data.
-        assert "data" in event or (event["event"] == "progress" and "data:" in event), event
+        rows += [event["data"]] if "data" in event and event.get("event") != "progress" else []
         if "id" in event and len(rows) >= count:
             return rows, event["id"]
     raise AssertionError(f"The stream has ended after {rows}.")
@@ -186,7 +184,10 @@ class RoutesTest(Http, sql.SqlCase):
         topic = self.topic(2)
         self.v2(topic, [{"value": {"n": 1}}])
         new = self.follow(f"/api/v1/events?topic={topic}")
-        self.assertEqual(until_id(new, 0)[0], [])
+        self.assertEqual(next(new).keys(), {"id"})
+        # Some browsers ignore the id of an event without data.
+        browser = self.follow(f"/api/v1/events?topic={topic}", EVENT_SOURCE)
+        self.assertEqual(next(browser).keys(), {"event", "data", "id"})
         path = f"/api/v1/events?topic={topic}&from=start&where={urllib.parse.quote('n <> 3')}"
         rows, position = until_id(self.follow(path), 1)
         self.assertEqual([row["n"] for row in rows], [1])

@@ -63,28 +63,23 @@ const char *admin_events_statement(const struct admin_http_request *request, str
     return is_malformed ? "A percent sign must be followed by two hexadecimal digits." : NULL;
 }
 
-void admin_events_add(struct text *out, struct slice lines)
+void admin_events_add(struct text *out, struct slice lines, bool is_event_source)
 {
-    bool has_row = false; /* whose event has not ended */
     for (struct slice line, position; http_head_cut(&lines, "\n", &line);) {
         if (slice_has_prefix_text(line, PROGRESS)) {
             line = slice_make(line.data + strlen(PROGRESS), line.size - strlen(PROGRESS));
             bool is_quoted = http_head_cut(&line, "\"", &position);
             CHECK(is_quoted);
-            /* Some clients ignore an id without data. A named event does not reach onmessage. */
-            text_add_text(out, has_row ? "id: " : "event: progress\ndata:\nid: ");
+            /* Some browsers ignore an id without data, and a named event does not reach their
+             * onmessage. Other readers may take every line of data for a row. */
+            text_add_text(out, is_event_source ? "event: progress\ndata: {}\nid: " : "id: ");
             text_add(out, position);
-            text_add_text(out, "\n\n");
-            has_row = false;
         } else {
             bool is_error = slice_has_prefix_text(line, "{\"@error\":");
-            text_add_text(out, has_row ? "\n" : "");
             text_add_text(out, is_error ? "event: error\ndata: " : "data: ");
             text_add(out, line);
-            text_add_text(out, "\n");
-            has_row = true;
         }
+        text_add_text(out, "\n\n");
     }
-    text_add_text(out, has_row ? "\n" : "");
     CHECK(lines.size == 0);
 }

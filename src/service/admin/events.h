@@ -11,4 +11,4 @@
 /* Appends the SUBSCRIBE statement that serves the request. Returns an error message, or NULL. */
 const char *admin_events_statement(const struct admin_http_request *request, struct text *out);
 /* Appends an event for each of these whole lines of the statement's JSON output. */
-void admin_events_add(struct text *out, struct slice lines);
+void admin_events_add(struct text *out, struct slice lines, bool is_event_source);

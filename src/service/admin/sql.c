@@ -75,7 +75,7 @@ static bool write_rows(const struct running_query *running_query, struct slice r
     struct text events = {0};
     if (!running_query->has_events)
         return admin_write(running_query->call, rows);
-    admin_events_add(&events, rows);
+    admin_events_add(&events, rows, admin_is_event_source(running_query->call));
     bool is_written = !events.failed && admin_write(running_query->call, text_slice(&events));
     text_deinit(&events);
     return is_written;
