@@ -3,7 +3,6 @@
 #include "cli/doctor.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "cli/client/advice.h"
 #include "cli/client/conn.h"
@@ -17,9 +16,9 @@
 #include "cli/damage.h"
 #include "cli/join_plan.h"
 #include "cli/mask.h"
+#include "cli/query.h"
 #include "cli/replicas.h"
 #include "cli/term/doc.h"
-#include "cli/term/escape.h"
 #include "cli/txn.h"
 #include "lib/base/duration.h"
 #include "lib/json/json.h"
@@ -491,6 +490,16 @@ static void check_bucket(struct checkup *c)
                NULL);
 }
 
+static void check_queries(struct checkup *c)
+{
+    struct cli *cli = c->cli;
+    if (c->lacks_quorum || c->lacks_http || !cli_profiles_address(cli, CLI_FLAG_HTTP, "LEAT_HTTP"))
+        return;
+    for (const struct json_node *each = cli_query_warnings(cli); each; each = each->next)
+        report(c, CLI_ADVICE_WARNING, cli_words(cli, "query %s", cli_string(cli, each->text)),
+               NULL);
+}
+
 static void report_no_quorum(struct checkup *c)
 {
     c->lacks_quorum = true;
@@ -598,46 +607,13 @@ static void check_local_topics(struct checkup *c)
                "not see them");
 }
 
-/* What a server says must not steer the terminal. */
-static const char *shown(struct cli *cli, struct slice words)
-{
-    struct text out;
-    text_init(&out);
-    if (cli->out_is_terminal)
-        cli_escape_add(&out, words, CLI_ESCAPE_WORD);
-    else
-        text_add(&out, words);
-    const char *copy = cli_string(cli, text_slice(&out));
-    text_deinit(&out);
-    return copy;
-}
-
-static void print_text(struct checkup *c)
-{
-    static const char *const colours[] = {"\033[32m", "\033[33m", "\033[31m"};
-    struct cli *cli = c->cli;
-    for (const struct cli_doc *row = c->list->first; row; row = row->next) {
-        const char *result = cli_string(cli, row->first->text);
-        int level = strcmp(result, "ok") == 0 ? 0 : strcmp(result, "warning") == 0 ? 1 : 2;
-        printf("%s%-8s%s %s.\n", cli->out_colour ? colours[level] : "", result,
-               cli->out_colour ? "\033[0m" : "", shown(cli, row->first->next->text));
-        if (row->first->next->next->text.data)
-            printf("%-8s Next: %s.\n", "", shown(cli, row->first->next->next->text));
-    }
-    if (c->problems == 0 && c->warnings == 0)
-        puts("\nNo problems found.");
-    else
-        printf("\n%zu problem%s, %zu warning%s.\n", c->problems, c->problems == 1 ? "" : "s",
-               c->warnings, c->warnings == 1 ? "" : "s");
-}
-
 enum cli_exit cli_doctor_run(struct cli *cli)
 {
     struct checkup c = {.cli = cli, .list = cli_doc_list(cli)};
     enum cli_exit result = cli_cluster_open(cli);
     check_voters(&c); /* a node without controllers may not serve Kafka clients */
     if (result && c.problems + c.warnings > 0 && cli->format == CLI_FORMAT_TEXT)
-        print_text(&c);
+        cli_doctor_print(cli, c.list, c.problems, c.warnings);
     if (result)
         return result;
     if (!cli_ask_parse_address(slice_text(cli->cluster->bootstrap_name), "9092", &cli->arena,
@@ -667,10 +643,11 @@ enum cli_exit cli_doctor_run(struct cli *cli)
     check_transactions(&c);
     check_masks(&c);
     check_bucket(&c);
+    check_queries(&c);
     check_local_topics(&c);
     check_nats(&c);
     if (cli->format == CLI_FORMAT_TEXT || cli->format == CLI_FORMAT_WIDE)
-        print_text(&c);
+        cli_doctor_print(cli, c.list, c.problems, c.warnings);
     else
         result = cli_doc_print(cli, c.list);
     return result ? result : c.problems > 0 ? CLI_FAILED : CLI_OK;

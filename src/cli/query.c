@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "cli/client/http.h"
 #include "cli/sql.h"
 #include "cli/term/doc.h"
 #include "lib/base/date.h"
@@ -55,15 +56,16 @@ static const char *text_of(struct cli *cli, const struct json_node *query, const
     return cli_string(cli, json_get_string(query, column));
 }
 
-/* Returns the first source; the others are its siblings. */
-static const struct json_node *sources_of(struct cli *cli, const struct json_node *query)
+/* Returns the first element of a column that is an array; the others are its siblings. */
+static const struct json_node *list_of(struct cli *cli, const struct json_node *row,
+                                       const char *column)
 {
-    const struct json_node *sources = json_get(query, "sources");
+    const struct json_node *list = json_get(row, column);
     struct json_node *parsed;
-    if (json_is(sources, JSON_STRING) &&
-        json_parse(sources->text, JSON_TREE_UNIQUE, &cli->arena, &parsed) == ERR_OK)
-        sources = parsed;
-    return sources ? sources->first : NULL;
+    if (json_is(list, JSON_STRING) &&
+        json_parse(list->text, JSON_TREE_UNIQUE, &cli->arena, &parsed) == ERR_OK)
+        list = parsed;
+    return list ? list->first : NULL;
 }
 
 static enum cli_exit query_find(struct cli *cli, const struct json_node **out)
@@ -97,7 +99,7 @@ static void columns_add(struct cli *cli, struct cli_doc *row, const struct json_
         struct cli_doc *cell;
         if (COLUMNS[i].kind == CLI_DOC_LIST) {
             cell = cli_doc_add_list(cli, row, name);
-            for (const struct json_node *at = sources_of(cli, query); at; at = at->next)
+            for (const struct json_node *at = list_of(cli, query, name); at; at = at->next)
                 cli_doc_push_text(cli, cell, at->text);
         } else if (COLUMNS[i].kind != CLI_DOC_TEXT && fabs(number) < (double)INT64_MAX) {
             cell = cli_doc_add(cli, row, name, COLUMNS[i].kind, (int64_t)number);
@@ -189,7 +191,7 @@ static struct answer explain(struct cli *cli, const struct json_node *query)
     int64_t lag = json_get_int(query, "lag");
     int64_t rejected = json_get_int(query, "dead_letters") + json_get_int(query, "skipped");
     double rate = json_to_double(json_get(query, "out_rate"));
-    const struct json_node *source = sources_of(cli, query);
+    const struct json_node *source = list_of(cli, query, "sources");
     if (strcmp(text_of(cli, query, "state"), "running") != 0)
         return explain_state(cli, query);
     if (*text_of(cli, query, "reason"))
@@ -248,6 +250,20 @@ enum cli_exit cli_query_why(struct cli *cli)
     }
     result = cli_doc_print(cli, doc);
     return result ? result : answer.is_stuck ? CLI_FAILED : CLI_OK;
+}
+
+const struct json_node *cli_query_warnings(struct cli *cli)
+{
+    const struct slice request = SLICE_LITERAL(
+        "{\"sql\":\"SELECT json_group_array(name || ': ' || rtrim(reason, '.')) AS warnings "
+        "FROM sys.queries WHERE state = 'running' AND reason <> ''\"}");
+    struct cli_http http;
+    struct slice body;
+    struct json_node *row;
+    if (cli_http_init(cli, &http) || cli_http_call(&http, "POST /api/v1/sql", request, &body) ||
+        http.status != 200 || json_parse(body, JSON_TREE_UNIQUE, &cli->arena, &row))
+        return NULL;
+    return list_of(cli, row, "warnings");
 }
 
 /* --- pause and resume ------------------------------------------------------------------------- */

@@ -6,17 +6,21 @@
 //
 //   {"version":1, "statement":"CREATE ...", "phase":"ready", "created":MS,
 //    "login":"kafka", "account":"$G", "user":"alice", "address":BASE64,
-//    "paused":true, "serial":N, "skips":N, "plan":BASE64, "partitions":N,
+//    "paused":true, "serial":N, "defaults":N, "skips":N, "plan":BASE64, "partitions":N,
 //    "revision":N, "generations":[N, ...],
 //    "target":TOPIC, "dead":TOPIC, "state":TOPIC, "by_key":TOPIC, "inputs":[TOPIC, ...],
 //    "schema":{"id":N, "type":"AVRO", "text":TEXT, "imports":[{"name":NAME, "text":TEXT,
 //              "direct":true}, ...]}}
 //   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
 //
+// "defaults" names the defaults of the options with which the query was created: 1 for those of
+// version 0.3, and 2 for those of 0.4, in which on_idle is 'wait'. These two versions do not write
+// it, but 0.3 writes no "serial" either, and no "frontier".
+//
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
 //   {"in":N, "out":N, "dead":N, "skipped":N, "skips":N, "frontier":N, "revision":BASE64,
-//    "topics":[UUID, ...]}
+//    "clocked":true, "topics":[UUID, ...]}
 #include "service/continuous/definition.h"
 
 #include <stdlib.h>
@@ -27,6 +31,8 @@
 #include "service/schemas/reader.h"
 
 #define VERSION          1
+#define DEFAULTS_OLD     1
+#define DEFAULTS         2
 #define ARENA_FIRST_SIZE 2048
 
 static const char *const phases[] = {"ready", "creating", "repairing", "dropping"};
@@ -94,6 +100,7 @@ void continuous_definition_encode(const struct continuous_definition *definition
     if (definition->statement.object != SYNTAX_SOURCE) {
         json_flag(w, "paused", definition->is_paused);
         json_int_nonzero(w, "serial", definition->serial);
+        json_int(w, "defaults", definition->has_old_defaults ? DEFAULTS_OLD : DEFAULTS);
         json_int(w, "skips", definition->skip_count);
         json_int_nonzero(w, "revision", definition->revision);
         if (definition->generation > 0) {
@@ -128,6 +135,7 @@ void continuous_definition_encode_progress(const struct continuous_progress *pro
     json_int(w, "skipped", progress->counts.skipped);
     json_int(w, "skips", progress->skip_count);
     json_int(w, "frontier", progress->frontier);
+    json_flag(w, "clocked", progress->is_clocked);
     if (progress->revision.size > 0)
         json_base64(w, "revision", progress->revision);
     json_array(w, "topics");
@@ -241,6 +249,8 @@ static enum err query_decode(const struct json_node *root, struct continuous_def
     out->is_paused = json_is(json_get(root, "paused"), JSON_TRUE);
     out->skip_count = json_get_int(root, "skips");
     out->serial = MIN(json_get_int(root, "serial"), INT64_MAX / 2);
+    int64_t defaults = json_get_int(root, "defaults");
+    out->has_old_defaults = defaults ? defaults == DEFAULTS_OLD : out->serial == 0;
     out->revision = MIN(json_get_int(root, "revision"), INT64_MAX / 2);
     out->partition_count = (int32_t)partition_count;
     out->inputs = arena_alloc_array(arena, inputs->count, sizeof(*out->inputs));
@@ -338,6 +348,8 @@ static enum err progress_decode(const struct json_node *root, size_t input_count
                                            .skip_count = json_get_int(root, "skips"),
                                            .frontier = json_get_int(root, "frontier")};
     struct uuid *id = progress.topic_ids;
+    progress.is_clocked =
+        !json_get(root, "frontier") || json_is(json_get(root, "clocked"), JSON_TRUE);
     if (!json_is(topics, JSON_ARRAY) || topics->count != input_count)
         return ERR_CORRUPT;
     for (const struct json_node *topic = topics->first; topic; topic = topic->next)

@@ -33,7 +33,8 @@ struct continuous_definition {
     /* The rest is for views and sinks. */
     bool is_paused;
     int64_t serial; /* greater than that of every earlier query; 0 if an old release stored it */
-    int64_t skip_count; /* how often a user has agreed to skip input that is lost */
+    bool has_old_defaults; /* version 0.3 has created the query; see continuous_step_on_idle() */
+    int64_t skip_count;    /* how often a user has agreed to skip input that is lost */
     /* The number of rebuilds. For the plan before each, the bits from 32 on have
      * operator_revise_time_id(), and the lower ones mark the tables without is_stored. */
     size_t generation;
@@ -72,6 +73,7 @@ struct continuous_progress {
     struct continuous_counts counts;
     int64_t skip_count;    /* the agreements to skip that it has used */
     int64_t frontier;      /* see frontier.c */
+    bool is_clocked;       /* version 0.4, whose default of on_idle is 'wait', has taken no step */
     struct slice revision; /* see revision.c; it is borrowed, and is not decoded */
     /* The topics to which the positions belong: the inputs, and then the by-key topic. */
     struct uuid topic_ids[OPERATOR_INPUTS_MAX + 1];

@@ -116,7 +116,7 @@ static void begin(struct continuous_task *task)
     task->is_file_old =
         now_ms - task->mark.time_ms > task->state.topic->config->delete_retention_ms / 2;
     task->restore_offset = task->mark.offset;
-    task->progress = (struct continuous_progress){0};
+    task->progress = (struct continuous_progress){.is_clocked = true};
     for (size_t i = 0; i < task->input_count; i++)
         task->progress.topic_ids[i] = task->inputs[i].stored->id;
     continuous_output_clear(task);
@@ -269,6 +269,7 @@ static enum err end(struct continuous_task *task)
     if (err)
         return continuous_step_fail(task, err);
     task->restore_offset = -1;
+    task->progress.is_clocked &= task->query->definition->has_old_defaults;
     continuous_step_note(task);
     return ERR_OK;
 }

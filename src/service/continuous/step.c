@@ -64,6 +64,17 @@ static bool read_cut(struct continuous_reads *reads, const struct operator_dead_
     return false;
 }
 
+/* A query of version 0.3 that has run under 0.4 may have been replaced there, or its users may have
+ * come to rely on the newer default. */
+enum operator_on_idle continuous_step_on_idle(const struct continuous_task *task)
+{
+    const struct continuous_definition *definition = task->query->definition;
+    const struct syntax_options *options = &definition->statement.options;
+    if (!definition->has_old_defaults || options->has_on_idle || options->advances_when_idle)
+        return OPERATOR_IDLE_WAIT;
+    return task->progress.is_clocked ? OPERATOR_IDLE_ADVANCE : OPERATOR_IDLE_UNKNOWN;
+}
+
 /* With on_error = 'pause', the records before a bad one are committed first. */
 enum err continuous_step_evaluate(struct continuous_task *task, struct continuous_reads *reads,
                                   const struct operator_revision *revision)
@@ -73,6 +84,7 @@ enum err continuous_step_evaluate(struct continuous_task *task, struct continuou
                                        .read_count = reads->count,
                                        .revision = revision,
                                        .may_skip = continuous_input_may_skip(task),
+                                       .on_idle = continuous_step_on_idle(task),
                                        .wall_ms = os->ops->wall_ms(os),
                                        .monotonic_ms = (int64_t)(task->look_ns / NS_PER_MS),
                                        .idle_from_ms = (int64_t)(task->idle_from_ns / NS_PER_MS)};

@@ -465,6 +465,14 @@ static enum continuous_stage step_end(struct continuous_task *task)
     return CONTINUOUS_STAGE_WAIT;
 }
 
+static void defaults_warn(const struct continuous_task *task)
+{
+    if (task->role != OPERATOR_SPLIT && operator_plan_summary(task->query->plan)->waits &&
+        continuous_step_on_idle(task) == OPERATOR_IDLE_UNKNOWN)
+        log_warn(core_logger(task->core), "continuous", "query %s: %s",
+                 (const char *)task->query->definition->statement.name.data, OPERATOR_IDLE_ADVICE);
+}
+
 /* Returns the stage that follows the successful work of the current one. */
 static enum continuous_stage stage_after(struct continuous_task *task)
 {
@@ -475,6 +483,7 @@ static enum continuous_stage stage_after(struct continuous_task *task)
         if (task->restore_offset >= 0)
             return CONTINUOUS_STAGE_RESTORE;
         continuous_task_note_progress(task);
+        defaults_warn(task);
         if (task->mark.offset > 0) /* it has run before */
             continuous_task_disturb(task);
         task->is_stepping = false;

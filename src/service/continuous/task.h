@@ -286,6 +286,8 @@ void continuous_parallel_wake(const struct continuous_task *task);
 /* --- restore.c and step.c: jobs --- */
 /* Opens the state file if necessary, and applies some of what it lacks. */
 NODISCARD enum err continuous_restore_run(struct continuous_task *task);
+/* Returns the default of on_idle, for a task that has restored its progress. */
+enum operator_on_idle continuous_step_on_idle(const struct continuous_task *task);
 NODISCARD enum err continuous_restore_remove_files(const struct continuous_query *query);
 /* Deletes the files of those queries of the cluster that are not in the catalogue. */
 NODISCARD enum err continuous_restore_sweep(const struct continuous *continuous);

@@ -360,6 +360,9 @@ static const char *warning_of(const struct operator_task *task, int64_t pending_
     if (watermark_ms >= SECONDS_LOW && watermark_ms <= task->step->wall_ms / 1000 + SECONDS_AHEAD)
         return "The watermark is in January 1970, so the times are probably seconds. Declare their "
                "column in CREATE SOURCE as TIMESTAMP FORMAT 'seconds', and create the query again.";
+    if (task->step->on_idle == OPERATOR_IDLE_UNKNOWN && task->plan->summary.waits &&
+        pending_ms != OPERATOR_NEVER && operator_progress_is_idle(task))
+        return OPERATOR_IDLE_ADVICE;
     return NULL;
 }
 

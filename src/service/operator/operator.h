@@ -51,6 +51,8 @@ struct slice operator_plan_saved(const struct operator_plan *plan);
 /* Errors: those of operator_plan_new(), and ERR_CORRUPT. */
 NODISCARD enum err operator_plan_load(struct slice saved, struct query_meter *meter,
                                       struct operator_plan **out, struct syntax_error *error);
+/* Returns true if the saved plan has version 1 and no inherited layout. */
+bool operator_plan_is_legacy(struct slice saved);
 /* Returns the members of the JSON values that the query writes, for struct query_declaration. */
 const struct query_fields *operator_plan_fields(const struct operator_plan *plan);
 /* Returns true if the plan can continue with the positions and the state of the earlier one. */
@@ -251,6 +253,16 @@ int64_t operator_revise_boundary(struct slice progress, struct slice earlier, si
 /* Returns 31 bits that are equal for plans whose watermarks are comparable, or 0 without one. */
 uint32_t operator_revise_time_id(const struct operator_plan *plan);
 
+/* The default of the option on_idle. WAIT leaves the choice to the statement. */
+enum operator_on_idle {
+    OPERATOR_IDLE_WAIT,
+    OPERATOR_IDLE_ADVANCE,
+    OPERATOR_IDLE_UNKNOWN, /* it waits, with a warning while that holds output back */
+};
+#define OPERATOR_IDLE_ADVICE                                                                       \
+    "Results wait for a later record, although version 0.3, which created the query, wrote them "  \
+    "by the clock. Choose with CREATE OR REPLACE and the option on_idle = 'advance' or 'wait'."
+
 /* A step may take only some of the records; operator_position() tells where to go on. It takes
  * records of streams only if every partition of every table has a read with is_at_end. */
 struct operator_step {
@@ -261,6 +273,7 @@ struct operator_step {
     int64_t monotonic_ms;                     /* measures idle time */
     int64_t idle_from_ms;                     /* no partition is idle before this monotonic time */
     bool may_skip;                            /* a user has resumed the query after a loss */
+    enum operator_on_idle on_idle;
 };
 
 struct query_value;

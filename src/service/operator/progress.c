@@ -289,14 +289,24 @@ static struct survey survey_take(const struct operator_task *task)
     return survey;
 }
 
+static bool follows_clock(const struct operator_task *task)
+{
+    return task->plan->statement.options.advances_when_idle ||
+           task->step->on_idle == OPERATOR_IDLE_ADVANCE;
+}
+
+bool operator_progress_is_idle(const struct operator_task *task)
+{
+    return survey_take(task).least_ms == OPERATOR_NEVER;
+}
+
 void operator_progress_advance(struct operator_task *task, int64_t pending_ms)
 {
     struct survey survey = survey_take(task);
     bool is_idle = survey.least_ms == OPERATOR_NEVER;
     int64_t watermark_ms = is_idle ? survey.greatest_ms : survey.least_ms;
     /* The clock moves the watermark only if something waits, so an idle query writes nothing. */
-    if (is_idle && task->plan->statement.options.advances_when_idle &&
-        watermark_ms != OPERATOR_NO_TIME &&
+    if (is_idle && follows_clock(task) && watermark_ms != OPERATOR_NO_TIME &&
         watermark_ms + (task->step->monotonic_ms - survey.arrival_ms) >= pending_ms)
         watermark_ms += task->step->monotonic_ms - survey.arrival_ms;
     const struct operator_revision *revision = task->step->revision;
@@ -313,7 +323,7 @@ int64_t operator_progress_due(const struct operator_task *task, int64_t pending_
 {
     struct survey survey = survey_take(task);
     if (survey.least_ms != OPERATOR_NEVER || pending_ms == OPERATOR_NEVER ||
-        survey.greatest_ms == OPERATOR_NO_TIME || !task->plan->statement.options.advances_when_idle)
+        survey.greatest_ms == OPERATOR_NO_TIME || !follows_clock(task))
         return survey.due_ms;
     return survey.arrival_ms + (pending_ms - survey.greatest_ms);
 }

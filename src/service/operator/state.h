@@ -402,6 +402,8 @@ void operator_progress_begin(struct operator_task *task);
 void operator_progress_wake(struct operator_task *task);
 /* Moves the watermark after the input of a step. */
 void operator_progress_advance(struct operator_task *task, int64_t pending_ms);
+/* Returns true if all partitions of the streams are idle. */
+bool operator_progress_is_idle(const struct operator_task *task);
 int64_t operator_progress_due(const struct operator_task *task, int64_t pending_ms);
 /* The time of the oldest rows that open windows contain. */
 int64_t operator_progress_open_from(const struct operator_task *task);
