@@ -271,7 +271,7 @@ run_downgrade_test() {
     build dev leatd leat
     export LEATD="$root/build/dev/leatd" LEAT="$root/build/dev/leat" PYTHONPATH="$root/test"
     downgrade_to 1f8cfcc7 upgrade/downgrade.py DowngradeTest
-    downgrade_to f0a057f6 upgrade/downgrade.py MqttTest TieringTest
+    downgrade_to f0a057f6 upgrade/downgrade.py MqttTest QueriesTest TieringTest
     downgrade_to 1ba827e1 upgrade/reverted.py
 }
 

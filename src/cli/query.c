@@ -11,7 +11,8 @@
 #include "lib/base/date.h"
 #include "lib/base/nearest.h"
 
-/* The columns of sys.queries, and how they are printed. */
+/* The columns of sys.queries, and how they are printed. Scripts count the columns of the CSV
+ * output, so a new one goes at the end. */
 static const struct {
     const char *name;
     enum cli_doc_kind kind;
@@ -41,6 +42,7 @@ static const struct {
     {"creator", CLI_DOC_TEXT, false},
     {"created", CLI_DOC_TIME, false},
     {"statement", CLI_DOC_TEXT, false},
+    {"min_version", CLI_DOC_TEXT, false},
 };
 
 /* The diagnosis of leat query why. */

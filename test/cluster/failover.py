@@ -483,6 +483,25 @@ class FailoverTest(QueryCase):
             {"name": None, "topic_id": self.controller.ids["__queries"]}])
         self.assertNotIn("__queries", self.controller.ids)
 
+    def test_an_unreadable_definition_pauses_only_its_query(self):
+        first, second = self.run_members(self.member(7), self.member(8))
+        self.write(first)
+        for name in "kept", "later":
+            self.rows(first, f"CREATE MATERIALIZED VIEW {name} AS {SUMS}")
+        self.status(first, "later", records_in=self.count)
+        value = self.rows(first, "SELECT CAST(_value AS TEXT) AS v FROM __queries "
+                                 "WHERE _key = 'qlater' ORDER BY _offset")[-1]["v"]
+        producer = confluent_kafka.Producer(case.connect(first.address))
+        producer.produce("__queries", value.replace(" AS ", " WITH (next = 1) AS ", 1), "qlater")
+        self.assertEqual(producer.flush(WAIT_S), 0)
+        for member in first, second:
+            self.assertIn("cannot read", self.status(member, "later", state="paused")["reason"])
+        self.write(first)
+        self.status(second, "kept", state="running", records_in=self.count)
+        self.rows(second, "DROP MATERIALIZED VIEW later")
+        self.assertNotIn("later", self.controller.ids)
+        self.assertEqual(sum(name.startswith(STATE) for name in self.controller.ids), 1)
+
     def test_definitions_are_not_stored_in_a_topic_that_a_client_has_created(self):
         member, = self.run_members(self.member(7))
         client = api.Client(member.port)

@@ -18,6 +18,7 @@ import urllib.request
 import confluent_kafka
 from confluent_kafka import admin
 
+from lib import batch
 from lib import case
 from lib import exposition
 from lib import jetstream
@@ -120,6 +121,60 @@ class UnusedTest(ContinuousCase):
         self.assertTrue(self.rows("EXPLAIN CREATE MATERIALIZED VIEW v AS SELECT a FROM t"))
         self.assertEqual(self.topics(), {"t"})
         self.assertFalse((self.server.data / "continuous").exists())
+
+
+class VersionsTest(ContinuousCase):
+    COUNT = "SELECT count(*) AS n FROM t"
+
+    def rewrite(self, *pairs):
+        """Replaces text of the same length in the stored definitions, as a later release would."""
+        self.assertEqual(self.server.stop(), 0)
+        path, = (each for each in self.server.data.glob("logs/*/*.log")
+                 if b'"statement"' in each.read_bytes())
+        data = b""
+        for each in batch.split(path.read_bytes()):
+            tail = each.data[21:]
+            for old, new in pairs:
+                tail = tail.replace(old, new)
+            data += each.data[:17] + struct.pack(">I", batch.crc32c(tail)) + tail
+        path.write_bytes(data)
+        self.server.start()
+
+    def test_an_unreadable_definition_pauses_only_its_query(self):
+        for name in "t", "u":
+            self.make_topic(name=name)
+            self.write(name, [{"a": 1}])
+        self.rows(f"CREATE MATERIALIZED VIEW kept AS {self.COUNT}")
+        self.rows(f"CREATE MATERIALIZED VIEW option WITH (on_idle = 'wait', parallelism = 2) "
+                  f"AS {self.COUNT}")
+        self.rows(f"CREATE MATERIALIZED VIEW opaque AS {self.COUNT}")
+        self.rows("CREATE SOURCE u (a DATE)")
+        self.until("option", records_in=1)
+        self.assertEqual(
+            self.rows("SELECT name, min_version FROM sys.queries UNION ALL "
+                      "SELECT name, min_version FROM sys.sources"),
+            [{"name": name, "min_version": version} for name, version in (
+                ("kept", "0.3"), ("option", "0.4"), ("opaque", "0.3"), ("u", "0.4"))])
+        self.rewrite((b"on_idle", b"on_next"), (b"a DATE", b"a NEXT"), (b"VIEW opaque", b'"' * 11))
+        self.write("t", [{"a": 2}])
+        self.until("kept", state="running", records_in=2)
+        for name in "option", "opaque":
+            status = self.until(name, state="paused", min_version=None)
+            self.assertIn("cannot read", status["reason"])
+            for statement in (f"ALTER MATERIALIZED VIEW {name} RESUME",
+                              f"CREATE OR REPLACE MATERIALIZED VIEW {name} AS {self.COUNT}"):
+                self.refused(statement, 400, "can only be dropped")
+            self.rows(f"DROP MATERIALIZED VIEW {name}")
+        self.assertEqual(self.topics() & {"option", "opaque"}, {"opaque"})
+        self.assertEqual(len(list(self.server.data.glob("continuous/*.db"))), 2)
+        self.assertTrue(self.sql("CREATE MATERIALIZED VIEW v AS SELECT a FROM u").error)
+        self.rows("DROP SOURCE u")
+        self.assertEqual(self.rows("SELECT a FROM u"), [{"a": 1}])
+        # Version 0.3 trusts only the definitions after the last record that it cannot parse.
+        self.assertEqual(self.rows("SELECT _key FROM __queries ORDER BY _offset DESC LIMIT 2"),
+                         [{"_key": "qkept"}, {"_key": "su"}])
+        self.server.restart(kill=True)
+        self.until("kept", state="running", records_in=2)
 
 
 class QueriesTest(ContinuousCase):

@@ -7,12 +7,14 @@ import unittest
 import unittest.mock
 
 from lib import bucket
+from lib import case
 from lib import command
 from lib import leatd
 from lib import tiered
 from mqtt import contexts
 from mqtt import device
 from seams import encrypted
+from upgrade import views
 
 
 class RefusalCase(encrypted.EncryptedCase):
@@ -86,6 +88,62 @@ class TieringTest(RefusalCase):
         with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
             server.start()
         plain.check()
+
+
+class QueriesTest(unittest.TestCase):
+    COUNT = "SELECT shop, count(*) AS n FROM orders GROUP BY shop"
+    SUMS = "SELECT shop, count(*) AS n, sum(id) AS total FROM orders GROUP BY shop"
+    NEWER = {
+        "option": f"WITH (on_idle = 'advance') AS {COUNT}",
+        "zone": f"WITH (time_zone = 'Europe/Berlin') AS {COUNT}",
+        "typed": "AS SELECT id::DECIMAL(9, 2) AS exact FROM orders",
+        "months": "AS SELECT _timestamp + INTERVAL '1' MONTH AS due FROM orders",
+        "chained": "AS SELECT shop, median(id) AS middle FROM orders GROUP BY shop",
+    }
+
+    def setUp(self):
+        self.server = self.enterContext(contextlib.closing(views.Server()))
+        self.start_released().leat("topic", "create", "orders", "other", "-p", "1")
+        self.server.leat("produce", "orders", views.order(0))
+        for name, select in ("first", self.COUNT), ("fewer", self.SUMS), ("back", self.COUNT):
+            self.server.sql(f"CREATE MATERIALIZED VIEW {name} AS {select}")
+        self.server.restart()
+
+    def start_released(self):
+        with unittest.mock.patch.object(leatd, "BINARY", os.environ["LEAT_RELEASED"]):
+            return self.server.start()
+
+    def newer(self, table):
+        return {name for name, in self.server.sql(
+            f"SELECT name FROM sys.{table} WHERE min_version IS NOT '0.3'")}
+
+    def assert_continued(self, *names):
+        self.server.kill()
+        self.start_released().leat("produce", "orders", views.order(3))
+        case.eventually_equal(
+            lambda: self.server.sql("SELECT name, state, records_in FROM sys.queries ORDER BY 1"),
+            [[name, "running", 2] for name in names], 30 * case.SLOWER, 0.05)
+        for name in names:
+            self.assertEqual(self.server.sql(f"SELECT n FROM {name}"), [[2]])
+
+    def test_the_other_queries_run_when_the_newer_ones_are_dropped(self):
+        sql = self.server.sql
+        sql(f"CREATE MATERIALIZED VIEW later AS {self.COUNT}")
+        sql(f"CREATE OR REPLACE MATERIALIZED VIEW fewer AS {self.COUNT}")
+        sql("CREATE SOURCE other (day DATE)")
+        for name, rest in self.NEWER.items():
+            sql(f"CREATE MATERIALIZED VIEW {name} {rest}")
+        self.assertEqual(self.newer("queries"), {"fewer", *self.NEWER})
+        self.assertEqual(self.newer("sources"), {"other"})
+        for name in self.newer("queries"):
+            sql(f"DROP MATERIALIZED VIEW {name}")
+        sql("DROP SOURCE other")
+        self.assert_continued("back", "first", "later")
+
+    def test_a_newer_option_is_removed_again(self):
+        self.server.sql(f"CREATE OR REPLACE MATERIALIZED VIEW back {self.NEWER['option']}")
+        self.server.sql(f"CREATE OR REPLACE MATERIALIZED VIEW back AS {self.COUNT}")
+        self.assert_continued("back", "fewer", "first")
 
 
 class MqttTest(contexts.StateCase):

@@ -246,6 +246,9 @@ static enum err check_existence(struct continuous_change *change)
         return refuse(change, false, "is being dropped");
     if (creates && !statement->or_replace)
         return refuse(change, statement->if_not_exists, "already exists");
+    if (definition->is_unreadable && statement->verb != SYNTAX_DROP)
+        return refuse(change, false,
+                      "can only be dropped, because this version cannot read its definition");
     return statement->object == SYNTAX_SOURCE ? ERR_OK : authorize_existing(change);
 }
 
@@ -279,6 +282,29 @@ static const struct continuous_definition *reader_of(struct continuous *continuo
     return NULL;
 }
 
+/* Gives the draft a readable statement, of which dropping needs only the name and the number of
+ * tasks. Topics that the record does not identify are left alone. */
+static enum err prepare_unreadable(struct continuous_change *change)
+{
+    struct continuous_definition *draft = &change->draft;
+    if (!draft->state.stored.data) {
+        diag_set(&change->result.message, "Its topics are not known, and remain.");
+        change->is_removing = true;
+        return ERR_OK;
+    }
+    const struct broker_topic *state =
+        broker_topic_find_id(change->continuous->core, BROKER_SCOPE_CLUSTER, &draft->state.id);
+    uint32_t count = state ? state->partition_count / (draft->by_key.stored.data ? 2 : 1) : 1;
+    bool is_view = draft->statement.object == SYNTAX_VIEW;
+    text_clear(&change->value);
+    text_add_format(&change->value, "CREATE %s \"%s\"%s WITH (parallelism = %u) AS SELECT 1",
+                    is_view ? "MATERIALIZED VIEW" : "SINK",
+                    (const char *)draft->statement.name.data, is_view ? "" : " INTO unknown",
+                    MAX(MIN(count, (uint32_t)SYNTAX_PARALLELISM_MAX), 1u));
+    draft->statement.text = arena_copy(&change->arena, text_slice(&change->value));
+    return change->value.failed || !draft->statement.text.data ? fail_for_memory(change) : ERR_OK;
+}
+
 static enum err prepare_drop(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
@@ -298,7 +324,7 @@ static enum err prepare_drop(struct continuous_change *change)
         draft->dead = (struct continuous_topic){0};
     }
     draft->phase = CONTINUOUS_DROPPING;
-    return ERR_OK;
+    return draft->is_unreadable ? prepare_unreadable(change) : ERR_OK;
 }
 
 /* Resuming a query that has reported lost input is the agreement to go on without it. */

@@ -79,6 +79,14 @@ void continuous_create_begin(struct continuous_change *change);
 /* If the draft needs a dead-letter topic and has none, has it created. */
 NODISCARD enum err continuous_create_dead_topic(struct continuous_change *change);
 
+/* --- downgrade.c --- */
+/* Call for each definition that is read from continuous.log or appended to it. */
+void continuous_downgrade_note(struct continuous_query *query,
+                               const struct continuous_definition *definition);
+/* Stores a definition again if version 0.3 would distrust it. Returns false if there is none, and
+ * otherwise leads to continuous_settle(). */
+bool continuous_downgrade_prepare(struct continuous_change *change);
+
 /* --- settle.c --- */
 /* Whether the settings of a cluster's topic show that some query has created it. */
 bool continuous_settle_is_marked(const struct broker_topic *topic);
@@ -90,5 +98,6 @@ void continuous_settle_store(struct continuous_change *change);
 void continuous_settle_stored(struct continuous_change *change, enum err err);
 /* Continues a change that waits for tasks to stop, if they have. */
 void continuous_settle_resume(struct continuous_change *change);
-/* Does what the phase of the stored definition calls for, and starts a query that is ready. */
+/* Does what the phase of the stored definition calls for, and starts a query that is ready. After a
+ * removal, change->query is NULL. */
 void continuous_settle(struct continuous_change *change);

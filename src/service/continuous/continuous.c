@@ -107,6 +107,9 @@ enum err continuous_load(struct continuous *continuous, struct slice key, struct
     if (key.size < 2 || key.size > 1 + BROKER_TOPIC_NAME_SIZE_MAX)
         return ERR_CORRUPT;
     enum err err = value.data ? continuous_definition_decode(value, &definition) : ERR_OK;
+    /* The record has passed its checksum, so the other definitions are not in doubt. */
+    if (err && err != ERR_NO_MEMORY)
+        err = continuous_definition_salvage(key, value, &definition);
     if (err)
         return err;
     struct continuous_query *query = map_get(&continuous->by_key, key);
@@ -122,8 +125,16 @@ enum err continuous_load(struct continuous *continuous, struct slice key, struct
 static enum err record_load(struct statelog_partition *partition, const struct batch_header *header,
                             const struct record *record)
 {
-    return continuous_load(CONTAINER_OF(partition->statelog, struct continuous, log), record->key,
-                           record->value);
+    struct continuous *continuous = CONTAINER_OF(partition->statelog, struct continuous, log);
+    struct slice key = record->key;
+    /* A kind of definition that a later release adds must not count as damage. */
+    if (key.size > 0 && key.data[0] != CONTINUOUS_KEY_SOURCE && key.data[0] != CONTINUOUS_KEY_QUERY)
+        return ERR_OK;
+    enum err err = continuous_load(continuous, key, record->value);
+    struct continuous_query *query = err ? NULL : map_get(&continuous->by_key, key);
+    if (query)
+        continuous_downgrade_note(query, query->definition);
+    return err;
 }
 
 static void partition_loaded(struct statelog_partition *partition, enum err err)

@@ -73,6 +73,11 @@ static enum err describe(void *arg, struct slice name, struct operator_topic *ou
     const struct continuous_query *source =
         continuous_find(continuous, CONTINUOUS_KEY_SOURCE, topic->name);
     const struct continuous_query *view = continuous_view_of(continuous, topic);
+    if (source && source->definition->is_unreadable) {
+        diag_set(diag, "The source %.*s cannot be used. " CONTINUOUS_UNREADABLE, (int)name.size,
+                 (const char *)name.data);
+        return ERR_INVALID;
+    }
     if (view && !view->plan) {
         diag_set(diag, "The view %.*s has not started.", (int)name.size, (const char *)name.data);
         return ERR_AGAIN;

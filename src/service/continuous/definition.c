@@ -13,9 +13,9 @@
 //              "direct":true}, ...]}}
 //   TOPIC: {"name":STORED_NAME, "id":UUID, "starts":[OFFSET, ...]}
 //
-// "defaults" names the defaults of the options with which the query was created: 1 for those of
-// version 0.3, and 2 for those of 0.4, in which on_idle is 'wait'. These two versions do not write
-// it, but 0.3 writes no "serial" either, and no "frontier".
+// "defaults" names the defaults of the options with which the query was created: 1 for version
+// 0.3, and 2 for version 0.4, in which on_idle is 'wait'. Neither version writes the field, but 0.3
+// also writes no "serial" and no "frontier".
 //
 // A source has only the first two lines. Progress is the record 'r' of a state topic:
 //
@@ -183,14 +183,19 @@ static enum err bytes_decode(struct slice text, struct arena *arena, struct slic
     return text.data && base64_read(text, BASE64_PADDED, bytes, &out->size) ? ERR_OK : ERR_CORRUPT;
 }
 
+static bool is_topic_name(struct slice stored)
+{
+    enum broker_topic_name_error validity = broker_topic_name_validate(stored);
+    return validity == BROKER_TOPIC_NAME_OK || validity == BROKER_TOPIC_NAME_INTERNAL;
+}
+
 static enum err topic_decode(const struct json_node *node, struct arena *arena,
                              struct continuous_topic *out)
 {
     struct slice stored = json_get_string(node, "name");
     const struct json_node *starts = json_get(node, "starts");
-    enum broker_topic_name_error validity = broker_topic_name_validate(stored);
-    if ((validity != BROKER_TOPIC_NAME_OK && validity != BROKER_TOPIC_NAME_INTERNAL) ||
-        !json_is(starts, JSON_ARRAY) || !uuid_from_text(json_get_string(node, "id"), &out->id))
+    if (!is_topic_name(stored) || !json_is(starts, JSON_ARRAY) ||
+        !uuid_from_text(json_get_string(node, "id"), &out->id))
         return ERR_CORRUPT;
     out->mask = (uint64_t)json_get_int(node, "mask");
     out->starts = arena_alloc_array(arena, starts->count, sizeof(*out->starts));
@@ -309,15 +314,23 @@ static enum err root_decode(const struct json_node *root, struct continuous_defi
     return err || out->statement.object == SYNTAX_SOURCE ? err : query_decode(root, out);
 }
 
-enum err continuous_definition_decode(struct slice value, struct continuous_definition **out)
+static struct continuous_definition *definition_new(void)
 {
     struct continuous_definition *definition = calloc(1, sizeof(*definition));
+    if (!definition)
+        return NULL;
+    arena_init(&definition->arena, 0);
+    definition->arena.size_first = ARENA_FIRST_SIZE;
+    return definition;
+}
+
+enum err continuous_definition_decode(struct slice value, struct continuous_definition **out)
+{
+    struct continuous_definition *definition = definition_new();
     struct json_node *root;
     struct arena scratch;
     if (!definition)
         return ERR_NO_MEMORY;
-    arena_init(&definition->arena, 0);
-    definition->arena.size_first = ARENA_FIRST_SIZE;
     arena_init(&scratch, 0);
     enum err err = json_parse(value, JSON_TREE_VERBATIM, &scratch, &root);
     if (!err)
@@ -328,6 +341,69 @@ enum err continuous_definition_decode(struct slice value, struct continuous_defi
     else
         *out = definition;
     return err == ERR_INVALID ? ERR_CORRUPT : err;
+}
+
+/* root is NULL if the value is not JSON. */
+static enum err root_salvage(struct slice key, const struct json_node *root,
+                             struct continuous_definition *out)
+{
+    bool is_source = key.data[0] == CONTINUOUS_KEY_SOURCE;
+    struct continuous_topic own = {0};
+    enum err err = creator_decode(root, &out->arena, &out->creator);
+    if (!err && !is_source)
+        err = query_decode(root, out);
+    if (err == ERR_NO_MEMORY ||
+        !continuous_definition_name(&own, slice_make(key.data + 1, key.size - 1), &out->arena))
+        return ERR_NO_MEMORY;
+    if (err)
+        *out = (struct continuous_definition){
+            .arena = out->arena, .creator = out->creator, .target = own};
+    /* A statement names its inputs, so it is hidden if the rights on them cannot be checked. */
+    struct slice text = err && !is_source ? SLICE_NULL : json_get_string(root, "statement");
+    bool is_sink = !err && uuid_is_zero(&out->target.id);
+    out->statement =
+        (struct syntax_statement){.verb = SYNTAX_CREATE,
+                                  .object = is_source ? SYNTAX_SOURCE
+                                            : is_sink ? SYNTAX_SINK
+                                                      : SYNTAX_VIEW,
+                                  .text = arena_copy(&out->arena, slice_or_empty(text)),
+                                  .name = slice_text(own.name),
+                                  .options.parallelism = 1};
+    out->created_ms = json_get_int(root, "created");
+    out->is_paused = false;
+    out->is_unreadable = true;
+    return out->statement.text.data ? ERR_OK : ERR_NO_MEMORY;
+}
+
+enum err continuous_definition_salvage(struct slice key, struct slice value,
+                                       struct continuous_definition **out)
+{
+    if (key.size < 2 ||
+        (key.data[0] != CONTINUOUS_KEY_SOURCE && key.data[0] != CONTINUOUS_KEY_QUERY) ||
+        !is_topic_name(slice_make(key.data + 1, key.size - 1)))
+        return ERR_CORRUPT;
+    struct continuous_definition *definition = definition_new();
+    struct json_node *root;
+    struct arena scratch;
+    if (!definition)
+        return ERR_NO_MEMORY;
+    arena_init(&scratch, 0);
+    enum err err = json_parse(value, JSON_TREE_VERBATIM, &scratch, &root);
+    if (err != ERR_NO_MEMORY)
+        err = root_salvage(key, err ? NULL : root, definition);
+    arena_deinit(&scratch);
+    if (err)
+        continuous_definition_free(definition);
+    else
+        *out = definition;
+    return err;
+}
+
+bool continuous_definition_is_legacy(const struct continuous_definition *definition)
+{
+    return !definition->is_unreadable && !syntax_is_extended(&definition->statement) &&
+           (definition->statement.object == SYNTAX_SOURCE ||
+            (operator_plan_is_legacy(definition->plan) && definition->generation == 0));
 }
 
 void continuous_definition_free(struct continuous_definition *definition)

@@ -5,6 +5,10 @@
 #include "service/continuous/continuous.h"
 #include "service/operator/operator.h"
 
+/* The first byte of a key of __queries. */
+#define CONTINUOUS_KEY_SOURCE 's'
+#define CONTINUOUS_KEY_QUERY  'q'
+
 /* Each phase is stored before its work begins, so that the work continues after a crash. */
 enum continuous_phase {
     CONTINUOUS_READY,
@@ -30,6 +34,7 @@ struct continuous_definition {
     struct continuous_creator creator;
     int64_t created_ms;
     enum continuous_phase phase;
+    bool is_unreadable; /* see continuous_definition_salvage() */
     /* The rest is for views and sinks. */
     bool is_paused;
     int64_t serial; /* greater than that of every earlier query; 0 if an old release stored it */
@@ -56,6 +61,13 @@ void continuous_definition_encode(const struct continuous_definition *definition
 /* The result has copies of all its data. Errors: ERR_CORRUPT, ERR_NO_MEMORY. */
 NODISCARD enum err continuous_definition_decode(struct slice value,
                                                 struct continuous_definition **out);
+/* Makes a substitute for a record that cannot be decoded, probably because a later release wrote
+ * it. It has the name, and the creator and the topics if they are readable. It must neither
+ * run nor be stored. Errors: ERR_CORRUPT if the key names no definition, ERR_NO_MEMORY. */
+NODISCARD enum err continuous_definition_salvage(struct slice key, struct slice value,
+                                                 struct continuous_definition **out);
+/* Returns true if version 0.3 can load the definition, its plan and its state. */
+bool continuous_definition_is_legacy(const struct continuous_definition *definition);
 void continuous_definition_free(struct continuous_definition *definition); /* accepts NULL */
 /* Sets the names of a topic to copies in the arena. Returns false if out of memory. */
 NODISCARD bool continuous_definition_name(struct continuous_topic *topic, struct slice stored,

@@ -20,6 +20,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(slice_equal(one->plan, two->plan));
         CHECK(one->input_count == two->input_count && one->phase == two->phase);
     }
+    if (!one) {
+        CHECK(continuous_definition_salvage(SLICE_LITERAL("qv"), slice_make(data, size), &one) ==
+              ERR_OK);
+        CHECK(one->is_unreadable && one->target.name);
+    }
     text_clear(&text);
     if (continuous_definition_decode_progress(slice_make(data, size), 1, &first) == ERR_OK) {
         continuous_definition_encode_progress(&first, 1, &text);

@@ -140,6 +140,12 @@ static void creation_add(struct query_rows *rows, const struct continuous_defini
     query_rows_add_integer(rows, definition->created_ms);
 }
 
+static void version_add(struct query_rows *rows, const struct continuous_definition *definition)
+{
+    const char *version = continuous_definition_is_legacy(definition) ? "0.3" : "0.4";
+    query_rows_add_text(rows, slice_text(definition->is_unreadable ? NULL : version));
+}
+
 static void sources_add(struct query_rows *rows, const struct continuous_definition *definition)
 {
     struct text text;
@@ -204,6 +210,7 @@ static void query_add(struct query_rows *rows, struct continuous_query *query)
     number_add(rows, summary.is_known, summary.state_size);
     creation_add(rows, definition);
     query_rows_add_integer(rows, summary.frontier < definition->serial);
+    version_add(rows, definition);
 }
 
 static bool is_source(const struct continuous_query *query)
@@ -237,6 +244,7 @@ void continuous_report_sources(struct continuous *continuous, struct query_rows 
         query_rows_add_text(rows, query->definition->statement.name);
         query_rows_add_text(rows, query->definition->statement.text);
         creation_add(rows, query->definition);
+        version_add(rows, query->definition);
     }
     rows_end(continuous, rows);
 }

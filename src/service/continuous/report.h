@@ -9,8 +9,9 @@
     "state TEXT, reason TEXT, node INTEGER, lag INTEGER, in_rate REAL, out_rate REAL, "            \
     "records_in INTEGER, records_out INTEGER, dead_letters INTEGER, skipped INTEGER, "             \
     "dead_letter_topic TEXT, watermark INTEGER, held_by_topic TEXT, held_by_partition INTEGER, "   \
-    "state_size INTEGER, creator TEXT, created INTEGER, backfilling INTEGER"
-#define CONTINUOUS_REPORT_SOURCES "name TEXT, statement TEXT, creator TEXT, created INTEGER"
+    "state_size INTEGER, creator TEXT, created INTEGER, backfilling INTEGER, min_version TEXT"
+#define CONTINUOUS_REPORT_SOURCES                                                                  \
+    "name TEXT, statement TEXT, creator TEXT, created INTEGER, min_version TEXT"
 
 /* Fill sys.queries and sys.sources, which have the columns above. */
 void continuous_report_queries(struct continuous *continuous, struct query_rows *rows);

@@ -73,10 +73,8 @@ void continuous_settle_stored(struct continuous_change *change, enum err err)
     change->next = NULL;
     change->result.is_stored = true;
     if (change->is_removing) {
-        continuous_change_end(change);
-        return;
-    }
-    if (change->plan) {
+        change->query = NULL;
+    } else if (change->plan) {
         operator_plan_free(query->plan);
         query->plan = change->plan;
         change->plan = NULL;
@@ -89,6 +87,8 @@ static void store_done(struct broker_call *call)
 {
     struct continuous_change *change = change_of(call);
     buf_unref(change->append.batch.buf);
+    if (!call->err && change->next)
+        continuous_downgrade_note(change->query, change->next);
     continuous_settle_stored(change, call->err);
 }
 
@@ -405,10 +405,21 @@ void continuous_settle(struct continuous_change *change)
 {
     struct continuous *continuous = change->continuous;
     struct continuous_query *query = change->query;
+    if (continuous_downgrade_prepare(change))
+        return;
+    if (!query) {
+        continuous_change_end(change);
+        return;
+    }
     enum continuous_phase phase = query->definition->phase;
     list_remove(&query->work_node);
     query->problem.text[0] = 0;
-    if (query->definition->statement.object == SYNTAX_SOURCE) {
+    if (query->definition->is_unreadable) {
+        diag_set(&query->problem, CONTINUOUS_UNREADABLE);
+        log_warn(core_logger(continuous->core), "continuous", "%s: " CONTINUOUS_UNREADABLE,
+                 (const char *)query->definition->statement.name.data);
+    }
+    if (query->definition->statement.object == SYNTAX_SOURCE || query->definition->is_unreadable) {
         continuous_change_end(change);
         return;
     }
