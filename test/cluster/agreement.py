@@ -285,6 +285,19 @@ class Agreement:
             self.assertEqual([row["topic"] for row in leat(node, "topic", "list")], wanted)
 
 
+class FirstWriteTest(unittest.TestCase):
+    def test_produce_waits_for_a_slow_creation_until_its_timeout(self):
+        def refuse(request):
+            if request["topics"][0]["name"] != "first" or not refusals:
+                return None
+            return {"topics": [{"name": "first", "error_code": refusals.pop()}]}
+        cluster = trio.start(self, count=1, routes=False, jetstream=False, cores=1)
+        refusals = [38] * 55  # too few brokers are unfenced; leat asks 10 times in a second
+        cluster.controller.before["CreateTopics"] = refuse
+        done = command.run(cluster[1].address, "produce", "first", "a", "--timeout", "60s")
+        self.assertEqual((done.code, refusals), (command.OK, []), done.err)
+
+
 class MockTest(Agreement, unittest.TestCase):
 
     @classmethod

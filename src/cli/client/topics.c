@@ -7,13 +7,15 @@
 #include "cli/client/error.h"
 #include "cli/client/lookup.h"
 #include "lib/base/nearest.h"
+#include "lib/wire/kafka_describe_configs.h"
 #include "lib/wire/kafka_describe_log_dirs.h"
 #include "lib/wire/kafka_error.h"
 #include "lib/wire/kafka_list_offsets.h"
 
 #define NEW_LEADER_PAUSE_MS 100
-#define TOUCH_COUNT         50
+#define TOUCH_COUNT         50 /* at least; then until the timeout, if the topic may still come */
 #define TOUCH_PAUSE_MS      100
+#define RESOURCE_BROKER     4
 
 enum cli_exit cli_topics_fetch(struct cli *cli, const struct slice *names, size_t count,
                                struct kafka_metadata_response *out)
@@ -68,6 +70,33 @@ enum cli_exit cli_topics_require(struct cli *cli, const struct slice *names, siz
     return result;
 }
 
+/* A cluster calls a topic unknown both while it creates it and if it never will. Returns false if
+ * the response or a broker's setting rules the creation out. */
+static bool may_be_coming(struct cli *cli, const struct kafka_metadata_response *found)
+{
+    if (found->topics_count != 1 || found->brokers_count == 0 ||
+        (found->topics->error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+         found->topics->error_code != KAFKA_LEADER_NOT_AVAILABLE))
+        return false;
+    int32_t node = found->brokers->node_id;
+    struct slice key = SLICE_LITERAL("auto.create.topics.enable");
+    struct kafka_describe_configs_request_resource resource = {
+        .resource_type = RESOURCE_BROKER,
+        .resource_name = slice_text(cli_words(cli, "%d", node)),
+        .configuration_keys = &key,
+        .configuration_keys_count = 1};
+    struct kafka_describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct kafka_describe_configs_response response;
+    struct cli_cluster_call call = {.node = node,
+                                    .key = KAFKA_API_DESCRIBE_CONFIGS,
+                                    .request = &request,
+                                    .response = &response,
+                                    .quiet = true};
+    return cli_cluster_call(cli, &call) || response.results_count != 1 ||
+           response.results->configs_count != 1 ||
+           !slice_equal_text(response.results->configs->value, "false");
+}
+
 enum cli_exit cli_topics_touch(struct cli *cli, struct slice name)
 {
     struct kafka_metadata_response found;
@@ -87,7 +116,9 @@ enum cli_exit cli_topics_touch(struct cli *cli, struct slice name)
                                     .request = &request,
                                     .response = &found};
     /* Kafka says that it is not there while it makes it. */
-    for (int turn = 0; turn < TOUCH_COUNT; turn++) {
+    for (int turn = 0; turn < MAX(TOUCH_COUNT, cli->timeout_ms / TOUCH_PAUSE_MS); turn++) {
+        if (turn == TOUCH_COUNT && !may_be_coming(cli, &found))
+            break;
         result = cli_cluster_call(cli, &call);
         if (result)
             return result;
