@@ -91,6 +91,16 @@ class InterfaceTest(ReleaseCase):
                 if line in known:
                     self.assertNotIn(interface.IGNORED, printed)
 
+    def test_a_variable_with_the_name_of_a_later_setting(self):
+        for text in ('postgres: "db.example.org/shop"\nserver_name: $postgres',
+                     'postgres: secret\nserver_name: $postgres',
+                     'postgres: { read_only: true }\nconsole: $postgres'):
+            with self.subTest(text):
+                code, printed = interface.check("conf", text)
+                self.assertEqual(code, 0, printed)
+                self.assertNotIn("postgres", printed)
+        self.assertNotEqual(interface.check("conf", "postgres: secret")[0], 0)
+
     def test_commands(self):
         for name, flags in sorted({pair for each in self.released.values()
                                    for pair in each["commands"].items()}):

@@ -138,8 +138,16 @@ static enum err read_postgres(struct server_settings *settings, const struct con
                                  {"cleartext_passwords", .out = &settings->postgres.asks_cleartext},
                                  {.name = NULL}};
     const struct conf_value *value = &block->value;
-    if (value->type != CONF_MAP)
-        return read_postgres_address(settings, value, diag);
+    /* A file for nats-server or for version 0.3 may have a variable of this name. */
+    if (value->type != CONF_MAP) {
+        enum err err = read_postgres_address(settings, value, diag);
+        if (err != ERR_INVALID || !block->is_used)
+            return err;
+        settings->postgres.is_on = false;
+        return ERR_NOT_FOUND;
+    }
+    if (!conf_get(value, "listen") && block->is_used)
+        return ERR_NOT_FOUND;
     if (!conf_get(value, "listen"))
         return conf_complain(
             diag, &value->place,
