@@ -618,6 +618,10 @@ class VotersTest(FakeJavaCase):
         quorum, nodes = self.members(4, kafka='listen: "KAFKA_ADDRESS"')
         quorum.behind = [ID_BASE + 3]
         self.until(lambda: verdicts() == ([False, False, True, True],) * 2, verdicts)
+        # Only a founded cluster has the voters' columns. Their order is that of version 0.4.
+        self.assertRegex(command.run(nodes[0].address, "cluster", "status", "--format", "csv").out,
+                         "^partitions,without_leader,under_replicated,voters,current_voters,"
+                         "brokers,not_in_sync[,\n]")
         quorum.has_leader = False
         self.until(lambda: verdicts() == ([False] * 4,) * 2, verdicts)
         self.assertRegex(command.run(nodes[0].address, "cluster", "info").out, "controller +-1\n")
