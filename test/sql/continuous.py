@@ -149,7 +149,8 @@ class VersionsTest(ContinuousCase):
                   f"AS {self.COUNT}")
         self.rows(f"CREATE MATERIALIZED VIEW opaque AS {self.COUNT}")
         self.rows("CREATE SOURCE u (a DATE)")
-        self.until("option", records_in=1)
+        for name in "kept", "option", "opaque":
+            self.until(name, records_in=1)
         self.assertEqual(
             self.rows("SELECT name, min_version FROM sys.queries UNION ALL "
                       "SELECT name, min_version FROM sys.sources"),

@@ -65,9 +65,10 @@ class ClocksTest(unittest.TestCase):
 
     def test_the_last_window_and_the_last_alert(self):
         """One test has both samples, so that they wait at the same time."""
-        direct, passed = self.opened(DIRECT), self.opened(PASSED)
+        passed = self.opened(PASSED)
         passed.sql("CREATE OR REPLACE MATERIALIZED VIEW counts WITH (on_idle = 'advance') "
                    f"AS {COUNT}")
+        direct = self.opened(DIRECT)
         feed(direct, 1)
         direct.sql(f"CREATE OR REPLACE MATERIALIZED VIEW counts AS {COUNT}")
         direct.restart(kill=True).sql(f"CREATE MATERIALIZED VIEW newer AS {COUNT}")

@@ -234,8 +234,9 @@ enum err continuous_status_apply(struct continuous_shared *shared, struct slice 
     uint32_t index = be32_get(key.data + 1);
     struct continuous_query *query = map_get(
         &continuous->by_key, slice_make(key.data + KEY_HEAD_SIZE, key.size - KEY_HEAD_SIZE));
+    /* The number of tasks of an unreadable definition is not known. */
     if (!query || query->definition->statement.object == SYNTAX_SOURCE ||
-        index >= continuous_task_count(query->definition))
+        query->definition->is_unreadable || index >= continuous_task_count(query->definition))
         return ERR_OK;
     if (continuous_task_new_all(query))
         return ERR_NO_MEMORY;
