@@ -15,6 +15,7 @@
 #include "cluster/cluster.h"
 #include "cluster/metadata/image.h"
 #include "cluster/replication/throttle.h"
+#include "lib/base/text_setting.h"
 
 /* The controllers accept some numbers that Leat does not, such as retention.bytes=-2 for "no
  * limit". The nearest valid number is closer to their meaning than a default is. */
@@ -23,7 +24,7 @@ static struct slice value_fit(const struct config_rule *rule, struct slice value
 {
     int64_t number;
     if (!rule || (rule->type != CONFIG_TYPE_INT && rule->type != CONFIG_TYPE_LONG) ||
-        !text_parse_i64(value, &number))
+        !text_setting_i64(value, &number))
         return value;
     (void)snprintf(buffer, CONFIG_VALUE_SIZE, "%lld",
                    (long long)MIN(MAX(number, rule->min), rule->max));

@@ -9,6 +9,7 @@
 
 #include "broker/ignored_config.h"
 #include "lib/base/text.h"
+#include "lib/base/text_setting.h"
 
 /* Every word that a setting of kind TEXT or LIST may have. Values point here, so nobody owns them.
  */
@@ -68,15 +69,6 @@ const char *broker_config_name_at(struct config_rules rules, size_t offset)
     return NULL;
 }
 
-static struct slice config_trim(struct slice text)
-{
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_make(text.data + 1, text.size - 1);
-    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
 static bool config_has_word(const char *words, struct slice text)
 {
     while (words) {
@@ -94,8 +86,7 @@ static enum err config_number(const struct config_rule *rule, struct slice text,
 {
     int64_t number;
     int shown = (int)MIN(text.size, 64);
-    size_t plus = text.size > 1 && text.data[0] == '+' && text.data[1] != '-';
-    if (!text_parse_i64(plus ? slice_make(text.data + 1, text.size - 1) : text, &number)) {
+    if (!text_setting_i64(text, &number)) {
         diag_set(diag, "%s: '%.*s' is not a whole number", rule->name, shown,
                  (const char *)text.data);
         return ERR_INVALID;
@@ -183,7 +174,7 @@ static struct slice config_list_next(struct slice *rest)
     struct slice part = slice_make(rest->data, comma ? (size_t)(comma - rest->data) : rest->size);
     size_t used = part.size + (comma ? 1 : 0);
     *rest = slice_make(rest->data + used, rest->size - used);
-    return config_trim(part);
+    return text_setting_trim(part);
 }
 
 struct list_change {
@@ -255,7 +246,7 @@ enum err broker_config_parse(const struct config_rule *rule, struct slice text, 
 {
     void *field = (char *)object + rule->offset;
     bool truth;
-    text = config_trim(text);
+    text = text_setting_trim(text);
     if (text.size > CONFIG_TEXT_SIZE_MAX) {
         diag_set(diag, "%s: the value is longer than %d bytes", rule->name, CONFIG_TEXT_SIZE_MAX);
         return ERR_INVALID;

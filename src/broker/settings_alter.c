@@ -10,6 +10,7 @@
 #include "broker/stream_config.h"
 #include "broker/topic_name.h"
 #include "lib/base/text.h"
+#include "lib/base/text_setting.h"
 
 enum err broker_settings_pairs_apply(struct topic_settings *settings,
                                      const struct broker_setting_pair *pairs, size_t count,
@@ -142,7 +143,8 @@ enum err broker_settings_check_stream(struct core *core, const struct broker_top
         /* Only core 0 has the defaults of the cluster. */
         bool is_default = change->op == BROKER_SETTING_DELETE;
         if (slice_equal_text(change->name, "cleanup.policy") &&
-            (change->op != BROKER_SETTING_SET || !slice_equal_text(change->value, "delete"))) {
+            (change->op != BROKER_SETTING_SET ||
+             !slice_equal_text(text_setting_trim(change->value), "delete"))) {
             diag_set(&alter->call.diag, "the cleanup.policy of a stream must be set to delete");
             err = ERR_INVALID;
         } else if (slice_equal_text(change->name, "retention.ms")) {

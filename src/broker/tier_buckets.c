@@ -5,6 +5,7 @@
 #include "broker/owner.h"
 #include "cluster/cluster.h"
 #include "cluster/metadata/buckets.h"
+#include "lib/base/text_setting.h"
 
 /* The low byte of broker.tier_standing. The other bytes have the id of the broker in question. */
 enum standing { STANDING_UNKNOWN, STANDING_UNUSED, STANDING_SAME, STANDING_NONE, STANDING_OTHER };
@@ -66,7 +67,7 @@ bool broker_tier_refuses(struct core *core, struct broker_setting_pair setting,
     struct diag why;
     bool is_enabled;
     if (!slice_equal_text(setting.name, "remote.storage.enable") ||
-        !text_parse_bool(setting.value, &is_enabled) || !is_enabled)
+        !text_setting_bool(setting.value, &is_enabled) || !is_enabled)
         return false;
     if (broker->bucket_feature && !broker_settings_now(core)->has_tier)
         diag_set(&why, "Leat has not founded this cluster, and Java brokers cannot read Leat's "

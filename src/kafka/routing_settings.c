@@ -14,6 +14,7 @@
 #include "kafka/error.h"
 #include "kafka/state.h"
 #include "kafka/topic.h"
+#include "lib/base/text_setting.h"
 #include "lib/wire/kafka_alter_configs.h"
 #include "lib/wire/kafka_incremental_alter_configs.h"
 #include "state/telemetry/telemetry.h"
@@ -42,7 +43,7 @@ static bool is_unlimited(const struct broker_setting_change *change)
     int64_t number;
     return (slice_equal_text(change->name, "log.retention.ms") ||
             slice_equal_text(change->name, "log.retention.bytes")) &&
-           text_parse_i64(change->value, &number) && number < 0;
+           text_setting_i64(change->value, &number) && number < 0;
 }
 
 /* The range in the broker's table is that of a standalone server. */

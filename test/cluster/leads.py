@@ -230,6 +230,8 @@ class LeadsTest(unittest.TestCase):
         self.set_in_sync_min(2)
         case.eventually(lambda: stop()["without_replicas"] == 1, 10, what=stop)
         self.assertIn("assigned-0 would have 1 in sync", stop()["why"])
+        self.set_in_sync_min(" +1")  # a controller stores the value as it was written
+        case.eventually(lambda: stop()["safe"], 10, what=stop)
 
     def test_another_leader(self):
         client, follower = self.client(), self.client(Follower)

@@ -265,6 +265,11 @@ class TieringTest(Case):
                                   client.alter_topic("plain", "remote.storage.enable", "true")):
                 self.assertEqual(code, INVALID_CONFIG)
                 self.assertIn(why, message)
+            for value in " true", "TRUE\n":  # the controller accepts these too
+                self.assertEqual(client.alter_topic("plain", "remote.storage.enable", value)[0],
+                                 INVALID_CONFIG)
+                code, _ = client.create_topic("more", 1, {"remote.storage.enable": value})
+                self.assertEqual(code, INVALID_CONFIG)
             self.assertEqual(client.alter_topic("orders", "remote.storage.enable", "true")[0], 0)
 
     def test_a_broker_without_the_same_bucket_stops_tiering(self):

@@ -10,6 +10,7 @@
 #include "cluster/replication/tiered.h"
 #include "lib/base/backoff.h"
 #include "lib/base/text.h"
+#include "lib/base/text_setting.h"
 #include "lib/base/units.h"
 #include "lib/wire/kafka_alter_partition.h"
 
@@ -491,7 +492,7 @@ int32_t cluster_leaders_in_sync_min(const struct cluster_image *image, struct sl
             int64_t value;
             if (cluster_record_decode(each->value, &arena, &record, NULL) == ERR_OK &&
                 slice_equal_text(record.config.name, "min.insync.replicas") &&
-                text_parse_i64(record.config.value, &value) && value > 0 && value <= INT32_MAX)
+                text_setting_i64(record.config.value, &value) && value > 0 && value <= INT32_MAX)
                 found = value;
         }
     arena_deinit(&arena);

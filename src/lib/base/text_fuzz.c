@@ -4,6 +4,7 @@
 
 #include "lib/base/hash.h"
 #include "lib/base/text.h"
+#include "lib/base/text_setting.h"
 #include "lib/base/uuid.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -26,6 +27,9 @@ static void check_numbers(struct slice input)
         CHECK(text_parse_i64(input, &number) && (uint64_t)number == unsigned_number);
     if (text_parse_double(input, &real))
         CHECK(isfinite(real));
+    int64_t setting;
+    if (text_setting_bool(input, &truth) || text_setting_i64(input, &setting))
+        CHECK(text_setting_trim(input).size > 0);
     if (text_parse_bool(input, &truth))
         CHECK(input.size == (truth ? 4 : 5));
     text_deinit(&text);
