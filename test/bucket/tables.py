@@ -137,9 +137,8 @@ class TableCase(unittest.TestCase):
     @staticmethod
     def statement(select=SELECT, options="", verb="CREATE"):
         commit = "" if "commit" in options else ", commit = '10ms'"
-        clear = ", unencrypted = true" if os.environ.get("LEAT_TEST_ENCRYPTED") else ""
-        return (f"{verb} SINK lake INTO t WITH (connector = 'iceberg'{commit}{clear}{options}) "
-                f"AS {select}")
+        return (f"{verb} SINK lake INTO t WITH (connector = 'iceberg'{commit}, unencrypted = true"
+                f"{options}) AS {select}")
 
     def status(self):
         return self.rows("SELECT * FROM sys.queries WHERE name = 'lake'")[0]
@@ -499,9 +498,19 @@ class RefusalsTest(TableCase):
     def test_a_server_without_a_bucket_or_with_encryption(self):
         self.make_topic()
         statement = self.statement().replace(", unencrypted = true", "")
-        self.create()
-        self.commit()
         config = self.server.config
+        self.refused(statement, 400, "unencrypted = true")
+        if self.server.encryption:
+            self.create()
+        else:  # a sink from before the bucket's key keeps running
+            self.configure(self.bucket.config())
+            self.server.restart()
+            self.rows(statement)
+            self.server.config = config
+            self.server.restart()
+            case.eventually(lambda: "query lake: This server encrypts its objects" in "".join(
+                self.server.lines), WAIT_S)
+        self.commit()
         self.configure("")
         self.server.restart()
         self.until("needs the setting bucket", state="paused")
@@ -509,7 +518,7 @@ class RefusalsTest(TableCase):
         self.assertEqual(self.request("GET", "/iceberg/v1/config").status, 404)
         self.server.config, self.server.encryption = config, leatd.ENCRYPTION
         self.server.restart()
-        if statement == self.statement():
+        if not os.environ.get("LEAT_TEST_ENCRYPTED"):
             self.until("stored in clear", state="paused")
         statement = statement.replace("CREATE", "CREATE OR REPLACE")
         self.refused(statement, 400, "unencrypted = true")

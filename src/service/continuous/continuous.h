@@ -40,6 +40,7 @@ struct continuous_options {
     bool is_member;                  /* of a cluster */
     struct cluster *cluster;         /* NULL unless the member can lead partitions */
     const struct s3_options *bucket; /* for Iceberg tables; NULL without a bucket */
+    bool has_bucket_key;
     bool is_encrypted;
     /* Returns a reference to the creator's current principal, or NULL if the user is gone. */
     const struct security_principal *(*creator_find)(void *arg,

@@ -67,6 +67,10 @@ enum err continuous_lake_open(struct continuous_task *task)
     const char *refusal = continuous_lake_refusal(continuous, &definition->statement);
     if (refusal)
         return continuous_task_fail(task, CONTINUOUS_HALT_ERROR, "%s", refusal);
+    const char *warning = continuous_lake_warning(continuous, &definition->statement);
+    if (warning)
+        log_warn(core_logger(task->core), "continuous", "query %s: %s",
+                 (const char *)definition->statement.name.data, warning);
     struct continuous_lake *lake = task->lake = calloc(1, sizeof(*lake));
     if (!lake)
         return ERR_NO_MEMORY;

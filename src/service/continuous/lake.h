@@ -23,6 +23,9 @@ static inline bool continuous_lake_is(const struct continuous_definition *defini
 /* Returns why this node cannot write the table of such a statement, or NULL. */
 const char *continuous_lake_refusal(const struct continuous *continuous,
                                     const struct syntax_statement *statement);
+/* Returns why a new statement is refused although a stored one keeps running, or NULL. */
+const char *continuous_lake_warning(const struct continuous *continuous,
+                                    const struct syntax_statement *statement);
 /* Returns a column for each of the plan's fields, without its id, or NULL if out of memory. */
 struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
                                                struct arena *arena);

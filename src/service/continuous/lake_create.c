@@ -19,6 +19,15 @@ const char *continuous_lake_refusal(const struct continuous *continuous,
     return NULL;
 }
 
+const char *continuous_lake_warning(const struct continuous *continuous,
+                                    const struct syntax_statement *statement)
+{
+    if (continuous->options.has_bucket_key && !statement->options.is_unencrypted)
+        return "This server encrypts its objects with bucket.key_file, but an Iceberg table is "
+               "stored in clear. Add the option unencrypted = true to accept that.";
+    return NULL;
+}
+
 struct parquet_column *continuous_lake_columns(const struct operator_plan *plan,
                                                struct arena *arena)
 {
@@ -69,6 +78,8 @@ static enum err plan_check(struct continuous_change *change)
 enum err continuous_lake_check(struct continuous_change *change)
 {
     const char *refusal = continuous_lake_refusal(change->continuous, &change->statement);
+    if (!refusal)
+        refusal = continuous_lake_warning(change->continuous, &change->statement);
     if (refusal)
         return continuous_change_fail(change, ERR_INVALID, "%s", refusal);
     list_for_each (node, &change->continuous->queries) {
