@@ -348,6 +348,9 @@ static bool read_restored_config(struct jetstream_call *call)
     struct slice json = jetstream_json_member(request->body, "config");
     jetstream_stream_config_free(call->config);
     call->config = NULL;
+    if (!request->question &&
+        !jetstream_restore_is_allowed(call->name, request->body, &call->error))
+        return false;
     if (json.data)
         call->config = request->question
                            ? jetstream_stream_config_restore(json)

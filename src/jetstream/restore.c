@@ -587,6 +587,30 @@ struct jetstream_restore *jetstream_restore_new(struct jetstream_account *accoun
     return NULL;
 }
 
+bool jetstream_restore_is_allowed(struct slice name, struct slice body,
+                                  struct jetstream_api_error *api_error)
+{
+    static const char *const streams[][2] = {
+        {"$MQTT_msgs", "queued messages"},
+        {"$MQTT_out", "unfinished QoS 2 deliveries"},
+        {"$MQTT_qos2in", "unreleased QoS 2 messages"},
+        {"$MQTT_rmsgs", "retained messages"},
+        {"$MQTT_sess", "sessions"},
+    };
+    unsigned long long count = jetstream_restore_state_seq(body, "messages");
+    for (size_t i = 0; count > 0 && i < COUNT_OF(streams); i++) {
+        if (!slice_equal_text(name, streams[i][0]))
+            continue;
+        jetstream_api_error_format(api_error, JETSTREAM_ERROR_STREAM_RESTORE,
+                                   "Leat cannot import the MQTT state of nats-server, so the %s in "
+                                   "%s (%llu) would be lost; see migrate-nats.md, and then remove "
+                                   "the directories $MQTT_* from the backup",
+                                   streams[i][1], streams[i][0], count);
+        return false;
+    }
+    return true;
+}
+
 void jetstream_restore_handle(struct jetstream_request *request, struct slice rest)
 {
     struct jetstream_stream *stream = jetstream_stream_find(request->account, rest);
@@ -605,6 +629,11 @@ void jetstream_restore_handle(struct jetstream_request *request, struct slice re
     }
     if (stream) {
         jetstream_api_refuse_with(request, JETSTREAM_ERROR_STREAM_NAME_EXIST_RESTORE_FAILED);
+        return;
+    }
+    struct jetstream_api_error api_error;
+    if (!jetstream_restore_is_allowed(rest, request->body, &api_error)) {
+        jetstream_api_refuse(request, &api_error);
         return;
     }
     request->restore = jetstream_restore_new(

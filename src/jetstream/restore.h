@@ -29,8 +29,12 @@ void jetstream_restore_refused(struct jetstream_restore *restore);
 void jetstream_restore_detach(struct jetstream_stream *stream);
 /* Called when the entry of a cluster stream has become ready. */
 void jetstream_restore_ready(struct jetstream_stream *stream);
-/* Returns first_seq or last_seq of the state in the body of a STREAM.RESTORE. */
+/* Returns a number, such as first_seq, of the state in the body of a STREAM.RESTORE. */
 uint64_t jetstream_restore_state_seq(struct slice body, const char *name);
+/* Returns false with an error if the backup has MQTT state of nats-server, which no MQTT client
+ * would get from the restored stream. */
+NODISCARD bool jetstream_restore_is_allowed(struct slice name, struct slice body,
+                                            struct jetstream_api_error *api_error);
 
 /* The questions to the leader of a cluster stream that waits for a restore. */
 

@@ -113,6 +113,9 @@ class Backups(placed.Case):
         client = self.client()
         about, packed = recorded("2.15")
         self.assert_error(restore(client, about, packed[:len(packed) // 2]), 10062)
+        queues = {**about, "config": {**about["config"], "name": "$MQTT_msgs", "subjects": ["q"]}}
+        refusal = client.request("$JS.API.STREAM.RESTORE.$MQTT_msgs", json.dumps(queues)).json()
+        self.assertIn("queued messages", refusal["error"]["description"])
         self.assertNotIn("error", restore(client, about, packed))
         self.check_recorded(client, about)
 

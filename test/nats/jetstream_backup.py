@@ -102,6 +102,18 @@ class Backup(jetstream.StreamCase):
         self.assertEqual(self.restore(client, about, packed)["config"]["num_replicas"], 1)
         self.check_recorded(client, about)
 
+    def test_the_mqtt_state_of_nats_server_is_refused_unless_it_is_empty(self):
+        client, name = self.client(), "$MQTT_rmsgs"
+        client.must(f"STREAM.CREATE.{name}", {"name": name, "subjects": ["retained"]})
+        empty = self.back_up(client, name)
+        client.request("retained", b"open")
+        about, _, _ = self.back_up(client, name)
+        client.must(f"STREAM.DELETE.{name}")
+        error = client.request(f"$JS.API.STREAM.RESTORE.{name}", json.dumps(about)).json()["error"]
+        self.assertRegex(error["description"],
+                         r"retained messages in \$MQTT_rmsgs \(1\) would be lost.* the backup$")
+        self.assertNotIn("error", self.restore(client, *empty[:2]))
+
     def test_own_backup(self):
         client = self.client()
         about, packed = self.recorded("2.15")
