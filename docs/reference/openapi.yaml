@@ -1133,6 +1133,12 @@ paths:
                 properties:
                   node: *integer
                   free_bytes: *integer
+                  mqtt_retained: *integer
+                  mqtt_queued: *integer
+                  mqtt_subscriptions: *integer
+                  mqtt_error:
+                    type: string
+                    description: Why the MQTT state that cannot be moved was not counted.
                   topics:
                     type: array
                     items:

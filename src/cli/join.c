@@ -415,6 +415,30 @@ static enum cli_exit node_find(struct joining *joining)
                     cli->cluster->bootstrap_name);
 }
 
+/* The operator must learn of the loss while the node can still return to being a single server. */
+static enum cli_exit mqtt_check(struct cli *cli, const struct cli_join_plan *plan)
+{
+    const char *what =
+        plan->mqtt_error.size > 0
+            ? cli_words(cli, "it cannot be read: %s", cli_string(cli, plan->mqtt_error))
+            : cli_words(cli,
+                        "retained messages: %" PRId64 ", queued messages: %" PRId64
+                        ", subscriptions: %" PRId64,
+                        plan->mqtt_retained, plan->mqtt_queued, plan->mqtt_subscriptions);
+    if (plan->mqtt_error.size == 0 && plan->mqtt_retained == 0 && plan->mqtt_queued == 0 &&
+        plan->mqtt_subscriptions == 0)
+        return CLI_OK;
+    if (!cli_flags_has(&cli->flags, CLI_FLAG_WITHOUT_MQTT) &&
+        !cli_flags_has(&cli->flags, CLI_FLAG_DRY_RUN))
+        return cli_fail(
+            cli, CLI_FAILED,
+            "save it as nats-cluster.md describes, or give it up; then add "
+            "--without-mqtt",
+            "the node's MQTT state cannot move into the cluster, and would be lost (%s)", what);
+    cli_note(cli, "The node's MQTT state does not move into the cluster (%s).", what);
+    return CLI_OK;
+}
+
 enum cli_exit cli_join_run(struct cli *cli)
 {
     struct joining joining = {.cli = cli};
@@ -424,6 +448,8 @@ enum cli_exit cli_join_run(struct cli *cli)
         result = cli_http_init(cli, &joining.http);
     if (!result)
         result = plan_fetch(&joining);
+    if (!result)
+        result = mqtt_check(cli, &joining.plan);
     if (!result)
         result = node_find(&joining);
     if (!result)

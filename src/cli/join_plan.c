@@ -67,6 +67,10 @@ static const struct shape offset = SHAPE(cli_join_offset, offset_members);
 static const struct member plan_members[] = {
     MEMBER(cli_join_plan, "node", NUMBER, node),
     MEMBER(cli_join_plan, "free_bytes", NUMBER, free_bytes),
+    MEMBER(cli_join_plan, "mqtt_retained", NUMBER, mqtt_retained),
+    MEMBER(cli_join_plan, "mqtt_queued", NUMBER, mqtt_queued),
+    MEMBER(cli_join_plan, "mqtt_subscriptions", NUMBER, mqtt_subscriptions),
+    MEMBER(cli_join_plan, "mqtt_error", TEXT, mqtt_error),
     LIST_OF(cli_join_plan, "topics", topics, topic_count, &topic),
     LIST_OF(cli_join_plan, "offsets", offsets, offset_count, &offset),
 };

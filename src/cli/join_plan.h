@@ -40,6 +40,11 @@ struct cli_join_offset {
 struct cli_join_plan {
     int64_t node;
     int64_t free_bytes;
+    /* the node's own MQTT state, which cannot move */
+    int64_t mqtt_retained;
+    int64_t mqtt_queued;
+    int64_t mqtt_subscriptions;
+    struct slice mqtt_error; /* why it was not counted; otherwise empty */
     struct cli_join_topic *topics;
     size_t topic_count;
     struct cli_join_offset *offsets; /* sorted by topic, group and partition */

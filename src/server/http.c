@@ -276,7 +276,8 @@ static enum err open_join(struct server_http *http, const struct monitor_pages_o
     const struct join_options options = {.reactor = pages->reactor,
                                          .broker = pages->broker,
                                          .cluster = pages->cluster,
-                                         .jetstream = pages->jetstream};
+                                         .jetstream = pages->jetstream,
+                                         .shares_sessions = nats_bus(pages->nats)->peers != NULL};
     enum err err = join_open(&options, &http->join);
     if (err)
         diag_set(diag, "cannot start: %s", err_text(err));

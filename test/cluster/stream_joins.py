@@ -18,6 +18,7 @@ from lib import batch
 from lib import leatd
 from lib import raw
 from lib import transactional
+from mqtt import device
 from upgrade import make
 from upgrade import state
 from upgrade import streams
@@ -58,7 +59,8 @@ class Joins(placed.Case):
                                "--http", f"127.0.0.1:{self.cluster[1].http_port}", *args],
                               capture_output=True, text=True, timeout=5 * trio.WAIT_S, check=False)
         self.assertEqual(done.returncode, code, done)
-        return {each["topic"]: each for each in json.loads(done.stdout)}
+        self.said = done.stderr
+        return {each["topic"]: each for each in json.loads(done.stdout or "[]")}
 
     def post(self, topic):
         with contextlib.closing(http.client.HTTPConnection(
@@ -85,6 +87,43 @@ class Joins(placed.Case):
         self.assertEqual((found["messages"], found["last_seq"]), (last_seq - 1, last_seq))
         self.assertEqual(client.must("CONSUMER.INFO.A.half")["num_ack_pending"], 1)
         self.assertTrue(client.request("A", "x", [("Nats-Msg-Id", "4")]).json()["duplicate"])
+
+    def test_mqtt_state_is_not_given_up_without_consent(self):
+        port = leatd.free_port()
+        config = f"jetstream {{}}\nmqtt {{ listen: 127.0.0.1:{port} }}"
+
+        def connect(name):
+            return self.enterContext(contextlib.closing(device.Device(port, name)))
+
+        def fill(single):
+            single.config = config
+            self.fill_orders(single)
+            connect("valve").subscribe("command", 1).leave()
+            sender = connect("sender")
+            sender.publish("config", b"open", retain=True)
+            for command in b"one", b"two":
+                sender.publish("command", command)
+        self.grow(fill)
+        self.assertIn("retained messages of the standalone server", "".join(self.cluster[1].lines))
+        for args, code in ((), 1), (("--dry-run",), 0):
+            self.join(*args, code=code)
+            self.assertIn("retained messages: 1, queued messages: 2, subscriptions: 1", self.said)
+        self.assertEqual(self.local_topics(), ["A"])
+
+        self.cluster.stop(1)  # as a single server, the node has its state again
+        with contextlib.closing(leatd.Server(config=config, nats=True)) as single:
+            single.data = self.cluster[1].data
+            single.start()
+            valve = connect("valve")
+            self.assertEqual([each.payload for each in valve.take(2)], [b"one", b"two"])
+            self.assertEqual(valve.subscribe("config", 1).take(1)[0].payload, b"open")
+            valve.sync()
+            valve.leave()
+            single.stop()
+        self.cluster.start_node(1)
+        self.await_registry()
+        self.assertEqual(self.join("--without-mqtt")["A"]["state"], "joined")
+        self.assertIn("retained messages: 1, queued messages: 0", self.said)
 
     def test_the_data_of_a_release_joins_whole(self):
         expected = json.loads((pathlib.Path(make.__file__).parent / f"{SAMPLE}.json").read_text())

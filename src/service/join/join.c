@@ -308,6 +308,7 @@ enum err join_open(const struct join_options *options, struct join **out)
                      (int)topic->name.size, (const char *)topic->name.data);
     }
     waiting_log(join);
+    join_mqtt_open(join);
     core_task_post(join->core, &join->task);
     *out = join;
     return ERR_OK;
@@ -330,6 +331,7 @@ void join_close(struct join *join)
         return;
     join_topic_close(join);
     join_plan_close(join);
+    join_mqtt_close(join);
     join_survey_close(join);
     core_task_cancel(&join->task);
     free(join);

@@ -15,6 +15,7 @@ struct join_options {
     /* must be able to lead partitions; the cluster and the broker outlive the join */
     struct cluster *cluster;
     struct jetstream *jetstream; /* NULL if it is off */
+    bool shares_sessions;        /* MQTT uses the cluster's topic, and no longer the local one */
 };
 
 /* Call before the reactor runs and clients connect. */

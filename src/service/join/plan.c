@@ -19,6 +19,7 @@ struct plan {
     struct broker_partition_state state;
     struct join_offsets offsets;
     bool has_offsets; /* offsets must be freed */
+    bool awaits_mqtt;
 };
 
 static void plan_free(struct plan *plan)
@@ -199,8 +200,27 @@ void join_plan_start(struct join *join, struct admin_call *call)
     json_object(&plan->writer, NULL);
     json_int(&plan->writer, "node", broker_node_id(join->options.broker));
     json_uint(&plan->writer, "free_bytes", free_bytes);
-    json_array(&plan->writer, "topics");
-    topic_next(plan);
+    plan->awaits_mqtt = true;
+    join_mqtt_count(join);
+}
+
+void join_plan_resume(struct join *join)
+{
+    const struct join_mqtt *mqtt = &join->mqtt;
+    list_for_each_safe (node, following, &join->plans) {
+        struct plan *plan = LIST_ENTRY(node, struct plan, node);
+        struct json_writer *w = &plan->writer;
+        if (!plan->awaits_mqtt)
+            continue;
+        plan->awaits_mqtt = false;
+        json_uint(w, "mqtt_retained", mqtt->retained);
+        json_uint(w, "mqtt_queued", mqtt->queued);
+        json_uint(w, "mqtt_subscriptions", mqtt->subscriptions);
+        if (mqtt->err)
+            json_text(w, "mqtt_error", err_text(mqtt->err));
+        json_array(w, "topics");
+        topic_next(plan);
+    }
 }
 
 void join_plan_close(struct join *join)

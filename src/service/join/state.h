@@ -2,11 +2,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #pragma once
 
+#include "broker/tracker.h"
 #include "cluster/replication/joining.h"
 #include "service/join/copy.h"
 #include "service/join/join.h"
 
 struct join_topic;
+
+/* The MQTT state that the node had stored before it shared the sessions of a cluster. */
+struct join_mqtt {
+    enum { JOIN_MQTT_UNKNOWN, JOIN_MQTT_COUNTING, JOIN_MQTT_COUNTED } stage;
+    enum err err; /* of the last attempt */
+    uint64_t retained;
+    uint64_t queued;
+    uint64_t subscriptions;
+    struct mqtt_shard *shard; /* while it is counted */
+    struct broker_tracker tracker;
+};
 
 struct join {
     struct join_options options;
@@ -16,6 +28,7 @@ struct join {
     struct cluster_joining *joining;
     struct join_topic *topic; /* the topic being moved, or NULL */
     struct list plans;        /* service/join/plan.c: reports in progress */
+    struct join_mqtt mqtt;
     struct broker_topic_delete retire;
     struct cluster_joining_topic *retiring; /* the local topic being deleted, or NULL */
     struct core_task task;                  /* finds the next topic to delete */
@@ -73,7 +86,18 @@ void join_retire_next(struct join *join);
 
 /* Responds with all local topics and the offsets that the node's groups had committed. */
 void join_plan_start(struct join *join, struct admin_call *call);
+/* Continues the reports that wait for join_mqtt_count(). */
+void join_plan_resume(struct join *join);
 void join_plan_close(struct join *join);
+
+/* --- mqtt.c --- */
+
+/* Warns if the node has MQTT state of its own that it no longer serves. */
+void join_mqtt_open(struct join *join);
+/* Fills join->mqtt, and calls join_plan_resume(), possibly synchronously. The caller holds the
+ * broker until then. */
+void join_mqtt_count(struct join *join);
+void join_mqtt_close(struct join *join);
 
 /* --- offsets.c --- */
 
