@@ -326,6 +326,12 @@ static void check_reachable(struct consuming *c)
     rd_kafka_resp_err_t err = c->unreachable.err;
     int64_t waited_ms = cli_now_ms() - c->progress_ms;
     bool patient = waited_ms < c->cli->timeout_ms;
+    enum cli_exit result = c->stop ? CLI_OK : cli_client_check_scram(c->cli, &c->unreachable);
+    if (result) {
+        c->result = result;
+        c->stop = true;
+        return;
+    }
     if (err && !c->is_said && !c->until_end && waited_ms >= SAY_MS) {
         c->is_said = true;
         cli_note(c->cli, "leat: %s; retrying", c->unreachable.words);

@@ -233,9 +233,12 @@ static enum cli_exit check_txn(struct producing *p, rd_kafka_error_t *error, con
 {
     if (!error)
         return CLI_OK;
-    enum cli_exit result =
-        cli_fail(p->cli, cli_client_exit(rd_kafka_error_code(error)), "no records were committed",
-                 "%s: %s", what, rd_kafka_error_string(error));
+    (void)rd_kafka_poll(p->client, 0); /* delivers the complaints of the connections */
+    enum cli_exit result = cli_client_check_scram(p->cli, &p->unreachable);
+    if (!result)
+        result =
+            cli_fail(p->cli, cli_client_exit(rd_kafka_error_code(error)),
+                     "no records were committed", "%s: %s", what, rd_kafka_error_string(error));
     rd_kafka_error_destroy(error);
     return result;
 }
@@ -359,6 +362,10 @@ static enum cli_exit send_all(struct producing *p, struct cli_produce_input *inp
 static enum cli_exit say_result(struct producing *p)
 {
     struct cli *cli = p->cli;
+    enum cli_exit refused =
+        p->failed > 0 && p->done == 0 ? cli_client_check_scram(cli, &p->unreachable) : CLI_OK;
+    if (refused)
+        return refused;
     if (p->failed > 0) {
         const char *fix = NULL;
         char fatal_text[256];

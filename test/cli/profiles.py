@@ -2,13 +2,58 @@
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
+import re
+import socket
 import subprocess
 import tempfile
 import unittest
 
+import confluent_kafka
+
 from lib import case
 from lib import command
+from lib import cutter
+from lib import leatd
 from lib import sql
+
+
+class StrictNonces(cutter.Cutter):
+    """Lets a SCRAM login fail if it has the client's nonce twice, as Kafka 4 does."""
+
+    def _pass_on(self, source):
+        try:
+            data = source.recv(cutter.PIECE_BYTES, socket.MSG_PEEK)
+            if found := re.search(rb"c=biws,r=(.{16,})\1.*,p=(.)", data):
+                source.recv(len(data))
+                other = b"B" if found[2] == b"A" else b"A"
+                self.peers[source].sendall(data[:found.start(2)] + other + data[found.end(2):])
+            elif data:
+                self.peers[source].sendall(source.recv(len(data)))
+        except OSError:
+            data = b""
+        if not data:
+            self._drop(source)
+
+
+class ScramTest(unittest.TestCase):
+    @unittest.skipIf(confluent_kafka.libversion()[1] >= 0x020601ff, "librdkafka's nonce is correct")
+    def test_a_refused_nonce_is_not_reported_as_a_wrong_password(self):
+        server = leatd.Server(listens=False)
+        self.addCleanup(server.close)
+        server.config = (f'listen: "127.0.0.1:{leatd.free_port()}"\n'
+                         'authorization { users: [{ user: "ann", password: "secret" }] }\n'
+                         f'kafka {{ listen: "SASL_PLAINTEXT://{server.address}"\n'
+                         "nats_users: true }")
+        proxy = StrictNonces(server.start().port)
+        self.addCleanup(proxy.close)
+        login = ("-Xsecurity.protocol=sasl_plaintext", "-Xsasl.mechanism=SCRAM-SHA-512",
+                 "-Xsasl.username=ann", "-Xsasl.password=secret")
+        self.assertEqual(command.run(server.address, "produce", "t", "x", *login).code, command.OK)
+        for words in ("consume", "t"), ("produce", "t", "y"), ("produce", "t", "--txn=a", "y"):
+            done = command.run(f"127.0.0.1:{proxy.port}", *words, *login,
+                               "--timeout", f"{5 * case.SLOWER}s")
+            self.assertEqual(done.code, command.DENIED, done.err)
+            self.assertIn("the password is correct", done.err)
 
 
 class ProfilesTest(sql.SqlCase):

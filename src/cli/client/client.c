@@ -6,7 +6,11 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "cli/client/cluster.h"
 #include "cli/client/property.h"
+#include "cli/client/sasl.h"
+
+#define SCRAM_VERSION_MIN 0x020601ff /* earlier versions of librdkafka send their nonce twice */
 
 enum cli_exit cli_client_set(struct cli *cli, rd_kafka_conf_t **conf, const char *name,
                              const char *value)
@@ -142,6 +146,25 @@ void cli_client_complain(struct cli_client_trouble *trouble, int err, const char
         return;
     trouble->err = (rd_kafka_resp_err_t)err;
     snprintf(trouble->words, sizeof(trouble->words), "%s", words);
+}
+
+enum cli_exit cli_client_check_scram(struct cli *cli, const struct cli_client_trouble *trouble)
+{
+    const struct cli_sasl *sasl = cli->cluster ? cli->cluster->sasl : NULL;
+    if (trouble->err != RD_KAFKA_RESP_ERR__AUTHENTICATION || !sasl ||
+        strcmp(sasl->mechanism, "PLAIN") == 0 || rd_kafka_version() >= SCRAM_VERSION_MIN)
+        return CLI_OK;
+    /* The password may have been changed since the command's own login. */
+    cli_cluster_close(cli);
+    enum cli_exit result = cli_cluster_open(cli);
+    if (result)
+        return result;
+    return cli_fail(cli, CLI_DENIED,
+                    "install librdkafka 2.6.1 or later, log in with PLAIN or a certificate, or use "
+                    "Kafka's console tools",
+                    "the password is correct, but the server refuses the SCRAM login of librdkafka "
+                    "%s; Kafka 4 does not accept the nonce of that version",
+                    rd_kafka_version_str());
 }
 
 static sigset_t stop_signals(void)

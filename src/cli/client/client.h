@@ -30,6 +30,9 @@ struct cli_client_trouble {
 /* For error callbacks. What says least gives way: that all servers are down, then that a connection
  * came to nothing. */
 void cli_client_complain(struct cli_client_trouble *trouble, int err, const char *words);
+/* Reports a SCRAM login that has failed because of librdkafka's version, for which Kafka answers
+ * "invalid credentials". Returns CLI_OK, and prints nothing, for any other trouble. */
+enum cli_exit cli_client_check_scram(struct cli *cli, const struct cli_client_trouble *trouble);
 /* From now on SIGINT and SIGTERM wait until _stop_asked looks; before any client is made. */
 void cli_client_stop_watch(void);
 bool cli_client_stop_requested(void);
