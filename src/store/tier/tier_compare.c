@@ -17,7 +17,7 @@ struct sample {
     int64_t offset;
     int64_t base_offset;
     uint32_t crc;
-    bool is_empty;
+    bool is_whole;
 };
 
 struct compare {
@@ -28,6 +28,13 @@ struct compare {
     size_t at;           /* the sample that probe reads */
     struct store_read probe;
 };
+
+/* Replicas compact independently, so a batch that compaction has changed may differ. */
+static bool is_whole(const struct batch_header *header, int64_t offset)
+{
+    return header->base_offset <= offset && header->record_count == header->last_offset_delta + 1 &&
+           !(header->attributes & BATCH_DELETE_HORIZON);
+}
 
 /* --- on a thread of the pool ------------------------------------------------------------------ */
 
@@ -50,7 +57,7 @@ static enum err object_found(void *arg, const struct tier_piece *whole)
         return err;
     sample.base_offset = header.base_offset;
     sample.crc = header.crc;
-    sample.is_empty = header.record_count == 0;
+    sample.is_whole = is_whole(&header, sample.offset);
     text_add(&compare->samples, slice_make(&sample, sizeof(sample)));
     return compare->samples.failed ? ERR_NO_MEMORY : ERR_OK;
 }
@@ -70,15 +77,13 @@ static struct sample sample_at(const struct compare *compare)
     return sample;
 }
 
-/* A read shortens an empty batch to its own offset. */
 static bool is_same(const struct sample *sample, const struct store_read *read)
 {
     struct batch_header header;
     if (read->chunk_count == 0 || batch_header_read(buf_range_slice(read->chunks->bytes), &header))
         return false;
-    return sample->is_empty
-               ? header.record_count == 0
-               : header.base_offset == sample->base_offset && header.crc == sample->crc;
+    return !sample->is_whole || !is_whole(&header, sample->offset) ||
+           (header.base_offset == sample->base_offset && header.crc == sample->crc);
 }
 
 /* A damaged local batch proves nothing about the records before it, which therefore stay. */
